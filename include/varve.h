@@ -468,6 +468,11 @@ varve_code varve_log_reader_read_batch(varve_log_reader* reader, uint64_t number
                                        uint32_t wait_ms, varve_bytes* payloads, size_t* count,
                                        varve_error** error);
 
+/* Returns the first number from this one on whose record is not damaged. Fails if the damage hides
+ * how many records are lost. Since 0.4. */
+varve_code varve_log_reader_skip_damage(varve_log_reader* reader, uint64_t number, uint64_t* next,
+                                        varve_error** error);
+
 /* Frees the reader. Since 0.2. */
 void varve_log_reader_close(varve_log_reader* reader);
 

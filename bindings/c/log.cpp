@@ -255,6 +255,15 @@ varve_code varve_log_reader_first_number(varve_log_reader* reader, uint64_t* fir
   });
 }
 
+varve_code varve_log_reader_skip_damage(varve_log_reader* reader, uint64_t number, uint64_t* next,
+                                        varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(reader != nullptr && next != nullptr, "reader and next"));
+    VARVE_ASSIGN(*next, reader->reader->skip_damage(number));
+    return {};
+  });
+}
+
 varve_code varve_log_reader_read_number(varve_log_reader* reader, uint64_t number, uint32_t wait_ms,
                                         varve_bytes* payload, varve_error** error) {
   return c::guarded(error, [&]() -> Result<void> {

@@ -78,6 +78,11 @@ class SharedLogReader {
     return unwrap(reader().first_number());
   }
 
+  std::uint64_t skip_damage(std::uint64_t number) {
+    const std::scoped_lock lock(open_.get().mutex);
+    return unwrap(reader().skip_damage(number));
+  }
+
   // A list of (position, payload).
   py::list numbered(std::uint64_t number, std::size_t limit, std::uint32_t wait_ms) {
     std::vector<std::pair<PositionPair, std::string>> copies;
@@ -204,6 +209,7 @@ void define_log(py::module_& module) {
       .def(py::init<const std::string&, const std::string&, bool>(), without_gil)
       .def("first", &SharedLogReader::first, without_gil)
       .def("record", &SharedLogReader::record)
+      .def("skip_damage", &SharedLogReader::skip_damage, without_gil)
       .def("first_number", &SharedLogReader::first_number, without_gil)
       .def("numbered", &SharedLogReader::numbered)
       .def("close", &SharedLogReader::close, without_gil);

@@ -70,6 +70,9 @@ class LogReader {
   // `limit` in all. Only an empty result means the end of the log. It is valid until the next call.
   [[nodiscard]] Result<std::span<const NumberedRecord>> read_batch(
       std::uint64_t number, std::size_t limit, std::chrono::milliseconds wait = {});
+  // The first number from this one on whose record is not damaged, which may be the end of the log.
+  // ErrorCode::damaged if the damage hides how many records are lost; the log then needs a repair.
+  [[nodiscard]] Result<std::uint64_t> skip_damage(std::uint64_t number);
 
  private:
   class Impl;

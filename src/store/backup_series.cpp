@@ -18,7 +18,6 @@ namespace varve::store {
 
 namespace {
 
-constexpr std::string_view k_unverified_suffix = ".unverified";
 constexpr std::size_t k_series_time_bytes = std::string_view("00000000T000000Z").size();
 
 struct SeriesEntry {

@@ -16,6 +16,8 @@
 
 namespace varve::store {
 
+inline constexpr std::string_view k_unverified_suffix = ".unverified";
+
 struct BackupSeries {
   std::string directory;                   // created if its parent exists
   std::optional<std::uint64_t> keep_last;  // at least 1; unset: all

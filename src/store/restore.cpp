@@ -20,6 +20,7 @@
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
 #include "store/backup_directory.hpp"
+#include "store/backup_series.hpp"
 #include "store/open.hpp"
 #include "store/output_place.hpp"
 #include "store/restored_access.hpp"
@@ -405,8 +406,13 @@ class Restorer {
     if (!kept.empty()) {
       out.detail.set("original", kept);
     }
-    if (!warning_.empty()) {
-      out.detail.set("warning", warning_);
+    std::string warning = warning_;
+    if (io::split_path(directory_).name.ends_with(k_unverified_suffix)) {
+      warning += warning.empty() ? "" : "; ";
+      warning += "this backup did not pass its verification, so run `varve verify` on the store";
+    }
+    if (!warning.empty()) {
+      out.detail.set("warning", warning);
     }
     model::Omissions{survey_.left_behind, {}}.add_to(out.detail);
     return out;

@@ -75,6 +75,7 @@ static void use_numbers(const char* directory) {
   check_ok(varve_log_numbers(log, &first, &end, &error), &error, "numbers");
   CHECK(first == 1 && end == 2);
   check_ok(varve_log_reader_first_number(reader, &end, &error), &error, "first number");
+  check_ok(varve_log_reader_skip_damage(reader, end, &end, &error), &error, "skip no damage");
   check_ok(varve_log_reader_read_number(reader, end, 0, &payload, &error), &error, "read");
   CHECK(payload.size == 3 && memcmp(payload.data, "two", 3) == 0);
   check_ok(varve_log_reader_read_number(reader, 2, 1, &payload, &error), &error, "read the end");

@@ -94,6 +94,9 @@ class Routine(unittest.TestCase):
         rot(Path("wal/seg_5.bin"))
         self.varve("backup", "wal", "--into", "b", "--keep-last", 1, code=2)
         rot(Path("wal/seg_5.bin"))
+        (bad,) = Path("b").glob("*.unverified")
+        self.assertIn("did not pass", self.varve("restore", f"{bad}/", "-o", "bad", "--json"))
+        self.assertNotIn("warning", self.varve("restore", good, "-o", "good", "--json"))
         self.night("--keep-last", 2)
         self.assertTrue(good.exists())
         last = self.night("--keep-last", 1)
@@ -111,7 +114,16 @@ class Routine(unittest.TestCase):
                 self.varve("backup", name, "--into", "b", "--keep-last", 1, code=2)
             self.assertEqual(len(self.numbers("cat", good)), 5)
             self.assertIn("committed-end-ahead", self.varve("verify", name, code=1))
-            self.assertIn("durable records were lost", self.varve("recover", name, "--json"))
+            for words in ["--json", "--dry-run"], ["--json"]:
+                self.assertIn("durable records were lost", self.varve("recover", name, *words))
+
+    def test_a_consumer_can_pass_damaged_records(self):
+        for offset in 1100, 2100:
+            rot(Path("wal/seg_1.bin"), offset)
+        with varve.LogReader("wal") as reader:
+            self.assertRaises(varve.Error, reader.read_batch, 11)
+            self.assertEqual([reader.skip_damage(n) for n in range(10, 15)], [10, 13, 13, 13, 14])
+            self.assertEqual(reader.read_number(13).payload, random.Random(13).randbytes(1000))
 
     def test_a_consumer_continues_across_lazy_drops(self):
         follow = ("follow", "wal", "--durable", "--cursor-file", "cursor", "--limit", 4)

@@ -210,6 +210,11 @@ class LogReader:
         return [NumberedRecord(at, Position(*position), payload)
                 for at, (position, payload) in enumerate(found or (), number)]
 
+    def skip_damage(self, number: int) -> int:
+        """The first number from this one on whose record is not damaged. Raises varve.Error if the
+        damage hides how many records are lost; the log then needs a repair."""
+        return self._native.skip_damage(_number(number))
+
     def numbered_records(self, start: int | None = None,
                          wait: float | None = 0) -> Iterator[NumberedRecord]:
         """As `records`, from a number on. It continues across drops."""

@@ -236,8 +236,9 @@ WriteReport recovery_rehearsed(const Rehearsal& found, Consent consent) {
   }
   const WriteBackPlan& plan = found.plan;
   report.actions = write_back_actions(found.map, plan, consent);
-  if (auto update =
-          committed_end_update(found.map, {found.map.segments.back().number, plan.tail.end})) {
+  const LogPlace end{found.map.segments.back().number, plan.tail.end};
+  warn_of_durable_loss(found.map, end, report);
+  if (auto update = committed_end_update(found.map, end)) {
     report.actions.push_back(*std::move(update));
   }
   tell_tail(report.detail, to_text(plan.tail.kind), plan.torn ? plan.tail.bad.fault.word : "",

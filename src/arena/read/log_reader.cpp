@@ -9,6 +9,7 @@
 #include "arena/read/position_reader.hpp"
 #include "arena/read/record_index.hpp"
 #include "base/reasons.hpp"
+#include "base/whole_number.hpp"
 #include "engine/pinning_view.hpp"
 #include "varve/arena_reader.hpp"
 
@@ -34,6 +35,15 @@ auto poll_for(std::chrono::milliseconds wait, Find find) -> decltype(find()) {
     }
     std::this_thread::sleep_for(pause);
   }
+}
+
+// The number that follows k_continues_at.
+std::optional<std::uint64_t> number_after(const Error& damage) {
+  const std::string_view words = k_continues_at;
+  const std::size_t at = damage.message.rfind(words);
+  return at == std::string::npos
+             ? std::nullopt
+             : base::whole_number<std::uint64_t>(damage.message.substr(at + words.size()));
 }
 
 }  // namespace
@@ -178,8 +188,8 @@ class LogReader::Impl {
     const auto next = count_to(number + 1);
     if (next && base_number_ + next->ordinal > number) {
       error.message += k_continues_at + std::to_string(number + 1);
-    } else if (!next && next.error().message.contains(k_continues_at)) {
-      error.message += next.error().message.substr(next.error().message.find(k_continues_at));
+    } else if (const auto later = next ? std::nullopt : number_after(next.error())) {
+      error.message += k_continues_at + std::to_string(*later);
     }
   }
 
@@ -318,6 +328,17 @@ Result<std::span<const NumberedRecord>> LogReader::read_batch(std::uint64_t numb
   VARVE_ASSIGN(const auto records,
                poll_for(wait, [&] { return impl_->find_numbers(number, limit); }));
   return records.value_or(Impl::Records());
+}
+
+Result<std::uint64_t> LogReader::skip_damage(std::uint64_t number) {
+  for (auto read = read_number(number); !read; read = read_number(number)) {
+    const std::uint64_t next = number_after(read.error()).value_or(0);
+    if (next <= number) {
+      return std::unexpected(std::move(read).error());
+    }
+    number = next;
+  }
+  return number;
 }
 
 }  // namespace varve::arena

@@ -44,6 +44,15 @@ Result<void> may_begin(const StoreMap& map) {
   return {};
 }
 
+void warn_of_durable_loss(const StoreMap& map, LogPlace end, WriteReport& report) {
+  if (map.committed_end > end) {
+    report.detail.set("warning",
+                      map.arena->path() +
+                          ": the log ended before committed_end, so durable records were lost and "
+                          "their numbers will be used again; a backup may have them");
+  }
+}
+
 std::optional<WriteReport::Action> committed_end_update(const StoreMap& map, LogPlace end) {
   if (!map.has_committed_end || map.committed_end == end) {
     return std::nullopt;
@@ -191,12 +200,7 @@ Result<void> Journal::Impl::open() {
   if (map.has_committed_end && !opening.frames_behind_end) {
     const auto update = committed_end_update(map, end);
     VARVE_TRY(writer->maintain_committed_end(!update));
-    if (map.committed_end > end) {
-      opening.written.detail.set(
-          "warning", path +
-                         ": the log ended before committed_end, so durable records were lost and "
-                         "their numbers will be used again; a backup may have them");
-    }
+    warn_of_durable_loss(map, end, opening.written);
     if (update) {
       opening.written.actions.push_back(*update);
     }

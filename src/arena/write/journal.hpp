@@ -33,6 +33,8 @@ std::optional<Error> refusal_to_write(const StoreMap& map);
 // Whether a store without any segment is one that was just made, and may get its first.
 Result<void> may_begin(const StoreMap& map);
 
+// Adds a warning if a log that ends at `end` has lost durable records.
+void warn_of_durable_loss(const StoreMap& map, LogPlace end, WriteReport& report);
 // The update of committed_end that opening makes if the log ends at `end`, if any.
 std::optional<WriteReport::Action> committed_end_update(const StoreMap& map, LogPlace end);
 

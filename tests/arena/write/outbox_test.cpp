@@ -345,7 +345,11 @@ TEST(ArenaBadSector, BlocksNeitherAppendingNorDroppingPastIt) {
         ASSERT_FALSE(refused);
         EXPECT_TRUE(refused.error().message.ends_with(fmt::format("continues at record {}", next)))
             << number << refused.error().text();
+        EXPECT_EQ(reader->skip_damage(number), next);
       }
+      EXPECT_EQ(reader->skip_damage(next), next);
+      EXPECT_EQ(reader->skip_damage(201), 201U);
+      EXPECT_FALSE(reader->skip_damage(202));
       EXPECT_EQ(replayed_end(*reader, next), 201U);
       const auto dropped = journal->drop_before_number(next);
       ASSERT_TRUE(dropped) << dropped.error().text();

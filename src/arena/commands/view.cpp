@@ -153,7 +153,11 @@ Result<StoreInfo> ArenaView::info() {
     row.set("name", segment.name).set("bytes", segment.file_bytes);
     if (all || map_.is_final(i)) {
       VARVE_ASSIGN(const auto image, open_for_walk(map_, i));
-      VARVE_ASSIGN(const HeaderSummary summary, walk_headers(*image));
+      VARVE_ASSIGN(HeaderSummary summary, walk_headers(*image));
+      if (summary.end.offset < image->live_start()) {  // damage among the dropped records
+        VARVE_ASSIGN(summary, walk_headers(*image, image->live_start()));
+        summary.frames += map_.start.ordinal - std::min(map_.start.ordinal, sum.frames);
+      }
       sum.frames += summary.frames;
       sum.raw_bytes += summary.raw_bytes;
       sum.stored_bytes += summary.stored_bytes;

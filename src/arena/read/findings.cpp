@@ -91,8 +91,8 @@ std::optional<Finding> early_end_finding(const SegmentContext& segment, std::uin
 }  // namespace
 
 std::optional<Finding> committed_end_finding(const SegmentContext& segment, std::uint64_t end) {
-  const std::optional<LogPlace>& committed = segment.map.committed_end;
-  if (!segment.is_final() || !committed || *committed <= LogPlace{segment.file().number, end}) {
+  const LogPlace committed = segment.map.durable_end();
+  if (!segment.is_final() || committed <= LogPlace{segment.file().number, end}) {
     return std::nullopt;
   }
   Finding finding;
@@ -102,12 +102,12 @@ std::optional<Finding> committed_end_finding(const SegmentContext& segment, std:
   finding.unit = "tail";
   finding.code = "committed-end-ahead";
   finding.expected =
-      Number::decimal(segment.map.geometry.global_offset(committed->segment, committed->offset));
+      Number::decimal(segment.map.geometry.global_offset(committed.segment, committed.offset));
   finding.actual = Number::decimal(segment.global(end));
-  finding.message =
-      "the log ends before the offset in committed_end: durable records were lost, or the store "
-      "was "
-      "copied while it was written; restore it, or accept the shorter log with `varve recover`";
+  finding.message = fmt::format(
+      "the log ends before the offset in {}: durable records were lost, or the store was copied "
+      "while it was written; restore it, or accept the shorter log with `varve recover`",
+      committed == segment.map.committed_end ? k_committed_end_name : k_first_record_name);
   return finding;
 }
 

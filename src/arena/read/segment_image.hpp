@@ -26,6 +26,10 @@ class SegmentImage {
   // The bytes that are in the file; those from here to logical_bytes() are zero.
   std::uint64_t stored_bytes() const { return stored_bytes_; }
   const io::File& file() const { return *file_; }
+  // The bytes before this offset hold only records that were dropped lazily. They were durable, so
+  // the log cannot end among them.
+  std::uint64_t live_start() const { return live_start_; }
+  void set_live_start(std::uint64_t offset) { live_start_ = offset; }
   // If set, readers take the log to end here: where it ended when the reading began.
   std::optional<std::uint64_t> horizon() const { return horizon_; }
   void set_horizon(std::uint64_t offset) { horizon_ = offset; }
@@ -47,6 +51,7 @@ class SegmentImage {
   std::uint32_t index_;
   std::uint64_t stored_bytes_;
   std::uint64_t logical_bytes_;
+  std::uint64_t live_start_ = 0;
   std::optional<std::uint64_t> horizon_;
   std::optional<std::int64_t> quiet_since_ns_;
 };

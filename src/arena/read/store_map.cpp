@@ -69,8 +69,12 @@ Result<std::unique_ptr<SegmentImage>> StoreMap::open_segment(std::size_t positio
     const std::uint64_t steps = (segment.file_bytes - 1) / geometry.step_bytes + 1;
     logical = steps * geometry.step_bytes;
   }
-  return std::make_unique<SegmentImage>(std::move(file), segment.number, segment.file_bytes,
-                                        logical);
+  auto image =
+      std::make_unique<SegmentImage>(std::move(file), segment.number, segment.file_bytes, logical);
+  if (start.place.segment == segment.number) {
+    image->set_live_start(std::min(start.place.offset, logical));
+  }
+  return image;
 }
 
 namespace {

@@ -3,6 +3,7 @@
 // manifests, the segments (sections 1, 2 and 7 steps 1 to 3). Reads only.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <map>
@@ -98,6 +99,8 @@ struct StoreMap {
   bool fresh() const { return segments.empty() && generations.empty() && !pointer_present; }
   // Of the oldest record that was not dropped.
   std::uint64_t first_number() const;
+  // The log is known to have been durable up to here.
+  LogPlace durable_end() const { return std::max(committed_end.value_or(LogPlace()), start.place); }
   bool is_final(std::size_t position) const { return position + 1 == segments.size(); }
   std::string segment_path(const SegmentFile& segment) const { return live_prefix + segment.name; }
   std::string checkpoint_path() const {

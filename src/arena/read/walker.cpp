@@ -185,11 +185,27 @@ Result<void> fix_horizon(SegmentImage& image) {
     image.set_quiet_since_ns(now.modified_ns);
     return {};
   }
-  VARVE_ASSIGN(const HeaderSummary summary, walk_headers(image));
+  VARVE_ASSIGN(const HeaderSummary summary, walk_headers(image, image.live_start()));
   if (summary.end.kind == UnitKind::marker || summary.end.kind == UnitKind::zero_header) {
     image.set_horizon(summary.end.offset);
   }
   return {};
+}
+
+Result<std::optional<Damage>> judge_zeros(const SegmentImage& image, bool is_final, RunEnd at,
+                                          const WalkOptions& options, TailScanner& scanner) {
+  if (at.offset >= image.live_start()) {
+    return std::nullopt;
+  }
+  VARVE_ASSIGN(const Search search, search_from(at.offset + 1, true, scanner));
+  if (!search.first) {
+    return std::nullopt;
+  }
+  at.kind = UnitKind::invalid;
+  at.fault = {reason::k_both_lengths_zero, 0, {}, {}};
+  return Damage{
+      is_final ? Damage::Kind::committed : Damage::Kind::earlier, at, search.first,
+      options.policy == Policy::strict ? std::nullopt : std::optional(search.first->offset)};
 }
 
 Result<Damage> judge(const SegmentImage& image, bool is_final, const RunEnd& at,

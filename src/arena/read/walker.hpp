@@ -88,6 +88,10 @@ Result<void> fix_horizon(SegmentImage& image);
 Result<Damage> judge(const SegmentImage& image, bool is_final, const RunEnd& at,
                      const WalkOptions& options, TailScanner& scanner);
 
+// A header of zeros ends a segment, unless it is among dropped records and a valid unit follows.
+Result<std::optional<Damage>> judge_zeros(const SegmentImage& image, bool is_final, RunEnd at,
+                                          const WalkOptions& options, TailScanner& scanner);
+
 // Looks behind an end. `end` is the offset of the marker, zero header or leftover.
 Result<std::optional<BehindEnd>> look_behind(const SegmentImage& image, const SegmentEnd& end,
                                              TailScanner& scanner);
@@ -262,11 +266,17 @@ Result<SegmentEnd> walk_segment(const SegmentImage& image, bool is_final, std::u
     if (at.stopped) {
       return SegmentEnd{Kind::stopped, at.offset, false};
     }
+    std::optional<Damage> zeroed;
     switch (at.kind) {
       case UnitKind::marker:
         return SegmentEnd{Kind::marker, at.offset, at.header.raw_len != 0};
-      case UnitKind::zero_header:
-        return SegmentEnd{Kind::zero_header, at.offset, false};
+      case UnitKind::zero_header: {
+        VARVE_ASSIGN(zeroed, judge_zeros(image, is_final, at, options, scanner));
+        if (!zeroed) {
+          return SegmentEnd{Kind::zero_header, at.offset, false};
+        }
+        break;
+      }
       case UnitKind::short_end:
         return SegmentEnd{Kind::short_end, at.offset, false};
       case UnitKind::frame:
@@ -286,7 +296,8 @@ Result<SegmentEnd> walk_segment(const SegmentImage& image, bool is_final, std::u
       at.fault = *fault;
     }
     at.behind_damage = run.behind_damage;
-    VARVE_ASSIGN(const Damage damage, judge(image, is_final, at, options, scanner));
+    VARVE_ASSIGN(const Damage damage,
+                 zeroed ? *zeroed : judge(image, is_final, at, options, scanner));
     VARVE_ASSIGN(const bool go_on, on_damage(damage));
     if (!go_on) {
       return SegmentEnd{Kind::stopped, at.offset, false};

@@ -45,11 +45,10 @@ Result<void> may_begin(const StoreMap& map) {
 }
 
 void warn_of_durable_loss(const StoreMap& map, LogPlace end, WriteReport& report) {
-  if (map.committed_end > end) {
-    report.detail.set("warning",
-                      map.arena->path() +
-                          ": the log ended before committed_end, so durable records were lost and "
-                          "their numbers will be used again; a backup may have them");
+  if (map.durable_end() > end) {
+    report.detail.set("warning", map.arena->path() +
+                                     ": the log ended too early, so durable records were lost and "
+                                     "their numbers will be used again; a backup may have them");
   }
 }
 

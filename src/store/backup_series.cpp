@@ -12,6 +12,7 @@
 #include "engine/copy_catalogue.hpp"
 #include "engine/staging_directory.hpp"
 #include "io/read_meter.hpp"
+#include "model/cursor.hpp"
 #include "store/backup_directory.hpp"
 
 namespace varve::store {
@@ -68,14 +69,15 @@ class SeriesBackup {
     std::erase_if(detail, [](const auto& member) { return member.first == "target"; });
     report.detail =
         Json(std::move(detail)).set("target", place_of(name)).set("verified", !request_.dry_run);
-    VARVE_TRY(prune(report));
+    VARVE_TRY(prune(request_.dry_run ? path_ : place_of(name), report));
     return report;
   }
 
  private:
   std::string place_of(const std::string& name) const { return io::join(series_.directory, name); }
-  OpenOptions open_options() const {
-    return {request_.threads, request_.max_memory_bytes, request_.options};
+  Result<std::unique_ptr<StoreView>> view_of(const std::string& place) const {
+    return open_view(format_, files_, store_path(files_, place),
+                     {request_.threads, request_.max_memory_bytes, request_.options});
   }
 
   // Of a name that next_name() can have made. A backup that its owner renamed has left the series.
@@ -126,8 +128,7 @@ class SeriesBackup {
   // A torn end is what a crash leaves of a store, and no fault of its backup, unless durable
   // records are known to be missing there.
   Result<void> verify(const std::string& name) const {
-    VARVE_ASSIGN(const auto view,
-                 open_view(format_, files_, store_path(files_, place_of(name)), open_options()));
+    VARVE_ASSIGN(const auto view, view_of(place_of(name)));
     VerifyRequest whole;
     whole.threads = request_.threads;
     FindingList findings;
@@ -144,11 +145,35 @@ class SeriesBackup {
                 place_of(name));
   }
 
+  // Whether the log in the backup `later` lacks the last record of `earlier`, although no drop,
+  // truncation or compaction removed it. No checksum shows the loss of a log's last files.
+  Result<bool> went_back(const std::string& earlier, const std::string& later) const {
+    VARVE_ASSIGN(const auto before, view_of(earlier));
+    VARVE_ASSIGN(const auto after, view_of(later));
+    VARVE_ASSIGN(const model::LogExtent then, model::read_extent(*before));
+    VARVE_ASSIGN(const model::LogExtent now, model::read_extent(*after));
+    VARVE_ASSIGN(const auto end, model::cursor_up_to(UINT64_MAX, then, format_, *before));
+    if (!end || now.store != then.store || now.truncations.count() > then.truncations.count()) {
+      return false;
+    }
+    VARVE_ASSIGN(const auto how, model::check_cursor(*end, now, format_, *after));
+    return how.kind == model::Continuity::Kind::went_back ||
+           how.kind == model::Continuity::Kind::another_store;
+  }
+
   // Why a backup that is due for removal stays; empty if it goes.
   std::string reason_to_keep(const std::string& name) {
     const auto catalogue = model::read_catalogue(files_, place_of(name));
     if (!catalogue) {
       return "its catalogue cannot be read";
+    }
+    const auto top = home_->open_directory(name);
+    const auto entries = top ? (*top)->list() : std::unexpected(top.error());
+    if (!entries || std::ranges::any_of(*entries, [&](const io::DirectoryEntry& entry) {
+          return entry.name != catalogue->store && entry.name != model::k_backup_catalogue_name &&
+                 entry.name != "SHA256SUMS";
+        })) {
+      return "files were added to it";
     }
     const std::string copy = io::join(place_of(name), catalogue->store);
     if (const std::string id = store_id_of(format_, files_, copy);
@@ -173,15 +198,27 @@ class SeriesBackup {
     return home_->sync();
   }
 
-  Result<void> prune(WriteReport& report) {
+  // `next` is the new backup, or the store in a dry run.
+  Result<void> prune(std::string next, WriteReport& report) {
     std::uint64_t kept = 1;
     std::string warning;
     for (const SeriesEntry& entry : earlier_) {
-      if (kept != series_.keep_last) {
-        kept += entry.verified() ? 1 : 0;
-      } else if (const std::string reason = reason_to_keep(entry.name); !reason.empty()) {
+      const bool is_due = kept == series_.keep_last;
+      std::string reason = is_due ? reason_to_keep(entry.name) : "";
+      if (reason.empty() && entry.verified() && (is_due || kept == 1) &&
+          went_back(place_of(entry.name), next).value_or(false)) {
+        reason =
+            "it has records that the store has lost since; rename it to keep it for good, or "
+            "delete it";
+      }
+      if (!reason.empty()) {
         warning += fmt::format("{}{} is kept: {}", warning.empty() ? "" : "; ", entry.name, reason);
-      } else {
+      }
+      if (entry.verified() && (!is_due || !reason.empty())) {
+        next = place_of(entry.name);
+        kept += is_due ? 0 : 1;
+      }
+      if (is_due && reason.empty()) {
         if (!request_.dry_run) {
           VARVE_TRY(remove(entry.name));
         }

@@ -102,6 +102,33 @@ class Routine(unittest.TestCase):
         last = self.night("--keep-last", 1)
         self.assertEqual(list(Path("b").iterdir()), [last])
 
+    def test_a_backup_stays_if_the_store_has_lost_its_last_records(self):
+        self.log.close()
+        self.varve("init", "--format", "tay", "jobs")
+        for _ in range(5):
+            self.varve("job", "add", "jobs", "--worker", "w")
+        (segment,) = Path("jobs/segments").iterdir()
+        for store, harm in (("wal", Path("wal/seg_5.bin").unlink),
+                            ("jobs", lambda: os.truncate(segment, 700))):
+            older, good = self.night(store=store), self.night(store=store)
+            harm()
+            for keep in 7, 2, 1, 1:
+                said = self.varve("backup", store, "--into", "b", "--json", "--keep-last", keep)
+                self.assertIn(f"{good.name} is kept: it has records", said)
+            self.assertEqual((older.exists(), good.exists()), (False, True))
+
+    def test_records_that_were_removed_on_purpose_keep_no_backup(self):
+        for change, number in ((self.log.truncate_after, 52), (self.log.drop_before_number, 54),
+                               (self.log.restart_at, 3), (self.log.restart_at, 900)):
+            before = self.night()
+            change(number)
+            self.log.append(b"another")
+            self.night("--keep-last", 1)
+            self.assertFalse(before.exists(), number)
+        (self.night() / "NOTES").touch()
+        self.night("--keep-last", 1)
+        self.assertEqual(len(list(Path("b").glob("*/NOTES"))), 1)
+
     def test_a_log_that_lost_durable_records_prunes_nothing_and_says_so(self):
         for size, live in (2032, False), (2500, False), (2032, True), (2500, True):
             name = f"cut-{size}-{live}"
@@ -161,6 +188,33 @@ class Routine(unittest.TestCase):
             rot(next(Path("wal").rglob("seg_0.bin")), offset)
             self.varve("salvage", "wal", "-o", offset, code=2)
             self.assertEqual(self.numbers("cat", offset)[0] == 52, keeps)
+
+    def zeroed(self, name, first, offset, length):
+        with self.filled(name) as log:
+            log.drop_before_number(first)
+        with next(Path(name).rglob("seg_0.bin")).open("r+b") as file:
+            os.pwrite(file.fileno(), bytes(length), offset)
+
+    def test_zeros_among_dropped_records_hide_no_live_one(self):
+        for first, offset, length in (53, 0, 16), (53, 1016, 2032), (43, 1016, 16), (55, 0, 4096):
+            name, live = f"zeroed-{first}-{offset}", list(range(first, 56))
+            self.zeroed(name, first, offset, length)
+            with varve.Log(name, lazy_drop=True) as log:
+                self.assertEqual(list(log.append_numbered([b"new"])), [55])
+            self.assertEqual(self.numbers("cat", name), live)
+            self.assertEqual(int(json.loads(self.varve("info", name, "--json"))["records"]),
+                             len(live))
+            self.assertIn("already dropped", self.varve("verify", name, "--json", code=2))
+            self.varve("salvage", name, "--replace", code=2)
+            self.assertEqual(self.numbers("cat", name), live)
+
+    def test_a_log_that_ends_among_dropped_records_has_lost_durable_ones(self):
+        self.zeroed("short", 53, 1016, 4100)
+        self.assertIn("committed-end-ahead", self.varve("verify", "short", code=1))
+        self.varve("backup", "short", "--into", "b", code=2)
+        with self.assertWarnsRegex(UserWarning, "durable records were lost"):
+            varve.Log("short", lazy_drop=True).close()
+        self.assertNotIn("first-record", self.varve("verify", "short", "--json"))
 
     def test_the_loss_of_a_lazy_drop_is_reported_until_it_is_repeated(self):
         for number, harm in (3, Path.unlink), (25, lambda path: path.write_bytes(bytes(544))):

@@ -39,6 +39,7 @@ class Activity {
     for (const std::uint32_t frame : plan.frames) {
       VARVE_ASSIGN(const auto fault,
                    reader.read(*plan.segment, plan.walk.frames[frame], frame, block));
+      unreadable_blocks_ += fault ? 1 : 0;
       for (std::uint32_t row = 0; !fault && row < block.columns.rows; ++row) {
         timeline_.add(chart_second(block.columns.witnessed_at[row]),
                       add_to_series(block.columns.collection.at(row), 1), 1);
@@ -85,7 +86,9 @@ class Activity {
     for (const auto& [name, index] : series_) {
       series[index].set("name", name).set("total", totals_[index]);
     }
-    return timeline_.json().set("series", std::move(series));
+    return timeline_.json()
+        .set("series", std::move(series))
+        .set("unreadable_blocks", unreadable_blocks_);
   }
 
  private:
@@ -121,6 +124,7 @@ class Activity {
 
   jss::Archive& archive_;
   std::uint64_t max_memory_bytes_;
+  std::uint64_t unreadable_blocks_ = 0;
   model::Timeline timeline_;
   std::map<std::string, std::size_t, std::less<>> series_;
   std::vector<std::uint64_t> totals_;

@@ -231,17 +231,15 @@ class TablePage {
 
   // False once the page is complete.
   bool take_matches(const Batch& batch) {
-    const Column& seqs = column_named(batch, "seq");
-    std::vector<std::pair<std::uint64_t, std::size_t>> order;  // a block's seqs need not ascend
-    for (std::size_t row = 0; row < batch.rows; ++row) {
-      order.emplace_back(seqs.value<std::uint64_t>(row), row);
-    }
-    std::ranges::sort(order, std::greater());
+    const auto* const seqs = static_cast<const std::uint64_t*>(column_named(batch, "seq").values);
+    std::vector<std::size_t> order = jss::rows_by_seq(seqs, batch.rows);
+    std::ranges::reverse(order);
     // The first batch is always read, so that each page advances.
     const bool is_late =
         !is_download_ && deadline_ && std::chrono::steady_clock::now() > *deadline_;
     deadline_ = deadline_.value_or(std::chrono::steady_clock::now() + search_time_);
-    for (const auto& [seq, row] : order) {
+    for (const std::size_t row : order) {
+      const std::uint64_t seq = seqs[row];
       if (is_late || matches_.size() == limit_ || bytes_ > k_max_table_bytes) {
         next_.set("to", seq).set("witnessed_at",
                                  column_named(batch, "witnessed_at").value<std::int64_t>(row));
@@ -354,7 +352,7 @@ Result<Json> accounts_document(const ExploredStore& store, io::FileSystem& files
   VARVE_TRY(require_archive(store));
   VARVE_ASSIGN(const auto archive, store.open(files));
   VARVE_ASSIGN(const std::string handle, text_parameter(request, "handle", k_longest_name));
-  FindingList findings(0);
+  FindingList findings(k_max_table_findings);
   AccountFacts accounts;
   for (auto [at, end] = request.parameters.equal_range("did"); at != end; ++at) {
     accounts.wanted.insert(at->second);
@@ -369,7 +367,10 @@ Result<Json> accounts_document(const ExploredStore& store, io::FileSystem& files
     VARVE_TRY(scan_events(*archive, markers_of(store, {}), findings, find_owner));
   }
   VARVE_TRY(accounts.add_all(store, *archive, findings));
-  return Json::object().set("accounts", accounts.json());
+  return Json::object()
+      .set("accounts", accounts.json())
+      .set("verdict", to_text(findings.verdict()))
+      .set("findings", output::findings_json(findings));
 }
 
 }  // namespace varve::serve

@@ -2,6 +2,8 @@
 // The documents behind the explorer's first view: tables, activity and jobs.
 #include <fmt/format.h>
 
+#include <fstream>
+
 #include "tests/explorer/explorer_support.hpp"
 #include "varve/tay.hpp"
 
@@ -102,6 +104,21 @@ TEST_F(ExplorerContent, AnAccountHasItsLatestHandleAndStatus) {
   EXPECT_EQ(page.at("/accounts/1/hidden"), "true");
   EXPECT_EQ(get("accounts", {{"handle", "First.example.net"}}).at("/accounts/0"),
             page.at("/accounts/1"));
+}
+
+TEST_F(ExplorerContent, DamageThatMayHideATakedownIsReported) {
+  add("account", 'a', R"("record":{"active":false,"status":"takendown"})");
+  for (int i = 0; i < 200; ++i) {
+    post("create", 'a', std::to_string(i), "text");
+  }
+  write();
+  const Parameters account{{"did", "did:plc:" + std::string(24, 'a')}};
+  EXPECT_EQ(get("accounts", account).at("/verdict"), "clean");
+  EXPECT_EQ(get("activity").at("/unreadable_blocks"), "0");
+  std::fstream(path_ + "/seg_0000000000.jss").seekp(300) << "oops";
+  explorer_ = explore(path_);
+  EXPECT_EQ(get("accounts", account).at("/verdict"), "damaged");
+  EXPECT_EQ(get("activity").at("/unreadable_blocks"), "1");
 }
 
 TEST_F(ExplorerContent, FootersGiveTheTotalsAndTheShapeOfTheRows) {

@@ -18,7 +18,9 @@ const threadMarginUs = 3600e6;
 
 async function activity(context) {
   const told = await context.api.ask("activity", {}, { signal: context.signal });
-  if (told.buckets.length === 0) return [empty("The archive has no events yet.")];
+  const unreadable = Number(told.unreadable_blocks);
+  const omission = unreadable ? notice(`The counts leave out ${counted(unreadable, "unreadable block")}. Run varve verify.`) : "";
+  if (told.buckets.length === 0) return [omission || empty("The archive has no events yet.")];
   const all = told.series.map(({ name, total }, i) => ({ name: textOf(name), total: Number(total), indexes: [i] }));
   const largest = all.filter((one) => one.name).sort((a, b) => b.total - a.total).slice(0, colouredSeries);
   const rest = all.filter((one) => one.total && !largest.includes(one));
@@ -31,7 +33,7 @@ async function activity(context) {
   }
   const parts = chart(told, series, (since, until) => context.go("content", { ...context.parameters, since, until }));
   if (told.estimated) parts[0].append(el("span", {}, "bars estimated from the indexes"));
-  return parts;
+  return [...parts, omission];
 }
 
 // The parameters of the request `table` for what the address selects.
@@ -74,20 +76,20 @@ class Reader {
       if (told.rows.length) soon = Date.now() - begun;
       this.rows = this.rows.concat(told.rows);
       this.next = told.next;
-      this.learn(told.accounts);
+      this.learn(told);
       for (const warning of told.warnings) this.notices.set(warning, notice(warning));
-      if (told.verdict !== "clean" && told.verdict !== "torn") {
-        this.notices.set("gaps", gaps(context, told)).set("effect", notice("The missing events may have deleted " +
-          "some of these records, or hidden their accounts. Do not publish them."));
-      }
       const root = told.rows.find((row) => row.uri === selection.thread && row.kind === "create");
       if (root) selection.since = Math.max(0, root.witnessed_at - threadMarginUs);
       progress(told);
     }
   }
 
-  learn(accounts) {
-    for (const one of accounts) this.accounts.set(one.did, { ...this.accounts.get(one.did), ...one });
+  learn(told) {
+    for (const one of told.accounts) this.accounts.set(one.did, { ...this.accounts.get(one.did), ...one });
+    if (told.verdict !== "clean" && told.verdict !== "torn") {
+      this.notices.set("gaps", gaps(this.context, told)).set("effect", notice("The missing events may have deleted " +
+        "some of these records, or hidden their accounts. Do not publish them."));
+    }
   }
 
   // A handle or status may be much older than the rows, so this can take much longer than they did.
@@ -96,7 +98,7 @@ class Reader {
       .filter((did) => /^did:[\w.:%-]{1,80}$/.test(did));
     while (dids.length) {
       const did = dids.splice(0, 64); // within the limits on the length of an address
-      this.learn((await this.context.api.ask("accounts", { did }, { signal: this.context.signal })).accounts);
+      this.learn(await this.context.api.ask("accounts", { did }, { signal: this.context.signal }));
     }
   }
 }
@@ -166,9 +168,9 @@ async function showRows(context, list) {
     });
     more.hidden = !reader.next;
     status.textContent = reader.next ? `The newest ${found()}.` : reader.rows.length ? `${found()} in all.` : `No ${name} match.`;
-    const known = JSON.stringify([...reader.accounts]);
+    const known = JSON.stringify([reader.notices.size, ...reader.accounts]);
     await reader.readAccounts(before);
-    if (known !== JSON.stringify([...reader.accounts])) draw();
+    if (known !== JSON.stringify([reader.notices.size, ...reader.accounts])) draw();
   };
   more.addEventListener("click", () => read().catch((error) => list.append(problem(error))));
   await read();

@@ -77,7 +77,7 @@ Json summarize_jobs(const JobTable& table, const ErrorLog& errors, const QueuePo
   for (std::size_t i = 0; i < table.size(); ++i) {
     const Job& job = table.jobs()[i];
     JobGroup& queue = count_job(queues[job.queue], job);
-    // A task that gives up fails, and is then cancelled.
+    // A task that gives up with very many attempts left fails, and is then cancelled.
     const bool gave_up = job.state == JobState::cancelled && job.diagnostic != 0;
     // Without an owner, a scheduled job stays so after it has become due.
     if (job.state == JobState::available || job.state == JobState::scheduled) {

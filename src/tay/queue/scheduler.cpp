@@ -146,6 +146,9 @@ bool Scheduler::follows_clock(const std::string& id, const Entry& entry,
                       2 * k_declaration_lag_ms));
   }
   const std::uint64_t old_start = noted[1];
+  if (old_start == k_nil) {
+    return false;  // this is the first start that the schedule is given
+  }
   const std::uint64_t old_now = noted[2];
   const std::uint64_t tolerance =
       std::clamp(distance(now, old_now) / 2, k_declaration_lag_ms, k_clock_jitter_ms);
@@ -228,7 +231,7 @@ Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinit
   fields.set("definition", Json::raw(value_json(map))).set("next_at", *first);
   VARVE_TRY(record(Schema2Type::schedule_registered, id, now, std::move(fields)));
   entries_.insert_or_assign(id, std::move(entry));
-  note_start(id, definition.start_at_ms);
+  note_start(id, definition.start_at_ms.value_or(k_nil));
   has_problems_to_report_ = true;
   check_at_ = std::min(check_at_, *first);
   return info(id);

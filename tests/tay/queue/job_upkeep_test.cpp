@@ -167,6 +167,18 @@ TEST_F(Upkeep, AStartThatFollowsTheClockLeavesAScheduleAlone) {
   }
 }
 
+TEST_F(Upkeep, TheFirstStartOfAnExistingScheduleCounts) {
+  open();
+  ScheduleDefinition rule = each_minute();
+  rule.cron = "";
+  rule.every_ms = k_day_ms;
+  rule.start_at_ms.reset();
+  ASSERT_TRUE(store->schedule("s", rule));
+  jobs_after(7'000'000'000);
+  rule.start_at_ms = now_ms() + k_day_ms + 1;
+  EXPECT_EQ(store->schedule("s", rule).value().next_at_ms, rule.start_at_ms);
+}
+
 TEST_F(Upkeep, AJobMadeUnderAWrongClockLeavesTheEarlierDueTimesToRun) {
   open();
   ASSERT_TRUE(store->schedule("s", each_minute()));

@@ -73,7 +73,8 @@ class SqliteExport final : public Exporter {
     auto notes = provenance(job_);
     notes[k_all_rows] = std::to_string(summary_.rows);
     notes["varve.verdict"] = to_text(summary_.verdict);
-    return file_->finish(notes, typed_table_);
+    VARVE_TRY(file_->finish(notes, typed_table_));
+    return job_.file->refuse_sqlite_journal();
   }
 
  private:

@@ -114,7 +114,8 @@ Result<void> write_sqlite_result(const ResultTable& table, const ResultNotes& no
     VARVE_ASSIGN(Batch part, table.part(number));
     VARVE_TRY(file->consume(std::move(part)));
   }
-  return file->finish(notes);
+  VARVE_TRY(file->finish(notes));
+  return out.refuse_sqlite_journal();
 }
 
 }  // namespace

@@ -213,6 +213,20 @@ Error StagedOutput::explain(Error error, const std::string& output) {
   return output::explain_full_output(std::move(error), *directory_, file_.file(), output, total);
 }
 
+Result<void> StagedOutput::refuse_sqlite_journal() const {
+  for (const char* const ending : {"-wal", "-journal"}) {
+    std::byte first{};  // SQLite empties or zeroes a journal that it has finished with
+    const auto journal = directory_->open_file(name_ + ending, io::OpenMode::read);
+    if (journal && (*journal)->read_at({&first, 1}, 0) && first != std::byte{}) {
+      return fail(ErrorCode::locked, "sqlite-journal",
+                  "this journal of the old database would corrupt the new one; close the programs "
+                  "that use the database, and delete the journal if it remains",
+                  (*journal)->path());
+    }
+  }
+  return {};
+}
+
 Result<void> StagedOutput::publish() {
   VARVE_ASSERT(buffer_.empty() && !full_disk_);
   VARVE_TRY(file_.publish(name_, force_ ? io::Replace::yes : io::Replace::no));

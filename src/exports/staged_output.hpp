@@ -39,6 +39,8 @@ class StagedOutput final : public output::ByteSink {
   Result<void> flush();
   // Whether publish() would take the place of an old file.
   bool replaces() const;
+  // Fails if SQLite would apply the journal of an earlier database to the published file.
+  Result<void> refuse_sqlite_journal() const;
   // Compares the file with what write() was given in this run. Call flush() first.
   Result<void> read_back();
   // Adds to an out-of-space error how many bytes to free for `output`.

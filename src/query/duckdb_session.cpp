@@ -138,7 +138,10 @@ Result<void> DuckdbSession::open(std::string_view statement, std::string_view ex
   add_duckdb_text_functions(database_->connection());
   if (may_name(statement, "icontains")) {  // as in SQLite, a number or a list is searched as text
     VARVE_TRY(database_->run(
-        "CREATE TEMP MACRO icontains(a, b) AS system.main.icontains(a::VARCHAR, b::VARCHAR)"));
+        "CREATE TEMP MACRO icontains(a, b) AS CASE "
+        "WHEN typeof(a) = 'BLOB' THEN varve_icontains_blob(a::BLOB, b::VARCHAR) "
+        "WHEN typeof(a) LIKE '%]' THEN system.main.icontains(to_json(a)::VARCHAR, b::VARCHAR) "
+        "ELSE system.main.icontains(a::VARCHAR, b::VARCHAR) END"));
   }
   VARVE_TRY(add_tables(statement, extra_columns));
   // A DuckDB without its ICU extension has no such setting and uses UTC.

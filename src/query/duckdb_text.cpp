@@ -2,6 +2,7 @@
 #include "query/duckdb_text.hpp"
 
 #include <new>
+#include <tuple>
 
 #include "encoders/parquet/duckdb_database.hpp"
 #include "query/text_search.hpp"
@@ -39,10 +40,13 @@ void fill_text_results(DuckdbHandle info, DuckdbHandle chunk, DuckdbHandle out) 
 void add_duckdb_text_functions(DuckdbHandle connection) {
   DuckdbHandle text = duckdb().create_logical_type(output::k_duckdb_text);
   DuckdbHandle boolean = duckdb().create_logical_type(output::k_duckdb_boolean);
-  for (const bool searches : {false, true}) {
+  DuckdbHandle bytes = duckdb().create_logical_type(output::k_duckdb_bytes);
+  for (const auto& [name, subject, searches] :
+       {std::tuple("casefold", text, false), std::tuple("icontains", text, true),
+        std::tuple("varve_icontains_blob", bytes, true)}) {
     DuckdbHandle function = duckdb().create_scalar_function();
-    duckdb().scalar_function_set_name(function, searches ? "icontains" : "casefold");
-    duckdb().scalar_function_add_parameter(function, text);
+    duckdb().scalar_function_set_name(function, name);
+    duckdb().scalar_function_add_parameter(function, subject);
     if (searches) {
       duckdb().scalar_function_add_parameter(function, text);
     }
@@ -52,6 +56,7 @@ void add_duckdb_text_functions(DuckdbHandle connection) {
     duckdb().register_scalar_function(connection, function);
     duckdb().destroy_scalar_function(&function);
   }
+  duckdb().destroy_logical_type(&bytes);
   duckdb().destroy_logical_type(&text);
   duckdb().destroy_logical_type(&boolean);
 }

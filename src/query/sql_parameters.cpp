@@ -10,10 +10,27 @@
 #include "base/in_quotes.hpp"
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
+#include "varve/json.hpp"
 
 namespace varve::query {
 
 namespace {
+
+struct JsonConstant {
+  Json operator()(std::monostate) const { return {}; }
+  Json operator()(const auto& plain) const { return plain; }
+  Json operator()(SqlParameter::Time time) const { return time.microseconds; }
+  Json operator()(const SqlParameter::Bytes& value) const {
+    return Json::object().set("$bytes", base::to_base64(base::as_bytes(value.bytes)));
+  }
+  Json operator()(const SqlParameter::List& list) const {
+    Json out = Json::array();
+    for (const SqlParameter& element : list) {
+      out.push(std::visit(*this, element.value));
+    }
+    return out;
+  }
+};
 
 struct SqlConstant {
   bool duckdb = false;
@@ -33,7 +50,7 @@ struct SqlConstant {
   // DuckDB has many forms of quoting, and edits a statement before it parses it. So it gets text as
   // hexadecimal digits, except for dates, which it converts only from a plain literal.
   std::string operator()(const std::string& text) const {
-    if (duckdb ? text.find_first_not_of("0123456789 +-:.TZ") == std::string::npos
+    if (duckdb ? text.find_first_not_of("0123456789 +-:.TZUC") == std::string::npos
                : !text.contains('\0')) {
       return base::in_quotes(text, '\'');
     }
@@ -51,7 +68,9 @@ struct SqlConstant {
                                    : fmt::format("varve_time('{}us')", time.microseconds);
   }
   std::string operator()(const SqlParameter::List& list) const {
-    return (duckdb ? "list_value(" : "json_array(") + elements(list) + ")";
+    // SQLite's json_array() takes few arguments, and rounds them.
+    return duckdb ? "list_value(" + elements(list) + ")"
+                  : "json(" + (*this)(JsonConstant()(list).text()) + ")";
   }
   std::string elements(const SqlParameter::List& list) const {
     std::string out;

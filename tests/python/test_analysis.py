@@ -198,6 +198,43 @@ class Files(unittest.TestCase):
             alone = run(*export, "--table", name).stdout
             self.assertEqual((out / f"{name}.csv").read_text("utf-8"), alone)
 
+    @unittest.skipUnless("duckdb" in ENGINES, "DuckDB's library is absent")
+    def test_several_tables_do_not_go_inside_a_dataset(self):
+        out = scratch() / "posts"
+        export = "export", PATH, "--partition-by=day", "--table=posts"
+        run(*export, "-o", out)
+        run(*export, "--table=likes", "-o", out, code=64)
+        self.assertFalse((out / "likes").exists())
+        run(*export, "--table=likes", "-o", out.parent)
+
+    def test_a_database_is_not_published_beside_the_journal_of_another(self):
+        for words in ("sql", PATH, "select 1"), ("export", PATH, "--table=posts"):
+            for mode, code in ("wal", 75), ("persist", 0):
+                out = scratch() / "a.db"
+                with contextlib.closing(sqlite3.connect(out)) as old:
+                    old.executescript(f"pragma journal_mode={mode}; create table mine (a)")
+                    inode = out.stat().st_ino
+                    run(*words, "-o", out, "--force", code=code)
+                    self.assertEqual(out.stat().st_ino == inode, code != 0)
+                run(*words, "-o", out, "--force")
+
+
+class Values(unittest.TestCase):
+    def test_only_a_plain_decimal_becomes_a_number(self):
+        for value in 0.5, -2.25, "007.5", "2026.", "1.0e999":
+            self.assertEqual(sql(PATH, "sqlite", f"--param=v={value}", "select :v"), [(value,)])
+
+    def test_a_long_list_arrives_exactly(self):
+        values = [*range(200), 2**62, 0.12345678901234568, "it's", None]
+        rows = varve.open(PATH).sql("select value from json_each(?)", [values])
+        self.assertEqual([row["value"] for row in rows], values)
+
+    @unittest.skipUnless("duckdb" in ENGINES, "DuckDB's library is absent")
+    def test_a_search_does_not_see_how_duckdb_escapes_a_value(self):
+        statement = """select icontains(encode('Über'), 'über'), icontains(unhex('00ff'), 'x00'),
+            icontains(['l''été'], 'L''É'), icontains('Über', 'ü'), icontains(123, 2)"""
+        self.assertEqual(sql(PATH, "duckdb", statement), [(1, 0, 1, 1, 1)])
+
 
 class Sqlite(unittest.TestCase):
     def test_sorts_and_sets_spill_only_beyond_the_memory_limit(self):

@@ -8,6 +8,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
+#include "exports/dataset_directory.hpp"
 #include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
 #include "terminal/numbers.hpp"
@@ -182,6 +183,12 @@ Result<int> export_tables(Session& session, const std::string& path,
     outputs[table].assign(directory).append(table).append(ending);
   }
   io::FileSystem& files = session.context().files;
+  if (output::read_dataset_summary(files, directory)) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                "this directory is the dataset of one table; move it to DIRECTORY/TABLE, and pass "
+                "that DIRECTORY",
+                options.output);
+  }
   if (!session.has("plan")) {
     VARVE_TRY(files.make_directories(directory));
   }

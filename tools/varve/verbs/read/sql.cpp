@@ -78,7 +78,10 @@ query::SqlParameter typed_parameter(const std::string& text) {
   }
   double real = 0;
   const char* const end = text.data() + text.size();
-  if (text.contains('.') && std::from_chars(text.data(), end, real).ptr == end) {
+  const auto read = std::from_chars(text.data(), end, real);
+  const bool is_padded = text.starts_with('0') && !text.starts_with("0.");
+  if (text.contains('.') && !text.ends_with('.') && !is_padded && read.ptr == end &&
+      read.ec == std::errc()) {
     return {real};
   }
   const bool quoted = text.size() > 1 && text.starts_with('\'') && text.ends_with('\'');

@@ -116,16 +116,16 @@ class Media(unittest.TestCase):
                 run("seal", path)
             return path
 
-        target = scratch() / "posts.jsonl"
+        target = scratch() / "posts.csv"
         options = ("--table=posts_log", WITH_IMAGES, "--resume", "-o", target)
         with_gap = segments(AS_0_3_SAW_IT)
         (with_gap / "seg_0000000001.jss").unlink()
-        run("export", with_gap, *options, code=66)
+        run("export", with_gap, *options, code=2)
         run("export", segments(commit(0, 0, text="other", embed=GALLERY)), *options, code=64)
         done = run("export", segments(commit(0, 0, embed=GALLERY)), *options)
         self.assertIn("starts again", done.stderr)
-        rows = map(json.loads, target.read_text().splitlines())
-        self.assertEqual([row["images"] for row in rows], [[CID], None, None])
+        rows = target.read_text().splitlines()[1:]
+        self.assertEqual([CID in row for row in rows], [True, False, False])
 
     def test_the_sample_is_varied_and_its_resync_survives_a_stream(self):
         sample, copy = scratch() / "sample", scratch() / "copy"

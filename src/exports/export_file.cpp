@@ -112,7 +112,7 @@ class FileExport {
     if (!summary && stopped_at_gap_) {
       VARVE_TRY(sink.keep());
     }
-    if (sink.differed() && plan_.from && lacks_only_galleries(job_.view, request_, *plan_.from)) {
+    if (sink.differed() && is_from_before_galleries()) {
       job_.observer.warn(
           "the export starts again, because release 0.3 left out the images of galleries");
       return fail(ErrorCode::invalid_argument, k_corrected_since, "the partial export is outdated");
@@ -135,6 +135,14 @@ class FileExport {
   }
 
  private:
+  bool is_from_before_galleries() const {
+    ScanRequest read = request_;
+    if (scan_) {  // its own columns are in the digest too
+      model::CursorMaker(job_.format, job_.view.schema(Face::log)).add_columns(read);
+    }
+    return plan_.from && lacks_only_galleries(job_.view, read, *plan_.from);
+  }
+
   // The scan has reported them as damage, and read past them.
   void note_holes() const {
     const model::LogExtent extent = model::read_extent(job_.view).value_or(model::LogExtent());

@@ -8,6 +8,7 @@
 #include "exports/dataset_columns.hpp"
 #include "exports/dataset_deletes.hpp"
 #include "exports/dataset_directory.hpp"
+#include "exports/dataset_growth.hpp"
 #include "exports/dataset_hidden.hpp"
 #include "exports/dataset_rebuild.hpp"
 #include "exports/dataset_rows.hpp"
@@ -17,7 +18,6 @@
 #include "exports/export_typed.hpp"
 #include "exports/output_file.hpp"
 #include "model/table_options.hpp"
-#include "exports/dataset_growth.hpp"
 
 namespace varve::exports {
 

@@ -133,9 +133,10 @@ class SeriesBackup {
     whole.threads = request_.threads;
     FindingList findings;
     VARVE_ASSIGN(const VerifyReport report, view->verify(whole, findings));
-    const bool lost =
-        std::ranges::count(findings.findings(), "committed-end-ahead", &Finding::code) != 0;
-    if (report.verdict == Verdict::clean || (report.verdict == Verdict::torn && !lost)) {
+    const bool lost = std::ranges::any_of(findings.findings(), [](const Finding& finding) {
+      return finding.code == "committed-end-ahead" || finding.code == "early-end";
+    });
+    if (!lost && (report.verdict == Verdict::clean || report.verdict == Verdict::torn)) {
       return {};
     }
     return fail(report.verdict == Verdict::unknown ? ErrorCode::unsupported : ErrorCode::damaged,

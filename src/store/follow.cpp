@@ -34,8 +34,9 @@ class NewFindings final : public FindingSink {
  public:
   explicit NewFindings(FindingSink& next) : next_(next) {}
   void add(Finding finding) override {
-    // The end of a live log is not yet whole; the next look tells.
-    if (finding.severity == Severity::error && finding.verdict == Verdict::torn) {
+    // The end of a live log is not yet whole; the next look tells. Durable records are not late.
+    if (finding.severity == Severity::error && finding.verdict == Verdict::torn &&
+        finding.code != "committed-end-ahead") {
       return;
     }
     if (told_.size() < k_most && told_.emplace(finding.file, finding.offset, finding.code).second) {

@@ -208,6 +208,23 @@ class Routine(unittest.TestCase):
             self.varve("salvage", name, "--replace", code=2)
             self.assertEqual(self.numbers("cat", name), live)
 
+    def test_lost_records_of_a_closed_segment_shift_no_number(self):
+        for first, offset, length, intact in ((3, 3048, 7200, 10), (3, 0, 10200, 10),
+                                              (0, 0, 10200, 10), (3, 3500, 2000, 6)):
+            name = f"closed-{first}-{offset}"
+            self.zeroed(name, first, offset, length)
+            with varve.LogReader(name) as reader:
+                self.assertRaises(varve.Error, reader.read_batch, first)
+                self.assertEqual(reader.skip_damage(first), intact)
+            rows = map(json.loads, self.varve("cat", name, "--numbers", code=2).splitlines())
+            self.assertEqual([row["number"] for row in rows], list(range(intact, 55)))
+            self.varve("verify", name, code=2)
+            self.varve("backup", name, "--into", "b", code=2)
+            self.varve("salvage", name, "--replace", code=2)
+            numbers = self.numbers("cat", name)
+            self.assertEqual(len(numbers), 55 - intact)
+            self.assertGreater(numbers[0], 55)
+
     def test_a_log_that_ends_among_dropped_records_has_lost_durable_ones(self):
         self.zeroed("short", 53, 1016, 4100)
         self.assertIn("committed-end-ahead", self.varve("verify", "short", code=1))

@@ -15,6 +15,7 @@
 #include "arena/read/log_rows.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/read/lost_frames.hpp"
+#include "arena/read/planned_end.hpp"
 #include "arena/read/position.hpp"
 #include "arena/read/record_index.hpp"
 #include "base/reasons.hpp"
@@ -137,6 +138,7 @@ class LogWalkBase {
     context_ = &context;
     last_seq_.reset();
     index_ = std::exchange(skipped_in_segment_, 0);
+    recount(context, 0);
     run_first_ = number_;
   }
   Result<void> apply_durable_option(const StoreMap& map, const OpenOptions& opened,
@@ -157,6 +159,9 @@ class LogWalkBase {
       VARVE_ASSIGN(const LostFrames lost, count_lost_frames(context.image, damage, last_seq_));
       number_ += lost.count;
       ++index_;
+      if (!lost.exact && !std::exchange(is_uncounted_, true) && damage.resume) {
+        recount(context, *damage.resume);
+      }
     }
     findings_.add(std::move(finding));
     run_first_ = number_;
@@ -165,12 +170,24 @@ class LogWalkBase {
   Result<void> end(const SegmentContext&, const SegmentEnd&, TailScanner&) { return {}; }
   void early_end(Finding finding) {
     if (finding.severity == Severity::error) {
+      is_uncounted_ = true;
       summary_.verdict = worse(summary_.verdict, finding.verdict);
     }
     findings_.add(std::move(finding));
   }
 
  protected:
+  // After a loss of unknown size, takes the number that a LogReader gives the record at this
+  // offset.
+  void recount(const SegmentContext& context, std::uint64_t offset) {
+    if (is_uncounted_) {
+      const std::uint64_t dropped = context.map.start.ordinal;
+      const auto ordinal = ordinal_at(context.map, {context.file().number, offset});
+      number_ = std::max(number_ + dropped, ordinal.value_or(0)) - dropped;
+      is_uncounted_ = offset != 0;  // so a segment is counted at most twice
+    }
+  }
+
   Result<void> accept(std::span<const PlannedFrame> frames) {
     if (frames.empty()) {
       return {};
@@ -187,6 +204,7 @@ class LogWalkBase {
   }
 
   bool durable_ = false;
+  bool is_uncounted_ = false;
   std::optional<std::uint32_t> last_seq_;  // in this segment
   bool strict_;
   ScanSummary& summary_;

@@ -128,6 +128,11 @@ Result<std::vector<Finding>> end_findings(const SegmentContext& segment, const S
   }
   if (auto finding = early_end_finding(segment, end.offset)) {
     VARVE_ASSIGN(const bool planned, is_planned_end(segment, end));
+    if (!planned && has_lost_its_end(segment, end)) {
+      finding->severity = Severity::error;
+      finding->verdict = Verdict::damaged;
+      finding->message = "this segment has lost its last records";
+    }
     if (!planned) {
       out.push_back(*std::move(finding));
     }

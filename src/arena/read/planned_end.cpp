@@ -3,6 +3,9 @@
 
 #include <algorithm>
 
+#include "arena/read/position.hpp"
+#include "arena/read/record_index.hpp"
+
 namespace varve::arena {
 
 namespace {
@@ -45,6 +48,26 @@ Result<bool> is_planned_end(const SegmentContext& segment, const SegmentEnd& end
     return true;
   }
   return ends_with_seq(segment.image, end.offset, first.header.seq - 1);
+}
+
+std::optional<std::uint64_t> ordinal_at(const StoreMap& map, LogPlace place) {
+  if (!map.store_is_arena) {
+    return std::nullopt;
+  }
+  RecordIndex index;
+  index.load(*map.arena, generation_id(map.live_name), map.segments.size());
+  const auto mark = index.seek({*map.live, map.geometry, map.segments.back().number},
+                               RecordIndex::at_place(place), map.start);
+  return mark && mark->place == place ? std::optional(mark->ordinal) : std::nullopt;
+}
+
+bool has_lost_its_end(const SegmentContext& segment, const SegmentEnd& end) {
+  const std::uint64_t live_start = segment.image.live_start();
+  if (live_start != 0 && end.offset <= live_start && end.kind != SegmentEnd::Kind::marker) {
+    return true;
+  }
+  const auto here = ordinal_at(segment.map, {segment.file().number, end.offset});
+  return here && here < ordinal_at(segment.map, {segment.file().number + 1, 0});
 }
 
 }  // namespace varve::arena

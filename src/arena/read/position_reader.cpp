@@ -299,7 +299,7 @@ Result<std::optional<Record>> PositionReader::investigate(Position position, boo
     }
     const SegmentContext segment{map_, place.segment, *image};
     const RunEnd at{unit.kind, place.offset, unit.header, unit.fault};
-    if (unit.kind != UnitKind::marker) {
+    if (unit.kind != UnitKind::marker && (place != map_.start.place || segment.is_final())) {
       VARVE_TRY(require_boundary(*image, position, place));
     }
     VARVE_TRY(unit.kind == UnitKind::invalid ? require_torn(segment, at)

@@ -46,9 +46,13 @@ Result<void> may_begin(const StoreMap& map) {
 
 void warn_of_durable_loss(const StoreMap& map, LogPlace end, WriteReport& report) {
   if (map.durable_end() > end) {
-    report.detail.set("warning", map.arena->path() +
-                                     ": the log ended too early, so durable records were lost and "
-                                     "their numbers will be used again; a backup may have them");
+    report.detail.set(
+        "warning", map.arena->path() +
+                       ": the log ended too early, so durable records were lost and "
+                       "their numbers will be used again; a backup may have them" +
+                       (map.start.place > end
+                            ? "; the records that remain were already dropped, and are read again"
+                            : ""));
   }
 }
 
@@ -196,10 +200,12 @@ Result<void> Journal::Impl::open() {
                                          {end, extended.size_bytes, plan.tail.next_seq},
                                          zero_ahead_bytes()));
   VARVE_TRY(writer->limit_segments(segment_shape()));
+  if (!opening.frames_behind_end) {
+    warn_of_durable_loss(map, end, opening.written);
+  }
   if (map.has_committed_end && !opening.frames_behind_end) {
     const auto update = committed_end_update(map, end);
     VARVE_TRY(writer->maintain_committed_end(!update));
-    warn_of_durable_loss(map, end, opening.written);
     if (update) {
       opening.written.actions.push_back(*update);
     }

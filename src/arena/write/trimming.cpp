@@ -319,7 +319,6 @@ Result<void> Journal::Impl::resume_numbers(LogPlace end, std::uint64_t last_segm
   }
   if (map.start.place > end) {
     // The log has lost durable records, and the note would hide those that take their place.
-    warn_of_durable_loss(map, end, opening.written);
     put_hint(*map.arena, Hint::lazy_start);  // names no generation
     VARVE_TRY(map.arena->remove_file(k_first_record_name));
     opening.written.actions.push_back(

@@ -58,7 +58,7 @@ TEST(ArenaShortSegments, LostRecordsAreNoPlannedEnd) {
   const std::string first = frame(crash_payload(0), 0);
   for (const std::string& left : {first, first + marker()}) {
     put(files, "/log/seg_0.bin", left);
-    EXPECT_EQ(verify(files, "/log").words(Severity::warning),
+    EXPECT_EQ(verify(files, "/log").words(Severity::error),
               fmt::format("early-end@{}", first.size()));
     const auto reader = LogReader::open(files, "/log").value();
     EXPECT_TRUE(reads_back(*reader, 0));

@@ -168,6 +168,7 @@ TEST_F(Upkeep, AStartThatFollowsTheClockLeavesAScheduleAlone) {
 }
 
 TEST_F(Upkeep, TheFirstStartOfAnExistingScheduleCounts) {
+  constexpr std::uint64_t k_day_ms = 86'400'000;
   open();
   ScheduleDefinition rule = each_minute();
   rule.cron = "";
@@ -175,7 +176,7 @@ TEST_F(Upkeep, TheFirstStartOfAnExistingScheduleCounts) {
   rule.start_at_ms.reset();
   ASSERT_TRUE(store->schedule("s", rule));
   jobs_after(7'000'000'000);
-  rule.start_at_ms = now_ms() + k_day_ms + 1;
+  rule.start_at_ms = static_cast<std::uint64_t>(environment.now_us() / 1000) + k_day_ms + 1;
   EXPECT_EQ(store->schedule("s", rule).value().next_at_ms, rule.start_at_ms);
 }
 

@@ -28,7 +28,13 @@ Result<WriteReport> add_to_series(Session& session, const Target& target,
   const Context& context = session.context();
   VARVE_TRY(
       store::keep_output_outside(context.formats, context.files, target.path, series.directory));
-  return store::backup_into(*target.format, context.files, target.path, series, request);
+  VARVE_ASSIGN(WriteReport report,
+               store::backup_into(*target.format, context.files, target.path, series, request));
+  if (const Json* const warning = report.detail.find("warning");
+      warning != nullptr && session.width() == terminal::k_pipe_width) {
+    session.warn_once(*warning->as_text());  // a cron job's report is often discarded
+  }
+  return report;
 }
 
 int run_backup(Session& session) {

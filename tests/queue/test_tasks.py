@@ -312,6 +312,28 @@ class Tasks(Application):
             self.assertIn("was discarded: KeyError: 'inside'", printed)
             self.assertEqual(self.notes() - before, {"left": 2, "shop.doomed,2,7,inside": 1})
 
+    def test_a_job_with_fewer_attempts_than_its_task_announces_its_failure(self):
+        self.write("shop.py", SHOP + HOOKS.replace("retries=1", "retries=0"))
+        self.script("-c", "import shop; shop.doomed.enqueue(7)")
+        self.write("shop.py", SHOP + HOOKS)
+        self.worker()
+        until(lambda: "shop.doomed,1,7,inside" in self.notes())
+        self.await_log("attempt 1 of 1, and will not be retried")
+
+    def test_a_context_sees_a_bad_result_and_a_late_one(self):
+        app, seen = self.shop.app, []
+
+        @app.around
+        def session():
+            stack = contextlib.ExitStack()
+            stack.push(lambda kind, *_: seen.append(kind))
+            return stack
+
+        with app.testing(eager=True):
+            app.task(name="bad", retries=3)(lambda: {1}).enqueue()
+            app.task(name="late", timeout=0.001)(lambda: time.sleep(0.01)).enqueue()
+        self.assertEqual(seen, [TypeError, TimeoutError])
+
     def test_a_context_can_fail_an_attempt_or_suppress_its_exception(self):
         async def lookup():
             raise KeyError

@@ -410,6 +410,7 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
     const auto lost = engine_.errors().find_times(NoteType::lost_workers, job.id);
     run.lost_workers = lost.empty() ? 0 : lost.front();
     fields.set("inserted_at", job.inserted_at_ms)
+        .set("max_attempts", job.definition.max_attempts)
         .set("interrupted", interrupted)
         .set("alone", run.lost_workers >= k_max_lost_workers);
   }

@@ -227,6 +227,8 @@ class App:
             raise ValueError("give either at_most_once or retries")
         if cron is not None and every is not None:
             raise ValueError("give either cron or every")
+        if cron is None and timezone != "UTC":
+            raise ValueError("timezone applies only to cron")
         schedule: Message | None = None if cron is None else {"cron": cron, "timezone": timezone}
         if every is not None:
             schedule = {"every": {"seconds": milliseconds("every", every) / 1000}}
@@ -255,9 +257,10 @@ class App:
 
     def around(self, context: _Context) -> _Context:
         """Runs every attempt of a job inside `with context():`. The first one is outermost."""
-        if not callable(context) or inspect.isgeneratorfunction(context):
-            raise TypeError("around takes a function that returns a context manager; a generator "
-                            "needs @contextlib.contextmanager")
+        if (not callable(context) or inspect.isgeneratorfunction(context)
+                or inspect.isasyncgenfunction(inspect.unwrap(context))):
+            raise TypeError("around takes a function that returns a synchronous context manager; "
+                            "a generator needs @contextlib.contextmanager")
         self._contexts.append(context)
         return context
 

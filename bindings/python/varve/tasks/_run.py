@@ -44,6 +44,7 @@ class CurrentJob(NamedTuple):
     inserted_at: int  # milliseconds since 1970
     interrupted: bool = False  # a crash cut off the previous run, which may have done its work
     task: str = ""  # its name
+    max_attempts: int = 1  # the lower of the job's limit and the task's
 
 
 _current: contextvars.ContextVar[CurrentJob | None] = contextvars.ContextVar("job", default=None)
@@ -83,23 +84,26 @@ def _announce_failure(task: Task[Any, Any], job: CurrentJob, arguments: Message,
 def run(task: Task[Any, Any], job: CurrentJob, arguments: Message,
         complete: Callable[[Awaitable[Any]], Any]) -> tuple[str, Message]:
     """Returns the type and the members of the report. `complete` runs a coroutine to its end."""
-    job = job._replace(task=task.name)
-    token, began, returned = _current.set(job), time.monotonic(), False
+    token, began, has_bad_result = _current.set(job), time.monotonic(), False
     try:
         if task._at_most_once and (job.interrupted or job.attempt > 1):
-            raise GiveUp("an earlier run was cut off and may have done its work; check that, "
-                         "and retry the job if it has not")
+            raise GiveUp("an earlier run was cut off and may have done its work, or still be doing "
+                         "it; restart the workers, check that, and retry the job if it has not")
         result = None  # if a context suppresses an exception
         with contextlib.ExitStack() as contexts:
             for context in task._app._contexts:
                 contexts.enter_context(context())
             called = task._call(dict(arguments))
-            result = (complete(asyncio.wait_for(called, task._timeout_ms / 1000))
-                      if inspect.isawaitable(called) else called)
-        returned = True  # the work is done, so a bad result must not repeat it
-        check_json("the result", result)
-        if len(encode(result)) > _MAX_RESULT_BYTES:
-            raise ValueError("the result exceeds 512 KiB of JSON")
+            if inspect.isawaitable(called):
+                called = complete(asyncio.wait_for(called, task._timeout_ms / 1000))
+            # The contexts see these failures too, so that they can roll back.
+            if time.monotonic() - began > task._timeout_ms / 1000:
+                raise TimeoutError("the function returned after its timeout")
+            has_bad_result = True  # the work is done, so that must not repeat it
+            check_json("the result", called)
+            if len(encode(called)) > _MAX_RESULT_BYTES:
+                raise ValueError("the result exceeds 512 KiB of JSON")
+            result, has_bad_result = called, False
     except RetryLater as later:
         log.info("job %s (%s) runs again in %g s", job.id, task.name, later.delay_ms / 1000)
         wait = max(later.delay_ms, 1)  # the server distinguishes runs by their start times
@@ -107,9 +111,9 @@ def run(task: Task[Any, Any], job: CurrentJob, arguments: Message,
     except KeyboardInterrupt:
         raise
     except BaseException as error:
-        last = returned or isinstance(error, GiveUp) or job.attempt > task._retries
+        last = has_bad_result or isinstance(error, GiveUp) or job.attempt >= job.max_attempts
         log.exception("job %s (%s) failed in attempt %d of %d, %s", job.id, task.name, job.attempt,
-                      task._retries + 1, "and will not be retried" if last else "and is retried")
+                      job.max_attempts, "and will not be retried" if last else "and is retried")
         if last:
             _announce_failure(task, job, arguments, error, complete)
         return "failed", {"error": _describe(error), "last": last}

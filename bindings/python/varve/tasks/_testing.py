@@ -70,9 +70,10 @@ class MemoryQueue:
             job.attempt += job.state != "retryable"
             job.state = "executing"
             # As in a worker, the task does not see the context of a web request.
+            current = CurrentJob(job.id, job.queue, job.attempt, job.inserted_at, False, task.name,
+                                 task._retries + 1)
             kind, report = contextvars.Context().run(
-                run, task, CurrentJob(job.id, job.queue, job.attempt, job.inserted_at),
-                _stored(job.args), _complete)
+                run, task, current, _stored(job.args), _complete)
             if kind == "succeeded":
                 job.state, job.result = "completed", _stored(report["result"])
             elif "keep_attempt" in report:

@@ -107,7 +107,8 @@ class Worker:
                  loop: asyncio.AbstractEventLoop) -> bytes:
         task = self._find_task(order["task"])
         job = CurrentJob(order["job_id"], order["queue"], order["attempt"], order["inserted_at"],
-                         order["interrupted"])
+                         order["interrupted"], task.name,
+                         min(order["max_attempts"], task._retries + 1))
         names = {key: order[key] for key in ("execution_id", "reservation_id")}
         self._take_turn(slot, order["alone"], task._timeout_ms / 1000)
         connection.send([frame("started", **names, **task._terms(job.attempt))])

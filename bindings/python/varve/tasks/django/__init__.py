@@ -149,8 +149,7 @@ class Backend(_BaseTaskBackend):
         except RetryLater:
             raise
         except BaseException as error:
-            retries = self.find_task(task.module_path)._retries
-            if isinstance(error, GiveUp) or current.attempt > retries:
+            if isinstance(error, GiveUp) or current.attempt >= current.max_attempts:
                 last = _describe(error)
                 announce_end(None, state="discarded",
                              last_error={**last, "message": last["type"] + ": "})

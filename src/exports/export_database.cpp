@@ -144,7 +144,9 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
     if (lacks_accounts || run_.must_reconcile ||
         std::ranges::count(needs, nothing) != std::ssize(needs)) {
       run_.counters.loading = 1;
+      is_refreshing_ = std::ranges::count(needs, new_columns) != 0;
       VARVE_TRY(load(needs, lacks_accounts, place.has_value()));
+      is_refreshing_ = false;
     }
     VARVE_ASSIGN(const auto unconfirmed, writer_.unconfirmed_accounts());
     for (const std::string& did : unconfirmed) {
@@ -376,14 +378,15 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
              .second) {
       return;  // the end of a growing log, or what another pass of a load has met
     }
-    // Reconciling would delete the rows that the damage hides.
-    if (finding.severity == Severity::error && source_.allow_gap && !run_.must_reconcile) {
+    // Rewriting rows would undo the changes that the damage hides.
+    const bool may_skip = !run_.must_reconcile && !is_refreshing_;
+    if (finding.severity == Severity::error && source_.allow_gap && may_skip) {
       run_.verdict = worse(run_.verdict, finding.verdict);
       note_gap(fmt::format("{} is unreadable at offset {}", finding.file, finding.offset));
     } else if (finding.severity == Severity::error) {
       settle(fail(error_code(finding.verdict), finding.code,
                   std::string("the export stopped before the damage; repair the archive") +
-                      (run_.must_reconcile ? "" : ", or pass --allow-gap to skip the damaged rows"),
+                      (may_skip ? ", or pass --allow-gap to skip the damaged rows" : ""),
                   source_.path));
     } else if (finding.code == model::k_recorded_gap && run_.counters.loading != 0) {
       gaps_.insert(finding.message);
@@ -406,6 +409,7 @@ class DatabaseSession final : private store::FollowOutput, private FindingSink {
   DatabaseClock::time_point polled_at_ = DatabaseClock::now();
   bool ends_in_resync_ = true;   // until a change shows otherwise
   bool in_transaction_ = false;  // it stays set if one fails
+  bool is_refreshing_ = false;   // a load is adding columns to existing rows
   Result<void> outcome_;
 };
 

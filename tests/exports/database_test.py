@@ -288,6 +288,18 @@ class AnyDatabase:
         self.export()
         self.expect_model()
 
+    def test_a_new_column_does_not_undo_changes_that_damage_hides(self):
+        for event in commit(0, 0), commit(0, 0, kind="delete"), commit(1, 0):
+            self.append(event, seal=True)
+        self.export()
+        segment = self.feed / "seg_0000000001.jss"
+        intact = segment.read_bytes()
+        corrupt = intact[:290] + b"XXXX" + intact[294:]
+        for harm in (lambda: segment.write_bytes(corrupt), segment.unlink):
+            harm()
+            self.export("--columns", "*,images", "--allow-gap", code=2)
+            self.assertEqual(self.posts(), self.model())
+
     def test_it_runs_as_a_service(self):
         manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self.addCleanup(manager.close)

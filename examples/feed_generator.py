@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""A Bluesky feed of posts about cats, from the database that `varve export --follow` keeps.
+"""A Bluesky feed of posts about rivers, from the database that `varve export --follow` keeps.
 
 feed_generator.py DATABASE HOSTNAME FEED_URI ADDRESS:PORT
 """
@@ -14,7 +14,7 @@ import urllib.parse
 DATABASE, HOSTNAME, FEED, LISTEN = sys.argv[1:]
 # A client may claim a future time, and a resync delivers old posts today.
 TIME = "min(coalesce(created_at, witnessed_at), witnessed_at)"
-TOPIC = "' ' || lower(text) || ' ' glob '*[^a-z]cat[^a-z]*' and reply_parent_uri is null"
+TOPIC = "' ' || lower(text) || ' ' glob '*[^a-z]river[^a-z]*' and reply_parent_uri is null"
 PAGE = f"""select {TIME}, uri from active_posts
            where {TOPIC} and {TIME} <= :time and ({TIME} < :time or uri < :uri)
            order by 1 desc, 2 desc limit :limit"""
@@ -64,7 +64,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 # The index has only the feed's posts. Drop it when you change TOPIC.
-query(f"create index if not exists cat_feed on posts ({TIME}, uri) where {TOPIC}")
+query(f"create index if not exists river_feed on posts ({TIME}, uri) where {TOPIC}")
 address, port = LISTEN.split(":")
 server = http.server.ThreadingHTTPServer((address, int(port)), Handler)
 print(f"serving at http://{address}:{server.server_port}", flush=True)

@@ -365,8 +365,8 @@ class Sqlite(AnyDatabase, ChangingArchive):
 
     def test_the_example_pages_through_the_visible_posts(self):
         self.append(
-            *(commit(n % 2, n, text="a cat", createdAt="2026-01-01T00:00:00Z") for n in range(9)),
-            commit(0, 10, text="education"),
+            *(commit(n % 2, n, text="a river", createdAt="2026-01-01T00:00:00Z") for n in range(9)),
+            commit(0, 10, text="drivers"),
             status(1, "takendown"),
         )
         self.export()

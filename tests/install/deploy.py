@@ -21,7 +21,7 @@ PATIENCE_SECONDS = 180
 ENVIRONMENT = ["PATH=/usr/local/bin:/usr/sbin:/usr/bin", "LANG=C.UTF-8", "HOME=/root",
                "DEBIAN_FRONTEND=noninteractive", "PIP_NO_INDEX=1", "PIP_FIND_LINKS=/var/wheels"]
 FEED = ("curl -s 'http://127.0.0.1:8481/xrpc/app.bsky.feed.getFeedSkeleton"
-        "?feed=at://did:web:example.org/app.bsky.feed.generator/cats'")
+        "?feed=at://did:web:example.org/app.bsky.feed.generator/rivers'")
 
 
 class Machine:
@@ -80,7 +80,7 @@ class Machine:
         self.run("systemd-run varve serve /srv/source")
 
     def publish(self, kind: str, rkey: str) -> None:
-        record = {"record": {"text": "a cat"}} if kind == "create" else {}
+        record = {"record": {"text": "a river"}} if kind == "create" else {}
         event = {"kind": kind, "did": "did:plc:ada", "collection": "app.bsky.feed.post",
                  "rkey": rkey, "rev": "r", **record}
         self.run(f"echo '{json.dumps(event)}' | varve append /srv/source")
@@ -94,7 +94,7 @@ def main() -> None:
         machine.publish("create", "earlier")
         machine.start_source()
         machine.follow("docs/archives/deploy.md", "ok")
-        machine.follow("docs/archives/feed.md", "generator/cats")
+        machine.follow("docs/archives/feed.md", "generator/rivers")
         machine.publish("create", "first")
         machine.wait_for(f"{FEED} | grep first")
         machine.follow("docs/queue/deploy.md", "Hello, Ada")

@@ -141,6 +141,8 @@ class Routine(unittest.TestCase):
                 self.varve("backup", name, "--into", "b", "--keep-last", 1, code=2)
             self.assertEqual(len(self.numbers("cat", good)), 5)
             self.assertIn("committed-end-ahead", self.varve("verify", name, code=1))
+            followed = subprocess.run([VARVE, "follow", name, "--idle-exit=0"], capture_output=True)
+            self.assertIn(b"committed-end-ahead", followed.stderr)
             for words in ["--json", "--dry-run"], ["--json"]:
                 self.assertIn("durable records were lost", self.varve("recover", name, *words))
 
@@ -218,6 +220,8 @@ class Routine(unittest.TestCase):
                 self.assertEqual(reader.skip_damage(first), intact)
             rows = map(json.loads, self.varve("cat", name, "--numbers", code=2).splitlines())
             self.assertEqual([row["number"] for row in rows], list(range(intact, 55)))
+            if intact == 10:
+                self.assertIn("has lost its last", self.varve("recover", name, "--json"))
             self.varve("verify", name, code=2)
             self.varve("backup", name, "--into", "b", code=2)
             self.varve("salvage", name, "--replace", code=2)

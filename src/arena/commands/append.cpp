@@ -9,8 +9,10 @@
 
 #include "arena/payload/engine_rules.hpp"
 #include "arena/payload/payload_line.hpp"
+#include "arena/read/header_walk.hpp"
 #include "arena/read/key_trial.hpp"
 #include "arena/read/log_frames.hpp"
+#include "arena/read/planned_end.hpp"
 #include "arena/read/prove_run.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "arena/state/state_source.hpp"
@@ -212,6 +214,20 @@ Result<void> refuse_earlier_damage(const StoreMap& map, unsigned threads) {
   return {};
 }
 
+// Recovery cannot mend these, and the log opens in spite of them.
+Result<void> warn_of_lost_ends(const StoreMap& map, WriteReport& report) {
+  for (std::size_t i = 0; map.store_is_arena && i + 1 < map.segments.size(); ++i) {
+    VARVE_ASSIGN(const auto image, map.open_segment(i));
+    VARVE_ASSIGN(const HeaderSummary headers, walk_headers(*image));
+    if (headers.end.kind != UnitKind::marker && report.detail.find("warning") == nullptr &&
+        has_lost_its_end({map, i, *image}, end_of_run(headers.end))) {
+      report.detail.set("warning", image->file().path() +
+                                       " has lost its last records; restore or salvage the log");
+    }
+  }
+  return {};
+}
+
 // The ranges of earlier segments that hide valid frames, which recovery saves and clears.
 Result<std::vector<EarlierRemains>> earlier_hidden_frames(const StoreMap& map, Consent consent) {
   VARVE_ASSIGN(auto earlier, find_earlier_remains(map));
@@ -380,6 +396,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
     for (const EarlierRemains& remains : earlier) {
       report_clearing(found.map, remains, report);
     }
+    VARVE_TRY(warn_of_lost_ends(found.map, report));
     return report;
   }
   VARVE_ASSIGN(const StoreMap map, map_store(files, path, map_options(request)));
@@ -410,6 +427,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
   tell_tail(report.detail, opening.tail, opening.torn_reason, opening.torn_bytes,
             opening.frames_behind_end);
   tell_end(report.detail, journal.map, end.segment, end.offset, end.next_seq);
+  VARVE_TRY(warn_of_lost_ends(journal.map, report));
   VARVE_TRY(journal.close());
   return report;
 }

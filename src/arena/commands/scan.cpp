@@ -164,6 +164,10 @@ class LogWalkBase {
       }
     }
     findings_.add(std::move(finding));
+    if (auto durable = committed_end_finding(context, damage.at.offset);
+        durable && damage.kind == Damage::Kind::torn) {
+      findings_.add(*std::move(durable));
+    }
     run_first_ = number_;
     return !strict_;
   }

@@ -7,8 +7,8 @@
 #include <map>
 
 #include "base/bytes.hpp"
-#include "exports/dataset_directory.hpp"
-#include "exports/dataset_rows.hpp"
+#include "exports/dataset/directory.hpp"
+#include "exports/dataset/rows.hpp"
 #include "tests/exhaustive/every_crash.hpp"
 #include "tests/sim/fixed_environment.hpp"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "exports/deletion_set.hpp"
+#include "exports/dataset/deletion_set.hpp"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>

@@ -2,7 +2,7 @@
 // The exports of a life. Each runs first without --allow-gap and then, if that fails, with it.
 #pragma once
 
-#include "exports/dataset_directory.hpp"
+#include "exports/dataset/directory.hpp"
 #include "exports/export.hpp"
 #include "tests/life/life_server.hpp"
 #include "tests/life/reader_oracle.hpp"

@@ -8,7 +8,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
-#include "exports/dataset_directory.hpp"
+#include "exports/dataset/directory.hpp"
 #include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
 #include "terminal/numbers.hpp"

@@ -9,7 +9,7 @@
 #include "base/interrupt.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
-#include "exports/export_database.hpp"
+#include "exports/database/export_database.hpp"
 #include "exports/export_target.hpp"
 #include "http/monitor.hpp"
 #include "remote/remote_http.hpp"

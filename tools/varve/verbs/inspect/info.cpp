@@ -5,7 +5,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "encoders/report_json.hpp"
-#include "exports/dataset_directory.hpp"
+#include "exports/dataset/directory.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 

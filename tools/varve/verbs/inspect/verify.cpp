@@ -11,7 +11,7 @@
 #include "cli/open.hpp"
 #include "cli/store_entries.hpp"
 #include "encoders/report_json.hpp"
-#include "exports/dataset_directory.hpp"
+#include "exports/dataset/directory.hpp"
 #include "remote/remote_http.hpp"
 #include "terminal/numbers.hpp"
 #include "varve/verify_receipt.hpp"

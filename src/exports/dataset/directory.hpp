@@ -6,7 +6,7 @@
 //   _varve.gap.301-977                                       rows that the source no longer had
 //   _varve.until.1783166400000000                            an --until that OPTIONS may include
 //   _varve.deletes.SEQ.COMMITS.DIGEST                        how far deletions were applied
-//   _varve.hidden.ID                                         see dataset_hidden.hpp
+//   _varve.hidden.ID                                         see hidden.hpp
 //   _varve.widening                                          some files may lack new columns
 //   _varve.lock
 //

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "exports/dataset_settings.hpp"
+#include "exports/dataset/settings.hpp"
 
 #include <fmt/format.h>
 
@@ -7,7 +7,7 @@
 #include <bit>
 
 #include "base/json_writer.hpp"
-#include "exports/dataset_columns.hpp"
+#include "exports/dataset/columns.hpp"
 #include "exports/export_resume.hpp"
 #include "model/table_options.hpp"
 

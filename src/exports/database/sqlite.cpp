@@ -9,7 +9,7 @@
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "encoders/sqlite/sqlite_file.hpp"
-#include "exports/database.hpp"
+#include "exports/database/database.hpp"
 
 namespace varve::exports {
 

@@ -6,7 +6,7 @@
 //
 // Times need not ascend with the log. When --until moves forward, the rows before the cursor that
 // the old value excluded are therefore added first, in one commit that also records the new value.
-#include "exports/dataset_growth.hpp"
+#include "exports/dataset/growth.hpp"
 
 #include <fmt/format.h>
 
@@ -15,7 +15,7 @@
 #include <functional>
 #include <utility>
 
-#include "exports/dataset_deletes.hpp"
+#include "exports/dataset/deletes.hpp"
 #include "exports/export_resume.hpp"
 #include "store/continued_scan.hpp"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "exports/database_writer.hpp"
+#include "exports/database/writer.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

@@ -5,7 +5,7 @@
 // 2. The change feed continues there. Each batch commits together with its cursor.
 // 3. Nothing marks the end of a resync. Once the log has been read to its end and an account has
 //    restated nothing for a while, its unconfirmed rows are deleted.
-#include "exports/export_database.hpp"
+#include "exports/database/export_database.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -18,7 +18,7 @@
 #include "base/ensure.hpp"
 #include "base/interrupt.hpp"
 #include "base/json_writer.hpp"
-#include "exports/database_load.hpp"
+#include "exports/database/load.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::exports {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "exports/dataset_part.hpp"
+#include "exports/dataset/part.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

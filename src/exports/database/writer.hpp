@@ -10,7 +10,7 @@
 #include <map>
 #include <unordered_map>
 
-#include "exports/database_layout.hpp"
+#include "exports/database/layout.hpp"
 
 namespace varve::exports {
 

@@ -12,7 +12,7 @@
 // A table is Varve's if it has Varve's index, which goes with the table if that is dropped.
 #pragma once
 
-#include "exports/database.hpp"
+#include "exports/database/database.hpp"
 #include "query/text_search.hpp"
 #include "store/change_feed.hpp"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "exports/dataset_directory.hpp"
+#include "exports/dataset/directory.hpp"
 
 #include <fmt/format.h>
 

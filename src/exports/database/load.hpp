@@ -2,8 +2,8 @@
 // Fills a database's tables from one snapshot of the store, within the caller's transaction.
 #pragma once
 
-#include "exports/database_writer.hpp"
-#include "exports/export_database.hpp"
+#include "exports/database/export_database.hpp"
+#include "exports/database/writer.hpp"
 
 namespace varve::exports {
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "exports/database_load.hpp"
+#include "exports/database/load.hpp"
 
 #include <fmt/format.h>
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "encoders/text_list.hpp"
-#include "exports/database.hpp"
+#include "exports/database/database.hpp"
 
 namespace varve::exports {
 

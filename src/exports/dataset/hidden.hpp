@@ -12,7 +12,7 @@
 
 #include <set>
 
-#include "exports/dataset_part.hpp"
+#include "exports/dataset/part.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::exports {

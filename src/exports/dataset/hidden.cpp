@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "exports/dataset_hidden.hpp"
+#include "exports/dataset/hidden.hpp"
 
 #include <fmt/format.h>
 

@@ -4,8 +4,8 @@
 
 #include <functional>
 
-#include "exports/dataset_directory.hpp"
-#include "exports/dataset_rows.hpp"
+#include "exports/dataset/directory.hpp"
+#include "exports/dataset/rows.hpp"
 
 namespace varve::exports {
 

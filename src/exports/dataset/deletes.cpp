@@ -3,7 +3,7 @@
 // 2. Read only the key columns of each file, to find the rows that are deleted.
 // 3. Have DuckDB write the other rows of such a file, and check their number before it is replaced.
 // 4. Repeat for the deletions that did not fit in memory, and then move the place.
-#include "exports/dataset_deletes.hpp"
+#include "exports/dataset/deletes.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -12,8 +12,8 @@
 #include <set>
 #include <utility>
 
-#include "exports/dataset_part.hpp"
-#include "exports/deletion_set.hpp"
+#include "exports/dataset/deletion_set.hpp"
+#include "exports/dataset/part.hpp"
 #include "model/descriptor.hpp"
 
 namespace varve::exports {

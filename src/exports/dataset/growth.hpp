@@ -2,9 +2,9 @@
 // Adds the rows that a dataset does not have yet.
 #pragma once
 
-#include "exports/dataset_directory.hpp"
-#include "exports/dataset_hidden.hpp"
-#include "exports/dataset_rows.hpp"
+#include "exports/dataset/directory.hpp"
+#include "exports/dataset/hidden.hpp"
+#include "exports/dataset/rows.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::exports {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "exports/postgres_copy.hpp"
+#include "exports/database/postgres_copy.hpp"
 
 #include <algorithm>
 #include <bit>

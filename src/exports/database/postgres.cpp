@@ -15,8 +15,8 @@
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "base/words.hpp"
-#include "exports/postgres_copy.hpp"
-#include "exports/postgres_library.hpp"
+#include "exports/database/postgres_copy.hpp"
+#include "exports/database/postgres_library.hpp"
 
 namespace varve::exports {
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "exports/dataset_rebuild.hpp"
+#include "exports/dataset/rebuild.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
 #include "engine/replace_whole.hpp"
-#include "exports/dataset_hidden.hpp"
+#include "exports/dataset/hidden.hpp"
 
 namespace varve::exports {
 

@@ -3,7 +3,7 @@
 // the last one is done, so the next run completes an interrupted one.
 #pragma once
 
-#include "exports/dataset_part.hpp"
+#include "exports/dataset/part.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::exports {

@@ -2,8 +2,8 @@
 // `export --apply-deletes`: removes from a dataset what the source's log has deleted since.
 #pragma once
 
-#include "exports/dataset_directory.hpp"
-#include "exports/dataset_rows.hpp"
+#include "exports/dataset/directory.hpp"
+#include "exports/dataset/rows.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::exports {

@@ -4,7 +4,7 @@
 
 #include <functional>
 
-#include "exports/dataset_directory.hpp"
+#include "exports/dataset/directory.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::exports {

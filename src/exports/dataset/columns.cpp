@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "exports/dataset_columns.hpp"
+#include "exports/dataset/columns.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

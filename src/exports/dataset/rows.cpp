@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "exports/dataset_rows.hpp"
+#include "exports/dataset/rows.hpp"
 
 #include <fmt/format.h>
 

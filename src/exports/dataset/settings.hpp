@@ -3,7 +3,7 @@
 // earlier settings are found by trying the candidates.
 #pragma once
 
-#include "exports/dataset_directory.hpp"
+#include "exports/dataset/directory.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::exports {

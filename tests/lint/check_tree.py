@@ -40,12 +40,14 @@ FORMAT_FOLDERS = {"codec", "payload", "read", "state", "write", "commands"}
 # The products that are built on a format's writer.
 PRODUCT_FOLDERS = {"tay": {"queue"}, "kladde": {"document"}}
 ABOVE_WRITE = {"commands"}.union(*PRODUCT_FOLDERS.values())
+# The bare log's numbers are part of reading and of writing, so both may include its folder.
+OTHER_FOLDERS = {**PRODUCT_FOLDERS, "arena": {"log"}}
 COMMANDS = {"view", "verify", "scan", "get", "stats", "explain", "salvage", "backup", "append"}
 # The folders of a format that each of its folders may not include.
 NOT_INCLUDED = {
     **{folder: {"write", *ABOVE_WRITE} for folder in ("codec", "payload", "read")},
     **{folder: ABOVE_WRITE for folder in ("state", "write")},
-    **{folder: {"commands"} for folder in ("queue", "document")},
+    **{folder: {"commands"} for folder in ("queue", "document", "log")},
 }
 # Public headers that name a format, by their prefix: varve/tay.hpp, varve/tay_store.hpp...
 PUBLIC_BASE = {"result.hpp"}
@@ -128,7 +130,7 @@ def check_formats(root):
     for name in sorted(FORMATS):
         top = root / "src" / name
         found = {path.name for path in top.iterdir() if path.is_dir()}
-        for folder in sorted(found ^ (FORMAT_FOLDERS | PRODUCT_FOLDERS.get(name, set()))):
+        for folder in sorted(found ^ (FORMAT_FOLDERS | OTHER_FOLDERS.get(name, set()))):
             yield f"src/{name}: the folder {folder} is missing or unexpected"
         for command in sorted(COMMANDS):
             if not (top / "commands" / f"{command}.cpp").exists():

@@ -102,7 +102,7 @@ inline constexpr std::string_view k_sidecar_suffix = ".crc32";
 inline constexpr std::string_view k_generation_prefix = "gen-";
 inline constexpr std::string_view k_compaction_prefix = ".compact-";
 inline constexpr std::string_view k_manifest_magic = "HMS_ARENA";
-// Varve's own files in a bare arena: read/first_record.hpp and read/record_index.hpp.
+// Varve's own files in a bare arena: log/first_record.hpp and log/record_index.hpp.
 inline constexpr std::string_view k_first_record_name = "first_record";
 inline constexpr std::string_view k_counts_name = ".varve-counts";
 

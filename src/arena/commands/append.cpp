@@ -7,12 +7,12 @@
 #include <utility>
 #include <vector>
 
+#include "arena/log/planned_end.hpp"
 #include "arena/payload/engine_rules.hpp"
 #include "arena/payload/payload_line.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/key_trial.hpp"
 #include "arena/read/log_frames.hpp"
-#include "arena/read/planned_end.hpp"
 #include "arena/read/prove_run.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "arena/state/state_source.hpp"

@@ -4,7 +4,7 @@
 #include <array>
 
 #include "arena/commands/salvage_files.hpp"
-#include "arena/read/writer_hints.hpp"
+#include "arena/log/writer_hints.hpp"
 #include "io/hard_link.hpp"
 
 namespace varve::arena {

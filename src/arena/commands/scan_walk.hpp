@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "arena/read/durable.hpp"
+#include "arena/log/durable.hpp"
+#include "arena/log/lost_frames.hpp"
+#include "arena/log/planned_end.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/log_walk.hpp"
-#include "arena/read/lost_frames.hpp"
-#include "arena/read/planned_end.hpp"
 #include "varve/store.hpp"
 
 namespace varve::arena {

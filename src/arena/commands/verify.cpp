@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "arena/commands/view.hpp"
+#include "arena/log/lost_frames.hpp"
 #include "arena/read/engine_files.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_walk.hpp"
-#include "arena/read/lost_frames.hpp"
 #include "arena/read/prove_run.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "base/reasons.hpp"

@@ -5,8 +5,8 @@
 
 #include <algorithm>
 
+#include "arena/log/planned_end.hpp"
 #include "arena/payload/engine_rules.hpp"
-#include "arena/read/planned_end.hpp"
 #include "model/beyond_salvage.hpp"
 
 namespace varve::arena {

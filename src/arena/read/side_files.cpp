@@ -5,10 +5,10 @@
 #include <cerrno>
 #include <utility>
 
+#include "arena/log/writer_hints.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/key_trial.hpp"
 #include "arena/read/later_generations.hpp"
-#include "arena/read/writer_hints.hpp"
 #include "base/checksum.hpp"
 #include "base/reasons.hpp"
 #include "engine/renamed_segments.hpp"

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "arena/codec/manifest.hpp"
+#include "arena/log/first_record.hpp"
 #include "arena/payload/encryption.hpp"
-#include "arena/read/first_record.hpp"
 #include "arena/read/segment_image.hpp"
 #include "io/file_pins.hpp"
 #include "varve/file_system.hpp"

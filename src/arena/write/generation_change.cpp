@@ -8,9 +8,9 @@
 #include <thread>
 #include <utility>
 
+#include "arena/log/position.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/read/lease.hpp"
-#include "arena/read/position.hpp"
 #include "arena/write/superseded.hpp"
 #include "base/ensure.hpp"
 #include "io/take_after.hpp"

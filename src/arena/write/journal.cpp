@@ -6,10 +6,10 @@
 
 #include "arena/codec/entries.hpp"
 #include "arena/codec/generation_name.hpp"
+#include "arena/log/position.hpp"
+#include "arena/log/writer_hints.hpp"
 #include "arena/payload/payload_line.hpp"
 #include "arena/read/engine_files.hpp"
-#include "arena/read/position.hpp"
-#include "arena/read/writer_hints.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "engine/caches.hpp"
 #include "io/disk_reserve.hpp"

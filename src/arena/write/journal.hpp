@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "arena/log/record_index.hpp"
 #include "arena/payload/payload.hpp"
-#include "arena/read/record_index.hpp"
 #include "arena/read/store_map.hpp"
 #include "arena/write/log_writer.hpp"
 #include "arena/write/store_lock.hpp"

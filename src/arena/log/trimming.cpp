@@ -2,18 +2,18 @@
 // The journal as a write-ahead log: record numbers, dropping and truncating, and the disk space
 // that these need. A drop and a truncation move the records that they keep into a new generation,
 // whose name states the first number (codec/generation_name.hpp). A lazy drop only notes the new
-// start (read/first_record.hpp), until it can leave whole segments behind.
+// start (log/first_record.hpp), until it can leave whole segments behind.
 #include <algorithm>
 #include <thread>
 #include <tuple>
 
 #include "arena/codec/entries.hpp"
 #include "arena/codec/generation_name.hpp"
+#include "arena/log/position.hpp"
+#include "arena/log/writer_hints.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/read/lease.hpp"
 #include "arena/read/log_frames.hpp"
-#include "arena/read/position.hpp"
-#include "arena/read/writer_hints.hpp"
 #include "arena/write/journal.hpp"
 #include "arena/write/superseded.hpp"
 #include "io/create_or_undo.hpp"

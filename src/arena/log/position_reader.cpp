@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "arena/read/position_reader.hpp"
+#include "arena/log/position_reader.hpp"
 
 #include <algorithm>
 #include <array>
 
+#include "arena/log/durable.hpp"
+#include "arena/log/position.hpp"
 #include "arena/payload/payload.hpp"
-#include "arena/read/durable.hpp"
 #include "arena/read/findings.hpp"
-#include "arena/read/position.hpp"
 #include "io/descriptor_limit.hpp"
 #include "io/same_state.hpp"
 #include "io/system_file.hpp"

@@ -5,9 +5,9 @@
 #include <thread>
 
 #include "arena/codec/generation_name.hpp"
-#include "arena/read/position.hpp"
-#include "arena/read/position_reader.hpp"
-#include "arena/read/record_index.hpp"
+#include "arena/log/position.hpp"
+#include "arena/log/position_reader.hpp"
+#include "arena/log/record_index.hpp"
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "engine/pinning_view.hpp"

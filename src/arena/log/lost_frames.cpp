@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "arena/read/lost_frames.hpp"
+#include "arena/log/lost_frames.hpp"
 
 #include <array>
 

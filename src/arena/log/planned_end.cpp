@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "arena/read/planned_end.hpp"
+#include "arena/log/planned_end.hpp"
 
 #include <algorithm>
 
-#include "arena/read/position.hpp"
-#include "arena/read/record_index.hpp"
+#include "arena/log/position.hpp"
+#include "arena/log/record_index.hpp"
 
 namespace varve::arena {
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "arena/read/first_record.hpp"
+#include "arena/log/first_record.hpp"
 
-#include "arena/read/position.hpp"
+#include "arena/log/position.hpp"
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
 

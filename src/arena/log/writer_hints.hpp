@@ -4,7 +4,7 @@
 #pragma once
 
 #include "arena/codec/layout.hpp"
-#include "arena/read/position.hpp"
+#include "arena/log/position.hpp"
 #include "base/bytes.hpp"
 #include "io/take_after.hpp"
 

@@ -2,7 +2,7 @@
 // A corrupt length can lead exactly to a later frame, and the count would then give each record
 // after it another's number. So a frame is verified wherever the next one's seq does not follow its
 // own, and at the end of a segment.
-#include "arena/read/record_index.hpp"
+#include "arena/log/record_index.hpp"
 
 #include <fmt/format.h>
 
@@ -10,9 +10,9 @@
 #include <array>
 #include <optional>
 
+#include "arena/log/lost_frames.hpp"
+#include "arena/log/writer_hints.hpp"
 #include "arena/read/log_frames.hpp"
-#include "arena/read/lost_frames.hpp"
-#include "arena/read/writer_hints.hpp"
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
 #include "base/reasons.hpp"

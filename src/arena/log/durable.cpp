@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "arena/read/durable.hpp"
+#include "arena/log/durable.hpp"
 
 #include <cerrno>
 

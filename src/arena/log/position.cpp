@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "arena/read/position.hpp"
+#include "arena/log/position.hpp"
 
 #include <fmt/format.h>
 

@@ -137,6 +137,21 @@ class SimulatedFileSystem final : public FileSystem {
   // reader. Calls made from within are as those of the set-up functions.
   void set_hook(std::function<void(const Call&)> hook);
 
+  // Leaves so many bytes free from now on, or any number. Removing a file that nobody has open
+  // frees its pages. After the first call, File::reserve() takes space too.
+  void limit_space(std::optional<std::uint64_t> free_bytes);
+  // Changes bytes of a file as a failing medium does: no time or length changes. Settles.
+  Result<void> rot(const std::string& path, std::uint64_t offset, std::span<const std::byte> bytes);
+  // Reads of the sector at `offset` fail with EIO until all of it is written or cut off.
+  Result<void> make_unreadable(const std::string& path, std::uint64_t offset);
+  // The process dies before its changing call of this number, from 0: every call then fails
+  // without any effect, until nullopt is given. Unlike a failed sync, that loses nothing.
+  void die_at(std::optional<std::uint64_t> call);
+  bool died() const;
+  // The machine comes up after a power cut that kept, tore or dropped each open effect as `seed`
+  // says. Earlier handles stay dead. Unreadable sectors and the limit of space remain.
+  void cut_power(std::uint64_t seed);
+
   class Core;
 
  private:

@@ -87,6 +87,13 @@ std::optional<FaultKind> SimulatedFileSystem::Core::begin(CallKind kind, const s
   if (tracing_) {
     trace_.push_back(Call{kind, path});
   }
+  if (medium.calls_to_live && (k_changing_calls & mask_of(kind)) != 0 &&
+      (*medium.calls_to_live)-- == 0) {
+    medium.dead = true;
+  }
+  if (medium.dead) {
+    return FaultKind::io_error;
+  }
   if (!fault_ || (fault_->calls & mask_of(kind)) == 0) {
     return std::nullopt;
   }
@@ -190,6 +197,8 @@ void SimulatedFileSystem::Core::write(InodeNumber inode, std::span<const std::by
   data.length = bytes.size();
   data.bytes = std::make_shared<std::vector<std::byte>>(bytes.begin(), bytes.end());
   issue(std::move(data));
+  const std::uint64_t end = offset + bytes.size();
+  heal(inode, offset, end >= node(inode).content.size() ? end + simulated::k_sector_bytes : end);
   if (offset + bytes.size() > node(inode).content.size()) {
     resize(inode, offset + bytes.size());
   }
@@ -199,6 +208,9 @@ void SimulatedFileSystem::Core::resize(InodeNumber inode, std::uint64_t size_byt
   const std::uint64_t before = node(inode).content.size();
   if (size_bytes == before) {
     return;
+  }
+  if (size_bytes < before) {
+    heal(inode, size_bytes, UINT64_MAX);
   }
   Effect effect;
   effect.kind = size_bytes < before ? EffectKind::cut : EffectKind::length;
@@ -218,6 +230,7 @@ void SimulatedFileSystem::Core::punch(InodeNumber inode, std::uint64_t offset,
   effect.inode = inode;
   effect.offset = offset;
   effect.length = std::min(length, size - offset);
+  heal(inode, offset, offset + effect.length);
   issue(std::move(effect));
 }
 
@@ -256,7 +269,7 @@ void SimulatedFileSystem::Core::make_durable(InodeNumber inode) {
 
 void SimulatedFileSystem::Core::lose(InodeNumber inode) {
   const auto found = pending_.find(inode);
-  if (found == pending_.end()) {
+  if (found == pending_.end() || medium.dead) {
     return;
   }
   Event event;

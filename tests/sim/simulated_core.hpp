@@ -4,6 +4,7 @@
 
 #include <cerrno>
 #include <mutex>
+#include <set>
 #include <unordered_map>
 #include <utility>
 
@@ -75,6 +76,25 @@ class SimulatedFileSystem::Core {
   void set_trace(bool on);
   const std::vector<Call>& trace() const { return trace_; }
   void set_hook(std::function<void(const Call&)> hook) { hook_ = std::move(hook); }
+
+  // The medium (simulated_medium.cpp).
+  struct Medium {
+    bool counts_space = false;
+    std::optional<std::uint64_t> capacity_bytes;
+    std::set<std::pair<InodeNumber, std::uint64_t>> unreadable;  // with the number of the sector
+    std::optional<std::uint64_t> calls_to_live;
+    bool dead = false;
+    std::multiset<InodeNumber> open_files;
+  };
+  Medium medium;
+  std::uint64_t used_bytes() const;
+  std::uint64_t free_pages() const;
+  // How many bytes from `offset` on, of `length`, find room.
+  std::uint64_t room(InodeNumber inode, std::uint64_t offset, std::uint64_t length) const;
+  bool is_unreadable(InodeNumber inode, std::uint64_t offset, std::uint64_t length) const;
+  void heal(InodeNumber inode, std::uint64_t offset, std::uint64_t end);
+  simulated::Content& content(InodeNumber inode) { return change(inode).content; }
+  Options options() const { return {environment_, record_, first_piece_, mount_}; }
 
   // While one lives, calls of this thread are those of a bystander: not counted or faulted.
   class Bystander {

@@ -75,6 +75,9 @@ class SimulatedDirectory final : public Directory, public HardLinks {
     if (core_->links(inode_) == 0) {
       return fail_errno(ENOENT, "mkdir", join(path_, name));
     }
+    if (core_->free_pages() == 0) {
+      return fail_errno(ENOSPC, "mkdir", join(path_, name));
+    }
     core_->set_name(inode_, std::string(name), core_->make_node(FileType::directory, mode));
     return {};
   }

@@ -19,10 +19,13 @@ class SimulatedFile final : public File {
 
   SimulatedFile(std::shared_ptr<Core> core, simulated::InodeNumber inode, std::string path,
                 bool writable)
-      : core_(std::move(core)), inode_(inode), path_(std::move(path)), writable_(writable) {}
+      : core_(std::move(core)), inode_(inode), path_(std::move(path)), writable_(writable) {
+    core_->medium.open_files.insert(inode_);  // whoever opens it holds the lock
+  }
   ~SimulatedFile() override {
     const auto held = core_->lock();
     core_->release_lock(inode_, this);
+    core_->medium.open_files.erase(core_->medium.open_files.find(inode_));
   }
 
   const std::string& path() const override { return path_; }
@@ -30,6 +33,9 @@ class SimulatedFile final : public File {
   Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) const override {
     VARVE_TRY(announce(CallKind::read, "read"));
     const auto held = core_->lock();
+    if (core_->is_unreadable(inode_, offset, buffer.size())) {
+      return fail_errno(EIO, "read", path_);
+    }
     return core_->node(inode_).content.read(buffer, offset);
   }
 
@@ -57,8 +63,9 @@ class SimulatedFile final : public File {
       }
       return poison(errno_of(*fault), "write");
     }
-    core_->write(inode_, bytes, offset);
-    return {};
+    const auto fits = static_cast<std::size_t>(core_->room(inode_, offset, bytes.size()));
+    core_->write(inode_, bytes.first(fits), offset);
+    return fits == bytes.size() ? Result<void>() : poison(ENOSPC, "write");
   }
 
   Result<void> truncate(std::uint64_t size_bytes) override {
@@ -86,11 +93,22 @@ class SimulatedFile final : public File {
       return extended;
     }
     const auto held = core_->lock();
+    if (core_->room(inode_, offset, length) < length) {
+      return fail_errno(ENOSPC, "allocate", path_);
+    }
     core_->allocate(inode_, offset, length);
     return {};
   }
-  Result<void> reserve(std::uint64_t, std::uint64_t length) override {
-    return length == 0 ? usable() : check_range(CallKind::allocate, "reserve", length);
+  Result<void> reserve(std::uint64_t offset, std::uint64_t length) override {
+    VARVE_TRY(length == 0 ? usable() : check_range(CallKind::allocate, "reserve", length));
+    const auto held = core_->lock();
+    if (core_->room(inode_, offset, length) < length) {
+      return fail_errno(ENOSPC, "reserve", path_);
+    }
+    if (core_->medium.counts_space && core_->mount() == Mount::local && length != 0) {
+      core_->content(inode_).allocate(offset, length);
+    }
+    return {};
   }
   Result<void> punch_hole(std::uint64_t offset, std::uint64_t length) override {
     VARVE_TRY(check_range(CallKind::punch, "punch_hole", length));

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # The tests that take seconds each. A full run starts them first; `scripts/test --quick` omits them.
 string(JOIN "|" varve_slow_tests
-  "^engines" "^life.*EveryReader" "^oracle" "^remote" "^exports" "\\.on_nfs$"
+  "^engines" "^life.*(EveryReader|Rules)" "^oracle" "^remote" "^exports" "\\.on_nfs$"
   "^docs.(cookbook|examples)" "^python.(options|queries|tables)" "^repair.(drill|service)"
   "^queue.(server|tasks)" "^record.(endurance|history|unattended)" "^cli.Repair" "KilledExport"
   "AddressSpaceLimit" "WriterWithoutMemory" "/Interleaving" "/LiveStore" "BusyStores" "EveryBit"

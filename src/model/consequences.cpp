@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "model/consequences.hpp"
+
+#include <algorithm>
+#include <array>
+#include <span>
+#include <utility>
+
+namespace varve::model {
+
+namespace {
+
+constexpr std::array<std::string_view, 5> k_harm_names = {"none", "delayed", "changed", "lost",
+                                                          "wrong"};
+constexpr std::array<std::string_view, 3> k_bound_names = {"exact", "at_most", "at_least"};
+
+std::span<const Json> array_member(const Json& object, std::string_view key) {
+  const Json* const member = object.find(key);
+  return member != nullptr && member->as_array() != nullptr ? std::span(*member->as_array())
+                                                            : std::span<const Json>();
+}
+
+// Json::set() only appends. An empty array removes the member.
+void replace_array_member(Json& object, std::string_view key, Json::Array elements) {
+  Json::Object members = object.as_object() != nullptr ? *object.as_object() : Json::Object();
+  std::erase_if(members, [key](const Json::Member& member) { return member.first == key; });
+  if (!elements.empty()) {
+    members.emplace_back(key, std::move(elements));
+  }
+  object = std::move(members);
+}
+
+void push_to_member(Json& object, std::string_view key, Json element) {
+  const auto before = array_member(object, key);
+  Json::Array elements(before.begin(), before.end());
+  elements.push_back(std::move(element));
+  replace_array_member(object, key, std::move(elements));
+}
+
+Json consequence_json(Consequence consequence) {
+  Json out = Json::object();
+  out.set("code", std::move(consequence.code))
+      .set("harm", k_harm_names[std::to_underlying(consequence.harm)])
+      .set("bound", k_bound_names[std::to_underlying(consequence.bound)])
+      .set("count", consequence.count)
+      .set("message", std::move(consequence.message));
+  if (!consequence.items.empty()) {
+    out.set("items", std::move(consequence.items));
+  }
+  return out;
+}
+
+template <class Enum>
+Enum enumerator_named(std::span<const std::string_view> names, const Json* name) {
+  return static_cast<Enum>(std::ranges::find(names, *name->as_text()) - names.begin());
+}
+
+Json way_options_json(const WayOptions& options) {
+  return Json::object().set("options", Json::Object(options.begin(), options.end()));
+}
+
+Way way_of(WayOptions added, const Json& detail) {
+  Way way{std::move(added), consequences_in(detail)};
+  for (Consequence& consequence : way.consequences) {
+    consequence.items.clear();
+  }
+  return way;
+}
+
+// The amount of each harm, the worst first. An amount that may be larger counts one more.
+std::array<std::uint64_t, k_harm_names.size()> harm_of_way(const Way& way) {
+  std::array<std::uint64_t, k_harm_names.size()> amounts{};
+  for (const Consequence& consequence : way.consequences) {
+    if (consequence.harm != Harm::none) {
+      amounts[amounts.size() - 1 - std::to_underlying(consequence.harm)] +=
+          consequence.count + (consequence.bound == Bound::at_least ? 1 : 0);
+    }
+  }
+  return amounts;
+}
+
+}  // namespace
+
+void add_consequence(Json& detail, Consequence consequence) {
+  push_to_member(detail, k_consequences_key, consequence_json(std::move(consequence)));
+}
+
+std::vector<Consequence> consequences_in(const Json& detail) {
+  std::vector<Consequence> out;
+  for (const Json& entry : array_member(detail, k_consequences_key)) {
+    const auto items = array_member(entry, "items");
+    out.push_back({*entry.find("code")->as_text(),
+                   enumerator_named<Harm>(k_harm_names, entry.find("harm")),
+                   enumerator_named<Bound>(k_bound_names, entry.find("bound")),
+                   *entry.find("count")->as_uint64(), *entry.find("message")->as_text(),
+                   Json::Array(items.begin(), items.end())});
+  }
+  return out;
+}
+
+std::string count_of(std::uint64_t count, std::string_view one, std::string_view many) {
+  std::string out = std::to_string(count);
+  for (std::size_t end = out.size(); end > 3; end -= 3) {
+    out.insert(end - 3, 1, ',');
+  }
+  out += ' ';
+  out += count == 1 || many.empty() ? one : many;
+  return count != 1 && many.empty() ? out + 's' : out;
+}
+
+void offer_way(Json& detail, const WayOptions& added) {
+  push_to_member(detail, k_ways_key, way_options_json(added));
+}
+
+std::vector<Way> compare_ways(const Json& detail, const TryWay& try_way) {
+  std::vector<Way> ways = {way_of({}, detail)};
+  for (const Json& offer : array_member(detail, k_ways_key)) {
+    WayOptions added;
+    for (const auto& [name, value] : *offer.find("options")->as_object()) {
+      added.emplace(name, *value.as_text());
+    }
+    const auto tried = try_way(added);
+    if (!tried) {
+      continue;
+    }
+    Way way = way_of(std::move(added), *tried);
+    const auto is_same = [&way](const Way& earlier) {
+      return std::ranges::equal(
+          earlier.consequences, way.consequences, [](const Consequence& a, const Consequence& b) {
+            return a.code == b.code && a.bound == b.bound && a.count == b.count;
+          });
+    };
+    if (std::ranges::none_of(ways, is_same)) {
+      ways.push_back(std::move(way));
+    }
+  }
+  if (ways.size() == 1) {
+    return {};
+  }
+  std::ranges::min_element(ways, {}, harm_of_way)->recommended = true;
+  return ways;
+}
+
+void set_ways(Json& detail, const std::vector<Way>& ways) {
+  Json::Array elements;
+  for (const Way& way : ways) {
+    Json consequences = Json::array();
+    for (const Consequence& consequence : way.consequences) {
+      consequences.push(consequence_json(consequence));
+    }
+    elements.push_back(way_options_json(way.added)
+                           .set("recommended", way.recommended)
+                           .set(std::string(k_consequences_key), std::move(consequences)));
+  }
+  replace_array_member(detail, k_ways_key, std::move(elements));
+}
+
+}  // namespace varve::model

@@ -37,14 +37,35 @@ Result<void> finish_killed_swap(io::FileSystem& files, const std::string& path) 
 }
 
 Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std::string& path,
-                         const SalvageRequest& request, bool replace, FindingSink& findings) {
+                         const SalvageRequest& request, bool replace, FindingSink& findings,
+                         const AnnounceSalvage& announce) {
   Salvaged out;
+  const auto try_way = [&](const model::WayOptions& added) -> Result<Json> {
+    SalvageRequest other = request;
+    other.target.clear();
+    other.max_loss = {};
+    other.options.insert(added.begin(), added.end());
+    FindingList ignored(0);
+    VARVE_ASSIGN(SalvageReport report, format.salvage(files, path, other, ignored));
+    return std::move(report.detail);
+  };
   if (replace) {
-    VARVE_ASSIGN(out.report, model::salvage_in_place(format, files, path, request, findings));
+    const auto before_acting = [&](const SalvageReport& dry_run) -> Result<void> {
+      if (announce) {
+        announce(dry_run);
+      }
+      out.ways = model::compare_ways(dry_run.detail, try_way);
+      return {};
+    };
+    VARVE_ASSIGN(out.report,
+                 model::salvage_in_place(format, files, path, request, findings, before_acting));
+    model::set_ways(out.report.detail, out.ways);
     return out;
   }
   model::ReadingJudge given(&findings);
   VARVE_ASSIGN(out.report, format.salvage(files, path, request, given));
+  out.ways = model::compare_ways(out.report.detail, try_way);
+  model::set_ways(out.report.detail, out.ways);
   if (const auto* const required =
           model::required_reading(format, files, path, request, given).value_or(nullptr)) {
     out.warning = path + ": " + model::advice_to_use(*required);

@@ -2,8 +2,11 @@
 // A salvage as a user requests it, from the program or from Python.
 #pragma once
 
+#include <functional>
 #include <string>
+#include <vector>
 
+#include "model/consequences.hpp"
 #include "varve/salvage.hpp"
 #include "varve/store.hpp"
 
@@ -18,13 +21,18 @@ VARVE_NODISCARD Result<void> finish_killed_swap(io::FileSystem& files, const std
 
 struct Salvaged {
   SalvageReport report;
-  std::string warning = {};  // not empty if the store parses only with another option
+  std::string warning = {};           // not empty if the store parses only with another option
+  std::vector<model::Way> ways = {};  // as in the report's detail; empty if there is no choice
 };
 
+// Sees the report of the dry run before a store is replaced. May be empty.
+using AnnounceSalvage = std::function<void(const SalvageReport&)>;
+
 // Runs model::salvage_in_place() if `replace` is set, otherwise Format::salvage(), and fails as
-// they do.
+// they do. Compares the other ways that the format offers.
 VARVE_NODISCARD Result<Salvaged> salvage(const Format& format, io::FileSystem& files,
                                          const std::string& path, const SalvageRequest& request,
-                                         bool replace, FindingSink& findings);
+                                         bool replace, FindingSink& findings,
+                                         const AnnounceSalvage& announce = {});
 
 }  // namespace varve::store

@@ -2,6 +2,8 @@
 // `varve salvage`: what can be got back of a broken store, and getting it back.
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "store/backup_directory.hpp"
@@ -13,6 +15,7 @@
 #include "verbs/inspect/verify_text.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/read/scan_verb.hpp"
+#include "verbs/write/consequence_text.hpp"
 #include "verbs/write/file_lists.hpp"
 
 namespace varve::cli {
@@ -107,7 +110,8 @@ std::string damaged_values_text(const Session& session, const SalvageReport& rep
 // The commands that lead to a working store at the same path. If intact data is left out, the
 // format's other ways to salvage are tried, and named if they keep more. A backup is not replaced.
 std::string replace_hints(const Session& session, const Format& format, SalvageRequest request,
-                          const SalvageReport& report) {
+                          const store::Salvaged& salvaged) {
+  const SalvageReport& report = salvaged.report;
   if (report.verdict == Verdict::unknown ||
       (report.verdict == Verdict::clean && report.missing_bytes() == 0)) {
     return {};
@@ -157,7 +161,21 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
           terminal::wrap_words(fmt::format("--{}: {}", flag.name, flag.help), session.width(), 4));
     }
   }
-  return out;
+  return out + ways_text(session, salvaged.ways, command.substr(2), shell_word(report.path));
+}
+
+// The original is kept, so a replacement that was not the least harmful one can be made again.
+std::string better_way_hint(const Session& session, const store::Salvaged& salvaged) {
+  const auto best = std::ranges::find_if(salvaged.ways, &model::Way::recommended);
+  const Json* const original = salvaged.report.detail.find("original");
+  if (best == salvaged.ways.end() || best->added.empty() || original == nullptr) {
+    return {};
+  }
+  return ways_text(session, {*best},
+                   "varve salvage" + carried_options(session, *find_command("salvage")),
+                   shell_word(*original->as_text()) + " -o NEW") +
+         "That way does less harm. To take it, put NEW in the store's place before you start its "
+         "writer.\n";
 }
 
 std::string report_text(const Session& session, const SalvageReport& report) {
@@ -204,6 +222,7 @@ std::string report_text(const Session& session, const SalvageReport& report) {
   if (replaces(session)) {
     return out;
   }
+  out += consequences_text(session, report.detail);
   if (report.target.empty()) {
     return out + fmt::format("{}\n  varve salvage{} {} -o NEW  # write the new store\n",
                              session.style().bold("next"),
@@ -251,8 +270,11 @@ int run_salvage(Session& session) {
     }
   }
   FindingPrinter findings(session, target->path, *limit);
+  const auto announce = [&](const SalvageReport& dry_run) {
+    announce_consequences(session, dry_run.detail);
+  };
   const auto salvaged = store::salvage(*target->format, session.context().files, target->path,
-                                       request, replace, findings);
+                                       request, replace, findings, announce);
   findings.finish();
   if (!salvaged) {
     return session.report(salvaged.error(), path);
@@ -265,9 +287,11 @@ int run_salvage(Session& session) {
     session.print_json(to_json(*report));
   } else {
     session.print_report(report_text(session, *report));
-    const std::string hints =
-        replace ? "" : replace_hints(session, *target->format, request, *report);
-    if (!hints.empty()) {
+    if (replace) {
+      session.print_report(better_way_hint(session, *salvaged));
+    } else if (const std::string hints =
+                   replace_hints(session, *target->format, request, *salvaged);
+               !hints.empty()) {
       session.print_report((report->target.empty() ? "" : session.style().bold("next") + '\n') +
                            hints);
     }
@@ -310,6 +334,7 @@ const Registration k_salvage({
                  false, true},
                 {"replace", "",
                  "replace STORE with the new store, and keep the original next to it"},
+                {"list", "", "name the jobs or entries that each consequence affects"},
                 {"max-loss", "SIZE|N%",
                  "refuse (exit code 2) if more than this would be lost, or an unknown amount"}},
     .shared = k_json_option | k_open_options | k_findings_option | k_dry_run_option |

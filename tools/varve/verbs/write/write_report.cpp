@@ -9,6 +9,7 @@
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 #include "verbs/read/gap_warnings.hpp"
+#include "verbs/write/consequence_text.hpp"
 #include "verbs/write/file_lists.hpp"
 
 namespace varve::cli {
@@ -36,7 +37,7 @@ std::string detail_text(const Json& detail, std::size_t width) {
   Table table({Table::Align::left, Table::Align::left});
   if (const Json::Object* members = detail.as_object()) {
     for (const auto& [key, value] : *members) {
-      if (is_file_list(key) || key == "gaps") {
+      if (is_file_list(key) || key == "gaps" || key == model::k_consequences_key) {
         continue;
       }
       table.add({printable(key),
@@ -59,11 +60,11 @@ void print_write_report(Session& session, const Target& target, const WriteRepor
                           ? (report.dry_run ? "nothing would be written" : "nothing to write")
                       : report.dry_run ? "would write (nothing was changed)"
                                        : "wrote";
-  session.print_report(fmt::format("{} {}: {}\n", session.command().name, printable(target.path),
-                                   session.style().bold(state)) +
-                       actions_text(report, session.width()) +
-                       file_lists_text(report.detail, session.width()) +
-                       detail_text(report.detail, session.width()));
+  session.print_report(
+      fmt::format("{} {}: {}\n", session.command().name, printable(target.path),
+                  session.style().bold(state)) +
+      actions_text(report, session.width()) + file_lists_text(report.detail, session.width()) +
+      detail_text(report.detail, session.width()) + consequences_text(session, report.detail));
 }
 
 int run_write(Session& session, const WriteCall& call) {

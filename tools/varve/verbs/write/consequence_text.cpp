@@ -79,7 +79,7 @@ std::string ways_text(const Session& session, const std::vector<model::Way>& way
     }
     out += way.consequences.empty() ? "    nothing is lost\n" : "";
   }
-  return out.empty() ? out : session.style().bold("ways to repair it") + '\n' + out;
+  return out;
 }
 
 }  // namespace varve::cli

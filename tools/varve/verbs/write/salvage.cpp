@@ -124,6 +124,9 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
   }
   const std::string command =
       "  varve salvage --replace" + carried_options(session, *find_command("salvage"));
+  if (!salvaged.ways.empty()) {
+    return ways_text(session, salvaged.ways, command.substr(2), shell_word(report.path));
+  }
   std::string out = fmt::format("{} {}  # repair it here; the original is kept\n", command,
                                 shell_word(report.path));
   if (count_in_detail(report, "damaged_value_count") != 0 && !session.has("drop-damaged")) {
@@ -161,7 +164,7 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
           terminal::wrap_words(fmt::format("--{}: {}", flag.name, flag.help), session.width(), 4));
     }
   }
-  return out + ways_text(session, salvaged.ways, command.substr(2), shell_word(report.path));
+  return out;
 }
 
 // The original is kept, so a replacement that was not the least harmful one can be made again.
@@ -171,11 +174,11 @@ std::string better_way_hint(const Session& session, const store::Salvaged& salva
   if (best == salvaged.ways.end() || best->added.empty() || original == nullptr) {
     return {};
   }
-  return ways_text(session, {*best},
+  return session.style().bold("a way that does less harm") + '\n' +
+         ways_text(session, {*best},
                    "varve salvage" + carried_options(session, *find_command("salvage")),
                    shell_word(*original->as_text()) + " -o NEW") +
-         "That way does less harm. To take it, put NEW in the store's place before you start its "
-         "writer.\n";
+         "To take it, put NEW in the store's place before you start its writer.\n";
 }
 
 std::string report_text(const Session& session, const SalvageReport& report) {

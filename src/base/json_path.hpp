@@ -16,6 +16,9 @@ std::string json_path_at(std::string_view text, std::size_t offset);
 // if there is none, or if it is the outermost value.
 std::string place_of_invalid_scalar(std::string_view text);
 
+// The `unit` of an error about the syntax of JSON text that the user gave.
+inline constexpr std::string_view k_json_syntax_unit = "JSON syntax";
+
 // As in "line 3, column 7": the first token that cannot continue `text` as JSON, or else its end.
 std::string place_of_syntax_error(std::string_view text);
 

@@ -288,8 +288,10 @@ Result<void> encode_json(std::string_view json, bool with_id, base::Bytes& out) 
   }
   simdjson::dom::element element;
   if (const auto error = base::parsed(parser.parse(json.data(), json.size()).get(element))) {
-    return bad_json(std::string("invalid JSON: ") + simdjson::error_message(error) +
-                    base::place_of_invalid_scalar(json));
+    auto refused = bad_json(std::string("invalid JSON: ") + simdjson::error_message(error) +
+                            base::place_of_invalid_scalar(json));
+    refused.error().unit = base::k_json_syntax_unit;
+    return refused;
   }
   return JsonEncoder(out).element(element, with_id);
 }

@@ -27,7 +27,9 @@ std::unexpected<Error> bad_definition(std::string message) {
 Result<Bytes> encode_job_definition(const JobDefinition& definition) {
   Bytes args;
   if (auto encoded = encode_json(definition.args_json, false, args); !encoded) {
-    return bad_definition("args: " + encoded.error().message);
+    auto refused = bad_definition("args: " + encoded.error().message);
+    refused.error().unit = encoded.error().unit;
+    return refused;
   }
   if (base::u8(args.front()) != k_tag_map) {
     return bad_definition("args must be an object");

@@ -2,6 +2,7 @@
 // The remedy for a queue whose last write was cut, in the words of each interface.
 #pragma once
 
+#include <algorithm>
 #include <string_view>
 
 #include "varve/result.hpp"
@@ -11,12 +12,13 @@ namespace varve::tay {
 // How the error of JobStore::open() ends for such a store.
 inline constexpr std::string_view k_torn_tail_remedy = "set JobStoreOptions::salvage_torn_tail";
 
-// Replaces that remedy, if `opened` has it.
+// Replaces that remedy. The only other torn store is one whose creation was interrupted.
 template <class T>
 Result<T> with_torn_tail_remedy(Result<T> opened, std::string_view remedy) {
-  if (!opened && opened.error().message.ends_with(k_torn_tail_remedy)) {
+  if (!opened && opened.error().code == ErrorCode::torn &&
+      opened.error().reason != "missing_store_marker") {
     std::string& message = opened.error().message;
-    message.erase(message.size() - k_torn_tail_remedy.size()).append(remedy);
+    message.erase(std::min(message.rfind(k_torn_tail_remedy), message.size())).append(remedy);
   }
   return opened;
 }

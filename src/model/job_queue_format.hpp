@@ -28,6 +28,7 @@ struct JobFilter {
   std::string worker;
   std::string id;
   std::string error = {};  // see error_mentions()
+  bool held = false;       // only the jobs that a salvage has held
 };
 
 // Whether the message of a job's last error contains `text`, in either case.
@@ -41,6 +42,7 @@ struct JobFailure {
   std::string message;
   std::string traceback;
   std::optional<std::uint64_t> retry_at = std::nullopt;  // replaces a retryable job's `eligible_at`
+  bool held = false;                                     // by a salvage
 };
 
 // Times, here and below, are milliseconds since 1970.
@@ -112,7 +114,8 @@ struct JobChange {
     retry_matching,
     cancel_matching,
     unschedule,
-    policy
+    policy,
+    release_matching
   };
   Action action = Action::add;
   std::string id;  // add: empty for a random one; policy: the queue
@@ -124,7 +127,7 @@ struct JobChange {
   std::optional<std::uint64_t> timeout_ms;
   std::optional<std::uint64_t> scheduled_at_ms;
   bool is_time_relative = false;  // to now; a repetition then keeps the time of the existing job
-  // For `retry_matching` and `cancel_matching`.
+  // For the actions on matching jobs.
   JobFilter filter;
   bool only_count = false;
   // For `policy`: the members to change, after all have been reset or not. With neither, the
@@ -169,8 +172,8 @@ class JobQueueFormat {
   virtual Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
                                   const JobService& service, const WriteRequest& request) const = 0;
   // Makes the change durable, through the store's owner if one listens. The report's detail has the
-  // text members `job_id` and `state`, the number `retried` or `cancelled`, the text `schedule_id`,
-  // or the array `policies`.
+  // text members `job_id` and `state`, the number `retried`, `cancelled` or `released`, the text
+  // `schedule_id`, or the array `policies`.
   virtual Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
                                          const JobChange& change,
                                          const WriteRequest& request) const = 0;

@@ -59,6 +59,9 @@ constexpr std::array k_options = {
                "keep every event that is valid after the earlier ones, with new sequences and "
                "revisions (a job that lost an event may run again)",
                "salvage"},
+    OptionSpec{"hold", "",
+               "keep each job that may have lost an event from starting, until `varve job release`",
+               "salvage"},
     OptionSpec{"unchecked", "",
                "append any well-formed record without checking it against the jobs (for test data)",
                "append"},

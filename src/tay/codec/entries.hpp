@@ -26,6 +26,8 @@ inline constexpr model::EntryRule k_entries[] = {
     {".varve-errors.tmp", model::EntryKind::temporary},
     {".varve-policies", model::EntryKind::saved},
     {".varve-policies.tmp", model::EntryKind::temporary},
+    {".varve-held", model::EntryKind::saved},
+    {".varve-held.tmp", model::EntryKind::temporary},
 };
 
 }  // namespace varve::tay

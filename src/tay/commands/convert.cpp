@@ -12,6 +12,7 @@
 #include "tay/commands/append.hpp"
 #include "tay/commands/write_steps.hpp"
 #include "tay/payload/v2_records.hpp"
+#include "tay/queue/hold_file.hpp"
 #include "tay/queue/policy_file.hpp"
 #include "tay/read/window.hpp"
 #include "tay/state/replay.hpp"
@@ -77,6 +78,7 @@ Result<WriteReport> convert_store(io::FileSystem& files, const std::string& path
   }
   source.jobs = JobTable();  // frees its memory
   VARVE_ASSIGN(const QueuePolicies policies, read_policies(source.owner.root()));
+  VARVE_ASSIGN(const Holds holds, read_holds(source.owner.root()));
   InitialJobs initial;
   initial.budgets = options.budgets;
   initial.source_frontier = source.facts.totals.records;
@@ -92,6 +94,7 @@ Result<WriteReport> convert_store(io::FileSystem& files, const std::string& path
   model::Replacement replacement{.target = target, .dry_run = request.dry_run};
   replacement.build = [&](const std::string& staged) -> Result<void> {
     VARVE_ASSIGN(auto owner, initialize(files, staged, initialize_with));
+    VARVE_TRY(holds.empty() ? Result<void>() : write_holds(owner.root(), holds));
     return policies.empty() ? Result<void>() : write_policies(owner.root(), policies);
   };
   replacement.verify = [&](const std::string& staged) -> Result<void> {

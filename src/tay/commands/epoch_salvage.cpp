@@ -9,6 +9,7 @@
 #include "base/words.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/tree_copy.hpp"
+#include "tay/commands/repair_impact.hpp"
 #include "tay/commands/shared_segments.hpp"
 #include "tay/payload/v2_records.hpp"
 #include "tay/read/job_values.hpp"
@@ -131,14 +132,15 @@ class EpochSalvage {
         output_(output),
         manifest_(snapshot.v2->manifest.value_or(Manifest())),
         meaning_{2, options.budgets.event},
-        wanted_(log_schema().fields.size(), true) {}
+        wanted_(log_schema().fields.size(), true),
+        impact_(snapshot, found_, request, options.budgets.event) {}
 
-  Result<SalvageReport> run(io::FileSystem& files) {
+  Result<SalvageReport> run(io::FileSystem& files, Verdict side_files) {
     report_.path = snapshot_.path;
     report_.format = "tay";
     // The format cannot judge a store without CURRENT, but its epoch was found and understood.
     const bool lost_current = snapshot_.marker(k_current_name) == nullptr && !survey_.has_unknown;
-    report_.verdict = lost_current ? Verdict::damaged : found_.verdict();
+    report_.verdict = worse(lost_current ? Verdict::damaged : found_.verdict(), side_files);
     report_.absent_unknown = lacks_segment_bytes(snapshot_, found_);
     report_.unknown_records = found_.totals.unknown;
     if (survey_.rebuild) {
@@ -153,13 +155,30 @@ class EpochSalvage {
     report_.lost.records = found_.totals.lost;
     report_.detail.set("store_id", base::to_hex(manifest_.store_id))
         .set("epoch", survey_.rebuild ? "rebuilt" : "copied");
+    VARVE_ASSIGN(const Examination prefix, replay_kept_prefix());
+    const JobTable& jobs = has_shorter_state() ? prefix.jobs : found_.jobs;
+    VARVE_ASSIGN(const Holds holds, impact_.finish(jobs, survey_.rebuild, report_));
     if (output_ != nullptr) {
-      VARVE_TRY(end_store(files));
+      VARVE_TRY(end_store(files, holds));
     }
     return std::move(report_);
   }
 
  private:
+  // The survey has also applied the records after the prefix that a copy keeps.
+  bool has_shorter_state() const { return !survey_.rebuild && report_.set_aside.records != 0; }
+
+  // Empty unless has_shorter_state().
+  Result<Examination> replay_kept_prefix() const {
+    if (!has_shorter_state()) {
+      return Examination();
+    }
+    ExamineRequest request;
+    request.threads = options_.threads;
+    request.budgets = options_.budgets;
+    return examine_before(snapshot_, found_.segments, first_left_out_, request);
+  }
+
   void begin_new_manifest() {
     io::Environment& environment =
         options_.environment != nullptr ? *options_.environment : io::system_environment();
@@ -325,14 +344,19 @@ class EpochSalvage {
     Result<void> done;
     for_each_record(
         bytes_, run.begin, [&](const RecordHeader& header, std::uint64_t offset, ByteSpan payload) {
-          const bool applied = std::ranges::binary_search(
-              survey_.applied,
-              SegmentPlace{static_cast<std::uint32_t>(index), static_cast<std::uint32_t>(offset)});
+          const SegmentPlace place{static_cast<std::uint32_t>(index),
+                                   static_cast<std::uint32_t>(offset)};
+          const bool applied = std::ranges::binary_search(survey_.applied, place);
           prefix_ended_ = prefix_ended_ || !applied || header.sequence != next_sequence_++;
           SalvageRange range = model::make_range(path, offset, header.frame_bytes(), "records");
           range.records = 1;
           range.first_seq = range.last_seq = header.sequence;
-          if (survey_.rebuild ? !applied : prefix_ended_) {
+          const bool kept = survey_.rebuild ? applied : !prefix_ended_;
+          if (index < found_.segments.size()) {
+            impact_.see(header, payload, kept);
+          }
+          if (!kept) {
+            first_left_out_ = std::min(first_left_out_, place);
             range.fate = Fate::set_aside;
             range.reason = survey_.fault_in(path, offset, offset + 1,
                                             survey_.rebuild ? "not_in_state" : "behind_gap");
@@ -355,7 +379,7 @@ class EpochSalvage {
     return aside_.flush(*output_);
   }
 
-  Result<void> end_store(io::FileSystem& files) {
+  Result<void> end_store(io::FileSystem& files, const Holds& holds) {
     VARVE_TRY(series_->finish());
     VARVE_TRY(segments_->sync());
     VARVE_TRY(aside_.finish(*output_));
@@ -377,7 +401,7 @@ class EpochSalvage {
       VARVE_TRY(tree_->write(path, base::as_text(bytes)));
     }
     VARVE_TRY(tree_->sync());
-    VARVE_TRY(root_->sync());
+    VARVE_TRY(holds.empty() ? root_->sync() : write_holds(*root_, holds));
     return check_new_store(files);
   }
 
@@ -407,6 +431,8 @@ class EpochSalvage {
   Manifest manifest_;             // of the new store
   RecordMeaning meaning_;
   std::vector<bool> wanted_;
+  SalvageImpact impact_;
+  SegmentPlace first_left_out_ = {~0U, ~0U};
   LogFilter filter_;
   SalvageReport report_;
   std::uint64_t next_sequence_ = 0;
@@ -432,20 +458,21 @@ bool lacks_segment_bytes(const Snapshot& snapshot, const Examination& found) {
   const bool is_cut = std::ranges::any_of(found.segments, [&](const Segment& segment) {
     return !segment.footer && &segment != &found.segments.back();
   });
-  return has_problem("zero_byte_segment missing_history base_segment_size") ||
+  return lacks_last_segment(snapshot) ||
+         has_problem("zero_byte_segment missing_history base_segment_size") ||
          (found.totals.lost != 0 && (is_cut || has_problem("noncontiguous_ids")));
 }
 
 Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snapshot,
                                     const SalvageRequest& request, const LogWriterOptions& options,
-                                    FindingSink& findings) {
+                                    Verdict side_files, FindingSink& findings) {
   VARVE_ASSIGN(const EpochSurvey survey, survey_epoch(snapshot, request, options, findings));
   const auto rule = [&](const model::TreeEntry& entry) { return epoch_treatment(snapshot, entry); };
   VARVE_ASSIGN(const auto others, model::OtherFiles::find(*snapshot.root, rule));
   return model::salvage_with(
       files, request, model::LostAndFound::beside, others, findings,
       [&](model::SalvageOutput* output, FindingSink&) {
-        return EpochSalvage(snapshot, survey, options, request, output).run(files);
+        return EpochSalvage(snapshot, survey, options, request, output).run(files, side_files);
       });
 }
 

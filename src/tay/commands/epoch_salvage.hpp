@@ -15,11 +15,12 @@
 
 namespace varve::tay {
 
+// `side_files` is the verdict on the files that the format ignores.
 // Errors besides those of Format::salvage(): ErrorCode::unsupported for a manifest or index of a
 // later release; ErrorCode::damaged if there is no epoch to read.
 Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snapshot,
                                     const SalvageRequest& request, const LogWriterOptions& options,
-                                    FindingSink& findings);
+                                    Verdict side_files, FindingSink& findings);
 
 // Whether segments, or the end of one that is not the last, are gone with their records.
 bool lacks_segment_bytes(const Snapshot& snapshot, const Examination& found);

@@ -59,11 +59,14 @@ Result<WriteReport> change_by_requests(
     return report;
   }
   const bool cancels = change.action == JobAction::cancel_matching;
-  const std::string done = cancels ? "cancelled" : "retried";
+  const bool releases = change.action == JobAction::release_matching;
+  const std::string done = cancels ? "cancelled" : releases ? "released" : "retried";
   std::uint64_t count = 0;
   std::string after;
   do {
-    auto reply = ask(cancels ? "cancel_jobs" : "retry_jobs",
+    auto reply = ask(cancels    ? "cancel_jobs"
+                     : releases ? "release_jobs"
+                                : "retry_jobs",
                      page_request(change.filter, after).set("dry_run", change.only_count));
     if (!reply && count != 0 && !change.only_count) {
       // Beginning again could retry a job that has failed once more meanwhile.
@@ -84,7 +87,7 @@ Result<WriteReport> change_by_own_requests(JobEngine& engine, const model::JobCh
   if (!change.filter.error.empty()) {
     VARVE_TRY(engine.errors().load(&engine.jobs()));
   }
-  if (change.action == JobAction::policy) {
+  if (change.action == JobAction::policy || change.filter.held) {
     VARVE_TRY(engine.load_policies());
   }
   Scheduler scheduler(engine);

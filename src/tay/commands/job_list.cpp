@@ -47,6 +47,7 @@ model::ListedJob listed_job(MapFields in) {
     MapFields error(in.map("last_error"));
     out.failure = {std::string(error.text("message")), std::string(error.text("traceback"))};
   }
+  out.failure.held = in.has("held");
   return out;
 }
 
@@ -163,8 +164,12 @@ Json page_request(const model::JobFilter& filter, std::string_view after) {
   const auto unless_empty = [](std::string_view text) {
     return text.empty() ? Json() : Json(text);
   };
+  Json::Array states(filter.states.begin(), filter.states.end());
+  if (filter.held) {
+    states.emplace_back("held");
+  }
   Json out = Json::object();
-  out.set("states", Json::Array(filter.states.begin(), filter.states.end()))
+  out.set("states", std::move(states))
       .set("queues", Json::Array(filter.queues.begin(), filter.queues.end()))
       .set("task", unless_empty(filter.worker))
       .set("job_id", unless_empty(filter.id))
@@ -210,13 +215,17 @@ Result<model::FindJobFailure> job_failures(io::FileSystem& files, const std::str
   VARVE_TRY(notes->load(nullptr));
   // Errors are worth showing even if the policies are damaged.
   const QueuePolicies policies = read_policies(*root).value_or(QueuePolicies());
-  return [root, notes, policies](const model::ListedJob& listed) {
+  VARVE_ASSIGN(const Holds holds, read_holds(*root));
+  return [root, notes, policies, holds](const model::ListedJob& listed) {
     model::JobFailure out;
     Job job;
     job.id = job_id_of(listed.id).value_or(JobId{});
     if (auto error = notes->find(job.id, listed.inserted_at)) {
       out = {std::move(error->message), std::move(error->traceback)};
     }
+    job.inserted_at = listed.inserted_at;
+    job.state = job_state_of(listed.state).value_or(JobState::completed);
+    out.held = is_on_hold(holds, job);
     if (listed.state == to_text(JobState::retryable)) {
       job.eligible_at = listed.eligible_at.value_or(0);
       job.attempt = static_cast<std::uint32_t>(listed.attempt);

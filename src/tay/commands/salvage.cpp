@@ -13,6 +13,7 @@
 #include "model/options.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/epoch_salvage.hpp"
+#include "tay/commands/repair_impact.hpp"
 #include "tay/commands/salvage_choice.hpp"
 #include "tay/commands/shared_segments.hpp"
 #include "tay/format_options.hpp"
@@ -126,6 +127,7 @@ class Salvage {
         options_(options),
         renumber_(request.options.contains("renumber")),
         chooser_(renumber_, options.budgets.event),
+        impact_(snapshot, found, request, options.budgets.event),
         wanted_(model::project(log_schema(), {})) {
     meaning_.budget = options.budgets.event;
     store_id_ = owner_of(found.segments, snapshot.store_id);
@@ -136,7 +138,9 @@ class Salvage {
     report_.unknown_records = found.totals.unknown;
   }
 
-  Result<SalvageReport> run(io::FileSystem& files, model::SalvageOutput* output) {
+  Result<SalvageReport> run(io::FileSystem& files, model::SalvageOutput* output,
+                            Verdict side_files) {
+    report_.verdict = worse(report_.verdict, side_files);
     output_ = output;
     if (output_ != nullptr) {
       VARVE_TRY(begin_store(files));
@@ -147,7 +151,9 @@ class Salvage {
       VARVE_TRY(take_segment(*segment));
     }
     report_.lost.records = found_.totals.lost;
+    VARVE_ASSIGN(const Holds holds, impact_.finish(chooser_.jobs(), renumber_, report_));
     if (output_ != nullptr) {
+      VARVE_TRY(holds.empty() ? Result<void>() : write_holds(writer_->owner().root(), holds));
       VARVE_TRY(end_store(files));
     }
     report_.detail.set("jobs", std::uint64_t{chooser_.jobs().size()}).set("renumbered", renumber_);
@@ -313,6 +319,9 @@ class Salvage {
   Result<void> take_record(const Segment& segment, const RecordHeader& header, std::uint64_t offset,
                            ByteSpan payload, bool foreign, LogCollector& aside) {
     const SalvageChoice choice = chooser_.choose(header, offset, payload, foreign);
+    if (!foreign) {
+      impact_.see(header, payload, choice.taken);
+    }
     SalvageRange range = object(segment, "records", offset, header.frame_bytes());
     range.records = 1;
     range.first_seq = range.last_seq = header.sequence;
@@ -342,6 +351,7 @@ class Salvage {
   const LogWriterOptions& options_;
   bool renumber_;
   SalvageChooser chooser_;
+  SalvageImpact impact_;
   std::optional<Id> store_id_;
   SalvageReport report_;
 
@@ -407,8 +417,10 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   VARVE_ASSIGN(const LogWriterOptions options, options_of(request));
   VARVE_ASSIGN(const Snapshot snapshot,
                take_pinned_snapshot(files, path, options.budgets.directory_entries));
+  const Verdict side_files =
+      report_side_files(snapshot, findings) ? Verdict::damaged : Verdict::clean;
   if (snapshot.version != 1) {
-    return salvage_epoch(files, snapshot, request, options, findings);
+    return salvage_epoch(files, snapshot, request, options, side_files, findings);
   }
   Reasons reasons;
   ExamineRequest examine_with;
@@ -429,7 +441,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   return model::salvage_with(
       files, request, model::LostAndFound::beside, others, findings,
       [&](model::SalvageOutput* output, FindingSink&) {
-        return Salvage(snapshot, found, reasons, request, options).run(files, output);
+        return Salvage(snapshot, found, reasons, request, options).run(files, output, side_files);
       });
 }
 

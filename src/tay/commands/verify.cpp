@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "engine/verify_progress.hpp"
+#include "tay/commands/repair_impact.hpp"
 #include "tay/commands/verify_since.hpp"
 #include "tay/commands/view.hpp"
-#include "tay/queue/policy_file.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/state/other_epochs.hpp"
 
@@ -44,16 +44,20 @@ void warn_of_kept_epochs(const Snapshot& snapshot, const Examination& found, con
   }
 }
 
-// A warning, because every record may be intact, and no salvage is needed.
-void warn_of_damaged_policies(const Snapshot& snapshot, FindingSink& findings) {
-  if (const auto policies = read_policies(*snapshot.root); !policies) {
-    Finding finding;
-    finding.severity = Severity::warning;
-    finding.code = "damaged_policies";
-    finding.file = k_policies_name;
-    finding.message = policies.error().message;
-    findings.add(std::move(finding));
+// A rotation seals a segment before it creates the next, so the format allows this end.
+void warn_of_sealed_end(const Snapshot& snapshot, const Examination& found, FindingSink& findings) {
+  if (found.segments.empty() || !found.segments.back().footer || lacks_last_segment(snapshot) ||
+      found.totals.next_sequence == 0 || snapshot.lock_held || !snapshot.listing.staging.empty()) {
+    return;
   }
+  Finding finding;
+  finding.severity = Severity::warning;
+  finding.code = "no_active_segment";
+  finding.file = snapshot.segments_prefix + found.segments.back().name;
+  finding.message =
+      "the last segment is sealed; unless a crash interrupted its rotation, the next one is "
+      "missing with an unknown number of records, so compare the store with a backup";
+  findings.add(std::move(finding));
 }
 
 }  // namespace
@@ -84,7 +88,8 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
   examine_with.proven = std::move(since.proven);
   VARVE_ASSIGN(const Examination found, examine(snapshot_, examine_with));
   tell_surroundings(snapshot_, false, findings);
-  warn_of_damaged_policies(snapshot_, findings);
+  const bool has_damaged_side_file = report_side_files(snapshot_, findings);
+  warn_of_sealed_end(snapshot_, found, findings);
   if (examine_with.replay) {
     warn_of_kept_epochs(snapshot_, found, budgets_.budgets, findings);
   }
@@ -94,7 +99,8 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
     findings.add(not_replayed_finding());
   }
 
-  report.verdict = found.verdict();
+  report.verdict =
+      has_damaged_side_file ? worse(found.verdict(), Verdict::damaged) : found.verdict();
   report.counts.files = snapshot_.files() + found.older.size() + found.index_files.size();
   report.counts.segments = found.segments.size() + found.older.size();
   report.counts.units = found.totals.units + snapshot_.marker_units();

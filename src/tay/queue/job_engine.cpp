@@ -408,6 +408,10 @@ void JobEngine::time_run(const Id& id, std::uint64_t timeout_ms) {
 }
 
 Result<void> JobEngine::start(Index index) {
+  if (is_on_hold(holds_, job(index))) {
+    return bad_call("invalid_transition",
+                    "a salvage has held the job; `varve job release` lets it start");
+  }
   VARVE_ASSIGN(const ByteSpan stored, load(index));
   Event event;
   event.type = EventType::started;

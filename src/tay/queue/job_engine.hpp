@@ -16,6 +16,7 @@
 
 #include "io/disk_reserve.hpp"
 #include "tay/queue/error_log.hpp"
+#include "tay/queue/hold_file.hpp"
 #include "tay/queue/queue_gate.hpp"
 #include "tay/queue/value_files.hpp"
 #include "tay/state/ready_index.hpp"
@@ -93,7 +94,7 @@ class JobEngine {
   // Whether the worker runs such jobs, and the policy of the job's queue lets it start now.
   bool may_run(const JobDemand& demand, const Job& job);
 
-  // Reads the policies and the notes. Until then no queue has a policy.
+  // Reads the policies, the holds and the notes. Until then no queue has a policy.
   Result<void> load_policies();
   QueuePolicies policies() const;
   // Durable when it returns, without a commit.
@@ -101,6 +102,10 @@ class JobEngine {
   std::uint64_t policy_changes() const { return policy_changes_; }
   // Milliseconds from `time`, of elapsed_ms(), until a rate that was used up then admits a job.
   std::optional<std::uint64_t> rate_wait_ms(std::uint64_t time) const;
+  // The jobs that wait for the operator after a salvage, and cannot start.
+  const Holds& holds() const { return holds_; }
+  // Ends their holds; durable when it returns, without a commit.
+  Result<void> release_holds(std::span<const Index> jobs);
   // Replaces the wait of a retryable job.
   Result<void> retry_in(Index job, std::uint64_t wait_ms);
   // A job that has not ended, and has the key of this keyed_job_id().
@@ -251,6 +256,7 @@ class JobEngine {
   mutable Bytes cached_definition_;
   ErrorLog errors_;
   std::set<Id> held_;
+  Holds holds_;
   std::optional<ReadyIndex> waiting_;  // always set; the other two are built when needed
   std::optional<ReadyIndex> by_queue_;
   std::optional<ReadyIndex> by_worker_;

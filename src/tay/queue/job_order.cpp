@@ -8,7 +8,7 @@
 namespace varve::tay {
 
 bool JobEngine::is_listed(const Job& job) const {
-  return job.state != JobState::available || !held_.contains(job.id);
+  return job.state != JobState::available || (!held_.contains(job.id) && !is_on_hold(holds_, job));
 }
 
 ReadyIndex JobEngine::make_index(ReadyIndex::Kind kind) const {

@@ -2,7 +2,8 @@
 // The requests on many jobs. Each handles one page, sorted by id or with `newest` by age, so that
 // other requests do not wait long. `states`, `queues`, `task`, `job_id` and `error` select jobs;
 // `after` is the last reply's `next`. `error` is applied within the page, which may thus be empty
-// although more follow.
+// although more follow. `held` among the `states` admits only the jobs that a salvage has held: an
+// earlier release refuses that, where it would ignore a member of its own and change all jobs.
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -47,7 +48,8 @@ JobRank rank_after(MapFields& in, bool newest) {
 
 }  // namespace
 
-Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t max_jobs) {
+Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t max_jobs,
+                            const Holds& holds) {
   const auto items = [&in](const char* key) {
     return is_given(in, key) ? in.list(key) : std::vector<ByteSpan>();
   };
@@ -57,7 +59,12 @@ Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t 
     return id.value_or(JobId{});
   };
   unsigned states = 0;
+  bool only_held = false;
   for (const ByteSpan item : items("states")) {
+    if (in.text_of(item) == "held") {
+      only_held = true;
+      continue;
+    }
     const auto state = job_state_of(in.text_of(item));
     in.require(state.has_value());
     states |= 1U << static_cast<unsigned>(state.value_or(JobState()));
@@ -91,7 +98,7 @@ Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t 
     const Job& job = table.jobs()[index];
     const JobRank rank = job_rank(job.id, job.inserted_at, out.newest);
     if ((states != 0 && (states >> static_cast<unsigned>(job.state) & 1U) == 0) || rank <= after ||
-        (!any_task && task != job.worker) ||
+        (!any_task && task != job.worker) || (only_held && !is_on_hold(holds, job)) ||
         (!queues.empty() && std::ranges::count(queues, std::optional(job.queue)) == 0)) {
       continue;
     }
@@ -158,7 +165,8 @@ Result<std::string> job_state_line(const JobEngine& engine, JobEngine::Index ind
 // With `line`, which is "number" or "string" as in --int64, each job also has its line of the
 // state.
 Result<Json> JobProtocol::list_jobs(Request& request) {
-  VARVE_ASSIGN(const JobPage page, select_page(engine_.jobs(), request.in, k_max_listed_jobs));
+  VARVE_ASSIGN(const JobPage page,
+               select_page(engine_.jobs(), request.in, k_max_listed_jobs, engine_.holds()));
   Json jobs = Json::array();
   std::size_t count = 0;
   for (std::size_t bytes = 0; count < page.jobs.size() && bytes < k_max_listed_bytes; ++count) {
@@ -169,6 +177,9 @@ Result<Json> JobProtocol::list_jobs(Request& request) {
     if (is_given(request.in, "job_id") && engine_.epoch().result(page.jobs[count]).length != 0) {
       VARVE_ASSIGN(const ByteSpan value, engine_.result(page.jobs[count]));
       job.set("result", Json::raw(value_json(value)));
+    }
+    if (is_on_hold(engine_.holds(), engine_.job(page.jobs[count]))) {
+      job.set("held", true);
     }
     if (is_given(request.in, "line")) {
       VARVE_ASSIGN(std::string line,
@@ -187,7 +198,8 @@ Result<Json> JobProtocol::change_jobs(Request& request) {
   const bool cancels = request.message.type == "cancel_jobs";
   const char* const change = cancels ? "cancelled" : "retried";
   const bool only_count = is_given(request.in, "dry_run") && request.in.boolean("dry_run");
-  VARVE_ASSIGN(const JobPage page, select_page(engine_.jobs(), request.in, k_max_changed_jobs));
+  VARVE_ASSIGN(const JobPage page,
+               select_page(engine_.jobs(), request.in, k_max_changed_jobs, engine_.holds()));
   std::uint64_t changed = 0;
   for (const JobEngine::Index index : page.jobs) {
     if (!has_wanted_error(engine_, page, index)) {
@@ -205,6 +217,20 @@ Result<Json> JobProtocol::change_jobs(Request& request) {
     }
   }
   return std::move(page_reply(engine_.jobs(), page, page.jobs.size()).set(change, changed));
+}
+
+// All in one page, because each release writes the remaining holds.
+Result<Json> JobProtocol::release_jobs(Request& request) {
+  const bool only_count = is_given(request.in, "dry_run") && request.in.boolean("dry_run");
+  VARVE_ASSIGN(JobPage page, select_page(engine_.jobs(), request.in, k_no_limit, engine_.holds()));
+  std::erase_if(page.jobs, [&](JobEngine::Index index) {
+    return !is_on_hold(engine_.holds(), engine_.job(index)) ||
+           !has_wanted_error(engine_, page, index);
+  });
+  if (!only_count && !page.jobs.empty()) {
+    VARVE_TRY(engine_.release_holds(page.jobs));
+  }
+  return std::move(Json::object().set("released", std::uint64_t{page.jobs.size()}));
 }
 
 }  // namespace varve::tay

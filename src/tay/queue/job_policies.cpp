@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The rules that a JobEngine adds to the format's: policies of queues, chosen retries, unique keys.
+// The rules that a JobEngine adds to the format's: policies of queues, holds, retries, unique keys.
 #include <algorithm>
 #include <tuple>
 
@@ -116,7 +116,25 @@ void JobEngine::apply_policies(const QueuePolicies& policies) {
 Result<void> JobEngine::load_policies() {
   std::ignore = errors_.load(&jobs_);  // reported when an error is to be stored
   VARVE_ASSIGN(const QueuePolicies stored, read_policies(writer_.owner().root()));
+  VARVE_ASSIGN(holds_, read_holds(writer_.owner().root()));
+  VARVE_ENSURE(!by_queue_ && !by_worker_);  // they would offer the held jobs
   apply_policies(stored);
+  return {};
+}
+
+Result<void> JobEngine::release_holds(std::span<const Index> jobs) {
+  Holds rest = holds_;
+  std::erase_if(rest, [this](const auto& hold) { return jobs_.find(hold.first) == nullptr; });
+  for (const Index index : jobs) {
+    rest.erase(job(index).id);
+  }
+  VARVE_TRY(writer_.owner().check());
+  VARVE_TRY(write_holds(writer_.owner().root(), rest));
+  holds_ = std::move(rest);
+  for (const Index index : jobs) {
+    unlist(index);
+    list(index);
+  }
   return {};
 }
 

@@ -133,6 +133,7 @@ class JobProtocol {
   Result<Json> schedule_status(Request& request);
   Result<Json> list_jobs(Request& request);
   Result<Json> change_jobs(Request& request);
+  Result<Json> release_jobs(Request& request);
   Result<Json> policies(Request& request);
   Result<Json> report(Request& request);
   Result<Json> heartbeat(Request& request);

@@ -16,7 +16,8 @@ struct JobPage {
   std::uint64_t matches = 0;  // on this and all later pages
 };
 // The page that a request of job_pages.cpp selects. Errors: invalid_argument, reason `filter`.
-Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t max_jobs);
+Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t max_jobs,
+                            const Holds& holds = {});
 // `matches`, `newest` and `next`, once the first `handled` jobs of the page are done.
 Json page_reply(const JobTable& table, const JobPage& page, std::size_t handled);
 

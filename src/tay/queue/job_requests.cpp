@@ -117,6 +117,7 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
       Route{"jobs", "jobs", &JobProtocol::list_jobs},
       Route{"retry_jobs", "jobs_retried", &JobProtocol::change_jobs},
       Route{"cancel_jobs", "jobs_cancelled", &JobProtocol::change_jobs},
+      Route{"release_jobs", "jobs_released", &JobProtocol::release_jobs},
       Route{"policies", "policies", &JobProtocol::policies},
       Route{"set_policy", "policies", &JobProtocol::policies},
       Route{"started", "accepted", &JobProtocol::report},

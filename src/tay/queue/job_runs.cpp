@@ -6,6 +6,7 @@
 
 #include "base/text_coding.hpp"
 #include "io/disk_reserve.hpp"
+#include "model/consequences.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/job_protocol.hpp"
@@ -71,7 +72,17 @@ JobProtocol::JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string st
       crash_counts_as_attempt_(crash_counts_as_attempt),
       options_(std::move(options)),
       draining_(!options_.starts_jobs),
-      run_prefix_(base::to_hex(engine.new_id()) + '-') {}
+      run_prefix_(base::to_hex(engine.new_id()) + '-') {
+  const auto held = std::ranges::count_if(engine.holds(), [&engine](const auto& hold) {
+    const Job* const job = engine.jobs().find(hold.first);
+    return job != nullptr && is_on_hold(engine.holds(), *job);
+  });
+  if (held != 0) {
+    notes_.push_back("a salvage has held " +
+                     model::count_of(static_cast<std::uint64_t>(held), "job") +
+                     "; see `varve job list STORE --held` and `varve job release`");
+  }
+}
 
 std::optional<JobEngine::Index> JobProtocol::running(const JobPeer::Run& run) const {
   const auto index = engine_.jobs().index_of(run.job);

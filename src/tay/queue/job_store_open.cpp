@@ -59,7 +59,8 @@ Result<std::string> replace_torn_store(io::FileSystem& files, const std::string&
                      {"directory-entries", std::to_string(options.budgets.directory_entries)}};
   FindingList findings(0);
   const auto only_the_tail = [&](const SalvageReport& report) -> Result<void> {
-    if (findings.errors() == 1 && report.set_aside.records == 0 && report.lost.records == 0) {
+    if (findings.errors() == 1 && report.set_aside.records == 0 && report.lost.records == 0 &&
+        !report.absent_unknown) {
       return {};
     }
     Error error = to_error(torn);

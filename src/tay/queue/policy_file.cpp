@@ -143,12 +143,17 @@ Result<void> write_policies(io::Directory& root, const QueuePolicies& policies) 
   if (encode_record(1, 1, 1, base::as_bytes(text), frame)) {
     return fail(ErrorCode::limit, "policy_bytes", "the policies of all queues exceed 16 MiB");
   }
-  return io::with_reserve(root, frame.size(), [&]() -> Result<void> {
-    std::ignore = root.remove_file(k_policies_stage_name);  // left by a crash
-    VARVE_ASSIGN(auto staged, io::StagedFile::create(root, std::string(k_policies_stage_name)));
+  return replace_side_file(root, k_policies_name, k_policies_stage_name, frame);
+}
+
+Result<void> replace_side_file(io::Directory& root, std::string_view name,
+                               std::string_view stage_name, ByteSpan bytes) {
+  return io::with_reserve(root, bytes.size(), [&]() -> Result<void> {
+    std::ignore = root.remove_file(stage_name);  // left by a crash
+    VARVE_ASSIGN(auto staged, io::StagedFile::create(root, std::string(stage_name)));
     VARVE_TRY(io::take_after(staged.file(), root, std::string(k_lock_name), io::MadeFor::reading));
-    VARVE_TRY(staged.file().write_at(frame, 0));
-    return staged.publish(k_policies_name, io::Replace::yes);
+    VARVE_TRY(staged.file().write_at(bytes, 0));
+    return staged.publish(name, io::Replace::yes);
   });
 }
 

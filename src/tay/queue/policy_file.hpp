@@ -26,5 +26,8 @@ Json policies_json(const QueuePolicies& policies);
 Result<QueuePolicies> read_policies(const io::Directory& root);
 // Durable when it returns. The caller holds the store's lock.
 Result<void> write_policies(io::Directory& root, const QueuePolicies& policies);
+// The same for any small file in the root, which is written as `stage_name` first.
+Result<void> replace_side_file(io::Directory& root, std::string_view name,
+                               std::string_view stage_name, ByteSpan bytes);
 
 }  // namespace varve::tay

@@ -157,7 +157,8 @@ class Judge {
     }
     if (entry.identity.type == io::FileType::regular &&
         (name == io::k_reserve_name || name == model::k_socket_note_name || name == k_errors_name ||
-         name == k_errors_stage_name || name == k_policies_name || name == k_policies_stage_name)) {
+         name == k_errors_stage_name || name == k_policies_name || name == k_policies_stage_name ||
+         name == k_holds_name || name == k_holds_stage_name)) {
       return true;
     }
     if (!directory && (name == k_store_v2_name || name == k_current_name)) {

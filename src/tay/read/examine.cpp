@@ -109,7 +109,8 @@ Result<EpochPlan> begin_epoch(const Snapshot& snapshot, const ExamineRequest& re
 }
 
 Result<void> replay_by_itself(const Snapshot& snapshot, const ExamineRequest& request,
-                              const std::function<void(Refusal)>& refuse, Examination& out) {
+                              const std::function<void(Refusal)>& refuse, Examination& out,
+                              std::optional<SegmentPlace> end = std::nullopt) {
   ReplayOptions options;
   options.strict = false;
   options.threads = request.threads;
@@ -118,7 +119,8 @@ Result<void> replay_by_itself(const Snapshot& snapshot, const ExamineRequest& re
   options.refused = refuse;
   std::optional<V2Judge> judge;
   if (snapshot.v2) {
-    VARVE_ASSIGN(const EpochPlan plan, begin_epoch(snapshot, request, refuse, out));
+    VARVE_ASSIGN(EpochPlan plan, begin_epoch(snapshot, request, refuse, out));
+    plan.end = end;
     options.v2 = &judge.emplace(out.jobs, out.epoch, request.budgets.event, plan);
     options.applied = request.applied;
   }
@@ -127,6 +129,23 @@ Result<void> replay_by_itself(const Snapshot& snapshot, const ExamineRequest& re
 }
 
 }  // namespace
+
+Result<Examination> examine_before(const Snapshot& snapshot, const std::vector<Segment>& walked,
+                                   SegmentPlace end, const ExamineRequest& request) {
+  Examination out;
+  out.segments = walked;
+  out.segments.resize(std::min<std::size_t>(walked.size(), std::size_t{end.segment} + 1));
+  VARVE_TRY(replay_by_itself(snapshot, request, [](const Refusal&) {}, out, end));
+  return out;
+}
+
+bool lacks_last_segment(const Snapshot& snapshot) {
+  return snapshot.segments.empty()
+             ? !snapshot.problems.empty() && snapshot.problems.front().verdict != Verdict::torn
+             : snapshot.segments.back().bytes() < k_header_bytes ||
+                   (snapshot.v2 &&
+                    snapshot.segments.back().id <= snapshot.v2->base_segments().size());
+}
 
 std::string segment_path_at(const Snapshot& snapshot, const Examination& found, std::size_t index) {
   const std::string& name = segment_at(found, index).name;
@@ -165,7 +184,9 @@ Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& requ
     refuse(problem);
   }
   out.segments = snapshot.segments;
+  const std::uint64_t unknown_end = lacks_last_segment(snapshot) ? 1 : 0;
   if (!snapshot.segments_directory) {
+    out.totals.unknown = unknown_end;
     return out;
   }
   if (snapshot.v2 && request.policy == Policy::report && request.replay) {
@@ -186,6 +207,7 @@ Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& requ
     VARVE_ASSIGN(LogPassResult walked,
                  run_log_pass(*snapshot.segments_directory, out.segments, options));
     out.totals = walked.totals;
+    out.totals.unknown += unknown_end;
   }
   if (snapshot.v2 && request.policy == Policy::report) {
     check_base_coordinates(snapshot, out.segments, refuse);

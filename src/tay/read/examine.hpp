@@ -48,6 +48,14 @@ struct Examination {
 
 Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& request);
 
+// Store v2: the state of the records of `walked` that precede `end`.
+Result<Examination> examine_before(const Snapshot& snapshot, const std::vector<Segment>& walked,
+                                   SegmentPlace end, const ExamineRequest& request);
+
+// Whether the segment that a writer would append to is known to be gone, or to have lost even its
+// header, which no crash does. Nothing shows how many records it had.
+bool lacks_last_segment(const Snapshot& snapshot);
+
 // Jobs and results name a segment by its index in `segments` followed by `older`.
 inline const Segment& segment_at(const Examination& found, std::size_t index) {
   return index < found.segments.size() ? found.segments[index]

@@ -27,7 +27,7 @@ std::optional<Refusal> V2Judge::enter(std::uint64_t segment_id,
 std::optional<Refusal> V2Judge::judge(const RecordHeader& header, SegmentPlace place,
                                       ByteSpan payload) {
   applied_ = false;
-  if (foreign_) {
+  if (foreign_ || (plan_.end && place >= *plan_.end)) {
     certain_ = false;
     return std::nullopt;
   }

@@ -20,7 +20,8 @@ struct EpochPlan {
   // The state was loaded from the index. Base records are then only decoded, unless the index is
   // damaged and they supply what it lacks.
   bool checkpoint = false;
-  bool certain = true;  // nothing is known to be missing before the first record
+  bool certain = true;              // nothing is known to be missing before the first record
+  std::optional<SegmentPlace> end;  // the records from here on are not applied
 };
 
 // Applies the records of an epoch in log order. After a gap or a refused record it still applies

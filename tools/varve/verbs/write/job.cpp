@@ -35,6 +35,9 @@ constexpr std::array k_job_usages = {
              "that match."},
     JobUsage{"cancel", "ID",
              "ends a job that has not ended; with filters instead of an ID, all that match."},
+    JobUsage{"release", "ID",
+             "lets a job start that `varve salvage --hold` has held; with --held or other filters "
+             "instead of an ID, all that match."},
     JobUsage{"policy", "QUEUE",
              "changes the given limits of a queue, and prints its policy. Without a QUEUE it "
              "prints all policies."},
@@ -97,7 +100,7 @@ Command job_action_help(const Command& verb, std::string_view action) {
                                                                            : "states");
   if (!usage.operand.empty()) {
     out.operands.push_back(
-        {std::string(usage.operand), "", lists_word("retry cancel policy", action)});
+        {std::string(usage.operand), "", lists_word("retry cancel release policy", action)});
   }
   std::erase_if(out.examples,
                 [&](const Example& one) { return !one.arguments.starts_with(out.name + ' '); });
@@ -119,9 +122,9 @@ Result<void> check_job_usage(const Session& session) {
   if (usage == k_job_usages.end()) {
     return job_usage_error(fmt::format("'{}' is not one of {}", action, job_action_names(", ")));
   }
-  bool has_filter = false;
+  bool has_filter = lists_word("retry cancel release", action) && session.has("held");
   for (const char* name : {"state", "queue", "worker", "error"}) {
-    if (lists_word("retry cancel", action) && session.has(name)) {
+    if (lists_word("retry cancel release", action) && session.has(name)) {
       has_filter = true;
       // An unset shell variable must not select every job.
       if (session.arguments().value(name).empty()) {
@@ -174,6 +177,14 @@ Result<model::JobChange> job_change(const Session& session) {
   const Arguments& arguments = session.arguments();
   const std::string& action = arguments.operands.front();
   model::JobChange out;
+  if (action == "release") {
+    out.action = Action::release_matching;
+    out.filter = job_filter(arguments);
+    out.filter.id = arguments.operands.size() > 2 ? arguments.operands.back() : "";
+    out.filter.held = true;
+    out.only_count = arguments.has("dry-run");
+    return out;
+  }
   if (action != "add" && arguments.operands.size() == 2) {
     const bool cancels = action == "cancel";
     const std::string_view states =
@@ -264,12 +275,18 @@ Result<int> perform_job_action(Session& session, const std::string& path) {
   VARVE_ASSIGN(const model::JobChange change, job_change(session));
   auto outcome = queue->change_job(session.context().files, target.path, change,
                                    write_request(session, target));
-  if (!outcome && outcome.error().message.starts_with("args: invalid JSON")) {
+  if (!outcome && outcome.error().unit == base::k_json_syntax_unit) {
     outcome.error().message +=
         " (" + base::place_of_syntax_error(change.args_json.value_or("")) + ')';
   }
   VARVE_ASSIGN(const WriteReport done, std::move(outcome));
-  const std::string changed = action == "cancel" ? "cancelled" : "retried";
+  const std::string changed = action == "cancel"    ? "cancelled"
+                              : action == "release" ? "released"
+                                                    : "retried";
+  if (!change.filter.id.empty() && *done.detail.find(changed)->as_uint64() == 0) {
+    return fail(ErrorCode::invalid_argument, "invalid_transition",
+                "the store has no held job " + change.filter.id);
+  }
   if (session.json()) {
     print_write_report(session, target, done);
   } else if (const Json* const count = done.detail.find(changed)) {
@@ -317,6 +334,7 @@ const Registration k_job({
                  {"job retry jobs --error timeout --dry-run",
                   "count the jobs that would be retried"},
                  {"job cancel jobs --worker newsletter", "cancel all jobs of one task"},
+                 {"job release jobs --held", "let all jobs start that a salvage has held"},
                  {"job policy jobs hooks --rate 5/s", "start at most five jobs a second"},
                  {"job pause jobs bulk", "hold a queue back"},
                  {"job resume jobs bulk", "let it continue"},
@@ -347,20 +365,21 @@ const Registration k_job({
          {"metrics", "ADDR:PORT",
           "serve: serve Prometheus metrics at /metrics, and /healthz, on this address"},
          {"worker", "KEY",
-          "add: the task that the job runs; list, retry, cancel: only jobs of this task"},
+          "add: the task that the job runs; list, retry, cancel, release: only jobs of this task"},
          {"args", "JSON", "add: the arguments, a JSON object, @FILE, or - for stdin (default {})"},
          {"queue", "KEY",
-          "add: the queue (default `default`); list, retry, cancel: only this queue"},
+          "add: the queue (default `default`); list, retry, cancel, release: only this queue"},
          {"id", "HEX", "add: the id, so that the command can be repeated (default random)"},
          {"max-attempts", "N", "add: attempts before the job is discarded (default 10)"},
          {"timeout-ms", "DURATION",
           "add: the time limit of one attempt (default 30s, and a bare number is milliseconds)"},
          {"at", "TIME", "add: do not start before TIME, such as +1h or 2026-07-04T12:00Z"},
-         {"state", "STATE", "list, retry, cancel: only jobs in this state", 0, true,
+         {"state", "STATE", "list, retry, cancel, release: only jobs in this state", 0, true,
           "scheduled available executing retryable completed discarded cancelled"},
          {"error", "TEXT",
-          "list, retry, cancel: only jobs whose last error contains TEXT, in either case"},
-         {"dry-run", "", "retry, cancel: only count the jobs that the filters select"},
+          "list, retry, cancel, release: only jobs whose last error contains TEXT, in either case"},
+         {"held", "", "list, retry, cancel, release: only jobs that a salvage has held"},
+         {"dry-run", "", "retry, cancel, release: only count the jobs that the filters select"},
          {"long", "", "list: all columns, with times and errors"},
          {"limit", "N", "list: at most N jobs"},
          {"newest", "", "list: the newest jobs first"},

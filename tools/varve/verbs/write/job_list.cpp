@@ -99,7 +99,7 @@ class ListedJobSink final : public BatchSink {
       }
       job.line = rest.substr(0, rest.find('\n') + 1);
       rest.remove_prefix(job.line.size());
-      if (!before_.has_passed(job) &&
+      if (!before_.has_passed(job) && (job.failure.held || !listing_.filter.held) &&
           model::error_mentions(job.failure.message, listing_.filter.error)) {
         --left_;
         listing_.take(std::move(job));
@@ -120,8 +120,8 @@ Result<int> scan_jobs(Session& session, const Target& target, const model::JobQu
                       ScanRequest request, const model::JobListing& listing,
                       const ListedSoFar& listed) {
   VARVE_ASSIGN(const auto view, open_view(session, target));
-  const bool by_error = !listing.filter.error.empty();
-  if (by_error || listed.count() != 0) {
+  const bool by_note = !listing.filter.error.empty() || listing.filter.held;
+  if (by_note || listed.count() != 0) {
     request.limit = ScanRequest().limit;  // the sink counts the matches
   } else if (listing.lines && listing.filter.id.empty() && !session.has("long")) {
     return print_rows(session, target, *view, request);
@@ -132,7 +132,7 @@ Result<int> scan_jobs(Session& session, const Target& target, const model::JobQu
     }
   }
   auto failure = queue.job_failures(session.context().files, target.path);
-  if (!failure && !by_error) {
+  if (!failure && !by_note) {
     session.warn_once("the jobs' errors are not shown: " + failure.error().text());
     failure = [](const model::ListedJob&) { return model::JobFailure(); };
   }
@@ -165,6 +165,9 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
     if (time) {
       table.add({name, job_time(time)});
     }
+  }
+  if (job.failure.held) {
+    table.add({"held", "by a salvage, until `varve job release`"});
   }
   if (!job.result_json.empty()) {
     table.add({"result", terminal::printable(job.result_json)});
@@ -233,11 +236,8 @@ std::string line_with_error(const model::ListedJob& job) {
 }  // namespace
 
 model::JobFilter job_filter(const Arguments& arguments) {
-  return {arguments.values("state"),
-          arguments.values("queue"),
-          arguments.value("worker"),
-          {},
-          arguments.value("error")};
+  return {arguments.values("state"), arguments.values("queue"), arguments.value("worker"), {},
+          arguments.value("error"),  arguments.has("held")};
 }
 
 Result<int> list_jobs(Session& session, Target target, const model::JobQueueFormat& queue,

@@ -1,0 +1,383 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tay/commands/repair_impact.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "base/text_coding.hpp"
+#include "model/beyond_salvage.hpp"
+#include "model/consequences.hpp"
+#include "tay/payload/v2_records.hpp"
+#include "tay/queue/policy_file.hpp"
+#include "tay/read/v2_root.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+using model::Bound;
+using model::count_of;
+using model::Harm;
+
+// The jobs that a repair affects, as the items of its consequences.
+struct AffectedJobs {
+  Json::Array again;
+  Json::Array perhaps_again;
+  Json::Array vanishing;
+  Json::Array vanishing_ended;
+  std::optional<std::uint64_t> lost_records = 0;  // unset if their number is unknown
+  std::uint64_t schedules = 0;
+
+  void add_vanishing(Json item, JobState state) {
+    (is_terminal(state) ? vanishing_ended : vanishing).push_back(std::move(item));
+  }
+};
+
+// `state` is the last one that is known, which the repaired store may not have.
+Json affected_job(const Id& id, JobState state, std::string_view worker) {
+  Json out = Json::object();
+  out.set("job_id", base::to_hex(id))
+      .set("state", to_text(state))
+      .set("worker", worker.empty() ? Json() : Json(worker));
+  return out;
+}
+
+void tell_affected_jobs(AffectedJobs jobs, Json& detail) {
+  const auto tell = [&detail](const char* code, Harm harm, Json::Array& items, const char* text) {
+    if (const std::uint64_t count = items.size(); count != 0) {
+      model::add_consequence(detail, {code, harm, Bound::exact, count,
+                                      count_of(count, "job") + text, std::move(items)});
+    }
+  };
+  tell("jobs_run_again", Harm::wrong, jobs.again,
+       " that had already run or been cancelled will run again");
+  if (const std::uint64_t count = jobs.perhaps_again.size(); count != 0) {
+    // A lost record is about one job.
+    const std::uint64_t most = jobs.lost_records > 0U ? std::min(count, *jobs.lost_records) : count;
+    model::add_consequence(
+        detail, {"jobs_may_run_again", Harm::wrong, Bound::at_most, most,
+                 fmt::format("{}{} may run again, because a run or a cancellation may be lost",
+                             most == count ? "" : count_of(most, "job") + " out of ",
+                             count_of(count, "job")),
+                 std::move(jobs.perhaps_again)});
+  }
+  tell("jobs_vanish", Harm::lost, jobs.vanishing,
+       " that had been accepted or retried will vanish without finishing");
+  tell("ended_jobs_vanish", Harm::lost, jobs.vanishing_ended,
+       " that had ended will vanish, with any result");
+  if (!jobs.lost_records) {
+    model::add_consequence(detail, {"jobs_may_vanish", Harm::lost, Bound::at_least, 0,
+                                    "an unknown number of accepted jobs may vanish unlisted"});
+  } else if (*jobs.lost_records != 0) {
+    model::add_consequence(detail,
+                           {"jobs_may_vanish", Harm::lost, Bound::at_most, *jobs.lost_records,
+                            fmt::format("up to {} may vanish unlisted, one for each lost record",
+                                        count_of(*jobs.lost_records, "accepted job"))});
+  }
+  if (jobs.schedules != 0) {
+    model::add_consequence(detail,
+                           {"schedules_go_back", Harm::wrong, Bound::at_most, jobs.schedules,
+                            count_of(jobs.schedules, "schedule") +
+                                " may go back to an earlier state, and repeat a due time "
+                                "whose job has vanished; check `varve job schedules`"});
+  }
+}
+
+JobState state_after_event(const Event& event) {
+  switch (event.type) {
+    case EventType::inserted:
+      return event.due_at <= event.at ? JobState::available : JobState::scheduled;
+    case EventType::started:
+      return JobState::executing;
+    case EventType::cancelled:
+      return JobState::cancelled;
+    case EventType::finished: {
+      const auto disposition = static_cast<Disposition>(event.disposition);
+      return disposition == Disposition::completed   ? JobState::completed
+             : disposition == Disposition::retryable ? JobState::retryable
+                                                     : JobState::discarded;
+    }
+    default:
+      return JobState::available;
+  }
+}
+
+// A result counts as a successful finish. The job id of a schedule's record is all zeros.
+std::optional<Event> event_of_record(const RecordHeader& header, ByteSpan payload, bool is_v2,
+                                     const EventBudget& budget) {
+  V2Mutation found;
+  if (is_v2 && header.schema == k_event_schema && header.type == k_type_mutation) {
+    return decode_mutation(payload, budget, found) ? std::nullopt : std::optional(found.event);
+  }
+  if (is_v2) {
+    Event facts;
+    if (!read_v2_facts(header, payload, budget, facts)) {
+      return std::nullopt;
+    }
+    found.event.job_id = facts.job_id;
+    found.event.type = header.schema == k_schema2 ? EventType::finished : EventType::available;
+    return found.event;
+  }
+  const bool decodes = header.type <= k_event_types && header.schema == k_event_schema &&
+                       !decode_event(EventType{header.type}, payload, budget, found.event);
+  return decodes ? std::optional(found.event) : std::nullopt;
+}
+
+std::uint64_t active_schedules(const Examination& found) {
+  return static_cast<std::uint64_t>(std::ranges::count_if(
+      found.epoch.schedules(), [](const auto& one) { return one.second.cancelled_at == k_nil; }));
+}
+
+}  // namespace
+
+SalvageImpact::SalvageImpact(const Snapshot& snapshot, const Examination& found,
+                             const SalvageRequest& request, const EventBudget& budget)
+    : snapshot_(snapshot),
+      found_(found),
+      holds_jobs_(request.options.contains("hold")),
+      budget_(budget) {
+  if (snapshot.v2 && snapshot.v2->manifest) {
+    first_change_ = snapshot.v2->manifest->tail_first_sequence;
+  }
+  find_holes();
+}
+
+void SalvageImpact::find_holes() {
+  // Stretches of sequences that are there. An empty one shows only that the log got so far.
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> present = {{first_change_, first_change_}};
+  for (const Segment& segment : found_.segments) {
+    if (segment.header && snapshot_.store_id && segment.header->store_id != *snapshot_.store_id) {
+      continue;
+    }
+    if (segment.header) {
+      present.emplace_back(segment.header->first_sequence, segment.header->first_sequence);
+    }
+    if (segment.footer) {
+      present.emplace_back(segment.footer->last_sequence + 1, segment.footer->last_sequence + 1);
+    }
+    for (const LogRun& run : segment.runs) {
+      present.emplace_back(run.first_sequence, run.first_sequence + run.count);
+    }
+  }
+  std::ranges::sort(present);
+  std::uint64_t next = 1;
+  for (const auto& [first, end] : present) {
+    if (first > next) {
+      lost_records_ += first - next;
+      after_last_hole_ = first > first_change_ ? first : 0;
+    }
+    next = std::max(next, end);
+  }
+  is_end_lost_ = lacks_last_segment(snapshot_);
+  is_end_doubtful_ = !found_.segments.empty() && found_.segments.back().footer;
+  for (const Segment& segment : std::views::reverse(found_.segments)) {
+    const std::uint64_t end = segment.runs.empty() ? k_header_bytes : segment.runs.back().end;
+    if (!segment.footer && segment.bytes() != end) {
+      (found_.verdict() == Verdict::torn ? is_end_doubtful_ : is_end_lost_) = true;
+    }
+    // A last segment with nothing but a damaged header does not show where the previous one ended.
+    if (segment.header || segment.footer || !segment.runs.empty()) {
+      break;
+    }
+  }
+  // An index has no sequences, and a segment of another store has not this one's.
+  const bool has_foreign_end = !found_.segments.empty() && found_.segments.back().header &&
+                               snapshot_.store_id &&
+                               found_.segments.back().header->store_id != *snapshot_.store_id;
+  const bool lost_index = snapshot_.v2 && !snapshot_.v2->index_files.empty() && found_.first &&
+                          !found_.first->file.starts_with(snapshot_.segments_prefix);
+  is_end_lost_ = is_end_lost_ || has_foreign_end || lost_index;
+}
+
+void SalvageImpact::see(const RecordHeader& header, ByteSpan payload, bool kept) {
+  // A copy of a segment repeats records, and the snapshots precede all changes.
+  if (seen_.has(header.sequence) || header.sequence < first_change_) {
+    return;
+  }
+  seen_.add(header.sequence, header.sequence + 1);
+  const bool follows_holes = header.sequence >= after_last_hole_;
+  if (kept && traces_.empty() && (after_last_hole_ == 0 || !follows_holes)) {
+    return;
+  }
+  const auto event = event_of_record(header, payload, snapshot_.v2 != nullptr, budget_);
+  if (!event) {  // as good as lost
+    ++lost_records_;
+    after_last_hole_ = std::max(after_last_hole_, header.sequence + 1);
+    for (auto& [id, trace] : traces_) {
+      trace.is_current = false;
+    }
+  } else if (is_zero(event->job_id)) {
+    has_left_out_schedules_ = has_left_out_schedules_ || !kept;
+  } else if (kept) {
+    traces_[event->job_id] = {follows_holes};
+  } else {
+    Trace& trace = traces_[event->job_id];
+    trace.is_current = false;
+    trace.left_out = state_after_event(*event);
+    trace.has_run = trace.has_run || trace.left_out >= JobState::executing;
+    if (event->type == EventType::inserted) {
+      trace.worker = event->definition.worker_key;
+    }
+  }
+}
+
+Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
+                                    SalvageReport& report) const {
+  const auto stored = read_holds(*snapshot_.root);
+  if (!stored && stored.error().code != ErrorCode::damaged) {
+    return stored;
+  }
+  Holds holds = stored.value_or(Holds());
+  if (report.verdict == Verdict::clean && report.missing_bytes() == 0) {
+    return holds;
+  }
+  // Without the list, any job may have been held by an earlier salvage.
+  const bool doubts_all = is_end_lost_ || !stored || (is_end_doubtful_ && holds_jobs_);
+  AffectedJobs affected;
+  for (std::size_t i = 0; i < jobs.size(); ++i) {
+    const Job& job = jobs.jobs()[i];
+    const auto found = traces_.find(job.id);
+    const Trace trace = found != traces_.end() ? found->second : Trace();
+    const auto item = [&] {
+      return affected_job(job.id, trace.left_out.value_or(job.state), jobs.text(job.worker));
+    };
+    if (is_terminal(job.state)) {
+      if (job.state == JobState::discarded && trace.left_out) {  // it had been retried
+        affected.add_vanishing(item(), *trace.left_out);
+      }
+    } else if (!is_on_hold(holds, job) &&
+               (doubts_all || trace.left_out || (after_last_hole_ != 0 && !trace.is_current))) {
+      (trace.has_run ? affected.again : affected.perhaps_again).push_back(item());
+      if (holds_jobs_) {
+        holds[job.id] = job.inserted_at;
+      }
+    }
+  }
+  for (const auto& [id, trace] : traces_) {
+    if (trace.left_out && jobs.find(id) == nullptr) {
+      affected.add_vanishing(affected_job(id, *trace.left_out, trace.worker), *trace.left_out);
+    }
+  }
+  affected.lost_records = is_end_lost_ ? std::nullopt : std::optional(lost_records_);
+  if (is_end_lost_ || after_last_hole_ != 0 || has_left_out_schedules_) {
+    affected.schedules = std::max<std::uint64_t>(active_schedules(found_), has_left_out_schedules_);
+  }
+  const bool is_harmless = affected.again.empty() && affected.perhaps_again.empty();
+  if (holds_jobs_ && !is_harmless) {
+    const std::uint64_t known = affected.again.size();
+    Json::Array held = std::exchange(affected.again, {});
+    std::ranges::move(std::exchange(affected.perhaps_again, {}), std::back_inserter(held));
+    const std::uint64_t count = held.size();
+    model::add_consequence(
+        report.detail,
+        {"jobs_held", Harm::delayed, Bound::exact, count,
+         fmt::format(
+             "{} will be held{}; review `varve job list STORE --held`, then use `varve job cancel` "
+             "or `varve job release`",
+             count_of(count, "job"),
+             known == 0 ? "" : fmt::format(" (known to have run or been cancelled: {})", known)),
+         std::move(held)});
+  }
+  tell_affected_jobs(std::move(affected), report.detail);
+  if (is_end_doubtful_ && !doubts_all) {
+    model::add_consequence(
+        report.detail,
+        {"end_unfinished", Harm::none, Bound::at_least, 0,
+         "the log ends as after a crash, which loses no acknowledged change; if something else "
+         "shortened it, jobs may vanish, or run again unless you pass --hold"});
+  }
+  const bool may_keep_more = !is_renumbered && report.set_aside.records != 0;
+  if (may_keep_more) {
+    model::offer_way(report.detail, {{"renumber", "1"}});
+  }
+  if (!holds_jobs_ && !is_harmless) {
+    model::offer_way(report.detail, {{"hold", "1"}});
+  }
+  if (!holds_jobs_ && may_keep_more) {
+    model::offer_way(report.detail, {{"hold", "1"}, {"renumber", "1"}});
+  }
+  if (is_renumbered) {
+    model::add_consequence(report.detail,
+                           {"renumbered", Harm::none, Bound::at_most, report.kept.records,
+                            "events get new sequence numbers; jobs keep their ids"});
+  }
+  return holds;
+}
+
+bool report_side_files(const Snapshot& snapshot, FindingSink& findings) {
+  bool any_is_damaged = false;
+  const auto report = [&](const auto& read, const char* code, std::string_view name,
+                          std::string_view unit) {
+    if (read) {
+      return;
+    }
+    // A reader without permission for the file learns nothing about it.
+    const bool is_damaged = read.error().code == ErrorCode::damaged;
+    any_is_damaged = any_is_damaged || is_damaged;
+    Finding finding;
+    finding.severity = is_damaged ? Severity::error : Severity::warning;
+    finding.verdict = is_damaged ? Verdict::damaged : finding.verdict;
+    finding.code = code;
+    finding.file = name;
+    finding.unit = unit;
+    finding.message = read.error().message;
+    findings.add(std::move(finding));
+  };
+  report(read_policies(*snapshot.root), "damaged_policies", k_policies_name,
+         model::k_required_file_unit);
+  report(read_holds(*snapshot.root), "damaged_holds", k_holds_name, "file");
+  return any_is_damaged;
+}
+
+void tell_restore_impact(io::FileSystem& files, const std::string& backup,
+                         const std::string& replaced, Json& detail) {
+  const auto jobs_of = [&files](const std::string& path) -> Result<Examination> {
+    VARVE_ASSIGN(const Snapshot snapshot, take_snapshot(files, path, k_entry_limit));
+    ExamineRequest request;
+    request.threads = 0;
+    return examine(snapshot, request);
+  };
+  const auto saved = jobs_of(backup);
+  const auto old = replaced.empty() ? Result<Examination>() : jobs_of(replaced);
+  const JobTable none;
+  const JobTable& restored = saved ? saved->jobs : none;
+  const JobTable& newer = old ? old->jobs : none;
+  const bool is_known = !replaced.empty() && saved && old && old->verdict() == Verdict::clean;
+  const auto root = files.open_directory(backup);
+  const Holds holds = root ? read_holds(**root).value_or(Holds()) : Holds();
+  AffectedJobs affected;
+  for (std::size_t i = 0; i < restored.size(); ++i) {
+    const Job& job = restored.jobs()[i];
+    if (is_terminal(job.state) || is_on_hold(holds, job)) {
+      continue;
+    }
+    // The store forgets a job that has ended, after its retention. And even a job that it shows
+    // unchanged may have run, if a salvage has taken that back.
+    const Job* const later = newer.find(job.id);
+    const bool has_run =
+        later != nullptr && (later->attempted_at != job.attempted_at || is_terminal(later->state) ||
+                             later->cycle != job.cycle);
+    if (has_run || later == nullptr || !is_known || later->revision != job.revision) {
+      (has_run ? affected.again : affected.perhaps_again)
+          .push_back(affected_job(job.id, (later != nullptr ? *later : job).state,
+                                  restored.text(job.worker)));
+    }
+  }
+  for (std::size_t i = 0; i < newer.size(); ++i) {
+    const Job& job = newer.jobs()[i];
+    const Job* const earlier = restored.find(job.id);
+    if (earlier == nullptr || (is_terminal(earlier->state) && !is_terminal(job.state))) {
+      affected.add_vanishing(affected_job(job.id, job.state, newer.text(job.worker)), job.state);
+    }
+  }
+  affected.lost_records = is_known ? std::optional<std::uint64_t>(0) : std::nullopt;
+  if (saved && !(is_known && saved->epoch.schedules() == old->epoch.schedules())) {
+    affected.schedules = active_schedules(*saved);
+  }
+  tell_affected_jobs(std::move(affected), detail);
+}
+
+}  // namespace varve::tay

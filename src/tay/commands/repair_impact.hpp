@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What a repair means for the jobs (model/consequences.hpp). A *hole* is a place in the log where
+// records are lost. For each job that has not ended in the repaired store:
+//
+//   the intact records of the job                      the job
+//   one that is left out shows a run or its end        will run again
+//   another is left out, or none follows the last hole may run again
+//   otherwise                                          is as it was
+//
+// The option `hold` puts the first two kinds on hold (queue/hold_file.hpp). A job that only records
+// which are left out name vanishes, and so may one job for each lost record.
+#pragma once
+
+#include <map>
+#include <optional>
+
+#include "tay/queue/hold_file.hpp"
+#include "tay/read/examine.hpp"
+#include "tay/read/sequence_gaps.hpp"
+#include "varve/salvage.hpp"
+
+namespace varve::tay {
+
+// Follows one pass of a salvage. The arguments of the constructor outlive the object.
+class SalvageImpact {
+ public:
+  SalvageImpact(const Snapshot& snapshot, const Examination& found, const SalvageRequest& request,
+                const EventBudget& budget);
+
+  // Takes the intact records of the store's current log, in order.
+  void see(const RecordHeader& header, ByteSpan payload, bool kept);
+  // Adds the consequences and the other ways to a report that has all its ranges, and returns the
+  // holds of the new store. `jobs` are those of the new store.
+  Result<Holds> finish(const JobTable& jobs, bool is_renumbered, SalvageReport& report) const;
+
+ private:
+  // What is known of a job beyond the new store.
+  struct Trace {
+    bool is_current = false;  // its last record is kept, and follows the last hole
+    bool has_run = false;     // a record that is left out shows a run or a cancellation
+    std::optional<JobState> left_out = std::nullopt;  // its state after the last such record
+    std::string worker = {};
+  };
+  void find_holes();
+
+  const Snapshot& snapshot_;
+  const Examination& found_;
+  bool holds_jobs_;
+  EventBudget budget_;
+  std::uint64_t first_change_ = 1;     // the sequence that follows the snapshots
+  std::uint64_t after_last_hole_ = 0;  // among the changes; 0 without a hole there
+  std::uint64_t lost_records_ = 0;
+  bool is_end_lost_ = false;
+  bool is_end_doubtful_ = false;  // a crash explains it, but so does a loss
+  bool has_left_out_schedules_ = false;
+  SequenceSet seen_;
+  std::map<Id, Trace> traces_;
+};
+
+// Reports the files of policies and holds that cannot be read. Returns whether one is damaged,
+// which keeps every job from running.
+bool report_side_files(const Snapshot& snapshot, FindingSink& findings);
+
+// Adds to `detail` what follows from restoring the store at `backup` in the place of the one at
+// `replaced`, which is empty if there is none. Neither needs to be readable.
+void tell_restore_impact(io::FileSystem& files, const std::string& backup,
+                         const std::string& replaced, Json& detail);
+
+}  // namespace varve::tay

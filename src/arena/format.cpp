@@ -14,7 +14,9 @@
 #include "arena/commands/tenants.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/read/engine_files.hpp"
+#include "engine/succession.hpp"
 #include "engine/writable_format.hpp"
+#include "io/join.hpp"
 #include "model/descriptor.hpp"
 
 namespace varve::arena {
@@ -176,6 +178,16 @@ Result<WriteReport> recover_each_store(io::FileSystem& files, const std::string&
   return write_each_tenant(files, path, request, recover_store);
 }
 
+// Warm renumbers its store in every compaction, but in a bare log only a salvage does so without
+// saying how many records it replaced.
+Result<model::Succession> compare_copies(const model::CopyPair& pair) {
+  constexpr std::uint64_t k_renumbering_jump = std::uint64_t{1} << 36;
+  const bool is_bare = !pair.files.identity_of(io::join(pair.later, k_schema_name));
+  return is_bare && !pair.now.predecessor && pair.now.first >= pair.then.first + k_renumbering_jump
+             ? model::Succession::renumbered
+             : model::Succession::plausible;
+}
+
 class ArenaFormat final
     : public model::WritableFormat<init_store, append_to_one_store, recover_each_store,
                                    backup_store, salvage_one_store> {
@@ -195,7 +207,8 @@ class ArenaFormat final
         .log = {.index_column = "frame"},
         .explain_backup_differences = explain_backup_differences,
         .other_readings = k_readings,
-        .outside_key = {k_master_key_name, "key-file"}};
+        .outside_key = {k_master_key_name, "key-file"},
+        .compare_copies = compare_copies};
     return described;
   }
   std::string_view key_help() const override {

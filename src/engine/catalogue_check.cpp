@@ -233,6 +233,23 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
   return out;
 }
 
+std::optional<Placement> read_placement(io::FileSystem& files, const std::string& directory) {
+  const auto text = catalogue_bytes(files, directory);
+  simdjson::ondemand::parser parser;
+  simdjson::ondemand::document document;
+  std::uint64_t created_us = 0;
+  if (!text || base::parsed(parser.iterate(*text).get(document)) != simdjson::SUCCESS ||
+      document["created_us"].get_uint64().get(created_us) != simdjson::SUCCESS) {
+    return std::nullopt;
+  }
+  Placement out;
+  if (document["origin_birth"].get_uint64().get(out.birth) != simdjson::SUCCESS) {
+    return Placement{.created_us = created_us};
+  }
+  out.last_repair = catalogue_string(document["origin_last_repair"]);
+  return out;
+}
+
 Result<std::vector<Finding>> check_catalogue(io::FileSystem& files, const std::string& path,
                                              const Catalogue& catalogue, bool quick,
                                              ExplainDifferences explain) {

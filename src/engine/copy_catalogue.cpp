@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/reasons.hpp"
+#include "base/whole_number.hpp"
 #include "engine/earlier_backup.hpp"
 #include "engine/staging_directory.hpp"
 #include "io/access.hpp"
@@ -64,7 +65,8 @@ Json access_json(const CopyRequest& request, const AccessByPath& known) {
 
 std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
                            const std::vector<CataloguedFile>& copied, const Omissions& omissions,
-                           const AccessByPath& access, std::int64_t now_us) {
+                           const AccessByPath& access, std::int64_t now_us,
+                           const WriteRequest& write) {
   Json entries = Json::array();
   std::uint64_t total = 0;
   for (const CataloguedFile& file : copied) {
@@ -97,6 +99,11 @@ std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
       .set("origin", absolute_origin(files, request.single_file ? request.source_path
                                                                 : request.source_directory))
       .set("access", access_json(request, access));
+  if (write.options.contains(k_birth_option) && write.options.contains(k_last_repair_option)) {
+    json.set("origin_birth",
+             base::whole_number<std::uint64_t>(write.options.at(k_birth_option)).value_or(0))
+        .set("origin_last_repair", write.options.at(k_last_repair_option));
+  }
   std::string text;
   json.write_pretty(text);
   return text + '\n';
@@ -186,8 +193,8 @@ Result<std::optional<CataloguedFile>> add_member(io::FileSystem& files, const Co
 // Writes everything into `root` and makes it durable.
 Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& request,
                                          const std::optional<EarlierBackup>& earlier,
-                                         std::int64_t now_us, io::Directory& root,
-                                         Omissions& omissions) {
+                                         const WriteRequest& write, std::int64_t now_us,
+                                         io::Directory& root, Omissions& omissions) {
   AccessByPath access;
   add_access(files, request, access);  // before a writer renames or removes the files
   TreeCopy tree(root, omissions);
@@ -213,7 +220,7 @@ Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& req
   add_access(files, request, access);
   VARVE_TRY(tree.write("SHA256SUMS", checksum_text(copied)));
   VARVE_TRY(tree.write(std::string(k_backup_catalogue_name),
-                       catalogue_text(files, request, copied, omissions, access, now_us)));
+                       catalogue_text(files, request, copied, omissions, access, now_us, write)));
   VARVE_TRY(tree.sync());
   VARVE_TRY(root.sync());
   return copied;
@@ -221,12 +228,14 @@ Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& req
 
 Result<std::vector<CataloguedFile>> copy_and_publish(io::FileSystem& files, CopyRequest& request,
                                                      const std::optional<EarlierBackup>& earlier,
+                                                     const WriteRequest& write,
                                                      io::Environment& environment,
                                                      Omissions& omissions) {
   VARVE_ASSIGN(const auto staging, StagingDirectory::create(files, environment, request.target));
   VARVE_TRY(staging->directory().make_directory(k_staged_backup, 0700));
   VARVE_ASSIGN(const auto root, staging->directory().open_directory(k_staged_backup));
-  VARVE_ASSIGN(auto copied, fill(files, request, earlier, environment.now_us(), *root, omissions));
+  VARVE_ASSIGN(auto copied,
+               fill(files, request, earlier, write, environment.now_us(), *root, omissions));
   if (request.confirm) {
     VARVE_TRY(request.confirm());
   }
@@ -328,7 +337,7 @@ Result<WriteReport> copy_with_catalogue(io::FileSystem& files, CopyRequest reque
       report.detail.set("unfinished_copies", Json::Array(stuck.begin(), stuck.end()));
     }
     VARVE_ASSIGN(const auto copied,
-                 copy_and_publish(files, request, earlier, environment, omissions));
+                 copy_and_publish(files, request, earlier, write, environment, omissions));
     for (const CataloguedFile& file : copied) {
       report.actions.push_back({file.path, file.how, 0, file.bytes});
     }

@@ -34,6 +34,10 @@ inline constexpr const char* k_since_option = "since";
 // The option to read each file of that backup before it is linked.
 inline constexpr const char* k_check_earlier_option = "check-earlier";
 
+// The options that state the store's Placement (catalogue_check.hpp) for the catalogue.
+inline constexpr const char* k_birth_option = "origin-birth";
+inline constexpr const char* k_last_repair_option = "origin-last-repair";
+
 struct CopyRequest {
   std::string format;
   std::string source_path;       // as the user gave it, for the catalogue

@@ -71,6 +71,20 @@ std::optional<Access> access_of(const Directory& home, const std::string& path) 
   return Access{info.st_uid, info.st_gid, info.st_mode & 07777U};
 }
 
+std::uint64_t birth_of(const Directory& home, const std::string& name) {
+  const auto descriptor = descriptor_of(home);
+  if (!descriptor) {
+    return home.identity_of(name).value_or(FileIdentity()).inode;
+  }
+  struct statx info{};
+  if (::statx(*descriptor, name.c_str(), 0, STATX_BTIME, &info) != 0 ||
+      (info.stx_mask & STATX_BTIME) == 0 || info.stx_btime.tv_sec <= 0) {
+    return 0;
+  }
+  return static_cast<std::uint64_t>(info.stx_btime.tv_sec) * 1'000'000 +
+         info.stx_btime.tv_nsec / 1000;
+}
+
 bool set_access(File& file, Access access) {
   const auto descriptor = descriptor_of(file);
   return !descriptor || apply_access(*descriptor, access, false);

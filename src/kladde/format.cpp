@@ -77,7 +77,8 @@ class KladdeFormat final : public model::WritableFormat<init_store, append_to_st
         .may_be_one_file = true,
         .sql = {.queries = {}, .prefix_filters = {}, .state_key = k_state_key},
         .explain_backup_differences = explain_backup_differences,
-        .other_readings = k_readings};
+        .other_readings = k_readings,
+        .compare_copies = compare_copies};
     return described;
   }
   std::string_view key_help() const override {

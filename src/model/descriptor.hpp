@@ -19,6 +19,8 @@
 namespace varve::model {
 
 struct ChangedBackup;  // engine/catalogue_check.hpp
+struct CopyPair;       // engine/succession.hpp
+enum class Succession : std::uint8_t;
 class JobQueueFormat;  // model/job_queue_format.hpp
 class StateCensus;     // model/state_census.hpp
 
@@ -84,6 +86,8 @@ struct FormatDescriptor {
   // `salvage --replace` refuses a store that is better in one of these, or lacks only its key.
   std::span<const OtherReading> other_readings = {};
   OutsideKey outside_key = {};
+  // Null if only the log can show that a later copy has lost records.
+  Result<Succession> (*compare_copies)(const CopyPair& pair) = nullptr;
 };
 
 }  // namespace varve::model

@@ -2,18 +2,23 @@
 #include "store/backup_series.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <ranges>
 
+#include "base/bytes.hpp"
 #include "base/ensure.hpp"
 #include "base/json_writer.hpp"
 #include "base/whole_number.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "engine/staging_directory.hpp"
+#include "io/disk_reserve.hpp"
 #include "io/read_meter.hpp"
-#include "model/cursor.hpp"
 #include "store/backup_directory.hpp"
+#include "store/compare_copies.hpp"
+#include "store/prune_plan.hpp"
 
 namespace varve::store {
 
@@ -21,12 +26,36 @@ namespace {
 
 constexpr std::size_t k_series_time_bytes = std::string_view("00000000T000000Z").size();
 
-struct SeriesEntry {
-  std::uint64_t number = 0;
-  std::string name;
+constexpr std::string_view k_hold_text =
+    "This backup may be the last copy of records that the store has lost.\n"
+    "`varve backup --keep-last` does not remove it while this file exists.\n";
 
-  bool verified() const { return !name.ends_with(k_unverified_suffix); }
-};
+// As in a backup's name.
+std::string series_time(std::int64_t time_us) {
+  std::string time;
+  base::append_rfc3339(time, time_us);
+  std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
+  return time.substr(0, k_series_time_bytes - 1) + 'Z';
+}
+
+// Of a name that SeriesBackup can have made. A backup that its owner renamed has left the series.
+std::optional<SeriesEntry> parse_series_name(std::string_view name) {
+  SeriesEntry entry{.name = std::string(name), .verified = !name.ends_with(k_unverified_suffix)};
+  name.remove_suffix(entry.verified ? 0 : k_unverified_suffix.size());
+  const std::size_t time = name.rfind('-');
+  const std::size_t dash = name.substr(0, time).rfind('-');
+  if (dash == std::string_view::npos || name.size() != time + 1 + k_series_time_bytes) {
+    return std::nullopt;
+  }
+  const auto number = base::whole_number<std::uint32_t>(name.substr(dash + 1, time - dash - 1));
+  entry.stem = name.substr(0, dash);
+  entry.number = number.value_or(0);
+  return number ? std::optional(entry) : std::nullopt;
+}
+
+void add_sentence(std::string& text, const std::string& sentence) {
+  text += (text.empty() ? "" : "; ") + sentence;
+}
 
 class SeriesBackup {
  public:
@@ -40,7 +69,7 @@ class SeriesBackup {
         environment_(request.environment != nullptr ? *request.environment
                                                     : io::system_environment()),
         origin_(model::absolute_origin(files, path)),
-        stem_(model::copy_name(origin_) + '-') {}
+        stem_(model::copy_name(origin_)) {}
 
   Result<WriteReport> run() {
     VARVE_ENSURE(series_.keep_last != 0U);
@@ -51,15 +80,13 @@ class SeriesBackup {
     }
     VARVE_ASSIGN(home_, files_.make_directories(series_.directory));
     VARVE_TRY(list());
-    const std::string name = next_name();
+    const std::string above = io::split_path(origin_).parent;
+    const bool is_inner = names_log() && format_.detect(files_, above) != Confidence::none;
+    placement_ = placement_of(format_, files_, is_inner ? above : origin_);
+    const std::string name =
+        fmt::format("{}-{:06}-{}", stem_, last_number_ + 1, series_time(environment_.now_us()));
     const std::string unverified = name + std::string(k_unverified_suffix);
-    WriteRequest copying = request_;
-    if (!earlier_.empty()) {
-      copying.options[model::k_since_option] = place_of(earlier_.front().name);
-      copying.options[model::k_check_earlier_option] = "1";
-    }
-    io::read_meter().expect_passes(2);  // the copy's records, and its hashes
-    VARVE_ASSIGN(WriteReport report, format_.backup(files_, path_, place_of(unverified), copying));
+    VARVE_ASSIGN(WriteReport report, copy(unverified));
     if (!request_.dry_run) {
       VARVE_TRY(verify(unverified));
       VARVE_TRY(home_->rename_no_replace(unverified, *home_, name));
@@ -74,55 +101,71 @@ class SeriesBackup {
   }
 
  private:
+  // What the plan needs to know about the backups in `earlier_`, and the first error of each.
+  struct Survey {
+    std::vector<BackupFacts> facts;
+    std::vector<std::string> errors;
+  };
+
   std::string place_of(const std::string& name) const { return io::join(series_.directory, name); }
+  OpenOptions open_options() const {
+    return {request_.threads, request_.max_memory_bytes, request_.options};
+  }
   Result<std::unique_ptr<StoreView>> view_of(const std::string& place) const {
-    return open_view(format_, files_, store_path(files_, place),
-                     {request_.threads, request_.max_memory_bytes, request_.options});
-  }
-
-  // Of a name that next_name() can have made. A backup that its owner renamed has left the series.
-  std::optional<std::uint32_t> number_of(std::string_view name) const {
-    name.remove_suffix(name.ends_with(k_unverified_suffix) ? k_unverified_suffix.size() : 0);
-    const std::size_t dash = name.find('-', stem_.size());
-    if (!name.starts_with(stem_) || dash == std::string_view::npos ||
-        name.size() != dash + 1 + k_series_time_bytes) {
-      return std::nullopt;
-    }
-    return base::whole_number<std::uint32_t>(name.substr(stem_.size(), dash - stem_.size()));
-  }
-
-  std::string next_name() const {
-    std::string time;
-    base::append_rfc3339(time, environment_.now_us());
-    std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
-    return fmt::format("{}{:06}-{}Z", stem_, last_number_ + 1,
-                       time.substr(0, k_series_time_bytes - 1));
+    return open_view(format_, files_, store_path(files_, place), open_options());
   }
 
   // The path may name the log's directory inside the store that is copied.
-  bool is_of_this_store(const model::Catalogue& catalogue) const {
-    const auto place = io::split_path(origin_);
-    return catalogue.valid && catalogue.format == format_.name() &&
-           (catalogue.origin == origin_ ||
-            (catalogue.origin == place.parent &&
-             model::kind_of(format_.descriptor().entries, place.name) == model::EntryKind::log));
+  bool names_log() const {
+    return model::kind_of(format_.descriptor().entries, io::split_path(origin_).name) ==
+           model::EntryKind::log;
   }
 
   Result<void> list() {
-    VARVE_ASSIGN(const auto entries, home_->list());
-    for (const io::DirectoryEntry& entry : entries) {
-      const auto number = number_of(entry.name);
-      if (!number || entry.identity.type != io::FileType::directory) {
+    VARVE_ASSIGN(auto entries, list_series(files_, series_.directory));
+    std::erase_if(entries, [&](const SeriesEntry& entry) { return entry.stem != stem_; });
+    last_number_ = entries.empty() ? 0 : entries.front().number;
+    for (SeriesEntry& entry : entries) {
+      if (entry.format != format_.name()) {
         continue;
       }
-      last_number_ = std::max<std::uint64_t>(last_number_, *number);
-      if (const auto catalogue = model::read_catalogue(files_, place_of(entry.name));
-          catalogue && is_of_this_store(*catalogue)) {
-        earlier_.push_back({*number, entry.name});
+      if (entry.origin == origin_ ||
+          (entry.origin == io::split_path(origin_).parent && names_log())) {
+        earlier_.push_back(std::move(entry));
+      } else if (!files_.identity_of(entry.origin) ||
+                 model::absolute_origin(files_, entry.origin) == origin_) {
+        former_origin_ = entry.origin;
       }
     }
-    std::ranges::sort(earlier_, std::greater(), &SeriesEntry::number);
     return {};
+  }
+
+  Result<WriteReport> copy(const std::string& name) const {
+    WriteRequest copying = request_;
+    copying.options[model::k_birth_option] = std::to_string(placement_.birth);
+    copying.options[model::k_last_repair_option] = placement_.last_repair;
+    if (!earlier_.empty()) {
+      copying.options[model::k_since_option] = place_of(earlier_.front().name);
+      copying.options[model::k_check_earlier_option] = "1";
+    }
+    io::read_meter().expect_passes(2);  // the copy's records, and its hashes
+    auto report = format_.backup(files_, path_, place_of(name), copying);
+    if (!report && io::is_out_of_space(report.error()) && series_.keep_last) {
+      // The newest verified backup stays, since there is no new one to take its place.
+      const std::uint64_t keep = std::max<std::uint64_t>(*series_.keep_last, 2);
+      const auto plan = plan_pruning(survey(path_, keep).facts, keep);
+      std::vector<std::string> spare;
+      for (std::size_t i = 0; i < plan.size(); ++i) {
+        if (plan[i] == BackupFate::remove) {
+          spare.push_back(place_of(earlier_[i].name));
+        }
+      }
+      report.error().message += "; no backup is removed before a new one verifies";
+      if (!spare.empty()) {
+        report.error().message += fmt::format(", but you can delete {}", fmt::join(spare, ", "));
+      }
+    }
+    return report;
   }
 
   // A torn end is what a crash leaves of a store, and no fault of its backup, unless durable
@@ -139,56 +182,114 @@ class SeriesBackup {
     if (!lost && (report.verdict == Verdict::clean || report.verdict == Verdict::torn)) {
       return {};
     }
-    return fail(report.verdict == Verdict::unknown ? ErrorCode::unsupported : ErrorCode::damaged,
-                "backup-unverified",
-                "the new backup does not verify, so no earlier one was removed; run `varve verify` "
-                "on it and on the store",
-                place_of(name));
-  }
-
-  // Whether the log in the backup `later` lacks the last record of `earlier`, although no drop,
-  // truncation or compaction removed it. No checksum shows the loss of a log's last files.
-  Result<bool> went_back(const std::string& earlier, const std::string& later) const {
-    VARVE_ASSIGN(const auto before, view_of(earlier));
-    VARVE_ASSIGN(const auto after, view_of(later));
-    VARVE_ASSIGN(const model::LogExtent then, model::read_extent(*before));
-    VARVE_ASSIGN(const model::LogExtent now, model::read_extent(*after));
-    VARVE_ASSIGN(const auto end, model::cursor_up_to(UINT64_MAX, then, format_, *before));
-    if (!end || now.store != then.store || now.truncations.count() > then.truncations.count()) {
-      return false;
+    std::string message =
+        "the new backup does not verify, so no earlier one was removed; run `varve verify` on it "
+        "and on the store";
+    if (const auto run =
+            std::ranges::find(earlier_, true, &SeriesEntry::verified) - earlier_.begin();
+        run > 0) {
+      message += fmt::format(
+          "; {} unverified backups have piled up, and --keep-last removes none of them until the "
+          "store is repaired",
+          run + 1);
     }
-    VARVE_ASSIGN(const auto how, model::check_cursor(*end, now, format_, *after));
-    return how.kind == model::Continuity::Kind::went_back ||
-           how.kind == model::Continuity::Kind::another_store;
+    return fail(report.verdict == Verdict::unknown ? ErrorCode::unsupported : ErrorCode::damaged,
+                "backup-unverified", std::move(message), place_of(name));
   }
 
-  // Why a backup that is due for removal stays; empty if it goes.
-  std::string reason_to_keep(const std::string& name) {
+  Result<BackupFacts::Use> use_of(const std::string& name) const {
+    using enum BackupFacts::Use;
     const auto catalogue = model::read_catalogue(files_, place_of(name));
     if (!catalogue) {
-      return "its catalogue cannot be read";
+      return fail(ErrorCode::damaged, "catalogue-invalid", "its catalogue cannot be read");
     }
-    const auto top = home_->open_directory(name);
-    const auto entries = top ? (*top)->list() : std::unexpected(top.error());
-    if (!entries || std::ranges::any_of(*entries, [&](const io::DirectoryEntry& entry) {
+    VARVE_ASSIGN(const auto top, home_->open_directory(name));
+    VARVE_ASSIGN(const auto entries, top->list());
+    if (std::ranges::any_of(entries, [&](const io::DirectoryEntry& entry) {
           return entry.name != catalogue->store && entry.name != model::k_backup_catalogue_name &&
-                 entry.name != "SHA256SUMS";
+                 entry.name != "SHA256SUMS" && entry.name != k_hold_name;
         })) {
-      return "files were added to it";
+      return has_other_files;
     }
     const std::string copy = io::join(place_of(name), catalogue->store);
     if (const std::string id = store_id_of(format_, files_, copy);
         !id.empty() && id != store_id_of(format_, files_, path_)) {
-      return "it is of another store";
+      return of_another_store;
     }
-    const auto differences = model::check_catalogue(
-        files_, copy, *catalogue, false, format_.descriptor().explain_backup_differences);
-    if (!differences) {
-      return differences.error().text();
+    VARVE_ASSIGN(const auto differences,
+                 model::check_catalogue(files_, copy, *catalogue, false,
+                                        format_.descriptor().explain_backup_differences));
+    return std::ranges::count(differences, Severity::note, &Finding::severity) != 0 ? written_to
+                                                                                    : unused;
+  }
+
+  // Compares `earlier_[index]` with the copy or store at `later`, which has the placement `now`.
+  Result<void> compare(std::size_t index, const std::string& later,
+                       const std::optional<model::Placement>& now, BackupFacts& facts) const {
+    const std::string place = place_of(earlier_[index].name);
+    auto then = model::read_placement(files_, place);
+    if (!then || !now) {
+      return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
     }
-    return std::ranges::count(*differences, Severity::note, &Finding::severity) != 0
-               ? "it was written to"
-               : "";
+    if (then->created_us) {
+      then->last_repair = series_time(static_cast<std::int64_t>(*then->created_us) - 1'000'000);
+    }
+    facts.reborn = then->created_us
+                       ? now->birth > *then->created_us
+                       : now->birth != 0 && then->birth != 0 && now->birth != then->birth;
+    facts.repaired = now->last_repair > then->last_repair ||
+                     (facts.verified && index > 0 && !earlier_[index - 1].verified);
+    VARVE_ASSIGN(facts.succession, compare_copies(format_, files_, store_path(files_, place),
+                                                  store_path(files_, later), open_options(),
+                                                  facts.reborn || facts.repaired || facts.held));
+    return {};
+  }
+
+  // `newest` is the new backup, or the store if there is none. Each backup is compared with the
+  // next verified one when that is new, and again before its removal.
+  Survey survey(const std::string& newest, std::optional<std::uint64_t> keep_last) const {
+    Survey out{{}, std::vector<std::string>(earlier_.size())};
+    for (const SeriesEntry& entry : earlier_) {
+      out.facts.push_back({.verified = entry.verified, .held = entry.held});
+    }
+    const std::size_t due = first_due(out.facts, keep_last);
+    std::vector<std::string> verified;  // of the earlier ones that are newer than the one at hand
+    for (std::size_t i = 0; i < earlier_.size(); ++i) {
+      BackupFacts& facts = out.facts[i];
+      const auto check = [&]() -> Result<void> {
+        if (i >= due) {
+          VARVE_ASSIGN(facts.use, use_of(earlier_[i].name));
+        } else if (!facts.held && !verified.empty()) {
+          return {};
+        }
+        // A backup that has rotted since its verification cannot answer for the one before it.
+        for (const std::string& next : verified | std::views::reverse) {
+          if (!facts.held && compare(i, next, model::read_placement(files_, next), facts)) {
+            return {};
+          }
+        }
+        return compare(i, newest, placement_, facts);
+      };
+      if (const auto checked = check(); !checked) {
+        out.errors[i] = checked.error().text();
+      }
+      if (facts.verified) {
+        verified.push_back(place_of(earlier_[i].name));
+      }
+    }
+    return out;
+  }
+
+  Result<void> set_hold(const std::string& name, bool held) {
+    VARVE_ASSIGN(const auto top, home_->open_directory(name));
+    if (held) {
+      VARVE_ASSIGN(const auto file, top->open_file(k_hold_name, io::OpenMode::create));
+      VARVE_TRY(file->write_at(base::as_bytes(k_hold_text), 0));
+      VARVE_TRY(file->sync());
+    } else {
+      VARVE_TRY(top->remove_file(k_hold_name));
+    }
+    return top->sync();
   }
 
   Result<void> remove(const std::string& name) {
@@ -199,32 +300,52 @@ class SeriesBackup {
     return home_->sync();
   }
 
-  // `next` is the new backup, or the store in a dry run.
-  Result<void> prune(std::string next, WriteReport& report) {
-    std::uint64_t kept = 1;
+  // Empty if nothing needs saying.
+  static std::string why_kept(BackupFate fate, const BackupFacts& facts, const std::string& error) {
+    switch (fate) {
+      case BackupFate::in_use:
+        return facts.use == BackupFacts::Use::has_other_files ? "files were added to it"
+               : facts.use == BackupFacts::Use::written_to    ? "it was written to"
+                                                              : "it is of another store";
+      case BackupFate::unchecked:
+        return "it could not be checked (" + error + ")";
+      case BackupFate::last_copy:
+        return "it has records that the store has lost since; rename it to keep it for good, or "
+               "delete it";
+      case BackupFate::before_replacement:
+        return "it may have records that the store has lost, because the store was damaged, "
+               "repaired or replaced since; rename it to keep it for good, or delete it";
+      default:
+        return {};
+    }
+  }
+
+  Result<void> prune(const std::string& newest, WriteReport& report) {
+    const Survey found = survey(newest, series_.keep_last);
+    const std::vector<BackupFate> plan = plan_pruning(found.facts, series_.keep_last);
     std::string warning;
-    for (const SeriesEntry& entry : earlier_) {
-      const bool is_due = kept == series_.keep_last;
-      std::string reason = is_due ? reason_to_keep(entry.name) : "";
-      if (reason.empty() && entry.verified() && (is_due || kept == 1) &&
-          went_back(place_of(entry.name), next).value_or(false)) {
-        reason =
-            "it has records that the store has lost since; rename it to keep it for good, or "
-            "delete it";
+    // Every hold is durable before a backup goes that was the evidence for it.
+    for (std::size_t i = 0; i < plan.size(); ++i) {
+      const std::string& name = earlier_[i].name;
+      if (const bool held = is_held(plan[i], found.facts[i]);
+          held != earlier_[i].held && !request_.dry_run) {
+        VARVE_TRY(set_hold(name, held));
       }
-      if (!reason.empty()) {
-        warning += fmt::format("{}{} is kept: {}", warning.empty() ? "" : "; ", entry.name, reason);
+      if (const std::string why = why_kept(plan[i], found.facts[i], found.errors[i]);
+          !why.empty()) {
+        add_sentence(warning, name + " is kept: " + why);
       }
-      if (entry.verified() && (!is_due || !reason.empty())) {
-        next = place_of(entry.name);
-        kept += is_due ? 0 : 1;
+    }
+    // Oldest first, so that after a crash each backup that is left still has its successor.
+    for (std::size_t i = plan.size(); i-- > 0;) {
+      if (plan[i] == BackupFate::remove) {
+        VARVE_TRY(request_.dry_run ? Result<void>() : remove(earlier_[i].name));
+        report.actions.push_back({place_of(earlier_[i].name), "remove", 0, 0});
       }
-      if (is_due && reason.empty()) {
-        if (!request_.dry_run) {
-          VARVE_TRY(remove(entry.name));
-        }
-        report.actions.push_back({place_of(entry.name), "remove", 0, 0});
-      }
+    }
+    if (series_.keep_last && !former_origin_.empty()) {
+      add_sentence(warning, "the backups that were made from " + former_origin_ +
+                                " are never removed, because the store has another path now");
     }
     if (!warning.empty()) {
       report.detail.set("warning", warning);
@@ -243,9 +364,33 @@ class SeriesBackup {
   std::unique_ptr<io::Directory> home_;
   std::vector<SeriesEntry> earlier_;  // newest first
   std::uint64_t last_number_ = 0;
+  model::Placement placement_;  // of the store
+  std::string former_origin_;   // of backups of this name whose store is no longer there
 };
 
 }  // namespace
+
+Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::string& directory) {
+  VARVE_ASSIGN(const auto home, files.open_directory(directory));
+  VARVE_ASSIGN(const auto entries, home->list());
+  std::vector<SeriesEntry> out;
+  for (const io::DirectoryEntry& found : entries) {
+    auto entry = parse_series_name(found.name);
+    if (!entry || found.identity.type != io::FileType::directory) {
+      continue;
+    }
+    const std::string place = io::join(directory, found.name);
+    if (const auto catalogue = model::read_catalogue(files, place); catalogue && catalogue->valid) {
+      entry->format = catalogue->format;
+      entry->origin = catalogue->origin;
+    }
+    const auto hold = files.identity_of(io::join(place, k_hold_name));
+    entry->held = hold || hold.error().system_errno != ENOENT;
+    out.push_back(*std::move(entry));
+  }
+  std::ranges::sort(out, std::greater(), &SeriesEntry::number);
+  return out;
+}
 
 Result<WriteReport> backup_into(const Format& format, io::FileSystem& files,
                                 const std::string& path, const BackupSeries& series,

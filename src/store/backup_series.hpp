@@ -5,18 +5,36 @@
 //    them, whatever the clock did.
 // 2. Make the next as NAME.unverified, sharing the files of the last that are still intact.
 // 3. Verify it, and rename it to NAME. If it is damaged, stop.
-// 4. Remove those that are older than the verified ones to keep. Each first moves into a staging
-//    directory, so that no crash leaves half a backup under its name.
+// 4. Compare the earlier ones with their successors (compare_copies.hpp), and make a plan
+//    (prune_plan.hpp). Put a note into each that may be the last copy of a lost record.
+// 5. Remove those that the plan allows. Each first moves into a staging directory, so that no crash
+//    leaves half a backup under its name.
 #pragma once
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "varve/store.hpp"
 
 namespace varve::store {
 
 inline constexpr std::string_view k_unverified_suffix = ".unverified";
+// The note of step 4. Later backups may no longer show the loss, so it has to be remembered.
+inline constexpr std::string_view k_hold_name = "varve-keep";
+
+struct SeriesEntry {
+  std::string name;
+  bool verified = false;
+  bool held = false;
+  std::string stem = {};  // the store's name
+  std::uint64_t number = 0;
+  std::string format = {};  // both empty if the catalogue cannot be read
+  std::string origin = {};
+};
+
+// The backups of all stores in `directory`, with the highest number first.
+Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::string& directory);
 
 struct BackupSeries {
   std::string directory;                   // created if its parent exists

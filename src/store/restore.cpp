@@ -128,10 +128,11 @@ class Restorer {
       catalogue = catalogue && below.starts_with(catalogue->store + '/') ? catalogue : std::nullopt;
     }
     if (!catalogue) {
-      return fail(ErrorCode::not_a_store, "catalogue-missing",
-                  "there is no valid backup.json here; name a directory that `varve backup` wrote, "
-                  "or one of the backups inside an --into directory",
-                  request_.backup);
+      return fail(
+          ErrorCode::not_a_store, "catalogue-missing",
+          "there is no valid backup.json here; name a directory that `varve backup` wrote, "
+          "or one of the backups inside an --into directory; --latest takes the newest good one",
+          request_.backup);
     }
     catalogue_ = *std::move(catalogue);
     source_ = io::join(directory_, catalogue_.store);

@@ -31,4 +31,11 @@ struct Restored {
 Result<Restored> restore(std::span<const Format* const> formats, io::FileSystem& files,
                          const RestoreRequest& request);
 
+// As restore(), where `request.backup` is a directory of `backup --into`. Takes the newest backup
+// there that was verified and still matches its catalogue; the detail "backup" names it, and
+// "warning" the newer ones that were passed over. If the directory has backups of several stores,
+// the target's path or name selects one.
+Result<Restored> restore_latest(std::span<const Format* const> formats, io::FileSystem& files,
+                                RestoreRequest request);
+
 }  // namespace varve::store

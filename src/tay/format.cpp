@@ -50,7 +50,8 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
         .entries = k_entries,
         .sql = {.queries = k_queries, .prefix_filters = {}, .state_key = k_state_key},
         .explain_backup_differences = explain_backup_differences,
-        .job_queue = this};
+        .job_queue = this,
+        .compare_copies = compare_copies};
     return described;
   }
   std::string_view key_help() const override {

@@ -117,6 +117,45 @@ class Routine(unittest.TestCase):
                 self.assertIn(f"{good.name} is kept: it has records", said)
             self.assertEqual((older.exists(), good.exists()), (False, True))
 
+    def test_a_truncation_excuses_only_the_records_that_it_removed(self):
+        for cuts in [56], [53], [58, 57, 52], range(55, 61):
+            name = f"cut-{len(cuts)}-{cuts[0]}"
+            with self.filled(name) as log:
+                good = self.night(store=name)
+                for number in cuts:
+                    log.append_numbered([b"later"] * 5)
+                    log.truncate_after(number)
+            max(Path(name).rglob("seg_*")).unlink()
+            subprocess.run([VARVE, "recover", name], capture_output=True, check=False)
+            self.night("--keep-last", 1, store=name)
+            self.assertTrue(good.exists(), cuts)
+
+    def test_a_kept_backup_outlasts_the_drop_that_hides_the_loss(self):
+        self.log.close()
+        old = self.night()
+        with varve.Log("wal") as log:
+            log.append(b"only in the last backup")
+        good = self.night()
+        self.varve("restore", old, "-o", "wal", "--replace")
+        shutil.rmtree(next(Path().glob("wal.before-restore-*")))
+        for _ in range(2):
+            with varve.Log("wal") as log:
+                log.drop_before_number(log.append_numbered([b"a", b"b", b"c"])[-1])
+            self.night("--keep-last", 1)
+        self.assertEqual((old.exists(), good.exists(), len(os.listdir("b"))), (False, True, 2))
+        said = self.varve("restore", "b", "--latest", "-o", "new", "--json")
+        self.assertIn(f"{good.name} may have records", said)
+
+    def test_a_kept_backup_goes_when_the_store_has_its_records_again(self):
+        self.log.close()
+        good = self.night()
+        os.rename("wal/seg_5.bin", "away")
+        self.night("--keep-last", 1)
+        self.assertTrue(good.exists())
+        os.rename("away", "wal/seg_5.bin")
+        self.night("--keep-last", 1)
+        self.assertFalse(good.exists())
+
     def test_records_that_were_removed_on_purpose_keep_no_backup(self):
         for change, number in ((self.log.truncate_after, 52), (self.log.drop_before_number, 54),
                                (self.log.restart_at, 3), (self.log.restart_at, 900)):

@@ -10,9 +10,11 @@
 #include "engine/copy_catalogue.hpp"
 #include "io/range_lock.hpp"
 #include "io/read_meter.hpp"
+#include "kladde/codec/record_count.hpp"
 #include "kladde/commands/append.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/read/epoch_pin.hpp"
+#include "kladde/read/lost_header.hpp"
 
 namespace varve::kladde {
 
@@ -146,7 +148,95 @@ WrittenUpTo listed_up_to(const model::Catalogue& catalogue, std::string_view mar
           base::whole_number<std::uint64_t>(mark.substr(colon + 1)).value_or(0)};
 }
 
+// How far the history of one copy goes.
+struct CopyHistory {
+  std::unique_ptr<io::File> file;
+  std::uint64_t pages = 0;
+  Slots slots;
+  std::uint64_t epoch = 0;
+  RecordCount count;                        // with the journal's records
+  std::vector<std::uint32_t> transactions;  // the checksums of those in the journal
+
+  const Slot& header() const { return slots.slot[epoch % k_slot_count]; }
+};
+
+Result<CopyHistory> read_history(io::FileSystem& files, const std::string& path) {
+  CopyHistory out;
+  VARVE_ASSIGN(out.file, files.open_file(path, io::OpenMode::read));
+  VARVE_ASSIGN(const io::FileIdentity identity, out.file->identity());
+  VARVE_ASSIGN(out.slots, read_slots(*out.file));
+  if (!out.slots.governing) {
+    return fail(ErrorCode::damaged, "no-valid-header", "neither header is valid", path);
+  }
+  out.pages = identity.size_bytes / k_page_bytes;
+  out.epoch = out.slots.slot[*out.slots.governing].header.epoch;
+  out.count = decode_record_count(out.header(), out.slots.bytes[*out.slots.governing]);
+  PageReader pages(*out.file, out.pages);
+  JournalWalker walker(pages, out.epoch + 1, out.header().header.journal_pointer, k_held_bytes);
+  for (;;) {
+    VARVE_ASSIGN(const auto transaction, walker.next());
+    if (!transaction) {
+      return out;
+    }
+    out.transactions.push_back(transaction->crc);
+    out.count.records += count_records(transaction->records);
+  }
+}
+
+// What the headers and pages that `now` has from the epochs of `then` show. `contained` means that
+// `now` descends from the last flush of `then`.
+Result<model::Succession> compare_flushes(const CopyHistory& then, const CopyHistory& now) {
+  bool descends = false;
+  for (unsigned slot = 0; slot < k_slot_count; ++slot) {
+    const Slot& old = then.slots.slot[slot];
+    const Slot& kept = now.slots.slot[slot];
+    if (old.valid() && kept.valid() && old.header.epoch == kept.header.epoch) {
+      if (old.stored_crc != kept.stored_crc) {
+        return model::Succession::lost;
+      }
+      descends = descends || old.header.epoch == then.epoch;
+    }
+  }
+  PageReader before(*then.file, then.pages);
+  PageReader after(*now.file, now.pages);
+  for (std::uint64_t number = k_first_free_page; number < std::min(then.pages, now.pages);
+       ++number) {
+    VARVE_ASSIGN(const base::ByteSpan bytes, after.page(number));
+    const auto kept = expect_page(bytes, base::u8(bytes[k_kind_offset]), then.epoch);
+    if (!kept) {
+      continue;
+    }
+    VARVE_ASSIGN(const base::ByteSpan old_bytes, before.page(number));
+    if (const auto old = decode_page(old_bytes)) {
+      if (old->epoch != kept->epoch || !std::ranges::equal(old->content, kept->content)) {
+        return model::Succession::lost;
+      }
+      descends = descends || old->epoch == then.epoch;
+    }
+  }
+  return descends ? model::Succession::contained : model::Succession::plausible;
+}
+
 }  // namespace
+
+Result<model::Succession> compare_copies(const model::CopyPair& pair) {
+  using enum model::Succession;
+  VARVE_ASSIGN(const CopyHistory then, read_history(pair.files, pair.earlier));
+  VARVE_ASSIGN(const CopyHistory now, read_history(pair.files, pair.later));
+  VARVE_ASSIGN(const model::Succession flushes, compare_flushes(then, now));
+  const bool is_journal_kept =
+      std::ranges::mismatch(then.transactions, now.transactions).in1 == then.transactions.end();
+  if (flushes == lost || now.epoch < then.epoch || (now.epoch == then.epoch && !is_journal_kept) ||
+      (now.count.since_epoch == then.count.since_epoch && now.count.records < then.count.records)) {
+    return pair.replaced ? plausible : lost;  // a salvage starts a new history, loss or no loss
+  }
+  if (flushes == contained && is_journal_kept &&
+      (now.epoch == then.epoch || then.transactions.empty())) {
+    return contained;
+  }
+  // A purge or a migration begins its file, and so its count, after the old file's last epoch.
+  return now.count.since_epoch > then.epoch ? rewritten : plausible;
+}
 
 Result<void> explain_backup_differences(model::ChangedBackup& backup) {
   VARVE_ASSIGN(const auto file, backup.files.open_file(backup.path, io::OpenMode::read));

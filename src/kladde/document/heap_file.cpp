@@ -169,6 +169,8 @@ Result<std::uint64_t> Heap::replace_file(const Images& images, const std::vector
   }
   Header header;
   header.format_version = old.header.format_version;
+  // The next epoch that belongs in slot 0. A backup then sees that the file has not gone back.
+  header.epoch = (old.header.epoch | 1) + 1;
   VARVE_ASSIGN(auto staged, stage_store(*directory, split.name, header));
   VARVE_TRY(io::take_after(staged.file(), *directory, split.name, io::MadeFor::writing));
   VARVE_TRY(staged.file().unlock());

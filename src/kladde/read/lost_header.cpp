@@ -97,15 +97,6 @@ Result<PageSet> flushed_pages(PageReader& pages, const World& world, const Journ
   return out;
 }
 
-std::uint64_t count_records(base::ByteSpan transaction) {
-  RecordDecoder decoder(transaction);
-  std::uint64_t count = 0;
-  for (auto record = decoder.next(); record && *record; record = decoder.next()) {
-    ++count;
-  }
-  return count;
-}
-
 Result<void> copy_page(PageReader& pages, std::uint64_t page, io::File& to) {
   VARVE_ASSIGN(const base::ByteSpan bytes, pages.page(page));
   return to.write_at(bytes, page * k_page_bytes);
@@ -132,6 +123,15 @@ Result<void> copy_all_pages(PageReader& pages, io::File& to) {
 }
 
 }  // namespace
+
+std::uint64_t count_records(base::ByteSpan transaction) {
+  RecordDecoder decoder(transaction);
+  std::uint64_t count = 0;
+  for (auto record = decoder.next(); record && *record; record = decoder.next()) {
+    ++count;
+  }
+  return count;
+}
 
 Result<bool> is_consolidated(const io::File& file, const Slots& slots, const Header& header,
                              std::uint64_t page_count) {

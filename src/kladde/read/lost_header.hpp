@@ -22,6 +22,9 @@ Result<bool> may_hide_newer_state(const io::File& file, const World& world, cons
 Result<bool> note_hidden_state(const io::File& file, const World& world, const Journal& journal,
                                FindingSink& findings);
 
+// The records of a transaction, up to the first that does not decode.
+std::uint64_t count_records(base::ByteSpan transaction);
+
 // What only the newer header's world has.
 struct HiddenState {
   std::optional<MendedSlot> mended;  // the header, if one hurt byte explains it

@@ -9,10 +9,12 @@
 #include "base/reasons.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "tay/commands/append.hpp"
+#include "tay/format_options.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/snapshot.hpp"
 #include "tay/read/v2_root.hpp"
+#include "tay/write/epoch_writer.hpp"
 
 namespace varve::tay {
 
@@ -135,7 +137,61 @@ Result<WriteReport> backup_once(io::FileSystem& files, const std::string& path,
   return model::copy_with_catalogue(files, copy, request);
 }
 
+struct CopiedJobs {
+  JobTable jobs;
+  std::optional<Manifest> manifest;
+  bool intact = false;
+};
+
+Result<CopiedJobs> jobs_of_copy(const model::CopyPair& pair, const std::string& path) {
+  VARVE_ASSIGN(const Snapshot snapshot, take_pinned_snapshot(pair.files, path, k_no_limit));
+  VARVE_ASSIGN(const ReadBudgets allowed, read_budgets(pair.options.options));
+  ExamineRequest request;
+  request.threads = pair.options.threads;
+  request.budgets = allowed.budgets;
+  VARVE_ASSIGN(Examination found, examine(snapshot, request));
+  return CopiedJobs{std::move(found.jobs), snapshot.v2 ? snapshot.v2->manifest : std::nullopt,
+                    !found.first || found.first->verdict == Verdict::torn};
+}
+
 }  // namespace
+
+Result<model::Succession> compare_copies(const model::CopyPair& pair) {
+  VARVE_ASSIGN(const CopiedJobs then, jobs_of_copy(pair, pair.earlier));
+  VARVE_ASSIGN(const CopiedJobs now, jobs_of_copy(pair, pair.later));
+  if (!now.intact) {
+    return fail(ErrorCode::damaged, "backup-damaged", "a later backup is damaged", pair.later);
+  }
+  std::uint64_t latest_ms = 0;  // a job that had not ended by then ended later
+  for (std::size_t i = 0; i < then.jobs.size(); ++i) {
+    latest_ms = std::max(latest_ms, then.jobs.jobs()[i].inserted_at);
+  }
+  // The retention may have been the earlier one for a part of the time.
+  std::optional<Manifest> by_old_retention = then.manifest;
+  if (by_old_retention && now.manifest) {
+    by_old_retention->captured_at = now.manifest->captured_at;
+  }
+  // A damaged copy may have events that its replay did not reach.
+  auto worst = then.intact ? model::Succession::contained : model::Succession::plausible;
+  for (std::size_t i = 0; i < then.jobs.size(); ++i) {
+    Job job = then.jobs.jobs()[i];
+    const Job* const later = now.jobs.find(job.id);
+    // A conversion from Store v1 counts the revisions again.
+    if (later != nullptr && (!then.manifest || later->revision >= job.revision)) {
+      continue;
+    }
+    if (!is_terminal(job.state)) {
+      job.state = JobState::completed;
+      job.terminal_at = latest_ms;
+    }
+    if (!now.manifest || !(has_expired(job, *now.manifest) ||
+                           (by_old_retention && has_expired(job, *by_old_retention)))) {
+      return model::Succession::lost;
+    }
+    worst = model::Succession::plausible;
+  }
+  return worst;
+}
 
 Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
                                  const std::string& target, const WriteRequest& request) {

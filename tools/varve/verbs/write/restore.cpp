@@ -20,7 +20,9 @@ int run_restore(Session& session) {
   }
   request.write.environment = &context.environment;
   request.write.dry_run = session.has("dry-run");
-  const auto restored = store::restore(context.formats, context.files, request);
+  const auto restored = session.has("latest")
+                            ? store::restore_latest(context.formats, context.files, request)
+                            : store::restore(context.formats, context.files, request);
   if (!restored) {
     return session.report(restored.error(), request.backup);
   }
@@ -47,10 +49,13 @@ const Registration k_restore({
     .operands = {{"BACKUP", "a directory that `varve backup` wrote"}},
     .examples = {{"restore copy -o events", "make a new store"},
                  {"restore copy -o events --replace", "replace a store, and keep the old one"},
+                 {"restore backups --latest -o events", "restore the newest good nightly backup"},
                  {"restore copy/data/tenants/61 -o data/tenants/61 --replace",
                   "restore one tenant"}},
     .options = {{"output", "STORE", "where the store belongs", 'o', false, "", false, true},
-                {"replace", "", "replace an existing store, and keep it next to the new one"}},
+                {"replace", "", "replace an existing store, and keep it next to the new one"},
+                {"latest", "",
+                 "BACKUP is a directory of `backup --into`; take its newest good backup"}},
     .shared = k_json_option | k_dry_run_option | k_read_progress,
     .run = run_restore,
     .page = "docs/safety/backup.md",

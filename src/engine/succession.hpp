@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Whether a later copy of a store has lost records of an earlier one. store/compare_copies.hpp
+// answers that from the log; a format adds what only it knows.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "model/log_extent.hpp"
+#include "varve/store.hpp"
+
+namespace varve::model {
+
+// From the best answer to the worst.
+enum class Succession : std::uint8_t {
+  contained,   // the later copy is known to continue the earlier one
+  rewritten,   // as `plausible`, and the store's own writer has replaced its file
+  plausible,   // what the later copy lacks may have been removed on purpose
+  renumbered,  // as `plausible`, but only a repair explains the later copy's numbers
+  lost,        // it lacks records, and no drop, truncation, retention or flush explains that
+};
+
+// Two copies of a store whose later log no longer reaches back to the end of the earlier one.
+struct CopyPair {
+  io::FileSystem& files;
+  const OpenOptions& options;
+  std::string earlier;  // the paths of the stores
+  std::string later;
+  LogExtent then;
+  LogExtent now;
+  bool replaced = false;  // other files were put in the store's place between the two
+};
+
+}  // namespace varve::model

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/compare_copies.hpp"
+
+#include <algorithm>
+#include <cerrno>
+
+#include "engine/function_sink.hpp"
+#include "engine/swap_note.hpp"
+#include "io/access.hpp"
+#include "io/join.hpp"
+#include "model/cursor.hpp"
+
+namespace varve::store {
+
+namespace {
+
+using model::Succession;
+
+// A log that was truncated more often than this may have forgotten its lowest cut.
+constexpr std::uint64_t k_max_known_truncations = 4;
+
+class CopyComparison {
+ public:
+  CopyComparison(const Format& format, model::CopyPair pair, StoreView& before, StoreView& after)
+      : format_(format), pair_(std::move(pair)), before_(before), after_(after) {}
+
+  Result<Succession> run() {
+    VARVE_ASSIGN(pair_.then, model::read_extent(before_));
+    VARVE_ASSIGN(pair_.now, model::read_extent(after_));
+    if (pair_.then.store != 0 && pair_.now.store != 0 && pair_.then.store != pair_.now.store) {
+      return Succession::lost;
+    }
+    if (pair_.now.epoch != pair_.then.epoch ||
+        model::CursorMaker(format_, before_.schema(Face::log)).counts_rows()) {
+      return by_format();
+    }
+    const std::uint64_t cut = pair_.now.truncations.lowest_since(pair_.then.truncations.count());
+    if (cut <= pair_.then.first) {
+      return Succession::plausible;
+    }
+    const bool was_cut = cut != UINT64_MAX;
+    VARVE_ASSIGN(const auto end,
+                 model::cursor_up_to(was_cut ? cut - 1 : cut, pair_.then, format_, before_));
+    if (!end) {
+      VARVE_TRY(require_readable(before_));
+      return Succession::contained;
+    }
+    VARVE_ASSIGN(const Succession found, by_record(*end));
+    return was_cut ? std::max(found, Succession::plausible) : found;
+  }
+
+ private:
+  Result<Succession> by_format() const {
+    const auto compare = format_.descriptor().compare_copies;
+    return compare != nullptr ? compare(pair_) : Succession::plausible;
+  }
+
+  Result<Succession> by_record(const model::Cursor& end) const {
+    using Kind = model::Continuity::Kind;
+    const model::LogExtent& now = pair_.now;
+    const std::uint64_t last = end.last.value_or(0);
+    VARVE_ASSIGN(const auto how, model::check_cursor(end, now, format_, after_));
+    VARVE_ASSIGN(const auto same_place, last < now.first
+                                            ? std::optional<model::Cursor>()
+                                            : model::cursor_up_to(last, now, format_, after_));
+    const bool has_number = same_place && same_place->last == last;
+    if (how.kind == Kind::went_back || how.kind == Kind::another_store) {
+      const bool may_be_cut =
+          now.truncations.count() > pair_.then.truncations.count() + k_max_known_truncations;
+      return may_be_cut && has_number ? Succession::plausible : Succession::lost;
+    }
+    for (const model::Gap& hole : now.holes) {
+      if (hole.first <= last && !std::ranges::count(pair_.then.holes, hole)) {
+        VARVE_ASSIGN(const bool fewer,
+                     has_fewer(hole.first.value_or(0), std::min(hole.last.value_or(last), last)));
+        if (fewer) {
+          return Succession::lost;
+        }
+      }
+    }
+    if (last < now.first) {
+      // A compaction states how many records it replaced.
+      return now.predecessor && now.predecessor->end <= last ? Succession::lost : by_format();
+    }
+    if (!format_.descriptor().log.sparse) {
+      return has_number ? Succession::contained : Result<Succession>(unreadable());
+    }
+    // The salvage of a sparse log keeps the numbers, so its last record vouches for no other.
+    VARVE_ASSIGN(const bool fewer, has_fewer(pair_.replaced ? 0 : last, last));
+    return fewer ? Succession::plausible : Succession::contained;
+  }
+
+  // Whether the later copy has fewer records with these sequence numbers.
+  Result<bool> has_fewer(std::uint64_t first, std::uint64_t last) const {
+    ScanRequest request;
+    request.predicate.seq_first = first;
+    request.predicate.seq_last = last;
+    VARVE_ASSIGN(const ScanSummary then, count(before_, request));
+    VARVE_ASSIGN(const ScanSummary now, count(after_, request));
+    if (now.verdict > Verdict::torn) {
+      return unreadable();
+    }
+    return now.rows < then.rows;
+  }
+
+  // A log that shows no record may be too damaged to show one.
+  Result<void> require_readable(StoreView& view) const {
+    ScanRequest request;
+    request.limit = 1;
+    VARVE_ASSIGN(const ScanSummary read, count(view, request));
+    return read.verdict > Verdict::torn ? unreadable() : Result<void>();
+  }
+
+  Result<ScanSummary> count(StoreView& view, ScanRequest request) const {
+    request.threads = pair_.options.threads;
+    request.max_memory_bytes = pair_.options.max_memory_bytes;
+    request.columns = {view.schema(Face::log).fields.front().name};
+    model::FunctionSink sink([](const Batch&) { return true; });
+    FindingList findings(0);
+    return view.scan(request, sink, findings);
+  }
+
+  std::unexpected<Error> unreadable() const {
+    return fail(ErrorCode::damaged, "backup-damaged", "this backup or a later one is damaged",
+                pair_.earlier);
+  }
+
+  const Format& format_;
+  model::CopyPair pair_;
+  StoreView& before_;
+  StoreView& after_;
+};
+
+}  // namespace
+
+model::Placement placement_of(const Format& format, io::FileSystem& files,
+                              const std::string& origin) {
+  constexpr std::string_view k_kept = ".before-";
+  model::Placement out;
+  // An original is kept as NAME.before-VERB-TIME.
+  const auto find_originals = [&](const std::string& path, const std::string& prefix) {
+    const auto directory = files.open_directory(path);
+    const auto entries = directory ? (*directory)->list() : std::unexpected(directory.error());
+    for (const io::DirectoryEntry& entry : entries.value_or(std::vector<io::DirectoryEntry>())) {
+      if (const std::size_t at = entry.name.find(k_kept);
+          at != std::string::npos && entry.name.starts_with(prefix)) {
+        const std::size_t time = entry.name.find_first_of("0123456789", at);
+        if (time != std::string::npos && !entry.name.ends_with(model::k_lost_and_found_suffix)) {
+          out.last_repair = std::max(out.last_repair, entry.name.substr(time));
+        }
+      }
+    }
+  };
+  const io::SplitPath split = io::split_path(origin);
+  find_originals(split.parent, split.name + std::string(k_kept));
+  for (const model::EntryRule& rule : format.descriptor().entries) {
+    if (rule.scope == model::EntryRule::folder) {
+      find_originals(io::join(origin, rule.pattern), "");
+    } else if (std::string_view(rule.pattern).contains(k_kept)) {
+      find_originals(io::join(origin, io::split_path(rule.pattern).parent), "");
+    }
+  }
+  if (const auto parent = files.open_directory(split.parent)) {
+    out.birth = io::birth_of(**parent, split.name);
+  }
+  return out;
+}
+
+Result<Succession> compare_copies(const Format& format, io::FileSystem& files,
+                                  const std::string& earlier, const std::string& later,
+                                  const OpenOptions& options, bool replaced) {
+  VARVE_ASSIGN(const auto before, format.open(files, earlier, options));
+  VARVE_ASSIGN(const StoreInfo info, before->info());
+  const Json* const tenants = info.detail.find("tenants");
+  if (tenants == nullptr || tenants->as_array() == nullptr) {
+    VARVE_ASSIGN(const auto after, format.open(files, later, options));
+    return CopyComparison(format, {files, options, earlier, later, {}, {}, replaced}, *before,
+                          *after)
+        .run();
+  }
+  Succession worst = Succession::contained;
+  for (const Json& tenant : *tenants->as_array()) {
+    const std::string& path = *tenant.find("path")->as_text();
+    if (const auto found = files.identity_of(io::join(later, path));
+        !found && found.error().system_errno == ENOENT) {
+      return Succession::lost;
+    }
+    VARVE_ASSIGN(const Succession one, compare_copies(format, files, io::join(earlier, path),
+                                                      io::join(later, path), options, replaced));
+    worst = std::max(worst, one);
+  }
+  return worst;
+}
+
+}  // namespace varve::store

@@ -2,7 +2,8 @@
 #include "record/history_scope.hpp"
 
 #include <fmt/format.h>
-#include <simdjson.h>
+
+#include "jss/read/note_json.hpp"
 
 namespace varve::serve {
 
@@ -11,13 +12,11 @@ namespace {
 constexpr std::string_view k_scope_file_name = "varve-record-scope.json";
 constexpr std::string_view k_scope_schema = "varve.record-scope/1";
 
-NameSet read_names(simdjson::simdjson_result<simdjson::dom::element> member) {
+NameSet read_names(const jss::NoteValue& member) {
   NameSet set{member.is_null()};
-  if (simdjson::dom::array names; member.get(names) == simdjson::SUCCESS) {
-    for (const simdjson::dom::element one : names) {
-      if (std::string_view name; one.get(name) == simdjson::SUCCESS) {
-        set.names.emplace(name);
-      }
+  for (const jss::NoteValue& one : member.items()) {
+    if (const auto name = one.as<std::string_view>()) {
+      set.names.emplace(*name);
     }
   }
   return set;
@@ -108,15 +107,13 @@ Result<std::optional<HistoryScope>> read_covered_scope(RecordedArchive& archive,
   if (text.empty()) {
     return std::nullopt;
   }
-  simdjson::dom::parser parser;
-  const auto json = parser.parse(text);
-  std::string_view schema;
-  std::uint64_t seq = 0;
-  if (json["schema"].get(schema) != simdjson::SUCCESS || schema != k_scope_schema ||
-      json["after_seq"].get(seq) != simdjson::SUCCESS || seq > last_seq) {
+  jss::NoteJson reader;
+  const auto json = reader.parse(text, k_scope_schema);
+  const auto seq = json ? (*json)["after_seq"].number() : std::nullopt;
+  if (!json || !seq || *seq > last_seq) {
     return HistoryScope();
   }
-  return HistoryScope{read_names(json["accounts"]), read_names(json["collections"])};
+  return HistoryScope{read_names((*json)["accounts"]), read_names((*json)["collections"])};
 }
 
 Result<void> write_covered_scope(RecordedArchive& archive, const HistoryScope& scope,

@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/read/note_file.hpp"
 
-#include <simdjson.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
 #include "base/bytes.hpp"
-#include "base/json_parsed.hpp"
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
+#include "jss/read/note_json.hpp"
 #include "varve/json.hpp"
 
 namespace varve::jss {
@@ -48,17 +46,11 @@ Result<void> write_note_file(io::Directory& directory, std::string_view name, st
 Result<std::optional<NumberNote::Values>> NumberNote::read(const io::Directory& directory) const {
   constexpr std::size_t k_max_bytes = 4096;
   VARVE_ASSIGN(const std::string text, read_note_file(directory, name, k_max_bytes));
-  simdjson::dom::parser parser;
-  simdjson::dom::element json;
-  std::string_view found;
-  Values values{};
-  if (base::parsed(parser.parse(text).get(json)) != simdjson::SUCCESS ||
-      json["schema"].get(found) != simdjson::SUCCESS || found != schema ||
-      json[keys[0]].get(values[0]) != simdjson::SUCCESS ||
-      json[keys[1]].get(values[1]) != simdjson::SUCCESS) {
-    return std::nullopt;
-  }
-  return values;
+  NoteJson reader;
+  const auto note = reader.parse(text, schema);
+  const auto first = note ? (*note)[keys[0]].number() : std::nullopt;
+  const auto second = note ? (*note)[keys[1]].number() : std::nullopt;
+  return first && second ? std::optional(Values{*first, *second}) : std::nullopt;
 }
 
 Result<void> NumberNote::write(io::Directory& directory, Values values,

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/write/compaction_note.hpp"
 
-#include <simdjson.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "base/checksum.hpp"
-#include "base/json_parsed.hpp"
+#include "jss/read/note_json.hpp"
 #include "varve/json.hpp"
 
 namespace varve::jss {
@@ -67,31 +65,26 @@ std::uint64_t CompactionNote::watermark_for(std::span<const CompactedSegment> se
 Result<CompactionNote> read_compaction_note(const io::Directory& directory) {
   VARVE_ASSIGN(const std::string text,
                read_note_file(directory, k_compaction_note_name, k_max_compaction_note_bytes));
-  simdjson::dom::parser parser;
-  simdjson::dom::element json;
-  std::string_view schema;
-  CompactionNote note;
-  if (base::parsed(parser.parse(text).get(json)) != simdjson::SUCCESS ||
-      json["schema"].get(schema) != simdjson::SUCCESS || schema != k_compaction_schema ||
-      json["watermark"].get(note.watermark) != simdjson::SUCCESS ||
-      json["segments_hash"].get(note.segments_hash) != simdjson::SUCCESS) {
+  NoteJson reader;
+  const auto json = reader.parse(text, k_compaction_schema);
+  const auto watermark = json ? (*json)["watermark"].number() : std::nullopt;
+  const auto hash = json ? (*json)["segments_hash"].number() : std::nullopt;
+  if (!json || !watermark || !hash) {
     return CompactionNote();
   }
-  if (simdjson::dom::array segments; json["segments"].get(segments) == simdjson::SUCCESS) {
-    for (const simdjson::dom::element segment : segments) {
-      std::uint64_t hash = 0;
-      if (segment.at(0).get(hash) != simdjson::SUCCESS ||
-          segment.at(1).get(note.rows[hash]) != simdjson::SUCCESS) {
-        return CompactionNote();
-      }
+  CompactionNote note{*watermark, *hash};
+  for (const NoteValue& segment : (*json)["segments"].items()) {
+    const std::vector<NoteValue> pair = segment.items();
+    if (pair.size() < 2 || !pair[0].number() || !pair[1].number()) {
+      return CompactionNote();
     }
+    note.rows[pair[0].number().value_or(0)] = pair[1].number().value_or(0);
   }
-  if (simdjson::dom::array lines;
-      json["rejected_seq"].get(note.rejected.seq) == simdjson::SUCCESS &&
-      json["rejected"].get(lines) == simdjson::SUCCESS) {
-    for (const simdjson::dom::element line : lines) {
-      if (std::uint64_t hash = 0; line.get(hash) == simdjson::SUCCESS) {
-        note.rejected.lines.insert(hash);
+  if (const auto seq = (*json)["rejected_seq"].number()) {
+    note.rejected.seq = *seq;
+    for (const NoteValue& line : (*json)["rejected"].items()) {
+      if (const auto one = line.number()) {
+        note.rejected.lines.insert(*one);
       }
     }
   }

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/write/record_note.hpp"
 
-#include <simdjson.h>
-
 #include <algorithm>
 
 #include "jss/read/note_file.hpp"
+#include "jss/read/note_json.hpp"
 #include "varve/json.hpp"
 
 namespace varve::jss {
@@ -18,14 +17,8 @@ constexpr std::uint64_t k_max_record_note_bytes = std::uint64_t{64} << 20;
 // Far beyond any real time or offset, and small enough that sums cannot overflow.
 constexpr std::int64_t k_max_note_number = std::int64_t{1} << 60;
 
-template <class T>
-std::optional<T> note_member(simdjson::dom::element note, std::string_view key) {
-  T value{};
-  return note[key].get(value) == simdjson::SUCCESS ? std::optional(value) : std::nullopt;
-}
-
-std::optional<std::int64_t> bounded_member(simdjson::dom::element note, std::string_view key) {
-  const auto value = note_member<std::int64_t>(note, key);
+std::optional<std::int64_t> bounded_number(const NoteValue& member) {
+  const auto value = member.as<std::int64_t>();
   return value ? std::optional(std::clamp(*value, -k_max_note_number, k_max_note_number)) : value;
 }
 
@@ -79,58 +72,47 @@ Result<RecordNote> read_record_note(const io::Directory& directory) {
   const std::uint64_t size = identity ? identity->size_bytes : 0;
   VARVE_ASSIGN(const std::string text, read_note_file(directory, k_record_note_name,
                                                       std::min(size, k_max_record_note_bytes)));
-  simdjson::dom::parser parser;
-  simdjson::dom::element json;
+  NoteJson reader;
+  const auto parsed = reader.parse(text, k_record_note_schema);
   RecordNote note;
-  if (parser.parse(text).get(json) != simdjson::SUCCESS ||
-      note_member<std::string_view>(json, "schema") != k_record_note_schema) {
+  if (!parsed) {
     return note;
   }
-  note.source = note_member<std::string_view>(json, "source").value_or("");
-  note.filters = note_member<std::string_view>(json, "filters").value_or("");
-  note.from_seq = note_member<std::uint64_t>(json, "from_seq");
-  note.from_time_us = bounded_member(json, "from_time_us");
-  note.exact_from_seq = note_member<std::uint64_t>(json, "exact_from_seq");
-  if (!note.exact_from_seq && note_member<bool>(json, "source_seqs").value_or(true)) {
+  const NoteValue& json = *parsed;
+  note.source = json["source"].text();
+  note.filters = json["filters"].text();
+  note.from_seq = json["from_seq"].number();
+  note.from_time_us = bounded_number(json["from_time_us"]);
+  note.exact_from_seq = json["exact_from_seq"].number();
+  if (!note.exact_from_seq && json["source_seqs"].as<bool>().value_or(true)) {
     note.exact_from_seq = 0;
   }
-  note.seq_offset = bounded_member(json, "seq_offset").value_or(0);
-  note.quiet_until_us = bounded_member(json, "quiet_until_us").value_or(0);
-  note.quiet_after_seq = note_member<std::uint64_t>(json, "quiet_after_seq").value_or(0);
-  note.jumped_at_us = bounded_member(json, "jumped_at_us");
-  note.backfill_to_seq = note_member<std::uint64_t>(json, "backfill_to_seq");
-  note.live_after_seq = note_member<std::uint64_t>(json, "live_after_seq");
-  if (const auto ranges = note_member<simdjson::dom::array>(json, "unplaced")) {
-    for (const simdjson::dom::element one : *ranges) {
-      const SeqRange range{note_member<std::uint64_t>(one, "first_seq").value_or(0),
-                           note_member<std::uint64_t>(one, "last_seq").value_or(0)};
-      if (range.first <= range.last &&
-          range.first > (note.unplaced.empty() ? 0 : note.unplaced.back().last)) {
-        note.unplaced.push_back(range);
-      }
+  note.seq_offset = bounded_number(json["seq_offset"]).value_or(0);
+  note.quiet_until_us = bounded_number(json["quiet_until_us"]).value_or(0);
+  note.quiet_after_seq = json["quiet_after_seq"].number().value_or(0);
+  note.jumped_at_us = bounded_number(json["jumped_at_us"]);
+  note.backfill_to_seq = json["backfill_to_seq"].number();
+  note.live_after_seq = json["live_after_seq"].number();
+  for (const NoteValue& one : json["unplaced"].items()) {
+    const SeqRange range{one["first_seq"].number().value_or(0),
+                         one["last_seq"].number().value_or(0)};
+    if (range.first <= range.last &&
+        range.first > (note.unplaced.empty() ? 0 : note.unplaced.back().last)) {
+      note.unplaced.push_back(range);
     }
   }
-  if (const auto accounts = note_member<simdjson::dom::array>(json, "refetch")) {
-    for (const simdjson::dom::element one : *accounts) {
-      if (std::string_view name; one.get(name) == simdjson::SUCCESS) {
-        note.refetch.emplace(name);
-      }
+  for (const NoteValue& one : json["refetch"].items()) {
+    if (const auto name = one.as<std::string_view>()) {
+      note.refetch.emplace(*name);
     }
   }
-  if (const auto accounts = note_member<simdjson::dom::array>(json, "incomplete_accounts")) {
-    for (const simdjson::dom::element one : *accounts) {
-      note.incomplete.push_back(
-          {std::string(note_member<std::string_view>(one, "did").value_or("")),
-           note_member<std::uint64_t>(one, "sync_seq").value_or(0)});
-    }
+  for (const NoteValue& one : json["incomplete_accounts"].items()) {
+    note.incomplete.push_back({one["did"].text(), one["sync_seq"].number().value_or(0)});
   }
-  if (const auto ranges = note_member<simdjson::dom::array>(json, "ranges")) {
-    for (const simdjson::dom::element range : *ranges) {
-      note.ranges.push_back(
-          {note_member<std::uint64_t>(range, "first_seq").value_or(0),
-           std::string(note_member<std::string_view>(range, "source").value_or(""))});
-    }
-  } else if (!note.source.empty()) {
+  for (const NoteValue& one : json["ranges"].items()) {
+    note.ranges.push_back({one["first_seq"].number().value_or(0), one["source"].text()});
+  }
+  if (!json["ranges"].is_array() && !note.source.empty()) {
     note.ranges.push_back({1, note.source});  // the note of a recorder that had only one source
   }
   return note;

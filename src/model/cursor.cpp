@@ -342,6 +342,19 @@ Result<std::optional<Cursor>> cursor_up_to(std::uint64_t limit, const LogExtent&
   return finder.found;
 }
 
+Result<std::optional<Cursor>> cursor_of_first(const Predicate& rows, const Format& format,
+                                              StoreView& view) {
+  const CursorMaker maker(format, view.schema(Face::log));
+  const LogExtent unknown;
+  ScanRequest request;
+  request.predicate = rows;
+  request.threads = 1;
+  RowFinder finder(maker, unknown, [](std::uint64_t) { return true; });
+  FindingList ignored(0);
+  VARVE_TRY(view.scan(request, finder, ignored));
+  return finder.found;
+}
+
 CursorMaker::CursorMaker(const Format& format, const Schema& schema) : schema_(schema) {
   const LogRules& rules = format.descriptor().log;
   for (std::size_t at = 0; at < schema.fields.size(); ++at) {

@@ -80,6 +80,10 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
 Result<std::optional<Cursor>> cursor_up_to(std::uint64_t limit, const LogExtent& extent,
                                            const Format& format, StoreView& view);
 
+// The cursor after the first record that matches, without what only the extent knows.
+Result<std::optional<Cursor>> cursor_of_first(const Predicate& rows, const Format& format,
+                                              StoreView& view);
+
 // Makes cursors from the rows of a scan.
 class CursorMaker {
  public:

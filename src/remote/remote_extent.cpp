@@ -61,7 +61,7 @@ std::vector<model::Gap> holes_to_report(std::span<const RemoteSegment> segments,
     jss::warn_of_gaps(listed_gaps(segments), extent.segments, request.predicate, "", findings);
   }
   if (auto* const follower = sink.resumable_sink()) {
-    follower->set_extent(std::move(extent));
+    jss::report_extent(std::move(extent), listed_gaps(segments), *follower);
     return {};
   }
   std::erase_if(extent.holes, [&](const model::Gap& hole) {

@@ -39,7 +39,11 @@ class NewFindings final : public FindingSink {
         finding.code != "committed-end-ahead") {
       return;
     }
-    if (told_.size() < k_most && told_.emplace(finding.file, finding.offset, finding.code).second) {
+    // All listed gaps have one place, the start of their list.
+    const bool is_listed = finding.code == model::k_recorded_gap;
+    if (told_.size() < k_most &&
+        told_.emplace(is_listed ? finding.message : finding.file, finding.offset, finding.code)
+            .second) {
       next_.add(std::move(finding));
     }
   }
@@ -295,6 +299,7 @@ class Follower {
     if (!scan_ || left_ == 0) {
       return {};
     }
+    VARVE_TRY(report_listed_gaps(*view));
     model::FunctionSink sink([&](const Batch& batch) { return print(*view, batch); });
     VARVE_ASSIGN(const ScanSummary summary, scan_->run(*view, rows_, sink, findings_));
     note_verdict(summary);
@@ -306,6 +311,26 @@ class Follower {
     is_ahead_ = is_ahead_ && left_ == request_.scan.limit;
     if (!std::exchange(stopped_, false) && !is_ahead_) {
       VARVE_TRY(report(place_after_poll()));
+    }
+    return {};
+  }
+
+  // The scan warns only of the gaps after its cursor, but a poll can read the records that follow a
+  // new gap before it sees the list.
+  Result<void> report_listed_gaps(StoreView& view) {
+    if (!format_.descriptor().log.sparse) {
+      return {};  // only such a log can have its source's gaps
+    }
+    VARVE_ASSIGN(const auto gaps, model::list_gaps(view));
+    for (const model::LogGap& gap : gaps) {
+      if (gap.origin != model::GapOrigin::source || listed_.contains(gap.json().text())) {
+        continue;
+      }
+      VARVE_TRY(output_.listed(gap, view));
+      listed_.insert(gap.json().text());
+      if (has_looked_) {
+        findings_.add(model::recorded_gap_finding(gap, request_.path));
+      }
     }
     return {};
   }
@@ -362,6 +387,7 @@ class Follower {
   NewFindings findings_;
   ScanRequest rows_ = request_.scan;
   std::optional<ContinuedScan> scan_;  // once the start is known
+  std::set<std::string> listed_;       // the gaps that the output has been given
   bool stopped_ = false;               // this poll did not reach the end of the log
   bool has_looked_ = false;
   bool is_ahead_ = false;

@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "model/cursor.hpp"
+#include "model/gap_list.hpp"
 #include "varve/store.hpp"
 
 namespace varve::store {
@@ -45,6 +45,9 @@ class FollowOutput {
   virtual bool flush() = 0;
   // The records that come next do not directly follow those before.
   virtual void interrupted(const model::Continuity& how) = 0;
+  // Once for each gap that the store lists for its source, wherever it lies. Such a gap does not
+  // interrupt the records. An error ends the run.
+  virtual Result<void> listed(const model::LogGap& /*gap*/, StoreView& /*view*/) { return {}; }
   // Waits until the next poll. False if the reader has gone.
   virtual bool wait(std::chrono::milliseconds time) = 0;
 };

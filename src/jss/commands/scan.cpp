@@ -9,6 +9,7 @@
 #include "io/descriptor_limit.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/displaced_rows.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/log_scan.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/state/active_accounts.hpp"
@@ -129,7 +130,7 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   auto* const follower = sink.resumable_sink();
   if (follower != nullptr) {
     VARVE_ASSIGN(model::LogExtent extent, log_extent(*archive_));
-    follower->set_extent(std::move(extent));
+    report_extent(std::move(extent), archive_->gaps(), *follower);
   }
   if (request.limit == 0) {
     return ScanSummary{};

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/read/gap_notes.hpp"
 
-#include <simdjson.h>
-
 #include <algorithm>
 #include <string>
 
 #include "jss/read/note_file.hpp"
-#include "jss/read/segment_file.hpp"
-#include "model/cursor.hpp"
+#include "jss/read/note_json.hpp"
+#include "model/resumable_sink.hpp"
 
 namespace varve::jss {
 
@@ -17,12 +15,6 @@ namespace {
 constexpr std::size_t k_max_gaps_note_bytes = std::size_t{64} << 20;
 constexpr NumberNote k_retention_note{
     k_retention_note_name, "varve.retention/1", {"segment", "max_seq"}};
-
-template <class T>
-std::optional<T> gap_note_member(simdjson::dom::element object, std::string_view key) {
-  T value{};
-  return object[key].get(value) == simdjson::SUCCESS ? std::optional(value) : std::nullopt;
-}
 
 // A gap without times lies between the segments before and after it.
 model::Gap with_times(model::Gap gap, std::span<const model::SegmentBounds> sealed) {
@@ -43,17 +35,18 @@ model::Gap with_times(model::Gap gap, std::span<const model::SegmentBounds> seal
 }  // namespace
 
 model::Gap parse_gap(std::string_view line) {
-  simdjson::dom::parser parser;
-  simdjson::dom::element json;
-  if (parser.parse(line.data(), line.size()).get(json) != simdjson::SUCCESS || !json.is_object()) {
+  NoteJson reader;
+  const auto parsed = reader.parse(line);
+  if (!parsed) {
     return {.cause = "this line of the list of gaps is not understood"};
   }
-  return {gap_note_member<std::uint64_t>(json, "first"),
-          gap_note_member<std::uint64_t>(json, "last"),
-          gap_note_member<std::int64_t>(json, "since_us"),
-          gap_note_member<std::int64_t>(json, "until_us"),
-          std::string(gap_note_member<std::string_view>(json, "cause").value_or("")),
-          std::string(gap_note_member<std::string_view>(json, "source").value_or(""))};
+  const NoteValue& gap = *parsed;
+  return {gap["first"].number(),
+          gap["last"].number(),
+          gap["since_us"].as<std::int64_t>(),
+          gap["until_us"].as<std::int64_t>(),
+          gap["cause"].text(),
+          gap["source"].text()};
 }
 
 void add_recorded_gaps(std::span<const model::Gap> recorded, model::LogExtent& extent) {
@@ -69,6 +62,18 @@ void add_recorded_gaps(std::span<const model::Gap> recorded, model::LogExtent& e
     }
   }
   std::ranges::sort(extent.holes, {}, &model::Gap::first);
+}
+
+void report_extent(model::LogExtent extent, std::span<const model::Gap> recorded,
+                   model::ResumableSink& sink) {
+  sink.set_extent(std::move(extent));
+  if (auto* const list = dynamic_cast<model::ListedGapSink*>(&sink)) {
+    for (const model::Gap& gap : recorded) {
+      if (!is_own_loss(gap)) {
+        list->add_listed_gap(gap);
+      }
+    }
+  }
 }
 
 Result<std::vector<model::Gap>> read_gaps(const io::Directory& directory) {
@@ -106,13 +111,6 @@ Result<void> copy_gaps(const io::Directory& from, io::Directory& to, std::string
   VARVE_ASSIGN(const std::string text,
                read_note_file(from, k_gaps_note_name, k_max_gaps_note_bytes));
   return text.empty() ? Result<void>() : write_note_file(to, k_gaps_note_name, text, segment);
-}
-
-Finding recorded_gap_finding(const model::Gap& gap, const std::string& file) {
-  Finding finding = make_finding(model::k_recorded_gap, k_stage_verify, file, 0, 0, "file",
-                                 gap.text() + (gap.source.empty() ? "" : " (" + gap.source + ")"));
-  finding.severity = Severity::warning;
-  return finding;
 }
 
 void warn_of_gaps(std::span<const model::Gap> recorded,

@@ -9,9 +9,13 @@
 #include <string_view>
 #include <vector>
 
-#include "model/log_extent.hpp"
+#include "model/gap_list.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
+
+namespace varve::model {
+class ResumableSink;
+}
 
 namespace varve::jss {
 
@@ -28,6 +32,9 @@ inline bool is_own_loss(const model::Gap& gap) {
 }
 // Marks the holes that one of the `recorded` gaps covers, and adds the archive's own other losses.
 void add_recorded_gaps(std::span<const model::Gap> recorded, model::LogExtent& extent);
+// Gives the sink the extent, and the other `recorded` gaps if it is that of model::list_gaps().
+void report_extent(model::LogExtent extent, std::span<const model::Gap> recorded,
+                   model::ResumableSink& sink);
 
 // The gaps that the archive's writers accepted, oldest first.
 Result<std::vector<model::Gap>> read_gaps(const io::Directory& directory);
@@ -38,9 +45,7 @@ Result<void> record_gap(io::Directory& directory, const model::Gap& gap, std::st
 // Gives the archive in `to` the list of `from`, if that has one.
 Result<void> copy_gaps(const io::Directory& from, io::Directory& to, std::string_view segment);
 
-// The warning `recorded-gap`.
-Finding recorded_gap_finding(const model::Gap& gap, const std::string& file);
-// Gives that warning for each gap that may hold rows of the predicate's ranges.
+// Gives the warning `recorded-gap` for each gap that may hold rows of the predicate's ranges.
 void warn_of_gaps(std::span<const model::Gap> recorded,
                   std::span<const model::SegmentBounds> sealed, const Predicate& predicate,
                   const std::string& file, FindingSink& findings);

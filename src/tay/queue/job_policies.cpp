@@ -131,6 +131,7 @@ Result<void> JobEngine::release_holds(std::span<const Index> jobs) {
   VARVE_TRY(writer_.owner().check());
   VARVE_TRY(write_holds(writer_.owner().root(), rest));
   holds_ = std::move(rest);
+  ++policy_changes_;  // wakes the callers that wait for a job
   for (const Index index : jobs) {
     unlist(index);
     list(index);

@@ -197,6 +197,10 @@ class JobQueueFormat {
   virtual Result<WriteReport> convert(io::FileSystem& files, const std::string& path,
                                       const std::string& target,
                                       const WriteRequest& request) const = 0;
+  // Adds to `detail` the consequences of restoring the store at `backup` in the place of the one at
+  // `replaced`, which is empty if there is none. Neither needs to be readable.
+  virtual void tell_restore(io::FileSystem& files, const std::string& backup,
+                            const std::string& replaced, Json& detail) const = 0;
 };
 
 // ErrorCode::unsupported, reason "not_offered", for a format that has no jobs.

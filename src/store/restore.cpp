@@ -18,7 +18,9 @@
 #include "engine/tree_copy.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
+#include "model/consequences.hpp"
 #include "model/descriptor.hpp"
+#include "model/job_queue_format.hpp"
 #include "store/backup_directory.hpp"
 #include "store/backup_series.hpp"
 #include "store/open.hpp"
@@ -68,6 +70,7 @@ class Restorer {
     VARVE_TRY(compare_with_catalogue(source_, !request_.write.dry_run));
     VARVE_TRY(survey());
     VARVE_TRY(check_records());
+    find_consequences();
     model::Replacement replacement{
         .target = request_.target,
         .old = guard_ ? model::OldTarget::keep : model::OldTarget::refuse,
@@ -359,6 +362,20 @@ class Restorer {
     return {};
   }
 
+  void find_consequences() {
+    if (const model::JobQueueFormat* const queue = format_->descriptor().job_queue) {
+      queue->tell_restore(files_, source_, guard_ ? request_.target : "", consequences_);
+    } else if (guard_) {
+      model::add_consequence(
+          consequences_, {"newer_changes_lost", model::Harm::lost, model::Bound::at_least, 0,
+                          "whatever was written after the backup stays only in the original, and "
+                          "new records will take its numbers"});
+    }
+    if (request_.announce && !request_.write.dry_run) {
+      request_.announce(consequences_);
+    }
+  }
+
   Result<void> copy_to(const std::string& staged) {
     const io::SplitPath to = io::split_path(staged);
     VARVE_ASSIGN(const auto home, files_.open_directory(to.parent));
@@ -403,6 +420,7 @@ class Restorer {
                                item.entry.identity.size_bytes});
       }
     }
+    out.detail = consequences_;
     out.detail.set("target", request_.target);
     if (!kept.empty()) {
       out.detail.set("original", kept);
@@ -423,6 +441,7 @@ class Restorer {
   io::FileSystem& files_;
   RestoreRequest request_;
   std::string warning_;
+  Json consequences_ = Json::object();
   std::string directory_;  // of backup.json
   std::string source_;     // the store in it
   model::Catalogue catalogue_;

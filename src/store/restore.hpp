@@ -7,6 +7,7 @@
 //   4. Swap it in (engine/replace_whole.hpp).
 #pragma once
 
+#include <functional>
 #include <span>
 #include <string>
 
@@ -19,6 +20,8 @@ struct RestoreRequest {
   std::string target;  // absent or an empty directory, unless `replace` is set
   bool replace = false;
   WriteRequest write = {};
+  // Sees the consequences (model/consequences.hpp) before anything is written. May be empty.
+  std::function<void(const Json& detail)> announce = {};
 };
 
 struct Restored {

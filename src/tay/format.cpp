@@ -14,6 +14,7 @@
 #include "tay/commands/backup.hpp"
 #include "tay/commands/explain_member.hpp"
 #include "tay/commands/job_list.hpp"
+#include "tay/commands/repair_impact.hpp"
 #include "tay/commands/view.hpp"
 
 namespace varve::tay {
@@ -162,6 +163,10 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
                                  const model::JobChange& change,
                                  const WriteRequest& request) const override {
     return tay::change_job(files, path, change, request);
+  }
+  void tell_restore(io::FileSystem& files, const std::string& backup, const std::string& replaced,
+                    Json& detail) const override {
+    tell_restore_impact(files, backup, replaced, detail);
   }
 
  private:

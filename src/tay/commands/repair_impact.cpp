@@ -346,21 +346,25 @@ void tell_restore_impact(io::FileSystem& files, const std::string& backup,
   const JobTable& restored = saved ? saved->jobs : none;
   const JobTable& newer = old ? old->jobs : none;
   const bool is_known = !replaced.empty() && saved && old && old->verdict() == Verdict::clean;
-  const auto root = files.open_directory(backup);
-  const Holds holds = root ? read_holds(**root).value_or(Holds()) : Holds();
+  const auto holds_of = [&files](const std::string& path) -> Result<Holds> {
+    VARVE_ASSIGN(const auto root, files.open_directory(path));
+    return read_holds(*root);
+  };
+  const Holds holds = holds_of(backup).value_or(Holds());
+  const auto old_holds = is_known ? holds_of(replaced) : Holds();
   AffectedJobs affected;
   for (std::size_t i = 0; i < restored.size(); ++i) {
     const Job& job = restored.jobs()[i];
     if (is_terminal(job.state) || is_on_hold(holds, job)) {
       continue;
     }
-    // The store forgets a job that has ended, after its retention. And even a job that it shows
-    // unchanged may have run, if a salvage has taken that back.
+    // The store forgets a job that has ended, and a salvage may have taken a run back.
     const Job* const later = newer.find(job.id);
     const bool has_run =
         later != nullptr && (later->attempted_at != job.attempted_at || is_terminal(later->state) ||
                              later->cycle != job.cycle);
-    if (has_run || later == nullptr || !is_known || later->revision != job.revision) {
+    if (has_run || later == nullptr || !is_known || later->revision != job.revision || !old_holds ||
+        is_on_hold(*old_holds, *later)) {
       (has_run ? affected.again : affected.perhaps_again)
           .push_back(affected_job(job.id, (later != nullptr ? *later : job).state,
                                   restored.text(job.worker)));

@@ -61,8 +61,7 @@ class SalvageImpact {
 // which keeps every job from running.
 bool report_side_files(const Snapshot& snapshot, FindingSink& findings);
 
-// Adds to `detail` what follows from restoring the store at `backup` in the place of the one at
-// `replaced`, which is empty if there is none. Neither needs to be readable.
+// See model::JobQueueFormat::tell_restore().
 void tell_restore_impact(io::FileSystem& files, const std::string& backup,
                          const std::string& replaced, Json& detail);
 

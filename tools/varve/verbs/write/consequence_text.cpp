@@ -65,6 +65,14 @@ void announce_consequences(Session& session, const Json& detail) {
   }
 }
 
+void omit_announced(const Session& session, Json& detail) {
+  if (!session.json() && !session.has("dry-run")) {
+    Json::Object members = *detail.as_object();
+    std::erase_if(members, [](const auto& one) { return one.first == model::k_consequences_key; });
+    detail = std::move(members);
+  }
+}
+
 std::string ways_text(const Session& session, const std::vector<model::Way>& ways,
                       const std::string& command, const std::string& operands) {
   std::string out;

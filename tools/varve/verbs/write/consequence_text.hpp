@@ -16,6 +16,9 @@ std::string consequences_text(const Session& session, const Json& detail);
 // Prints them at once, for a repair that is about to act. With --json they go to stderr.
 void announce_consequences(Session& session, const Json& detail);
 
+// Keeps the text of a report from repeating what was announced.
+void omit_announced(const Session& session, Json& detail);
+
 // Each way as `command`, its options and `operands`, with its consequences.
 std::string ways_text(const Session& session, const std::vector<model::Way>& ways,
                       const std::string& command, const std::string& operands);

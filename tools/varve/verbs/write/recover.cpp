@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve recover`: the format's own recovery, in place.
 #include "engine/inner_swap.hpp"
+#include "verbs/write/consequence_text.hpp"
 #include "verbs/write/write_report.hpp"
 
 namespace varve::cli {
@@ -19,7 +20,21 @@ int run_recover(Session& session) {
     }
   }
   return run_change(session, [&](const Target& target, const WriteRequest& request) {
-    return target.format->recover(session.context().files, target.path, request);
+    // Only an option of the format can make a recovery discard intact data, so only then is it
+    // worth a second reading to say so first.
+    const bool announces = !request.dry_run && !request.options.empty();
+    if (announces) {
+      WriteRequest trial = request;
+      trial.dry_run = true;
+      if (const auto plan = target.format->recover(session.context().files, target.path, trial)) {
+        announce_consequences(session, plan->detail);
+      }
+    }
+    auto report = target.format->recover(session.context().files, target.path, request);
+    if (report && announces) {
+      omit_announced(session, report->detail);
+    }
+    return report;
   });
 }
 

@@ -3,6 +3,7 @@
 #include "store/restore.hpp"
 
 #include "cli/exit_codes.hpp"
+#include "verbs/write/consequence_text.hpp"
 #include "verbs/write/write_report.hpp"
 
 namespace varve::cli {
@@ -18,6 +19,7 @@ int run_restore(Session& session) {
         fail(ErrorCode::invalid_argument, "usage", "restore: name the store with -o STORE")
             .error());
   }
+  request.announce = [&](const Json& detail) { announce_consequences(session, detail); };
   request.write.environment = &context.environment;
   request.write.dry_run = session.has("dry-run");
   const auto restored = session.has("latest")
@@ -29,7 +31,9 @@ int run_restore(Session& session) {
   Target target;
   target.format = restored->format;
   target.path = request.backup;
-  print_write_report(session, target, restored->report);
+  WriteReport report = restored->report;
+  omit_announced(session, report.detail);
+  print_write_report(session, target, report);
   return k_done;
 }
 
@@ -53,6 +57,7 @@ const Registration k_restore({
                  {"restore copy/data/tenants/61 -o data/tenants/61 --replace",
                   "restore one tenant"}},
     .options = {{"output", "STORE", "where the store belongs", 'o', false, "", false, true},
+                {"list", "", "name the jobs that each consequence affects"},
                 {"replace", "", "replace an existing store, and keep it next to the new one"},
                 {"latest", "",
                  "BACKUP is a directory of `backup --into`; take its newest good backup"}},

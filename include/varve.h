@@ -375,7 +375,10 @@ enum {
    * Since 0.4. */
   VARVE_LOG_LAZY_DROP = 16,
   /* Make segments about as long as their records, for tools that ignore holes. Since 0.4. */
-  VARVE_LOG_WITHOUT_HOLES = 32
+  VARVE_LOG_WITHOUT_HOLES = 32,
+  /* The choice for a log that only Varve uses. It implies VARVE_LOG_KEEP_VALID_PREFIX, _LAZY_DROP,
+   * _WITHOUT_HOLES and _READER_DURABLE, and the log stores it. Since 0.5. */
+  VARVE_LOG_STANDALONE = 64
 };
 
 /* As varve_log_open_with_key(), with a sum of these flags. Since 0.3. */
@@ -410,6 +413,12 @@ varve_code varve_log_append_numbered(varve_log* log, const varve_bytes* records,
 
 /* As varve_log_drop_before(), by number. Since 0.2. */
 varve_code varve_log_drop_before_number(varve_log* log, uint64_t number, varve_error** error);
+
+/* Drops the records that every consumer has committed: none if there is no consumer, or if a place
+ * is unusable. `dropped`, unless NULL, receives their count. `obstacle`, unless NULL, receives NULL
+ * or what is wrong with that place; free it with varve_error_free(). Since 0.5. */
+varve_code varve_log_drop_consumed(varve_log* log, uint64_t* dropped, varve_error** obstacle,
+                                   varve_error** error);
 
 /* Removes the records after `number` atomically. The next record gets
  * `number` + 1. Since 0.2. */
@@ -475,6 +484,34 @@ varve_code varve_log_reader_skip_damage(varve_log_reader* reader, uint64_t numbe
 
 /* Frees the reader. Since 0.2. */
 void varve_log_reader_close(varve_log_reader* reader);
+
+/* A reader whose place the log keeps. It takes each durable record at least once. One thread at a
+ * time. VARVE_DAMAGED with the reason "consumer-place" names the command that lets it continue. */
+typedef struct varve_consumer varve_consumer;
+
+/* Opens a consumer of a bare arena; a new one starts at the first record. `name` has 1 to 64
+ * letters, digits, '_' and '-'. End the handle with varve_consumer_close(). Since 0.5. */
+varve_code varve_consumer_open(const char* path, const char* name, varve_consumer** consumer,
+                               varve_error** error);
+
+/* As varve_log_reader_read_batch(), from the consumer's place on, whose number `first` receives.
+ * Without a commit, the next call returns the same records. Since 0.5. */
+varve_code varve_consumer_read_batch(varve_consumer* consumer, size_t limit, uint32_t wait_ms,
+                                     varve_bytes* payloads, uint64_t* first, size_t* count,
+                                     varve_error** error);
+
+/* Durably moves the place past record `last` of the last batch. Since 0.5. */
+varve_code varve_consumer_commit(varve_consumer* consumer, uint64_t last, varve_error** error);
+
+/* Durably moves the place past damaged records, which are those in [`first`, `end`). Since 0.5. */
+varve_code varve_consumer_skip_damage(varve_consumer* consumer, uint64_t* first, uint64_t* end,
+                                      varve_error** error);
+
+/* Deletes the place, so that the log no longer keeps records for it. Since 0.5. */
+varve_code varve_consumer_remove(varve_consumer* consumer, varve_error** error);
+
+/* Frees the handle, and commits nothing. Since 0.5. */
+void varve_consumer_close(varve_consumer* consumer);
 
 #ifdef __cplusplus
 }

@@ -6,7 +6,7 @@
 #include "handles.hpp"
 #include "io/fork.hpp"
 #include "store/backup_directory.hpp"
-#include "varve/arena_reader.hpp"
+#include "varve/arena_consumer.hpp"
 
 using namespace varve;
 
@@ -17,6 +17,10 @@ struct varve_log {
 
 struct varve_log_reader {
   std::unique_ptr<arena::LogReader> reader;
+};
+
+struct varve_consumer {
+  std::unique_ptr<arena::Consumer> consumer;
 };
 
 namespace {
@@ -80,7 +84,8 @@ varve_code varve_log_open_with_flags(const char* path, const char* key_file, uin
     options.key_file = key_file != nullptr ? key_file : "";
     VARVE_TRY(require_known_flags(flags, VARVE_LOG_CREATE | VARVE_LOG_KEEP_VALID_PREFIX |
                                              VARVE_LOG_FILL_SEGMENTS | VARVE_LOG_LAZY_DROP |
-                                             VARVE_LOG_WITHOUT_HOLES));
+                                             VARVE_LOG_WITHOUT_HOLES | VARVE_LOG_STANDALONE));
+    options.standalone = (flags & VARVE_LOG_STANDALONE) != 0;
     options.lazy_drop = (flags & VARVE_LOG_LAZY_DROP) != 0;
     options.without_holes = (flags & VARVE_LOG_WITHOUT_HOLES) != 0;
     options.keep_valid_prefix = (flags & VARVE_LOG_KEEP_VALID_PREFIX) != 0;
@@ -168,6 +173,24 @@ varve_code varve_log_drop_before_number(varve_log* log, uint64_t number, varve_e
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(log != nullptr, "log"));
     return log->journal->drop_before_number(number);
+  });
+}
+
+varve_code varve_log_drop_consumed(varve_log* log, uint64_t* dropped, varve_error** obstacle,
+                                   varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    if (obstacle != nullptr) {
+      *obstacle = nullptr;
+    }
+    VARVE_TRY(c::require(log != nullptr, "log"));
+    VARVE_ASSIGN(const arena::ConsumedRecords consumed, log->journal->drop_consumed());
+    if (dropped != nullptr) {
+      *dropped = consumed.dropped;
+    }
+    if (consumed.obstacle) {
+      c::give_error(*consumed.obstacle, obstacle);
+    }
+    return {};
   });
 }
 
@@ -293,5 +316,63 @@ varve_code varve_log_reader_read_batch(varve_log_reader* reader, uint64_t number
 }
 
 void varve_log_reader_close(varve_log_reader* reader) { delete reader; }
+
+varve_code varve_consumer_open(const char* path, const char* name, varve_consumer** consumer,
+                               varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(path != nullptr && name != nullptr && consumer != nullptr,
+                         "path, name and consumer"));
+    *consumer = nullptr;
+    VARVE_ASSIGN(auto opened, arena::Consumer::open(io::posix_file_system(), path, name));
+    *consumer = new varve_consumer{std::move(opened)};
+    return {};
+  });
+}
+
+varve_code varve_consumer_read_batch(varve_consumer* consumer, size_t limit, uint32_t wait_ms,
+                                     varve_bytes* payloads, uint64_t* first, size_t* count,
+                                     varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(
+        consumer != nullptr && payloads != nullptr && first != nullptr && count != nullptr,
+        "consumer, payloads, first and count"));
+    *count = 0;
+    VARVE_ASSIGN(const auto found,
+                 consumer->consumer->read_batch(limit, std::chrono::milliseconds(wait_ms)));
+    *first = consumer->consumer->place();
+    for (const arena::NumberedRecord& record : found) {
+      payloads[(*count)++] = {record.payload.data(), record.payload.size()};
+    }
+    return {};
+  });
+}
+
+varve_code varve_consumer_commit(varve_consumer* consumer, uint64_t last, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(consumer != nullptr, "consumer"));
+    return consumer->consumer->commit(last);
+  });
+}
+
+varve_code varve_consumer_skip_damage(varve_consumer* consumer, uint64_t* first, uint64_t* end,
+                                      varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(consumer != nullptr && first != nullptr && end != nullptr,
+                         "consumer, first and end"));
+    VARVE_ASSIGN(const arena::RecordNumbers skipped, consumer->consumer->skip_damage());
+    *first = skipped.first;
+    *end = skipped.end;
+    return {};
+  });
+}
+
+varve_code varve_consumer_remove(varve_consumer* consumer, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(consumer != nullptr, "consumer"));
+    return consumer->consumer->remove();
+  });
+}
+
+void varve_consumer_close(varve_consumer* consumer) { delete consumer; }
 
 }  // extern "C"

@@ -8,7 +8,7 @@
 #include "io/per_process.hpp"
 #include "requests.hpp"
 #include "store/backup_directory.hpp"
-#include "varve/arena_reader.hpp"
+#include "varve/arena_consumer.hpp"
 
 namespace varve::python {
 
@@ -36,6 +36,24 @@ std::vector<PositionPair> append_records(arena::Journal& journal,
   const auto positions = unwrap(journal.append_all(payloads_of(records), durability_of(sync)));
   std::vector<PositionPair> out(positions.size());
   std::ranges::transform(positions, out.begin(), pair_of);
+  return out;
+}
+
+// A list of (number, position, payload).
+template <class Read>
+py::list copied_batch(std::mutex& turn, Read read) {
+  std::vector<std::tuple<std::uint64_t, PositionPair, std::string>> copies;
+  {
+    const InHandle away;
+    const std::scoped_lock lock(turn);
+    for (const arena::NumberedRecord& record : unwrap(read())) {
+      copies.emplace_back(record.number, pair_of(record.position), base::as_text(record.payload));
+    }
+  }
+  py::list out;
+  for (const auto& [number, position, payload] : copies) {
+    out.append(py::make_tuple(number, position, py::bytes(payload)));
+  }
   return out;
 }
 
@@ -83,23 +101,10 @@ class SharedLogReader {
     return unwrap(reader().skip_damage(number));
   }
 
-  // A list of (position, payload).
   py::list numbered(std::uint64_t number, std::size_t limit, std::uint32_t wait_ms) {
-    std::vector<std::pair<PositionPair, std::string>> copies;
-    {
-      const InHandle away;
-      const std::scoped_lock lock(open_.get().mutex);
-      const auto found =
-          unwrap(reader().read_batch(number, limit, std::chrono::milliseconds(wait_ms)));
-      for (const arena::NumberedRecord& record : found) {
-        copies.emplace_back(pair_of(record.position), base::as_text(record.payload));
-      }
-    }
-    py::list out;
-    for (const auto& [position, payload] : copies) {
-      out.append(py::make_tuple(position, py::bytes(payload)));
-    }
-    return out;
+    return copied_batch(open_.get().mutex, [&] {
+      return reader().read_batch(number, limit, std::chrono::milliseconds(wait_ms));
+    });
   }
 
   void close() {
@@ -132,6 +137,55 @@ class SharedLogReader {
   io::PerProcess<Open> open_;
 };
 
+// Calls take turns. A forked child finds the consumer closed, since the name stays the parent's.
+class SharedConsumer {
+ public:
+  SharedConsumer(const std::string& path, const std::string& name) {
+    open_.get().consumer = unwrap(arena::Consumer::open(io::posix_file_system(), path, name));
+  }
+
+  py::list read_batch(std::size_t limit, std::uint32_t wait_ms) {
+    return copied_batch(open_.get().mutex, [&] {
+      return consumer().read_batch(limit, std::chrono::milliseconds(wait_ms));
+    });
+  }
+  void commit(std::optional<std::uint64_t> last) {
+    const std::scoped_lock lock(open_.get().mutex);
+    unwrap(consumer().commit(last));
+  }
+  std::pair<std::uint64_t, std::uint64_t> skip_damage() {
+    const std::scoped_lock lock(open_.get().mutex);
+    const arena::RecordNumbers skipped = unwrap(consumer().skip_damage());
+    return {skipped.first, skipped.end};
+  }
+  std::uint64_t place() {
+    const std::scoped_lock lock(open_.get().mutex);
+    return consumer().place();
+  }
+  void remove() {
+    const std::scoped_lock lock(open_.get().mutex);
+    unwrap(consumer().remove());
+  }
+  void close() {
+    const std::scoped_lock lock(open_.get().mutex);
+    open_.get().consumer.reset();
+  }
+
+ private:
+  arena::Consumer& consumer() {
+    if (!open_.get().consumer) {
+      refuse("closed", "the consumer is closed, or was opened before this process forked");
+    }
+    return *open_.get().consumer;
+  }
+
+  struct Open {
+    std::mutex mutex;  // guards the consumer
+    std::unique_ptr<arena::Consumer> consumer;
+  };
+  io::PerProcess<Open> open_;
+};
+
 }  // namespace
 
 void define_log(py::module_& module) {
@@ -139,7 +193,7 @@ void define_log(py::module_& module) {
   py::class_<arena::Journal>(module, "Log")
       .def(py::init([](const std::string& path, const std::string& key_file, bool create,
                        bool keep_valid_prefix, std::optional<std::uint64_t> segment_bytes,
-                       bool lazy_drop, bool without_holes) {
+                       bool lazy_drop, bool without_holes, bool standalone) {
         const InHandle away;
         arena::JournalOptions options;
         options.key_file = key_file;
@@ -147,6 +201,7 @@ void define_log(py::module_& module) {
         options.segment_bytes = segment_bytes;
         options.lazy_drop = lazy_drop;
         options.without_holes = without_holes;
+        options.standalone = standalone;
         const auto open = create ? arena::Journal::open_or_create : arena::Journal::open;
         io::FileSystem& files = io::posix_file_system();
         return unwrap(open(files, store::store_path(files, path), options));
@@ -194,6 +249,15 @@ void define_log(py::module_& module) {
             unwrap(journal.drop_before_number(number));
           },
           without_gil)
+      .def("drop_consumed",
+           [](arena::Journal& journal) {
+             const arena::ConsumedRecords consumed = [&] {
+               const InHandle away;
+               return unwrap(journal.drop_consumed());
+             }();
+             return py::make_tuple(consumed.dropped,
+                                   py::bytes(consumed.obstacle ? consumed.obstacle->text() : ""));
+           })
       .def(
           "truncate_after",
           [](arena::Journal& journal, std::uint64_t number) {
@@ -213,6 +277,14 @@ void define_log(py::module_& module) {
       .def("first_number", &SharedLogReader::first_number, without_gil)
       .def("numbered", &SharedLogReader::numbered)
       .def("close", &SharedLogReader::close, without_gil);
+  py::class_<SharedConsumer>(module, "Consumer")
+      .def(py::init<const std::string&, const std::string&>(), without_gil)
+      .def("read_batch", &SharedConsumer::read_batch)
+      .def("commit", &SharedConsumer::commit, without_gil)
+      .def("skip_damage", &SharedConsumer::skip_damage, without_gil)
+      .def("place", &SharedConsumer::place, without_gil)
+      .def("remove", &SharedConsumer::remove, without_gil)
+      .def("close", &SharedConsumer::close, without_gil);
 }
 
 }  // namespace varve::python

@@ -76,6 +76,10 @@ struct JournalOptions {
   // New segments are about as long as their records, so that tools which ignore holes can copy the
   // log. The format's engine opens such a log, but its verifier refuses it. For bare arenas.
   bool without_holes = false;
+  // The choice for a log that only Varve uses. It implies keep_valid_prefix, lazy_drop,
+  // without_holes and ReaderOptions::durable, and that segments are not filled. The log stores it,
+  // so it then applies to every program and command. For bare arenas.
+  bool standalone = false;
 };
 
 // What opening found at the end of the log, and wrote back (section 7).
@@ -109,6 +113,12 @@ struct RecordNumbers {
   std::uint64_t first = 0;
   std::uint64_t end = 0;  // that the next record gets
   friend bool operator==(const RecordNumbers&, const RecordNumbers&) = default;
+};
+
+// The outcome of Journal::drop_consumed().
+struct ConsumedRecords {
+  std::uint64_t dropped = 0;
+  std::optional<Error> obstacle = {};  // why a consumer's place kept all records
 };
 
 enum class Durability : std::uint8_t { written, synced };
@@ -230,11 +240,15 @@ class Journal {
   // Drops all records before `position`, atomically, while other threads keep appending. The others
   // move to a new generation, so their positions change; see JournalOptions::segment_bytes for the
   // cost. Returns the new position of what was at `position`. Drops, truncations and restarts wait
-  // for each other. See also JournalOptions::lazy_drop.
+  // for each other. A bare arena drops as with JournalOptions::lazy_drop if the disk is too full.
   VARVE_NODISCARD Result<Position> drop_before(Position position);
   // The same by number; does nothing if no record is that old. ErrorCode::invalid_argument
   // (number-ahead) if `number` is greater than numbers().end.
   [[nodiscard]] Result<void> drop_before_number(std::uint64_t number);
+  // Drops the records that every Consumer (arena_consumer.hpp) has committed: none if there is no
+  // consumer, or if a place is unusable. With lazy_drop it normally needs no sync, so a power
+  // failure may bring the records back; no consumer that saved its place gets them again.
+  [[nodiscard]] Result<ConsumedRecords> drop_consumed();
   // Removes all records after `number`, atomically and durably; the next record gets number + 1, as
   // a consensus log needs. Costs as much as a drop, and also removes what
   // other threads append meanwhile. `number` must be that of a record, or just before the first

@@ -27,7 +27,8 @@ struct NumberedRecord {
 struct ReaderOptions {
   std::string key_file;  // as JournalOptions::key_file
   // Return a record only once it is durable, so that its number can be kept across a power failure.
-  // The reader syncs the segment itself, unless it knows that the writer has.
+  // The reader syncs the segment itself, unless it knows that the writer has. Always on in a log
+  // with JournalOptions::standalone, where a read that may wait first waits for the writer's sync.
   bool durable = false;
 };
 

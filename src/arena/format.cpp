@@ -109,6 +109,11 @@ constexpr OptionSpec k_options[] = {
      "known to have been durable",
      "append recover",
      {}},
+    {"rewind-consumer",
+     "NAME",
+     "only move this consumer to the log's first record; the writer may be running",
+     "recover",
+     {}},
     {"keep-frames-behind-end",
      "",
      "keep valid frames past the end of the log, as after a zeroed page; they may be of an older "

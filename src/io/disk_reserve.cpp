@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <tuple>
@@ -16,6 +17,15 @@ namespace varve::io {
 namespace {
 
 constexpr std::uint64_t k_disk_block_bytes = 4096;
+
+std::optional<std::uint64_t> unused_bytes(const Directory& directory, bool with_privileged) {
+  const auto descriptor = descriptor_of(directory);
+  struct statvfs space{};
+  if (!descriptor || ::fstatvfs(*descriptor, &space) != 0 || space.f_blocks == 0) {
+    return std::nullopt;
+  }
+  return std::uint64_t{with_privileged ? space.f_bfree : space.f_bavail} * space.f_frsize;
+}
 
 }  // namespace
 
@@ -72,12 +82,11 @@ Result<void> with_reserve(Directory& home, std::uint64_t needed_bytes,
 }
 
 std::optional<std::uint64_t> free_bytes(const Directory& directory) {
-  const auto descriptor = descriptor_of(directory);
-  struct statvfs space{};
-  if (!descriptor || ::fstatvfs(*descriptor, &space) != 0 || space.f_blocks == 0) {
-    return std::nullopt;
-  }
-  return std::uint64_t{space.f_bavail} * space.f_frsize;
+  return unused_bytes(directory, false);
+}
+
+std::optional<std::uint64_t> max_free_bytes(const Directory& directory) {
+  return unused_bytes(directory, ::geteuid() == 0);
 }
 
 bool names_space_to_free(const Error& error) {

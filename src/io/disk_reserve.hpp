@@ -36,6 +36,8 @@ Result<void> with_reserve(Directory& home, std::uint64_t needed_bytes,
 
 // What this process may still write on the file system of `directory`; nullopt if unknown.
 std::optional<std::uint64_t> free_bytes(const Directory& directory);
+// The same, but for root with the blocks that the file system keeps for it.
+std::optional<std::uint64_t> max_free_bytes(const Directory& directory);
 
 // Adds to an out-of-space error how many bytes to free, so that a step of `needed_bytes` succeeds.
 // Returns other errors, and those that are already explained, unchanged.

@@ -26,7 +26,7 @@ from ._damage import DamageWarning, _warn_caller
 from ._follow import Batch
 from ._job_client import JobClient
 from ._jobs import Job, JobFailure, JobStore, Schedule
-from ._log import Log, LogReader, NumberedRecord, Position, Record
+from ._log import Consumer, Log, LogReader, NumberedRecord, Position, Record
 from ._scan import Request, Scan, Source
 from ._sql import SqlResult, extension_path
 from ._varve import Error
@@ -35,7 +35,7 @@ __all__ = ["Error", "Log", "LogReader", "Position", "Record", "Scan", "Store", "
            "Writer", "backup", "compact", "create", "formats", "open", "recover", "salvage", "seal",
            "version", "writer"]
 __all__ += ["DamageWarning", "Job", "JobClient", "JobStore", "NumberedRecord", "Schedule"]
-__all__ += ["Batch", "JobFailure", "SqlResult", "extension_path", "restore"]
+__all__ += ["Batch", "Consumer", "JobFailure", "SqlResult", "extension_path", "restore"]
 __version__ = _varve.version()
 
 for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, "length": 0,

@@ -68,6 +68,15 @@ def _wait_for(read: Callable[[int], _Found | None], wait: float | None) -> _Foun
             return found
 
 
+def _batch(read: Callable[[int, int], list[tuple[int, tuple[int, int], bytes]]], limit: int,
+           wait: float | None) -> list[NumberedRecord]:
+    if operator.index(limit) < 1:
+        raise ValueError(f"a batch must allow at least one record, not {limit}")
+    found = _wait_for(lambda wait_ms: read(limit, wait_ms) or None, wait)
+    return [NumberedRecord(number, Position(*position), payload)
+            for number, position, payload in found or ()]
+
+
 def _record(found: tuple[tuple[int, int], tuple[int, int], bytes]) -> Record:
     return Record(Position(*found[0]), Position(*found[1]), found[2])
 
@@ -77,6 +86,8 @@ class Log:
     and recovers the log. Threads may share it. `key_file` is the master key of an encrypted store,
     if that is not the store's own master.key.
 
+    `standalone` is the choice for a log that only Varve uses. It implies `keep_valid_prefix`,
+    `lazy_drop`, `without_holes` and durable readers, and the log stores it.
     With `keep_valid_prefix`, a log restarts after a power failure: it keeps its valid records under
     their numbers and saves the rest in lost+found, unless that is known to have been durable.
     `segment_bytes` bounds what a drop or truncation copies (default: 4 to 12 MiB; 0: no bound).
@@ -85,19 +96,21 @@ class Log:
 
     def __init__(self, path: _Path, key_file: _Path | None = None, *,
                  keep_valid_prefix: bool = False, segment_bytes: int | None = None,
-                 lazy_drop: bool = False, without_holes: bool = False) -> None:
+                 lazy_drop: bool = False, without_holes: bool = False,
+                 standalone: bool = False) -> None:
         self._native = _varve.Log(os.fsencode(path), os.fsencode(key_file or ""), False,
-                                  keep_valid_prefix, segment_bytes, lazy_drop, without_holes)
+                                  keep_valid_prefix, segment_bytes, lazy_drop, without_holes,
+                                  standalone)
         self._warn()
 
     @classmethod
     def open_or_create(cls, path: _Path, *, keep_valid_prefix: bool = False,
                        segment_bytes: int | None = None, lazy_drop: bool = False,
-                       without_holes: bool = False) -> Log:
+                       without_holes: bool = False, standalone: bool = False) -> Log:
         """Opens a log, and first creates it if `path` is missing or an empty directory."""
         log = cls.__new__(cls)
         log._native = _varve.Log(os.fsencode(path), b"", True, keep_valid_prefix, segment_bytes,
-                                 lazy_drop, without_holes)
+                                 lazy_drop, without_holes, standalone)
         log._warn()
         return log
 
@@ -140,6 +153,14 @@ class Log:
     def drop_before_number(self, number: int) -> None:
         """Drops the earlier records atomically. The others keep their numbers."""
         self._native.drop_before_number(_number(number))
+
+    def drop_consumed(self) -> int:
+        """Drops the records that every `Consumer` has committed, and returns their count. It drops
+        none if there is no consumer, and warns and drops none if a place is unusable."""
+        dropped, obstacle = self._native.drop_consumed()
+        if obstacle:
+            warnings.warn(os.fsdecode(obstacle), stacklevel=2)
+        return dropped
 
     def truncate_after(self, number: int) -> None:
         """Removes the later records atomically. The next record gets `number + 1`."""
@@ -203,12 +224,7 @@ class LogReader:
                    wait: float | None = 0) -> list[NumberedRecord]:
         """As `read_number`, for up to `limit` consecutive records. It may return fewer although the
         log has more; only an empty list means the end."""
-        if operator.index(limit) < 1:
-            raise ValueError(f"a batch must allow at least one record, not {limit}")
-        read = functools.partial(self._native.numbered, _number(number), limit)
-        found = _wait_for(lambda wait_ms: read(wait_ms) or None, wait)
-        return [NumberedRecord(at, Position(*position), payload)
-                for at, (position, payload) in enumerate(found or (), number)]
+        return _batch(functools.partial(self._native.numbered, _number(number)), limit, wait)
 
     def skip_damage(self, number: int) -> int:
         """The first number from this one on whose record is not damaged. Raises varve.Error if the
@@ -228,6 +244,48 @@ class LogReader:
         self._native.close()
 
     def __enter__(self) -> LogReader:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+class Consumer:
+    """A reader whose place the log keeps under `name`, which has 1 to 64 letters, digits, "_" and
+    "-". It takes each durable record at least once, in any process, and a new one starts at the
+    first record. If it cannot continue, it raises varve.Error with the reason "consumer-place",
+    which names the command to run."""
+
+    def __init__(self, path: _Path, name: str) -> None:
+        self._native = _varve.Consumer(os.fsencode(path), os.fsencode(name))
+
+    def read_batch(self, limit: int = 1000, wait: float | None = 0) -> list[NumberedRecord]:
+        """As `LogReader.read_batch`, from the place on. Without a `commit`, the next call returns
+        the same records again."""
+        return _batch(self._native.read_batch, limit, wait)
+
+    def commit(self, last: int | None = None) -> None:
+        """Durably moves the place past the last batch, or past its record with the number `last`.
+        It needs no disk space."""
+        self._native.commit(None if last is None else _number(last))
+
+    def skip_damage(self) -> range:
+        """Durably moves the place past damaged records, and returns their numbers."""
+        return range(*self._native.skip_damage())
+
+    def place(self) -> int:
+        """The number of the next record to take, as of the last call."""
+        return self._native.place()
+
+    def remove(self) -> None:
+        """Deletes the place, so that the log no longer keeps records for this name."""
+        self._native.remove()
+
+    def close(self) -> None:
+        """Releases the name, and commits nothing."""
+        self._native.close()
+
+    def __enter__(self) -> Consumer:
         return self
 
     def __exit__(self, *exception: object) -> None:

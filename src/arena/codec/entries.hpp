@@ -14,6 +14,8 @@ inline constexpr model::EntryRule k_entries[] = {
     {"CURRENT", model::EntryKind::metadata},
     {"committed_end", model::EntryKind::metadata},
     {"first_record", model::EntryKind::metadata},
+    {"varve-standalone", model::EntryKind::metadata},
+    {"consumers", model::EntryKind::metadata},
     {"format.json", model::EntryKind::metadata},
     {"format.json.crc32", model::EntryKind::metadata},
     {"store.json", model::EntryKind::metadata},

@@ -105,6 +105,8 @@ inline constexpr std::string_view k_manifest_magic = "HMS_ARENA";
 // Varve's own files in a bare arena: log/first_record.hpp and log/record_index.hpp.
 inline constexpr std::string_view k_first_record_name = "first_record";
 inline constexpr std::string_view k_counts_name = ".varve-counts";
+// An empty file, which no damage to its content can change: JournalOptions::standalone.
+inline constexpr std::string_view k_standalone_name = "varve-standalone";
 
 // Section 1.1: what schema versions exist and which payload form they write.
 inline constexpr std::uint32_t k_oldest_schema = 2;

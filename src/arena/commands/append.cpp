@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "arena/log/consumer_place.hpp"
 #include "arena/log/planned_end.hpp"
 #include "arena/payload/engine_rules.hpp"
 #include "arena/payload/payload_line.hpp"
@@ -133,6 +134,7 @@ class LineAppender final : public Appender {
  private:
   Result<void> commit(bool durable) {
     const auto appended = journal_->append_frames(waiting_, durable);
+    const base::MutexLock held(journal_->tail_mutex);
     std::ranges::move(std::exchange(journal_->removed_caches, {}), std::back_inserter(actions_));
     VARVE_TRY(appended);
     waiting_.clear();
@@ -169,9 +171,8 @@ Result<Rehearsal> rehearse(io::FileSystem& files, const std::string& path,
     VARVE_TRY(may_begin(out.map));
     return out;
   }
-  WalkOptions walk;
-  walk.threads = request.threads;
-  VARVE_ASSIGN(out.plan, plan_write_back(out.map, walk, broken_tail(journal_options(request))));
+  VARVE_ASSIGN(out.plan,
+               plan_opening(out.map, with_stored_choice(journal_options(request), out.map), {}));
   return out;
 }
 
@@ -382,12 +383,18 @@ Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
 
 Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path,
                                   const WriteRequest& request) {
+  if (const auto name = request.options.find("rewind-consumer"); name != request.options.end()) {
+    VARVE_ASSIGN(const StoreMap map, map_store(files, path));
+    return rewind_consumer(map, name->second, request.dry_run);
+  }
   if (request.dry_run) {
     VARVE_ASSIGN(const Rehearsal found, rehearse(files, path, request));
     VARVE_TRY(refuse_earlier_damage(found.map, request.threads));
     VARVE_ASSIGN(const auto earlier, earlier_hidden_frames(found.map, consent_of(request)));
     VARVE_TRY(refuse_hidden_frames(found.map, found.plan.needs_consent, {}, consent_of(request)));
     WriteReport report = recovery_rehearsed(found, consent_of(request));
+    VARVE_ASSIGN(const auto fences, fence_consumers(found.map, found.plan, true));
+    report.actions.insert(report.actions.begin(), fences.begin(), fences.end());
     if (!earlier.empty() ||
         (!found.without_segment && outdates_caches(found.map, found.plan, consent_of(request)))) {
       VARVE_ASSIGN(const auto caches, remove_caches(found.map, true));
@@ -410,6 +417,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
   VARVE_TRY(journal.open());
   VARVE_TRY(refuse_hidden_frames(journal.map, journal.opening.frames_behind_end, {},
                                  consent_of(request)));
+  base::MutexLock held(journal.tail_mutex);
   const JournalEnd end = journal.end_locked();
   const OpeningReport& opening = journal.opening;
   WriteReport report = opening.written;
@@ -419,6 +427,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
     report.actions.insert(report.actions.begin(), journal.removed_caches.begin(),
                           journal.removed_caches.end());
   }
+  held.unlock();
   for (const EarlierRemains& remains : earlier) {
     VARVE_TRY(save_aside(journal.map, remains.position, remains.range, journal.environment));
     VARVE_TRY(clear_range(journal.map, remains.position, remains.range));

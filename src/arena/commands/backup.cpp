@@ -14,6 +14,7 @@
 #include "arena/commands/append.hpp"
 #include "arena/commands/store_entries.hpp"
 #include "arena/commands/tenants.hpp"
+#include "arena/log/consumer_file.hpp"
 #include "arena/read/pinned_log.hpp"
 #include "arena/write/write_back.hpp"
 #include "base/reasons.hpp"
@@ -272,8 +273,23 @@ struct PlannedCopy {
   std::shared_ptr<StoreMap> map;
 };
 
+// Precedes the mapping of the log, so that no place is past the end of its copy.
+Result<void> add_consumer_places(io::FileSystem& files, const std::string& path,
+                                 model::CopyRequest& copy) {
+  VARVE_ASSIGN(const auto root, files.open_directory(path));
+  VARVE_ASSIGN(const auto places, read_places(*root));
+  for (const PlaceFile& place : places) {
+    if (!place.bytes.empty()) {
+      copy.members.push_back({place.path(), 0, place.bytes, std::nullopt});
+    }
+  }
+  return {};
+}
+
 Result<PlannedCopy> plan_copy(io::FileSystem& files, const std::string& path,
                               const WriteRequest& request, BackupAttempt attempt) {
+  PlannedCopy out;
+  VARVE_TRY(add_consumer_places(files, path, out.copy));
   VARVE_ASSIGN(StoreMap found, pin_current_map([&] {
                  return map_store(files, path,
                                   {"", std::nullopt, MapOptions::of(request.options).key_file});
@@ -281,7 +297,7 @@ Result<PlannedCopy> plan_copy(io::FileSystem& files, const std::string& path,
   if (found.unlockable) {
     return std::unexpected(*found.unlockable);
   }
-  PlannedCopy out{{}, std::make_shared<StoreMap>(std::move(found))};
+  out.map = std::make_shared<StoreMap>(std::move(found));
   const StoreMap& map = *out.map;
   model::CopyRequest& copy = out.copy;
   copy.source_directory = map.store->path();
@@ -296,8 +312,9 @@ Result<PlannedCopy> plan_copy(io::FileSystem& files, const std::string& path,
     VARVE_TRY(add_live_log(out.map, request.threads, attempt.remains, copy));
   }
   const auto rule = [&](const model::TreeEntry& entry) {
-    const bool added = entry.name == k_committed_end_name &&
-                       std::ranges::count(copy.members, entry.path, &model::CopyMember::path) != 0;
+    const bool added =
+        (entry.name == k_committed_end_name || entry.parent == k_consumers_directory) &&
+        std::ranges::count(copy.members, entry.path, &model::CopyMember::path) != 0;
     return added ? model::Treatment{model::Treatment::handled} : backup_treatment(map, entry, busy);
   };
   VARVE_ASSIGN(auto survey, model::survey_tree(*map.store, rule, model::Unreadable::fail));

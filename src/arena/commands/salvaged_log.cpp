@@ -13,8 +13,9 @@ SalvagedLog::SalvagedLog(io::FileSystem& files, const StoreMap& map,
                          std::unique_ptr<io::Directory> arena)
     : files_(files), map_(map), arena_(std::move(arena)) {
   // A later writer without the option has extended the last segment.
-  if (!map.segments.empty() && !map.geometry.is_full_length(map.segments.back().file_bytes, true) &&
-      has_hint(*map.arena, Hint::without_holes)) {
+  if (map.standalone || (!map.segments.empty() &&
+                         !map.geometry.is_full_length(map.segments.back().file_bytes, true) &&
+                         has_hint(*map.arena, Hint::without_holes))) {
     shape_ = {map.geometry.segment_bytes - k_header_bytes, true};
   }
 }

@@ -28,7 +28,8 @@ class LogWalkBase {
   }
   Result<void> apply_durable_option(const StoreMap& map, const OpenOptions& opened,
                                     const ScanRequest& request) {
-    durable_ = opened.options.contains("durable") || request.options.contains("durable");
+    durable_ =
+        map.standalone || opened.options.contains("durable") || request.options.contains("durable");
     return durable_ ? make_generation_durable(map) : Result<void>();
   }
   // The walk begins after so many frames of the log, and of its segment.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "arena/commands/view.hpp"
+#include "arena/log/consumer_place.hpp"
 #include "arena/log/lost_frames.hpp"
 #include "arena/read/engine_files.hpp"
 #include "arena/read/findings.hpp"
@@ -381,6 +382,10 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
   report.format = "arena";
   report.version = map_.geometry.version;
   report.verdict = report_structure(findings);
+  VARVE_ASSIGN(const ConsumerSurvey consumers, survey_consumers(files_, map_));
+  for (const Finding& finding : consumers.findings) {
+    findings.add(finding);
+  }
   report.counts.bytes = map_.other_bytes;
   report.counts.files =
       (map_.schema_present ? 1 : 0) + (map_.manifest ? 1 : 0) + (map_.pointer_present ? 1 : 0);

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "arena/log/consumer_place.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/key_trial.hpp"
@@ -121,6 +122,9 @@ Json layout_json(const StoreMap& map) {
   if (map.start.ordinal != 0) {
     detail.set("dropped_records", map.start.ordinal);
   }
+  if (map.standalone) {
+    detail.set("standalone", true);
+  }
   return detail;
 }
 
@@ -140,6 +144,10 @@ Result<StoreInfo> ArenaView::info() {
     out.bytes_allocated += segment.allocated_bytes;
   }
   out.detail = layout_json(map_);
+  VARVE_ASSIGN(ConsumerSurvey consumers, survey_consumers(files_, map_));
+  if (!consumers.places.as_object()->empty()) {
+    out.detail.set("consumers", std::move(consumers.places));
+  }
   if (map_.refusal) {
     out.detail.set("refused", map_.refusal->reason);
   }

@@ -2,6 +2,7 @@
 #include "arena/log/durable.hpp"
 
 #include <cerrno>
+#include <thread>
 
 namespace varve::arena {
 
@@ -14,14 +15,21 @@ Result<void> unless_unsyncable(Result<void> synced) {
 
 }  // namespace
 
-Result<LogPlace> make_durable(const StoreMap& map, LogPlace end) {
+Result<LogPlace> make_durable(const StoreMap& map, LogPlace end, const SyncPatience& patience) {
   if (const LogPlace last{map.segments.back().number, 0}; end <= last) {
     return last;
   }
-  const auto note = read_small_file(*map.live, k_committed_end_name).value_or(std::nullopt);
-  if (const auto committed = parse_committed_end(note.value_or(""));
-      committed && end <= *committed) {
-    return *committed;
+  constexpr std::chrono::microseconds k_sync_pause{50};
+  for (const auto deadline = std::chrono::steady_clock::now() + patience.wait;;) {
+    const auto note = read_small_file(*map.live, k_committed_end_name).value_or(std::nullopt);
+    const auto committed = parse_committed_end(note.value_or(""));
+    if (committed && end <= *committed) {
+      return *committed;
+    }
+    if (committed < patience.settled || std::chrono::steady_clock::now() >= deadline) {
+      break;
+    }
+    std::this_thread::sleep_for(k_sync_pause);
   }
   VARVE_ASSIGN(const auto file, map.live->open_file(map.segments.back().name, io::OpenMode::read));
   VARVE_TRY(unless_unsyncable(file->data_sync()));

@@ -296,6 +296,7 @@ Result<Position> LogReader::first() {
 }
 
 Result<Record> LogReader::read(Position position) {
+  impl_->log().set_wait({});
   VARVE_ASSIGN(const auto record, impl_->find(position, false));
   if (!record) {
     return no_record_at(position, impl_->log().path());
@@ -304,6 +305,7 @@ Result<Record> LogReader::read(Position position) {
 }
 
 Result<std::optional<Record>> LogReader::next(Position position, std::chrono::milliseconds wait) {
+  impl_->log().set_wait(wait);
   return poll_for(wait, [&] { return impl_->find(position, true); });
 }
 
@@ -325,6 +327,7 @@ Result<std::span<const NumberedRecord>> LogReader::read_batch(std::uint64_t numb
     return fail(ErrorCode::invalid_argument, "limit", "a batch must allow at least one record",
                 impl_->log().path());
   }
+  impl_->log().set_wait(wait);
   VARVE_ASSIGN(const auto records,
                poll_for(wait, [&] { return impl_->find_numbers(number, limit); }));
   return records.value_or(Impl::Records());

@@ -185,15 +185,18 @@ Result<std::optional<Record>> PositionReader::find(Position position, bool cross
 }
 
 Result<void> PositionReader::settle(Position end) {
-  if (!options_.durable || end.offset <= durable_end_) {
+  if (!(options_.durable || map_.standalone) ||
+      (durable_end_ && end.offset <= position_at(*durable_end_).offset)) {
     return {};
   }
   if (!durable_end_) {
     VARVE_TRY(make_generation_durable(map_));
   }
   VARVE_ASSIGN(const LogPlace place, place_of(end, map_.live_name, map_.geometry, path_));
-  VARVE_ASSIGN(const LogPlace durable, make_durable(map_, place));
-  durable_end_ = position_at(durable).offset;
+  constexpr std::chrono::milliseconds k_max_sync_wait{50};  // enough for a rotating disk
+  const auto wait =
+      map_.standalone ? std::min(wait_, k_max_sync_wait) : std::chrono::milliseconds();
+  VARVE_ASSIGN(durable_end_, make_durable(map_, place, {wait, durable_end_.value_or(LogPlace())}));
   return {};
 }
 

@@ -55,6 +55,8 @@ class PositionReader {
   std::span<const Record> read_frames(Position from, std::uint64_t skip, std::size_t limit);
   // Applies ReaderOptions::durable to the records before `end`, which were just read.
   Result<void> settle(Position end);
+  // How long the caller of the next reads is prepared to wait.
+  void set_wait(std::chrono::milliseconds wait) { wait_ = wait; }
 
  private:
   struct OpenSegment {
@@ -86,7 +88,8 @@ class PositionReader {
   std::size_t batch_bytes_ = 0;  // of the frames that were read last
   std::optional<LogPlace> checked_end_;
   std::optional<LogPlace> checked_boundary_;
-  std::optional<std::uint64_t> durable_end_;  // a global offset
+  std::optional<LogPlace> durable_end_;
+  std::chrono::milliseconds wait_ = {};
   LeaseClock::time_point lease_end_;
   std::uint64_t window_offset_ = 0;  // the global offset of data_
   FrameHeader last_header_;

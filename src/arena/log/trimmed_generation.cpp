@@ -27,7 +27,7 @@ class TrimmedGeneration final : public GenerationChange {
                                 journal_.consent());
   }
 
-  Result<void> frozen() override {
+  Result<void> frozen() override VARVE_REQUIRES(journal_.tail_mutex) {
     linking_ = journal_.writer->ends_segments_early();
     return {};
   }
@@ -59,7 +59,7 @@ class TrimmedGeneration final : public GenerationChange {
     return links_rest() ? Result<void>() : catch_up();
   }
 
-  Result<void> finish() override {
+  Result<void> finish() override VARVE_REQUIRES(journal_.tail_mutex) {
     VARVE_TRY(links_rest() ? link_rest() : GenerationChange::finish());
     return carry_start();
   }
@@ -73,7 +73,9 @@ class TrimmedGeneration final : public GenerationChange {
     return {};
   }
 
-  LogPlace end_to_carry() const override { return trim_.to.value_or(journal_.writer->end()); }
+  LogPlace end_to_carry() const override VARVE_REQUIRES(journal_.tail_mutex) {
+    return trim_.to.value_or(journal_.writer->end());
+  }
 
   Result<bool> can_link() {
     const auto linked = io::hard_link(*old_, segment_name(0), *new_, segment_name(0));
@@ -102,7 +104,7 @@ class TrimmedGeneration final : public GenerationChange {
     linked_segments_ = cut;
     carried_ = {cut, 0};
     {
-      const std::lock_guard guard(journal_.tail_mutex);
+      const base::MutexLock held(journal_.tail_mutex);
       VARVE_ASSIGN(const RecordMark mark,
                    journal_.index.seek({*old_, geometry(), to.segment},
                                        RecordIndex::at_place(carried_), journal_.start));
@@ -147,9 +149,9 @@ class TrimmedGeneration final : public GenerationChange {
 
   bool links_rest() const { return linking_ && !trim_.to; }
 
-  // Takes over the remaining segments, and continues in the last. The caller holds tail_mutex.
-  Result<void> link_rest() {
-    VARVE_TRY(journal_.writer_guard.run([this] { return journal_.writer->sync(); }));
+  // Takes over the remaining segments, and continues in the last.
+  Result<void> link_rest() VARVE_REQUIRES(journal_.tail_mutex) {
+    VARVE_TRY(journal_.writer_guard.run([&log = *journal_.writer] { return log.sync(); }));
     LogPlace end = journal_.writer->end();
     const std::uint64_t dropped = trim_.first_number - journal_.first_number;
     VARVE_ASSIGN(const RecordMark first,
@@ -174,7 +176,7 @@ class TrimmedGeneration final : public GenerationChange {
   }
 
   // Keeps the records that were dropped lazily out of sight in the new generation too.
-  Result<void> carry_start() {
+  Result<void> carry_start() VARVE_REQUIRES(journal_.tail_mutex) {
     if (trim_.start.place <= trim_.from) {
       return {};
     }

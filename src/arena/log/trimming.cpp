@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The journal as a write-ahead log: record numbers, dropping and truncating, and the disk space
-// that these need. A drop and a truncation move the records that they keep into a new generation,
+// The journal as a write-ahead log: record numbers, dropping and truncating. A drop
+// and a truncation move the records that they keep into a new generation,
 // whose name states the first number (codec/generation_name.hpp). A lazy drop only notes the new
 // start (log/first_record.hpp), until it can leave whole segments behind.
 #include <algorithm>
+#include <cerrno>
 #include <thread>
 #include <tuple>
 
-#include "arena/codec/entries.hpp"
 #include "arena/codec/generation_name.hpp"
+#include "arena/log/consumer_place.hpp"
+#include "arena/log/disk_space.hpp"
 #include "arena/log/position.hpp"
 #include "arena/log/writer_hints.hpp"
 #include "arena/read/later_generations.hpp"
@@ -16,29 +18,18 @@
 #include "arena/read/log_frames.hpp"
 #include "arena/write/journal.hpp"
 #include "arena/write/superseded.hpp"
-#include "io/create_or_undo.hpp"
 #include "io/disk_reserve.hpp"
-#include "io/publish.hpp"
-#include "io/sync_ancestors.hpp"
 #include "io/take_after.hpp"
 
 namespace varve::arena {
 
 namespace {
 
-// A smaller log frees too little to be worth a reserve.
-constexpr std::uint64_t k_min_reserved_log_bytes = std::uint64_t{64} << 10;
-constexpr std::uint64_t k_min_reserve_bytes = std::uint64_t{256} << 10;
-constexpr std::uint64_t k_max_reserve_bytes = std::uint64_t{64} << 20;
-constexpr std::uint64_t k_space_step_bytes = std::uint64_t{512} << 10;
-// Of a generation beside its records: a directory, a manifest, CURRENT, and partial blocks.
-constexpr std::uint64_t k_generation_overhead_bytes = std::uint64_t{32} << 10;
-
 // The live generation at one moment, for searching it while appends continue.
 class FrozenLog {
  public:
   static Result<FrozenLog> of(Journal::Impl& journal) {
-    VARVE_ASSIGN(const auto held, journal.writer_guard.lock(journal.tail_mutex));
+    const base::MutexLock held(journal.tail_mutex);
     VARVE_TRY(journal.write_waiting());
     VARVE_TRY(journal.count_records());
     VARVE_ASSIGN(auto directory, journal.open_generation());
@@ -56,6 +47,11 @@ class FrozenLog {
     return index_for(target).seek(run(), target, start_);
   }
 
+  NumberedLog numbered() const {
+    return {journal_.path, generation_, first_number(), run(),
+            [this](const RecordMark& target) { return seek(target); }};
+  }
+
   // `number` must be in [first_number(), end_number()].
   Result<LogPlace> place_of_number(std::uint64_t number) {
     if (number == end_number()) {
@@ -67,6 +63,15 @@ class FrozenLog {
       return journal_.uncountable(mark);
     }
     return mark.place;
+  }
+
+  Result<std::optional<Trim>> keep_from_number(std::uint64_t number) {
+    number = std::max(number, first_number());  // a lazy drop may have left records to remove
+    if (number == base_number()) {
+      return std::nullopt;
+    }
+    VARVE_ASSIGN(const LogPlace from, place_of_number(number));
+    return Trim{number, from, std::nullopt};
   }
 
   Result<Trim> keep_from(Position position) {
@@ -102,11 +107,17 @@ class FrozenLog {
   std::uint64_t bytes_of(const Trim& trim) const {
     const std::uint64_t kept = offset_of(trim.to.value_or(end_.place)) - offset_of(trim.from);
     const auto cut = directory_->identity_of(segment_name(trim.to.value_or(trim.from).segment));
-    return cut && journal_.segment_limit() != 0 ? std::min(kept, cut->allocated_bytes) : kept;
+    if (!cut || journal_.segment_limit() == 0) {
+      return kept;
+    }
+    const std::uint64_t all = cut->allocated_bytes;
+    const std::uint64_t rest = trim.from.offset == 0 ? 0 : all - std::min(all, trim.from.offset);
+    return std::min(kept, trim.to ? all : rest);
   }
 
  private:
   FrozenLog(const Journal::Impl& journal, std::unique_ptr<io::Directory> directory)
+      VARVE_REQUIRES(journal.tail_mutex)
       : journal_(journal),
         directory_(std::move(directory)),
         generation_(journal.generation),
@@ -118,7 +129,7 @@ class FrozenLog {
     return {*directory_, journal_.map.geometry, end_.place.segment, base_number()};
   }
   RecordIndex index_for(const RecordMark& target) const {
-    const std::lock_guard guard(journal_.tail_mutex);
+    const base::MutexLock held(journal_.tail_mutex);
     return journal_.index.excerpt(target);
   }
   std::uint64_t offset_of(LogPlace place) const {
@@ -169,100 +180,98 @@ Result<void> remove_unpublished(io::Directory& arena, std::string_view live) {
   return {};
 }
 
-// Drops lazily instead of by `drop`. Returns the trim that does so, if it removes whole segments.
-Result<std::optional<Trim>> drop_lazily(Journal::Impl& journal, const FrozenLog& log,
-                                        const Trim& drop) {
+// A drop of a bare log can do without this step, so it does not begin one that cannot fit.
+Result<void> replace_generation(Journal::Impl& journal, const FrozenLog& log, const Trim& trim) {
+  // If this fails, the copy may still find enough space.
+  std::ignore = remove_unpublished(*journal.map.arena, log.generation());
+  const std::uint64_t bytes = log.bytes_of(trim);
+  if (!trim.to && journal.map.store_is_arena && !may_fit(*journal.map.store, bytes)) {
+    return fail_errno(ENOSPC, "write", journal.path);
+  }
+  // Appends must not take the reserve back while the copy needs its space.
+  const std::lock_guard reserve(journal.reserve_mutex);
+  VARVE_TRY(use_reserve(*journal.map.store, bytes, [&] { return journal.copy_records(trim); }));
+  journal.must_copy = false;
+  return {};
+}
+
+// Only notes the start. `Durability::written` is for records that a consumer has made durable.
+Result<void> note_drop(Journal::Impl& journal, const RecordMark& start, Durability durability) {
+  const std::lock_guard reserve(journal.reserve_mutex);
+  VARVE_TRY(journal.writer_guard.check());
+  const base::MutexLock held(journal.tail_mutex);
+  VARVE_TRY(journal.refuse_if_dead());
+  VARVE_ENSURE(start.ordinal >= journal.start.ordinal && start.ordinal <= journal.records);
+  const bool is_durable = durability == Durability::synced;
+  if (start.ordinal == journal.start.ordinal && (journal.is_start_synced || !is_durable)) {
+    return {};
+  }
+  if (!journal.options.lazy_drop) {
+    journal.writer->assume_unsynced();  // as opening does with that option
+  }
+  if (is_durable) {  // the start must never be past the durable end
+    VARVE_TRY(journal.writer_guard.run([&log = *journal.writer] { return log.sync(); }));
+  }
+  return use_reserve(*journal.map.store, 0, [&]() -> Result<void> {
+    journal.tail_mutex.assume_held();
+    VARVE_ASSIGN(journal.start, journal.note_start(journal.generation, start, durability));
+    return {};
+  });
+}
+
+// Does the first of these that the options allow and the disk has space for:
+//   1. Copy the kept records of the segment that is cut, which frees all dropped ones.
+//   2. Remove the segments before that one, and note the start within it.
+//   3. Only note the start.
+Result<void> drop_records(Journal::Impl& journal, const FrozenLog& log, const Trim& drop,
+                          Durability durability) {
+  const auto is_final = [&](const Result<void>& outcome) {
+    return outcome || !io::is_out_of_space(outcome.error()) || !journal.map.store_is_arena;
+  };
   const RecordMark start{drop.first_number - log.base_number(), drop.from};
+  if (!journal.options.lazy_drop || (journal.must_copy && start.place.segment == 0)) {
+    if (auto copied = replace_generation(journal, log, drop); is_final(copied)) {
+      return copied;
+    }
+  }
   if (start.place.segment != 0) {
     // If the segment's own start is damaged, only a copy gets rid of the earlier ones.
     const auto cut = log.seek(RecordIndex::at_place({start.place.segment, 0}));
-    return cut ? Trim{log.base_number() + cut->ordinal, cut->place, std::nullopt, std::nullopt,
-                      start}
-               : drop;
+    const Trim whole =
+        cut ? Trim{log.base_number() + cut->ordinal, cut->place, std::nullopt, std::nullopt, start}
+            : drop;
+    if (auto linked = replace_generation(journal, log, whole); is_final(linked)) {
+      return linked;
+    }
   }
-  if (start.ordinal > log.start().ordinal) {
-    VARVE_TRY(journal.sync());  // the start must never be past the durable end
-    const std::lock_guard reserve(journal.reserve_mutex);
-    VARVE_ASSIGN(const auto held, journal.writer_guard.lock(journal.tail_mutex));
-    VARVE_TRY(journal.refuse_if_dead());
-    VARVE_TRY(
-        io::with_reserve(*journal.map.store, k_generation_overhead_bytes, [&]() -> Result<void> {
-          VARVE_ASSIGN(journal.start, journal.note_start(journal.generation, start));
-          return {};
-        }));
-  }
-  return std::nullopt;
+  return note_drop(journal, start, durability);
 }
+
+enum class TrimCause : std::uint8_t { caller, consumers };
 
 // `choose` returns what to keep of the log, or nullopt to leave it as it is. Returns where the log
 // starts afterwards.
 template <class Choose>
-Result<Position> trim_log(Journal::Impl& journal, Choose choose) {
+Result<Position> trim_log(Journal::Impl& journal, Choose choose,
+                          TrimCause cause = TrimCause::caller) {
   VARVE_ASSIGN(const auto turn, journal.writer_guard.lock(journal.trim_mutex));
   VARVE_ASSIGN(const auto one_at_a_time, journal.begin_compaction());
   VARVE_ASSIGN(FrozenLog log, FrozenLog::of(journal));
-  VARVE_ASSIGN(std::optional<Trim> trim, choose(log));
-  if (trim && !trim->to && journal.options.lazy_drop &&
-      (!journal.must_copy || trim->from.segment != 0)) {
-    VARVE_ASSIGN(trim, drop_lazily(journal, log, *trim));
+  VARVE_ASSIGN(const std::optional<Trim> trim, choose(log));
+  if (trim && cause == TrimCause::caller && journal.map.store_is_arena) {
+    VARVE_TRY(fence_before_trim(*journal.map.arena, log.numbered(),
+                                std::min(trim->first_number, log.end_number()),
+                                trim->to.has_value()));
   }
   if (trim) {
-    // If this fails, the copy may still find enough space.
-    std::ignore = remove_unpublished(*journal.map.arena, log.generation());
-    // Appends must not take the reserve back while the copy needs its space.
-    const std::lock_guard reserve(journal.reserve_mutex);
-    VARVE_TRY(io::with_reserve(*journal.map.store,
-                               log.bytes_of(*trim) + k_generation_overhead_bytes,
-                               [&] { return journal.copy_records(*trim); }));
-    journal.must_copy = false;
+    const auto durability = cause == TrimCause::caller ? Durability::synced : Durability::written;
+    VARVE_TRY(trim->to ? replace_generation(journal, log, *trim)
+                       : drop_records(journal, log, *trim, durability));
   }
-  const std::lock_guard guard(journal.tail_mutex);
+  const base::MutexLock held(journal.tail_mutex);
   const LogPlace start = journal.start.place;
   return Position{journal.generation_hash,
                   journal.map.geometry.global_offset(start.segment, start.offset)};
-}
-
-// Makes a bare arena where there is nothing, or only what an interrupted creation left. The store's
-// lock keeps a second creator away.
-Result<void> create_if_absent(io::FileSystem& files, const std::string& path,
-                              const SegmentShape& shape) {
-  VARVE_ASSIGN(const auto directory, files.make_directories(path));
-  const auto is_staged = [](const io::DirectoryEntry& entry) {
-    return entry.name.starts_with("." + std::string(k_manifest_name) + ".");
-  };
-  const auto is_data = [&](const io::DirectoryEntry& entry) {
-    return entry.name != k_lock_name && !is_staged(entry) && !io::is_lost_and_found(entry);
-  };
-  const auto is_of_store = [&](const io::DirectoryEntry& entry) {
-    return is_data(entry) && model::kind_of(k_entries, entry.name) != model::EntryKind::unknown;
-  };
-  VARVE_ASSIGN(auto entries, directory->list());
-  if (std::ranges::any_of(entries, is_of_store)) {
-    return {};
-  }
-  if (std::ranges::any_of(entries, is_data)) {
-    return fail(ErrorCode::not_a_store, "not-empty",
-                "the directory has other files and no log; name a new or empty directory", path);
-  }
-  VARVE_ASSIGN(const auto lock, directory->open_file(k_lock_name, io::OpenMode::create));
-  VARVE_TRY(lock->lock(io::LockKind::exclusive));
-  VARVE_ASSIGN(entries, directory->list());
-  if (std::ranges::any_of(entries, is_data)) {
-    return {};
-  }
-  for (const io::DirectoryEntry& entry : entries) {
-    if (is_staged(entry)) {
-      VARVE_TRY(directory->remove_file(entry.name));
-    }
-  }
-  VARVE_TRY(io::sync_ancestors(files, path));
-  // A segment that ends early keeps its full length, as a hole. Version 3 has the shortest.
-  const Geometry geometry = *geometry_of(3);
-  const std::string manifest = manifest_text({geometry.version, geometry.segment_bytes});
-  VARVE_TRY(io::publish_bytes(*directory, k_manifest_name, base::as_bytes(manifest),
-                              io::Replace::no_under_lock, io::system_environment()));
-  VARVE_TRY(create_segment_file(*directory, 0, geometry, shape));
-  return {};
 }
 
 }  // namespace
@@ -334,8 +343,9 @@ Result<void> Journal::Impl::resume_numbers(LogPlace end, std::uint64_t last_segm
 }
 
 Result<FirstRecord> Journal::Impl::note_start(std::string_view of_generation,
-                                              const RecordMark& mark) const {
+                                              const RecordMark& mark, Durability durability) {
   const bool may_be_new = start.ordinal == 0;
+  const bool is_durable = may_be_new || durability == Durability::synced;
   VARVE_ASSIGN(const auto note,
                map.arena->open_file(k_first_record_name,
                                     may_be_new ? io::OpenMode::create : io::OpenMode::read_write));
@@ -343,71 +353,47 @@ Result<FirstRecord> Journal::Impl::note_start(std::string_view of_generation,
     VARVE_ASSIGN(const auto live, open_generation());
     VARVE_TRY(io::take_after(*note, *live, segment_name(0), io::MadeFor::writing));
   }
+  if (!is_start_synced && of_generation != generation) {
+    VARVE_TRY(note->data_sync());  // the slot to be overwritten may have the only durable start
+  }
+  is_start_synced = false;
   VARVE_TRY(note->write_at(base::as_bytes(first_record_slot(of_generation, mark)),
                            start.free_slot * k_first_record_slot_bytes));
   const auto seen_by_all = LeaseClock::now() + k_lease;
-  VARVE_TRY(may_be_new ? note->sync() : note->data_sync());
+  if (is_durable) {
+    VARVE_TRY(may_be_new ? note->sync() : note->data_sync());
+    is_start_synced = true;
+  }
   std::this_thread::sleep_until(seen_by_all);
   if (may_be_new) {
     VARVE_TRY(map.arena->sync());
   }
-  if (may_be_new || of_generation != generation) {
+  if (mark.ordinal != 0 && (may_be_new || of_generation != generation)) {
     put_hint(*map.arena, Hint::lazy_start, of_generation);
   }
   return FirstRecord{mark, 1 - start.free_slot};
 }
 
-void Journal::Impl::grow_reserve(std::uint64_t log_bytes) {
-  const std::unique_lock held(reserve_mutex, std::try_to_lock);
-  if (!held.owns_lock()) {
-    return;
+// Stores the choice, and gives first_record its block, so that a drop never needs disk space.
+Result<void> Journal::Impl::prepare_standalone() {
+  if (!map.standalone) {
+    VARVE_ASSIGN(const auto marker, map.arena->open_file(k_standalone_name, io::OpenMode::create));
+    VARVE_TRY(io::take_after(*marker, *map.arena, k_lock_name, io::MadeFor::reading));
+    VARVE_TRY(map.arena->sync());
   }
-  const std::uint64_t wanted = options.reserve_bytes.value_or(
-      std::clamp(log_bytes / 4, k_min_reserve_bytes, k_max_reserve_bytes));
-  // On a nearly full disk, a smaller reserve is better than none.
-  std::uint64_t bytes = wanted;
-  while (!io::hold_reserve(*map.store, bytes) && bytes > k_generation_overhead_bytes) {
-    bytes = bytes / 4 * 3;
-  }
-}
-
-Result<void> Journal::Impl::make_space(std::uint64_t frame_bytes) {
-  const auto wanted = static_cast<std::int64_t>(frame_bytes);
-  if (!map.store_is_arena || options.reserve_bytes == 0 ||
-      space_bytes.fetch_sub(wanted, std::memory_order_relaxed) >= wanted) {
+  if (map.arena->identity_of(k_first_record_name).value_or(io::FileIdentity()).size_bytes != 0) {
     return {};
   }
-  VARVE_ASSIGN(const auto held, writer_guard.lock(tail_mutex));
-  VARVE_TRY(refuse_if_dead());
-  const std::uint64_t after = writer->log_bytes() + frame_bytes;
-  if (after < k_min_reserved_log_bytes && !options.reserve_bytes) {
-    space_bytes = static_cast<std::int64_t>(k_min_reserved_log_bytes - after);
-    return {};
+  auto noted = note_start(generation, {});
+  if (!noted && !io::is_out_of_space(noted.error())) {  // the first drop can use the reserve
+    return std::unexpected(std::move(noted).error());
   }
-  grow_reserve(after);
-  if (writer->reserve(frame_bytes + k_space_step_bytes)) {
-    space_bytes = static_cast<std::int64_t>(k_space_step_bytes);
-    return {};
-  }
-  space_bytes = 0;
-  auto reserved = writer->reserve(frame_bytes);
-  if (reserved || !io::is_out_of_space(reserved.error())) {
-    return {};  // the write reports any other fault
-  }
-  must_copy = true;
-  reserved.error().message += "; nothing was appended: drop old records or free disk space";
-  return reserved;
-}
-
-Result<std::unique_ptr<Journal>> Journal::open_or_create(io::FileSystem& files,
-                                                         const std::string& path,
-                                                         const JournalOptions& options) {
-  VARVE_TRY(create_if_absent(files, path, {options.segment_bytes, options.without_holes}));
-  return open(files, path, options);
+  return {};
 }
 
 Result<RecordNumbers> Journal::numbers() {
-  VARVE_ASSIGN(const auto held, impl_->writer_guard.lock(impl_->tail_mutex));
+  VARVE_TRY(impl_->writer_guard.check());
+  const base::MutexLock held(impl_->tail_mutex);
   VARVE_TRY(impl_->count_records());
   impl_->counted = true;
   return RecordNumbers{impl_->first_number + impl_->start.ordinal,
@@ -436,14 +422,33 @@ Result<void> Journal::drop_before_number(std::uint64_t number) {
     if (number > log.end_number()) {
       return number_ahead(number, log.end_number(), impl_->path);
     }
-    number = std::max(number, log.first_number());  // a lazy drop may have left records to remove
-    if (number == log.base_number()) {
-      return std::nullopt;
-    }
-    VARVE_ASSIGN(const LogPlace from, log.place_of_number(number));
-    return Trim{number, from, std::nullopt};
+    return log.keep_from_number(number);
   }));
   return {};
+}
+
+Result<ConsumedRecords> Journal::drop_consumed() {
+  VARVE_TRY(impl_->writer_guard.check());
+  VARVE_ASSIGN(const auto places, read_places(*impl_->map.arena));
+  ConsumedRecords out;
+  const auto choose = [&](FrozenLog& log) -> Result<std::optional<Trim>> {
+    std::uint64_t taken_end = log.end_number();
+    for (const PlaceFile& file : places) {
+      const auto place = judge_place(file, log.numbered());
+      if (!place) {
+        out.obstacle = place.error();
+        return std::nullopt;
+      }
+      taken_end = std::min(taken_end, place->is_verified ? place->number : log.first_number());
+    }
+    if (places.empty()) {
+      return std::nullopt;
+    }
+    out.dropped = taken_end - log.first_number();
+    return log.keep_from_number(taken_end);
+  };
+  VARVE_TRY(trim_log(*impl_, choose, TrimCause::consumers));
+  return out;
 }
 
 Result<void> Journal::truncate_after(std::uint64_t number) {

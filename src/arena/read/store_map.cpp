@@ -211,6 +211,7 @@ class Mapper {
         map_.generations.push_back({entry.name, false});
       }
       map_.arena_has_segments = map_.arena_has_segments || segment_number(entry.name).has_value();
+      map_.standalone = map_.standalone || (map_.store_is_arena && entry.name == k_standalone_name);
     }
     std::ranges::sort(map_.generations, {}, &Generation::name);
     if (map_.store_is_arena) {

@@ -61,6 +61,7 @@ struct StoreMap {
   std::unique_ptr<io::Directory> arena;
   std::unique_ptr<io::Directory> live;  // holds the segments; null if `refusal` says why
   bool store_is_arena = false;          // a bare arena: `store` and `arena` are one directory
+  bool standalone = false;              // it has stored JournalOptions::standalone
   // Why the lock that guards this arena cannot be taken by `path`: it is read, and not written to.
   std::optional<Error> unlockable;
   std::string arena_prefix;  // from `path` to the arena: "vectors_data.bin/" or ""

@@ -15,7 +15,7 @@ class Compactor final : public GenerationChange, private PayloadSink {
  private:
   Result<void> check_hidden_frames() override { return look_behind_ends({}, SIZE_MAX); }
 
-  Result<void> frozen() override {
+  Result<void> frozen() override VARVE_REQUIRES(journal_.tail_mutex) {
     if (journal_.count_records()) {  // a log that cannot be counted may still be compacted
       end_number_ = journal_.first_number + *journal_.records;
     }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "arena/codec/entries.hpp"
 #include "arena/write/journal.hpp"
 #include "base/text_coding.hpp"
 #include "io/create_or_undo.hpp"
@@ -60,6 +61,49 @@ Result<void> refuse_if_occupied(io::FileSystem& files, const std::string& path) 
   return std::ranges::all_of(entries, io::is_lost_and_found)
              ? Result<void>()
              : Result<void>(fail_errno(EEXIST, "init", path));
+}
+
+// Makes a bare arena where there is nothing, or only what an interrupted creation left. The store's
+// lock keeps a second creator away.
+Result<void> create_if_absent(io::FileSystem& files, const std::string& path,
+                              const SegmentShape& shape) {
+  VARVE_ASSIGN(const auto directory, files.make_directories(path));
+  const auto is_staged = [](const io::DirectoryEntry& entry) {
+    return entry.name.starts_with("." + std::string(k_manifest_name) + ".");
+  };
+  const auto is_data = [&](const io::DirectoryEntry& entry) {
+    return entry.name != k_lock_name && !is_staged(entry) && !io::is_lost_and_found(entry);
+  };
+  const auto is_of_store = [&](const io::DirectoryEntry& entry) {
+    return is_data(entry) && model::kind_of(k_entries, entry.name) != model::EntryKind::unknown;
+  };
+  VARVE_ASSIGN(auto entries, directory->list());
+  if (std::ranges::any_of(entries, is_of_store)) {
+    return {};
+  }
+  if (std::ranges::any_of(entries, is_data)) {
+    return fail(ErrorCode::not_a_store, "not-empty",
+                "the directory has other files and no log; name a new or empty directory", path);
+  }
+  VARVE_ASSIGN(const auto lock, directory->open_file(k_lock_name, io::OpenMode::create));
+  VARVE_TRY(lock->lock(io::LockKind::exclusive));
+  VARVE_ASSIGN(entries, directory->list());
+  if (std::ranges::any_of(entries, is_data)) {
+    return {};
+  }
+  for (const io::DirectoryEntry& entry : entries) {
+    if (is_staged(entry)) {
+      VARVE_TRY(directory->remove_file(entry.name));
+    }
+  }
+  VARVE_TRY(io::sync_ancestors(files, path));
+  // A segment that ends early keeps its full length, as a hole. Version 3 has the shortest.
+  const Geometry geometry = *geometry_of(3);
+  const std::string manifest = manifest_text({geometry.version, geometry.segment_bytes});
+  VARVE_TRY(io::publish_bytes(*directory, k_manifest_name, base::as_bytes(manifest),
+                              io::Replace::no_under_lock, io::system_environment()));
+  VARVE_TRY(create_segment_file(*directory, 0, geometry, shape));
+  return {};
 }
 
 }  // namespace
@@ -134,6 +178,14 @@ Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
                                 k_arena_directory, k_schema_name, schema_sidecar},
                                create));
   return report;
+}
+
+Result<std::unique_ptr<Journal>> Journal::open_or_create(io::FileSystem& files,
+                                                         const std::string& path,
+                                                         const JournalOptions& options) {
+  const JournalOptions chosen = with_stored_choice(options, StoreMap());
+  VARVE_TRY(create_if_absent(files, path, {chosen.segment_bytes, chosen.without_holes}));
+  return open(files, path, options);
 }
 
 }  // namespace varve::arena

@@ -73,9 +73,9 @@ Result<std::vector<model::Removal>> GenerationChange::check() {
 
 // The old segments that are copied will be removed, with what stands behind their ends.
 Result<void> GenerationChange::look_behind_ends(LogPlace first, std::size_t last) {
-  const bool replaced = journal_.generation != journal_.map.live_name;
+  const bool replaced = report_.old_generation != journal_.map.live_name;
   if (replaced && journal_.segment_limit() != 0) {  // it may have linked another writer's segments
-    const std::lock_guard guard(journal_.tail_mutex);
+    const base::MutexLock held(journal_.tail_mutex);
     VARVE_ASSIGN(remapped_, map_store(journal_.files, journal_.path,
                                       {journal_.generation, journal_.geometry}));
   }
@@ -101,7 +101,7 @@ Result<void> GenerationChange::check_old_directory() {
 
 // Step 1.
 Result<void> GenerationChange::freeze() {
-  const std::lock_guard guard(journal_.tail_mutex);
+  const base::MutexLock held(journal_.tail_mutex);
   VARVE_TRY(journal_.write_waiting());
   report_.old_generation = journal_.generation;
   VARVE_ASSIGN(old_, journal_.open_generation());
@@ -219,7 +219,7 @@ Result<void> GenerationChange::catch_up() {
   for (int round = 0; round < k_max_rounds; ++round) {
     LogPlace to;
     {
-      const std::lock_guard guard(journal_.tail_mutex);
+      const base::MutexLock held(journal_.tail_mutex);
       VARVE_TRY(journal_.write_waiting());
       to = end_to_carry();
     }
@@ -239,7 +239,7 @@ Result<void> GenerationChange::finish() {
 
 // Steps 4 to 7 for the last batch, with appends waiting.
 Result<void> GenerationChange::take_over() {
-  const std::lock_guard guard(journal_.tail_mutex);
+  const base::MutexLock held(journal_.tail_mutex);
   VARVE_TRY(journal_.write_waiting());
   VARVE_TRY(finish());
   if (notes_committed_end_) {
@@ -249,7 +249,10 @@ Result<void> GenerationChange::take_over() {
   VARVE_TRY(new_->sync());
   VARVE_TRY(arena().sync());
   journal_.save_counts(index_, generation_id(name_));
-  return journal_.writer_guard.run([this] { return switch_generation(); });
+  return journal_.writer_guard.run([this] {
+    journal_.tail_mutex.assume_held();
+    return switch_generation();
+  });
 }
 
 Result<void> GenerationChange::switch_generation() {
@@ -274,6 +277,7 @@ Result<void> GenerationChange::switch_generation() {
   journal_.set_generation(name_);
   journal_.records = records_;
   journal_.start = start_;
+  journal_.is_start_synced = true;
   journal_.index = std::move(index_);
   journal_.space_bytes = 0;
   report_.written.actions.push_back({in_store(name_), "write generation", 0, report_.bytes_after});

@@ -25,17 +25,19 @@ class GenerationChange {
   Result<CompactionReport> run();
 
  protected:
-  // run() calls these in this order; frozen() and finish() with tail_mutex held.
+  // run() calls these in this order.
   virtual Result<void> check_hidden_frames() = 0;
-  virtual Result<void> frozen() = 0;
+  virtual Result<void> frozen() VARVE_REQUIRES(journal_.tail_mutex) = 0;
   virtual std::string new_name(std::uint64_t process, std::uint64_t nanos) const = 0;
   virtual Result<void> fill() = 0;
   virtual Result<void> verify() = 0;
-  virtual Result<void> finish();
+  virtual Result<void> finish() VARVE_REQUIRES(journal_.tail_mutex);
   // Appends to `bytes` what the new log gets for a frame of the old.
   virtual Result<void> carry(const StoredFrame& frame, base::Bytes& bytes) = 0;
-  // How far to carry over; the caller holds tail_mutex.
-  virtual LogPlace end_to_carry() const { return journal_.writer->end(); }
+  // How far to carry over.
+  virtual LogPlace end_to_carry() const VARVE_REQUIRES(journal_.tail_mutex) {
+    return journal_.writer->end();
+  }
 
   io::Directory& arena() { return *journal_.map.arena; }
   const Geometry& geometry() const { return journal_.map.geometry; }
@@ -67,7 +69,7 @@ class GenerationChange {
   std::string in_store(const std::string& name) const { return journal_.map.arena_prefix + name; }
   const StoreMap& old_map() const { return remapped_ ? *remapped_ : journal_.map; }
   Result<std::vector<model::Removal>> check();
-  Result<void> check_old_directory();
+  Result<void> check_old_directory() VARVE_REQUIRES(journal_.tail_mutex);
   Result<void> freeze();
   Result<void> make_generation();
   Result<void> write_manifest();
@@ -75,7 +77,7 @@ class GenerationChange {
   Result<void> publish(io::Directory& directory, std::string_view name, std::string_view text);
   Result<void> save_remains();
   Result<void> take_over();
-  Result<void> switch_generation();
+  Result<void> switch_generation() VARVE_REQUIRES(journal_.tail_mutex);
   void warn_if_failed(const Result<void>& outcome);
   void remove(const model::Removal& removal);
   void remove_late_segments(const std::vector<model::Removal>& listed);

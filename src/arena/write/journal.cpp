@@ -6,13 +6,14 @@
 
 #include "arena/codec/entries.hpp"
 #include "arena/codec/generation_name.hpp"
+#include "arena/log/consumer_place.hpp"
+#include "arena/log/disk_space.hpp"
 #include "arena/log/position.hpp"
 #include "arena/log/writer_hints.hpp"
 #include "arena/payload/payload_line.hpp"
 #include "arena/read/engine_files.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "engine/caches.hpp"
-#include "io/disk_reserve.hpp"
 
 namespace varve::arena {
 
@@ -64,6 +65,36 @@ std::optional<WriteReport::Action> committed_end_update(const StoreMap& map, Log
                              committed_end_bytes(end).size()};
 }
 
+JournalOptions with_stored_choice(JournalOptions options, const StoreMap& map) {
+  if (options.standalone || map.standalone) {
+    options.standalone = options.keep_valid_prefix = true;
+    options.lazy_drop = options.without_holes = true;
+    options.segment_bytes = options.segment_bytes == 0 ? std::nullopt : options.segment_bytes;
+  }
+  return options;
+}
+
+Result<WriteBackPlan> plan_opening(const StoreMap& map, const JournalOptions& options,
+                                   WalkOptions walk) {
+  walk.threads = options.threads;
+  const BrokenTail broken = options.keep_valid_prefix ? BrokenTail::cut : BrokenTail::refuse;
+  VARVE_ASSIGN(WriteBackPlan plan, plan_write_back(map, walk, broken));
+  if (options.without_holes) {
+    plan.extensions.clear();
+  }
+  return plan;
+}
+
+Result<std::vector<WriteReport::Action>> fence_consumers(const StoreMap& map,
+                                                         const WriteBackPlan& plan, bool dry_run) {
+  if (!map.store_is_arena || map.segments.empty()) {
+    return {};
+  }
+  const bool has_lost = plan.torn || plan.behind ||
+                        LogPlace{map.segments.back().number, plan.tail.end} < map.durable_end();
+  return fence_before_recovery(map, plan.tail.frames, has_lost, dry_run);
+}
+
 bool outdates_caches(const StoreMap& map, const WriteBackPlan& plan, Consent consent) {
   if (plan.needs_consent) {
     return consent == Consent::yes;
@@ -104,7 +135,10 @@ Journal::Impl::Impl(io::FileSystem& file_system, std::string store_path,
 
 Journal::Impl::~Impl() {
   if (writer && !dead) {
-    base::best_effort([this] { return write_waiting(); });  // nobody is left to be told
+    base::best_effort([this] {  // nobody is left to be told
+      tail_mutex.assume_held();
+      return write_waiting();
+    });
   }
 }
 
@@ -113,6 +147,7 @@ Result<void> Journal::Impl::read_map() {
   if (auto refusal = refusal_to_write(map)) {
     return std::unexpected(std::move(*refusal));
   }
+  options = with_stored_choice(options, map);
   return {};
 }
 
@@ -125,6 +160,10 @@ Result<void> Journal::Impl::invalidate_caches() {
 }
 
 Result<void> Journal::Impl::write_back(const WriteBackPlan& plan) {
+  if (!plan.needs_consent || consent() == Consent::yes) {  // otherwise nothing can be appended
+    VARVE_ASSIGN(const auto fences, fence_consumers(map, plan, false));
+    opening.written.actions.insert(opening.written.actions.end(), fences.begin(), fences.end());
+  }
   if (outdates_caches(map, plan, consent())) {
     VARVE_TRY(invalidate_caches());
     opening.written.actions.insert(opening.written.actions.end(), removed_caches.begin(),
@@ -132,11 +171,9 @@ Result<void> Journal::Impl::write_back(const WriteBackPlan& plan) {
     removed_caches.clear();
   }
   std::vector<WriteReport::Action> actions = write_back_actions(map, plan, consent());
-  constexpr std::uint64_t k_aside_overhead_bytes = 16 << 10;  // a directory and partial blocks
   const std::uint64_t saved_bytes = plan.torn.value_or(plan.behind.value_or(Range{})).length();
-  auto applied = io::with_reserve(*map.store, saved_bytes + k_aside_overhead_bytes, [&] {
-    return apply_write_back(map, plan, consent(), environment);
-  });
+  auto applied = use_reserve(*map.store, saved_bytes,
+                             [&] { return apply_write_back(map, plan, consent(), environment); });
   if (!applied) {
     if (!recover_only || !is_disk_full(applied.error()) || plan.needs_consent || plan.cuts_frames ||
         !(plan.torn || plan.behind)) {
@@ -150,15 +187,17 @@ Result<void> Journal::Impl::write_back(const WriteBackPlan& plan) {
 
 // Section 7.
 Result<void> Journal::Impl::open() {
+  const base::MutexLock held(tail_mutex);
   VARVE_ASSIGN(map, map_store(files, path, {"", geometry, options.key_file}));
   if (map.unlockable) {
     return std::unexpected(*map.unlockable);
   }
-  if ((options.lazy_drop || options.without_holes) && !map.store_is_arena) {
-    return fail(
-        ErrorCode::invalid_argument, "not-bare",
-        "lazy_drop and without_holes need a bare arena, because the store's engine knows neither",
-        path);
+  if ((options.lazy_drop || options.without_holes || options.standalone) && !map.store_is_arena) {
+    return fail(ErrorCode::invalid_argument, "not-bare",
+                options.standalone ? "only a bare arena can be standalone"
+                                   : "lazy_drop and without_holes need a bare arena, because the "
+                                     "store's engine knows neither",
+                path);
   }
   VARVE_ASSIGN(lock, StoreLock::take(map, environment));
   VARVE_TRY(read_map());
@@ -171,11 +210,9 @@ Result<void> Journal::Impl::open() {
     VARVE_TRY(read_map());
   }
   WalkOptions walk;
-  walk.threads = options.threads;
   walk.settle_ms = 0;  // nobody else writes
-  VARVE_ASSIGN(WriteBackPlan plan, plan_write_back(map, walk, broken_tail(options)));
+  VARVE_ASSIGN(const WriteBackPlan plan, plan_opening(map, options, walk));
   if (options.without_holes) {
-    plan.extensions.clear();
     put_hint(*map.arena, Hint::without_holes);
   }
   must_copy = plan.tail.passed_damage;
@@ -217,6 +254,10 @@ Result<void> Journal::Impl::open() {
   set_generation(map.live_name);
   VARVE_TRY(resume_numbers(end, plan.tail.frames));
   payloads = PayloadContext::of(map.schema, map.key);
+  if (!recover_only) {
+    VARVE_TRY(options.standalone ? prepare_standalone() : Result<void>());
+    grow_reserve(writer->log_bytes());  // even an empty log needs space to restart
+  }
   return {};
 }
 
@@ -236,7 +277,7 @@ Result<void> Journal::Impl::refuse_if_dead() const {
 
 Result<void> Journal::Impl::write_waiting() {
   VARVE_TRY(refuse_if_dead());
-  return writer_guard.run([this] { return writer->write(); });
+  return writer_guard.run([&log = *writer] { return log.write(); });
 }
 
 // Section 10, for stores that say what their payloads are.
@@ -293,6 +334,7 @@ Result<void> Journal::Impl::make_frame(base::ByteSpan payload, base::Bytes& fram
 
 Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
   return writer_guard.run(tail_mutex, [&]() -> Result<void> {
+    tail_mutex.assume_held();
     VARVE_TRY(refuse_if_dead());
     if (!batch.empty()) {
       VARVE_TRY(invalidate_caches());
@@ -374,11 +416,15 @@ Result<std::vector<Position>> Journal::Impl::append_frames(std::span<const base:
 }
 
 Result<void> Journal::Impl::flush() {
-  return writer_guard.run(tail_mutex, [this] { return write_waiting(); });
+  return writer_guard.run(tail_mutex, [this] {
+    tail_mutex.assume_held();
+    return write_waiting();
+  });
 }
 
 Result<void> Journal::Impl::sync() {
   return writer_guard.run(tail_mutex, [this]() -> Result<void> {
+    tail_mutex.assume_held();
     VARVE_TRY(refuse_if_dead());
     return writer->sync();
   });
@@ -388,10 +434,10 @@ Result<void> Journal::Impl::close() {
   if (writer_guard.inherited()) {
     return {};
   }
-  const std::lock_guard guard(tail_mutex);
+  const base::MutexLock held(tail_mutex);
   Result<void> synced;
   if (!dead) {
-    synced = writer_guard.run([this] { return writer->sync(); });
+    synced = writer_guard.run([&log = *writer] { return log.sync(); });
   }
   dead = true;
   writer.reset();
@@ -442,11 +488,13 @@ Result<void> Journal::sync() { return impl_->sync(); }
 Result<void> Journal::close() { return impl_->close(); }
 JournalEnd Journal::end() const {
   const auto held = impl_->writer_guard.lock(impl_->tail_mutex);
+  impl_->tail_mutex.assume_held();
   return held ? impl_->end_locked() : JournalEnd();
 }
 const OpeningReport& Journal::opening() const { return impl_->opening; }
 bool Journal::poisoned() const {
   const auto held = impl_->writer_guard.lock(impl_->tail_mutex);
+  impl_->tail_mutex.assume_held();
   return !held || impl_->queue.poisoned() || (impl_->writer && impl_->writer->poisoned());
 }
 

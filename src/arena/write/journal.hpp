@@ -16,6 +16,7 @@
 #include "arena/write/log_writer.hpp"
 #include "arena/write/store_lock.hpp"
 #include "arena/write/write_back.hpp"
+#include "base/mutex.hpp"
 #include "io/group_commit.hpp"
 #include "io/writer_guard.hpp"
 #include "varve/arena.hpp"
@@ -47,9 +48,14 @@ struct Trim {
   RecordMark start = {};  // if it is past `from`, the records before it are dropped lazily
 };
 
-inline BrokenTail broken_tail(const JournalOptions& options) {
-  return options.keep_valid_prefix ? BrokenTail::cut : BrokenTail::refuse;
-}
+// Adds what JournalOptions::standalone implies, if it is set or the log has stored it.
+JournalOptions with_stored_choice(JournalOptions options, const StoreMap& map);
+// What opening with these options writes back. It decides `walk.threads`.
+Result<WriteBackPlan> plan_opening(const StoreMap& map, const JournalOptions& options,
+                                   WalkOptions walk);
+// Precedes the write-back: keeps consumers from skipping the records that get the freed numbers.
+Result<std::vector<WriteReport::Action>> fence_consumers(const StoreMap& map,
+                                                         const WriteBackPlan& plan, bool dry_run);
 
 // Whether the engine's caches may describe records that the log lacks after this recovery.
 bool outdates_caches(const StoreMap& map, const WriteBackPlan& plan, Consent consent);
@@ -98,19 +104,20 @@ class Journal::Impl {
   Result<void> copy_records(const Trim& trim);
   std::unexpected<Error> uncountable(const RecordMark& at) const;
 
-  // The caller holds tail_mutex.
-  JournalEnd end_locked() const;
+  JournalEnd end_locked() const VARVE_REQUIRES(tail_mutex);
   // Precedes every change to the records of the log; only the first call does anything.
-  Result<void> invalidate_caches();
-  void set_generation(std::string name);
-  Result<std::unique_ptr<io::Directory>> open_generation() const;
-  Result<void> count_records();  // sets `records`
+  Result<void> invalidate_caches() VARVE_REQUIRES(tail_mutex);
+  void set_generation(std::string name) VARVE_REQUIRES(tail_mutex);
+  Result<std::unique_ptr<io::Directory>> open_generation() const VARVE_REQUIRES(tail_mutex);
+  Result<void> count_records() VARVE_REQUIRES(tail_mutex);  // sets `records`
   void save_counts(RecordIndex& counts, std::uint64_t of_generation) const;
-  // Durably notes where this generation, or the one about to be published, starts. Returns the next
-  // value of `start`.
-  Result<FirstRecord> note_start(std::string_view of_generation, const RecordMark& mark) const;
-  Result<void> refuse_if_dead() const;
-  Result<void> write_waiting();
+  // Notes where this generation, or the one about to be published, starts. Returns the next value
+  // of `start`.
+  Result<FirstRecord> note_start(std::string_view of_generation, const RecordMark& mark,
+                                 Durability durability = Durability::synced)
+      VARVE_REQUIRES(tail_mutex);
+  Result<void> refuse_if_dead() const VARVE_REQUIRES(tail_mutex);
+  Result<void> write_waiting() VARVE_REQUIRES(tail_mutex);
   Consent consent() const { return options.discard_frames_behind_end ? Consent::yes : Consent::no; }
   std::optional<std::uint64_t> segment_limit() const {
     return map.store_is_arena ? options.segment_bytes : 0;
@@ -122,7 +129,7 @@ class Journal::Impl {
 
   io::FileSystem& files;
   const std::string path;
-  const JournalOptions options;
+  JournalOptions options;  // constant once open() has added the stored choice
   const std::optional<Geometry> geometry;
   io::Environment& environment;
   io::WriterGuard writer_guard;
@@ -135,22 +142,26 @@ class Journal::Impl {
   PayloadContext payloads;
   OpeningReport opening;
 
-  mutable std::mutex tail_mutex;  // what follows
-  std::unique_ptr<LogWriter> writer;
-  std::string generation;  // the name of the live directory
-  std::uint64_t generation_hash = 0;
-  std::uint64_t first_number = 0;  // of its first frame
-  FirstRecord start;
-  std::optional<std::uint64_t> records;  // in the generation; once set, it stays set
-  RecordIndex index;
+  mutable base::Mutex tail_mutex;
+  std::unique_ptr<LogWriter> writer VARVE_GUARDED_BY(tail_mutex);
+  std::string generation VARVE_GUARDED_BY(tail_mutex);  // the name of the live directory
+  std::uint64_t generation_hash VARVE_GUARDED_BY(tail_mutex) = 0;
+  std::uint64_t first_number VARVE_GUARDED_BY(tail_mutex) = 0;  // of its first frame
+  FirstRecord start VARVE_GUARDED_BY(tail_mutex);
+  bool is_start_synced VARVE_GUARDED_BY(tail_mutex) = true;
+  // In the generation; once set, it stays set.
+  std::optional<std::uint64_t> records VARVE_GUARDED_BY(tail_mutex);
+  RecordIndex index VARVE_GUARDED_BY(tail_mutex);
 
-  bool caches_invalidated = false;
-  std::vector<WriteReport::Action> removed_caches;  // since opening
-  bool dead = false;  // closed, or a failed publication left it open what is live
+  bool caches_invalidated VARVE_GUARDED_BY(tail_mutex) = false;
+  std::vector<WriteReport::Action> removed_caches VARVE_GUARDED_BY(tail_mutex);  // since opening
+  // Closed, or it is unknown after a failed publication which generation is live.
+  bool dead VARVE_GUARDED_BY(tail_mutex) = false;
 
   io::GroupCommit<Item> queue;
-  std::mutex trim_mutex;  // drops and truncations take turns; taken before compaction_mutex
-  std::mutex compaction_mutex;
+  // These three guard no member. They are taken in this order, and before tail_mutex.
+  std::mutex trim_mutex;                      // drops and truncations take turns
+  std::mutex compaction_mutex;                // its holder alone replaces the generation
   std::mutex reserve_mutex;                   // the reserve file; only tried under tail_mutex
   std::atomic<bool> counted = false;          // `records` is known to be set
   std::atomic<std::int64_t> space_bytes = 0;  // that appends may take before make_space() checks
@@ -164,8 +175,10 @@ class Journal::Impl {
   Result<void> make_space(std::uint64_t frame_bytes);
   void grow_reserve(std::uint64_t log_bytes);
   Result<void> read_map();
-  Result<void> resume_numbers(LogPlace end, std::uint64_t last_segment_frames);
-  Result<void> write_back(const WriteBackPlan& plan);
+  Result<void> resume_numbers(LogPlace end, std::uint64_t last_segment_frames)
+      VARVE_REQUIRES(tail_mutex);
+  Result<void> prepare_standalone() VARVE_REQUIRES(tail_mutex);
+  Result<void> write_back(const WriteBackPlan& plan) VARVE_REQUIRES(tail_mutex);
 };
 
 }  // namespace varve::arena

@@ -108,6 +108,13 @@ void LogWriter::set_zero_ahead(std::uint64_t step_bytes) {
   zero_step_bytes_ = std::min(step_bytes, k_first_step_bytes);
 }
 
+void LogWriter::pause_zero_ahead(bool is_paused) {
+  is_ahead_paused_ = is_paused;
+  if (is_paused) {
+    ahead_.reset();  // the log will pass the place at which its zeros would continue
+  }
+}
+
 Result<void> LogWriter::limit_segments(const SegmentShape& shape) {
   shape_ = shape;
   earlier_bytes_ = 0;
@@ -168,7 +175,7 @@ Result<void> LogWriter::grow(std::uint64_t end) {
 }
 
 Result<void> LogWriter::fill_ahead(std::uint64_t end) {
-  if (zero_ahead_bytes_ == 0) {
+  if (zero_ahead_bytes_ == 0 || is_ahead_paused_) {
     return {};
   }
   const std::uint64_t most = std::min(file_bytes_, limit_bytes());

@@ -73,6 +73,8 @@ class LogWriter {
 
   // From the next write on; 0: none. The step starts small, since another drop may soon follow.
   void set_zero_ahead(std::uint64_t step_bytes);
+  // Writes no zeros ahead while the disk is nearly full.
+  void pause_zero_ahead(bool is_paused);
   // Makes the next sync() cover what an earlier writer may have left unsynced.
   void assume_unsynced() { dirty_ = true; }
 
@@ -126,6 +128,7 @@ class LogWriter {
   base::Bytes pending_;
   std::uint32_t next_seq_ = 0;
   std::optional<io::ZeroAhead> ahead_;
+  bool is_ahead_paused_ = false;
   bool dirty_ = false;  // written and not synced
   bool poisoned_ = false;
 };

@@ -6,6 +6,7 @@
 
 #include "arena/codec/layout.hpp"
 #include "base/bytes.hpp"
+#include "io/disk_reserve.hpp"
 #include "io/take_after.hpp"
 
 namespace varve::arena {
@@ -27,6 +28,13 @@ Result<void> take_after_store(io::File& file, const StoreMap& map) {
              : io::take_after(file, *map.store, k_schema_name, io::MadeFor::writing);
 }
 
+Result<void> note_process(io::File& file, io::Environment& environment) {
+  const std::string text = "pid=" + std::to_string(environment.process_id()) + "\n";
+  VARVE_TRY(file.write_at(base::as_bytes(text), 0));  // first, so that the file keeps its block
+  VARVE_TRY(file.truncate(text.size()));
+  return file.sync();
+}
+
 }  // namespace
 
 Result<StoreLock> StoreLock::take(const StoreMap& map, io::Environment& environment) {
@@ -37,10 +45,11 @@ Result<StoreLock> StoreLock::take(const StoreMap& map, io::Environment& environm
   if (!present && is_missing(present.error())) {
     VARVE_TRY(take_after_store(*file, map));
   }
-  VARVE_TRY(file->truncate(0));
-  VARVE_TRY(
-      file->write_at(base::as_bytes("pid=" + std::to_string(environment.process_id()) + "\n"), 0));
-  VARVE_TRY(file->sync());
+  // The note is only for people, and a log on a full disk must open in order to drop records.
+  if (auto noted = note_process(*file, environment);
+      !noted && !(map.store_is_arena && io::is_out_of_space(noted.error()))) {
+    return std::unexpected(std::move(noted).error());
+  }
   return StoreLock(std::move(file));
 }
 

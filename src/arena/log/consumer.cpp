@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A Consumer judges its place once, and again whenever the writer has changed its file or the
+// generation. It checks that after each read, so a batch always belongs to the history under which
+// its place will be saved.
+#include <algorithm>
+
+#include "arena/codec/generation_name.hpp"
+#include "arena/log/consumer_place.hpp"
+#include "arena/log/durable.hpp"
+#include "arena/log/position.hpp"
+#include "base/checksum.hpp"
+#include "base/reasons.hpp"
+#include "engine/pinning_view.hpp"
+#include "varve/arena_consumer.hpp"
+
+namespace varve::arena {
+
+class Consumer::Impl {
+ public:
+  using Records = std::span<const NumberedRecord>;
+
+  Impl(io::FileSystem& files, std::string path, std::string name)
+      : files_(files.anchored()), path_(std::move(path)), name_(std::move(name)) {}
+
+  std::uint64_t place() const { return saved_.number; }
+
+  // Runs `read`, which uses `reader_`, until its result belongs to the place that was judged last.
+  template <class Read>
+  auto consistently(Read read) -> decltype(read()) {
+    if (is_removed_) {
+      return fail(ErrorCode::invalid_argument, "closed", "the consumer was removed", path_);
+    }
+    for (int attempt = 0; attempt < model::k_max_version_attempts; ++attempt) {
+      batch_ = {};
+      const bool is_fresh = !reader_;
+      if (auto loaded = is_fresh ? load() : Result<void>(); !loaded) {
+        if (file_ && is_missing(loaded.error())) {
+          continue;  // a drop has removed the segments meanwhile
+        }
+        release();
+        return std::unexpected(std::move(loaded).error());
+      }
+      auto result = read();
+      // A reader's error may only mean that the place has to be judged again.
+      if ((result || is_fresh) && is_current()) {
+        return result;
+      }
+      reader_.reset();
+    }
+    batch_ = {};
+    return fail(ErrorCode::locked, reasons::k_changing,
+                "the log was replaced while it was read; try again", path_);
+  }
+
+  Result<Records> read_batch(std::size_t limit, std::chrono::milliseconds wait) {
+    return consistently([&]() -> Result<Records> {
+      VARVE_ASSIGN(batch_, reader_->read_batch(saved_.number, limit, wait));
+      return batch_;
+    });
+  }
+
+  Result<void> commit(std::optional<std::uint64_t> last) {
+    if (last && (batch_.empty() || *last < batch_.front().number || *last > batch_.back().number)) {
+      return fail(ErrorCode::invalid_argument, "commit",
+                  "record " + std::to_string(*last) + " is not in the last batch", path_);
+    }
+    if (batch_.empty()) {
+      return {};
+    }
+    const NumberedRecord& record = last ? batch_[*last - batch_.front().number] : batch_.back();
+    return record.number < saved_.number ? Result<void>()
+                                         : save(record.number + 1, base::crc32(record.payload));
+  }
+
+  Result<RecordNumbers> skip_damage() {
+    VARVE_ASSIGN(const std::uint64_t next,
+                 consistently([&] { return reader_->skip_damage(saved_.number); }));
+    const RecordNumbers skipped{saved_.number, next};
+    VARVE_TRY(next == saved_.number ? Result<void>() : save(next, 0));
+    return skipped;
+  }
+
+  Result<void> remove() {
+    VARVE_TRY(consistently([] { return Result<void>(); }));
+    VARVE_ASSIGN(const auto arena, files_.open_directory(path_));
+    VARVE_TRY(remove_place(*arena, name_));
+    is_removed_ = true;
+    release();
+    return {};
+  }
+
+ private:
+  void release() {
+    batch_ = {};
+    reader_.reset();
+    file_.reset();
+  }
+
+  Result<void> load() {
+    if (!file_ || !file_->is_at_path().value_or(false)) {
+      file_.reset();
+      VARVE_ASSIGN(const StoreMap map, map_store(files_, path_));
+      VARVE_TRY(require_bare_log(map));
+      VARVE_ASSIGN(file_, lock_place(*map.arena, name_, PlaceUse::resume));
+    }
+    const PlaceFile found = read_place(*file_, name_);
+    VARVE_ASSIGN(const StoreMap map, map_store(files_, path_));
+    VARVE_TRY(require_bare_log(map));
+    VARVE_ASSIGN(const Place place, judge_place(found, NumberedLog::of(map)));
+    generation_ = generation_id(map.live_name);
+    fence_ = *found.fence;
+    saved_ = *found.saved;
+    saved_.truncations = truncations_of(map.live_name).count();
+    saved_.fence = fence_.serial;
+    if (saved_ != *found.saved || saved_.number != place.number || !found.is_intact) {
+      // Both saves are replaced, since the writer's next fence may assume that this one is known.
+      VARVE_TRY(make_generation_durable(map));
+      VARVE_TRY(save(place.number, place.crc_before));
+      VARVE_TRY(save(place.number, place.crc_before));
+    }
+    VARVE_ASSIGN(reader_, LogReader::open(files_, path_, {"", true}));
+    return {};
+  }
+
+  bool is_in_generation() {
+    if (!batch_.empty()) {
+      return batch_.front().position.generation == generation_;
+    }
+    return reader_->first_number().value_or(UINT64_MAX) <= saved_.number &&
+           reader_->first().value_or(Position()).generation == generation_;
+  }
+
+  bool is_current() {
+    const PlaceFile now = read_place(*file_, name_);
+    return is_in_generation() && now.saved == saved_ && now.fence == fence_ &&
+           file_->is_at_path().value_or(false);
+  }
+
+  Result<void> save(std::uint64_t number, std::uint64_t crc_before) {
+    const SavedPlace next{saved_.saves + 1, number, crc_before, saved_.truncations, saved_.fence};
+    auto written = write_place(*file_, next);
+    if (written) {
+      saved_ = next;
+    } else {
+      release();  // the handle is poisoned, and the file has either place
+    }
+    return written;
+  }
+
+  io::FileSystem& files_;
+  const std::string path_;
+  const std::string name_;
+  bool is_removed_ = false;
+  std::unique_ptr<io::File> file_;     // locked
+  std::unique_ptr<LogReader> reader_;  // null until the following members are judged
+  std::uint64_t generation_ = 0;
+  SavedPlace saved_;
+  Fence fence_;
+  Records batch_;
+};
+
+Consumer::Consumer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Consumer::~Consumer() = default;
+
+Result<std::unique_ptr<Consumer>> Consumer::open(io::FileSystem& files, const std::string& path,
+                                                 const std::string& name) {
+  auto impl = std::make_unique<Impl>(files, path, name);
+  VARVE_TRY(impl->consistently([] { return Result<void>(); }));
+  return std::unique_ptr<Consumer>(new Consumer(std::move(impl)));
+}
+
+Result<std::span<const NumberedRecord>> Consumer::read_batch(std::size_t limit,
+                                                             std::chrono::milliseconds wait) {
+  // A waiting consumer notices within this time that its place was lowered.
+  constexpr std::chrono::milliseconds k_max_wait{100};
+  for (;; wait -= k_max_wait) {
+    auto batch = impl_->read_batch(limit, std::min(wait, k_max_wait));
+    if (!batch || !batch->empty() || wait <= k_max_wait) {
+      return batch;
+    }
+  }
+}
+
+Result<void> Consumer::commit(std::optional<std::uint64_t> last) { return impl_->commit(last); }
+Result<RecordNumbers> Consumer::skip_damage() { return impl_->skip_damage(); }
+std::uint64_t Consumer::place() const { return impl_->place(); }
+Result<void> Consumer::remove() { return impl_->remove(); }
+
+}  // namespace varve::arena

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "arena/log/consumer_place.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "arena/codec/generation_name.hpp"
+#include "arena/log/position.hpp"
+#include "arena/read/findings.hpp"
+#include "arena/read/walker.hpp"
+#include "engine/pinning_view.hpp"
+#include "io/join.hpp"
+
+namespace varve::arena {
+
+namespace {
+
+std::unexpected<Error> unusable_place(const PlaceFile& file, const std::string& path,
+                                      std::string_view why) {
+  const bool is_plain = path.find_first_of(" \t\"$&()*;<>?|\\") == std::string::npos;
+  return fail(ErrorCode::damaged, k_consumer_place,
+              fmt::format("consumer {0} cannot continue, because {1}; run `varve recover "
+                          "--rewind-consumer={0} {2}{3}{2}` to continue at the log's first record",
+                          file.name, why, is_plain ? "" : "'", path),
+              io::join(path, file.path()));
+}
+
+// What is stored as this record: a frame, something invalid, or the end of the log.
+Result<UnitCheck> unit_of_record(const NumberedLog& log, std::uint64_t number) {
+  UnitCheck unit;
+  const std::uint64_t ordinal = number - log.run.first_number;
+  auto sought = log.seek(RecordIndex::at_ordinal(ordinal));
+  if (!sought && sought.error().code == ErrorCode::damaged) {
+    unit.kind = UnitKind::invalid;
+    return unit;
+  }
+  VARVE_ASSIGN(const RecordMark mark, std::move(sought));
+  // A mark may be at the end of the segment before its record.
+  for (LogPlace at = mark.place;; at = {at.segment + 1, 0}) {
+    const bool is_last = at.segment >= log.run.last_segment;
+    VARVE_ASSIGN(auto file,
+                 log.run.directory.open_file(segment_name(at.segment), io::OpenMode::read));
+    VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
+    const SegmentImage image(std::move(file), at.segment, identity.size_bytes,
+                             log.run.geometry.logical_bytes(identity.size_bytes, is_last));
+    base::Buffer data;
+    base::Buffer room;
+    VARVE_ASSIGN(unit, check_at(image, at.offset, data, room));
+    if (unit.kind == UnitKind::frame && mark.ordinal != ordinal) {
+      unit.kind = UnitKind::marker;  // it was appended after the count had reached the end
+    }
+    if (is_last || unit.kind == UnitKind::frame || unit.kind == UnitKind::invalid) {
+      unit.payload = {};
+      return unit;
+    }
+  }
+}
+
+// Only the writer lowers a place, and it must not use numbers again unless it could.
+Result<void> require_readable(const PlaceFile& file, const std::string& path) {
+  return file.failure ? unusable_place(file, path, "of this error: " + file.failure->text())
+                      : Result<void>();
+}
+
+Result<ConsumerSurvey> survey_places(const std::vector<PlaceFile>& places, const StoreMap& map) {
+  ConsumerSurvey out;
+  const NumberedLog log = NumberedLog::of(map);
+  const auto end = log.seek(RecordIndex::at_place({log.run.last_segment, UINT64_MAX}));
+  for (const PlaceFile& file : places) {
+    const auto place = judge_place(file, log);
+    if (!place && is_missing(place.error())) {
+      return std::unexpected(place.error());
+    }
+    Json row = Json::object();
+    std::string warning;
+    if (place) {
+      const std::uint64_t end_number = log.run.first_number + (end ? end->ordinal : 0);
+      row.set("place", place->number)
+          .set("lag",
+               end && end_number >= place->number ? Json(end_number - place->number) : Json());
+      if (file.is_valid() && !file.is_intact) {
+        warning = "one of the last two saves is corrupt, so the consumer may repeat a batch";
+      }
+    } else {
+      warning = place.error().message;
+      row.set("problem", warning);
+    }
+    out.places.set(file.name, std::move(row));
+    if (!warning.empty()) {
+      out.findings.push_back(note_finding(k_consumer_place, file.path(), warning));
+      out.findings.back().severity = Severity::warning;
+    }
+  }
+  return out;
+}
+
+}  // namespace
+
+NumberedLog NumberedLog::of(const StoreMap& map) {
+  const auto index = std::make_shared<RecordIndex>();
+  index->load(*map.arena, generation_id(map.live_name), map.segments.size());
+  const SegmentRun run{*map.live, map.geometry,
+                       map.segments.empty() ? 0 : map.segments.back().number,
+                       first_record_number(map.live_name)};
+  return {
+      map.path, map.live_name, map.first_number(), run,
+      [index, run, &map](const RecordMark& target) { return index->seek(run, target, map.start); }};
+}
+
+Result<Place> judge_place(const PlaceFile& file, const NumberedLog& log) {
+  constexpr const char* k_other_history = "its place belongs to another history of the log";
+  VARVE_TRY(require_readable(file, log.path));
+  if (!file.is_valid()) {
+    if (!file.is_registered) {
+      return Place{log.first_number};  // its creation has not finished
+    }
+    return unusable_place(file, log.path, "its place is missing or corrupt");
+  }
+  if (file.fence->is_void) {
+    return unusable_place(file, log.path, k_other_history);
+  }
+  const std::uint64_t number = file.number_in(log.generation);
+  if (number < std::min(file.fence->floor, log.first_number)) {
+    return unusable_place(file, log.path,
+                          fmt::format("records before {} were removed before it had taken them",
+                                      std::min(file.fence->floor, log.first_number)));
+  }
+  if (number <= log.first_number) {
+    return Place{log.first_number};
+  }
+  if (file.saved->truncations > truncations_of(log.generation).count()) {
+    return unusable_place(file, log.path, k_other_history);
+  }
+  VARVE_ASSIGN(const UnitCheck before, unit_of_record(log, number - 1));
+  const std::uint64_t expected = number == file.saved->number ? file.saved->crc_before : 0;
+  if (before.kind == UnitKind::invalid) {
+    return Place{number, expected, false};
+  }
+  if (before.kind != UnitKind::frame) {
+    return unusable_place(file, log.path,
+                          fmt::format("the log ends before its place, record {}", number));
+  }
+  if (expected != 0 && expected != before.header.crc32) {
+    return unusable_place(file, log.path, k_other_history);
+  }
+  return Place{number, before.header.crc32};
+}
+
+Result<void> require_bare_log(const StoreMap& map) {
+  if (!map.store_is_arena || map.schema_present) {
+    return fail(ErrorCode::invalid_argument, "not-bare",
+                "only a bare arena can have consumers, because a store's engine does not know them",
+                map.path);
+  }
+  if (map.refusal || map.unlockable) {
+    Error error = map.unlockable ? *map.unlockable : *map.refusal;
+    error.path = map.unlockable ? error.path : io::join(map.path, error.path);
+    return std::unexpected(std::move(error));
+  }
+  return {};
+}
+
+Result<void> fence_before_trim(const io::Directory& arena, const NumberedLog& log,
+                               std::uint64_t removed_end, bool truncates) {
+  VARVE_ASSIGN(const auto places, read_places(arena));
+  for (const PlaceFile& file : places) {
+    VARVE_TRY(require_readable(file, log.path));
+    if (!file.is_valid()) {
+      continue;  // it needs a rewind anyway
+    }
+    Fence fence = *file.fence;
+    const bool overtakes = std::max(file.number_in(log.generation), log.first_number) < removed_end;
+    if (overtakes) {
+      fence.floor = std::max(fence.floor, removed_end);
+    }
+    // The next name may forget an earlier truncation, so the fence takes over from this one.
+    if (truncates && truncations_of(log.generation).count() > file.saved->truncations) {
+      fence.ceiling = file.ceiling_in(log.generation);
+      ++fence.serial;
+    }
+    // An equal fence may be one that a killed writer did not sync.
+    VARVE_TRY(overtakes || fence != *file.fence ? write_fence(arena, file.name, fence)
+                                                : Result<void>());
+  }
+  return {};
+}
+
+Result<std::vector<WriteReport::Action>> fence_before_recovery(const StoreMap& map,
+                                                               std::uint64_t last_frames,
+                                                               bool has_lost, bool dry_run) {
+  std::vector<WriteReport::Action> actions;
+  VARVE_ASSIGN(const auto places, read_places(*map.arena));
+  if (places.empty()) {
+    return actions;
+  }
+  const NumberedLog log = NumberedLog::of(map);
+  const LogPlace last{log.run.last_segment, 0};
+  const auto counted = log.seek(RecordIndex::at_place(last));
+  const bool is_counted = counted && counted->place == last;
+  const std::uint64_t end =
+      log.run.first_number + (is_counted ? counted->ordinal + last_frames : 0);
+  for (const PlaceFile& file : places) {
+    VARVE_TRY(has_lost ? require_readable(file, log.path) : Result<void>());
+    if (!file.is_valid() || !(has_lost || (is_counted && file.number_in(log.generation) > end))) {
+      continue;
+    }
+    // After a loss every consumer gets a ceiling, since it may be about to save a later place.
+    // Without one, nothing shows that this consumer has taken any record of this log.
+    Fence fence = *file.fence;
+    fence.ceiling = std::min(file.ceiling_in(log.generation), end);
+    ++fence.serial;
+    fence.is_void = fence.is_void || !has_lost;
+    actions.push_back({file.path(),
+                       has_lost ? fmt::format("limit the place to record {}", end)
+                                : "void the place, which is past the end",
+                       0, 0});
+    VARVE_TRY(dry_run ? Result<void>() : write_fence(*map.arena, file.name, fence));
+  }
+  return actions;
+}
+
+Result<WriteReport> rewind_consumer(const StoreMap& map, const std::string& name, bool dry_run) {
+  VARVE_TRY(require_bare_log(map));
+  VARVE_ASSIGN(const auto places, read_places(*map.arena));
+  const auto file = std::ranges::find(places, name, &PlaceFile::name);
+  if (file == places.end()) {
+    return fail(ErrorCode::invalid_argument, "consumer-name",
+                "the log has no consumer of this name; `varve info` lists them", map.path);
+  }
+  if (!dry_run) {
+    VARVE_TRY(lock_place(*map.arena, name, PlaceUse::rewind));
+  }
+  WriteReport report;
+  report.dry_run = dry_run;
+  report.actions.push_back(
+      {file->path(), fmt::format("rewind to record {}", map.first_number()), 0, 0});
+  return report;
+}
+
+Result<ConsumerSurvey> survey_consumers(io::FileSystem& files, const StoreMap& mapped) {
+  for (int attempt = 1; mapped.store_is_arena; ++attempt) {
+    VARVE_ASSIGN(const auto places, read_places(*mapped.arena));
+    if (places.empty()) {
+      break;
+    }
+    VARVE_ASSIGN(const StoreMap map, map_store(files, mapped.path, {"", mapped.geometry}));
+    if (map.refusal) {
+      break;  // the log's own findings come first
+    }
+    // A drop may remove the segments meanwhile.
+    if (auto survey = survey_places(places, map);
+        survey || attempt == model::k_max_version_attempts) {
+      return survey;
+    }
+  }
+  return ConsumerSurvey();
+}
+
+}  // namespace varve::arena

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The disk space that lets a bare log drain when the disk is full (io/disk_reserve.hpp).
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "varve/file_system.hpp"
+
+namespace varve::arena {
+
+// As io::with_reserve(), for a step that writes `record_bytes` and a few small files. It takes back
+// as much of the reserve as still fits.
+Result<void> use_reserve(io::Directory& home, std::uint64_t record_bytes,
+                         const std::function<Result<void>()>& step);
+
+// False if so many bytes are known not to fit, even with the reserve.
+bool may_fit(const io::Directory& home, std::uint64_t bytes);
+
+}  // namespace varve::arena

@@ -111,6 +111,45 @@ static void use_numbers(const char* directory) {
   check_ok(varve_log_close(log, &error), &error, "close");
 }
 
+static void use_a_consumer(const char* directory) {
+  char path[4096];
+  snprintf(path, sizeof path, "%s/outbox", directory);
+  varve_error* error = NULL;
+  varve_error* obstacle = NULL;
+  varve_log* log = NULL;
+  varve_consumer* consumer = NULL;
+  const varve_bytes records[] = {{"one", 3}, {"two", 3}, {"three", 5}};
+  varve_bytes taken[4];
+  uint64_t first = 9;
+  uint64_t end = 0;
+  uint64_t dropped = 0;
+  size_t count = 0;
+  check_ok(
+      varve_log_open_with_flags(path, NULL, VARVE_LOG_CREATE | VARVE_LOG_STANDALONE, &log, &error),
+      &error, "open a standalone log");
+  check_ok(varve_log_append(log, records, 3, 1, NULL, &error), &error, "append");
+  check_ok(varve_consumer_open(path, "mailer", &consumer, &error), &error, "open a consumer");
+  check_ok(varve_consumer_read_batch(consumer, 4, 0, taken, &first, &count, &error), &error,
+           "take");
+  CHECK(first == 0 && count == 3 && taken[2].size == 5 && memcmp(taken[2].data, "three", 5) == 0);
+  check_ok(varve_consumer_commit(consumer, 0, &error), &error, "commit");
+  check_ok(varve_consumer_skip_damage(consumer, &first, &end, &error), &error, "skip nothing");
+  CHECK(first == 1 && end == 1);
+  check_ok(varve_log_drop_consumed(log, &dropped, &obstacle, &error), &error, "drop consumed");
+  CHECK(dropped == 1 && obstacle == NULL);
+  check_ok(varve_log_drop_before_number(log, 2, &error), &error, "drop past the consumer");
+  check_ok(varve_log_drop_consumed(log, &dropped, &obstacle, &error), &error, "drop nothing");
+  CHECK(dropped == 0 && obstacle != NULL && strcmp(obstacle->reason, "consumer-place") == 0);
+  varve_error_free(obstacle);
+  CHECK(varve_consumer_read_batch(consumer, 4, 0, taken, &first, &count, NULL) == VARVE_DAMAGED);
+  varve_consumer_close(consumer);
+  check_ok(varve_consumer_open(path, "audit", &consumer, &error), &error, "open another");
+  check_ok(varve_consumer_remove(consumer, &error), &error, "remove");
+  CHECK(varve_consumer_skip_damage(consumer, &first, &end, NULL) == VARVE_INVALID_ARGUMENT);
+  varve_consumer_close(consumer);
+  check_ok(varve_log_close(log, &error), &error, "close");
+}
+
 int main(int argc, char** argv) {
   if (argc != 2) {
     return 64;
@@ -155,5 +194,6 @@ int main(int argc, char** argv) {
   check_ok(varve_log_close(log, &error), &error, "close");
   use_a_key_file(argv[1]);
   use_numbers(argv[1]);
+  use_a_consumer(argv[1]);
   return failures == 0 ? 0 : 1;
 }

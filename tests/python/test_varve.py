@@ -404,6 +404,28 @@ class WriteAheadLog(unittest.TestCase):
                 log.restart_at(70)
                 self.assertEqual(log.append_numbered([b"d"]), range(70, 71))
 
+    def test_a_consumer_keeps_its_place_and_names_the_command_that_frees_it(self):
+        path = f"{self.path}-outbox"
+        varve.Log.open_or_create(path, standalone=True).close()
+        with varve.Log(path) as log, varve.Consumer(path, "mailer") as mailer:
+            threading.Timer(0.05, log.append_numbered, [[b"a", b"b", b"c"]]).start()
+            self.assertEqual(mailer.read_batch(2, wait=None)[0][::2], (0, b"a"))
+            mailer.commit(0)
+            self.assertEqual((mailer.place(), mailer.skip_damage()), (1, range(1, 1)))
+            self.assertEqual((log.drop_consumed(), log.numbers()), (1, range(1, 3)))
+            log.drop_before_number(2)
+            self.assertRaisesRegex(varve.Error, "--rewind-consumer=mailer", mailer.read_batch)
+            with self.assertWarnsRegex(UserWarning, "--rewind-consumer=mailer"):
+                self.assertEqual(log.drop_consumed(), 0)
+            varve.recover(path, rewind_consumer="mailer")
+            self.assertEqual([one.payload for one in mailer.read_batch()], [b"c"])
+            mailer.commit()
+            self.assertEqual(mailer.read_batch(), [])
+            mailer.remove()
+        self.assertRaisesRegex(varve.Error, "closed", mailer.read_batch)
+        self.assertEqual(os.listdir(f"{path}/consumers"), [])
+        self.assertIn("varve-standalone", os.listdir(path))
+
     def test_a_key_file_is_passed_on(self):
         store = f"{self.path}-plain"
         varve.create(store, "arena")

@@ -334,8 +334,9 @@ TEST(ArenaFullDisk, ALogFreesItsOwnSpaceTenTimesOver) {
       }
       journal = Journal::open(files, path).value();
     }
-    const auto too_little = journal->drop_before_number(began + 1);
-    ASSERT_TRUE(!too_little && too_little.error().message.contains("free at least"));
+    ASSERT_TRUE(journal->drop_before_number(began + 1));  // lazily, since the copy does not fit
+    const auto too_much = journal->truncate_after(end - 2);
+    ASSERT_TRUE(!too_much && too_much.error().message.contains("free at least"));
     const auto reader = LogReader::open(files, path).value();
     for (std::uint64_t number = reader->first_number().value(); number < end; ++number) {
       ASSERT_TRUE(read_as_text(*reader, number) == noise(10'000, number)) << number;

@@ -5,7 +5,7 @@
 
 #include "arena/codec/generation_name.hpp"
 #include "engine/salvage_in_place.hpp"
-#include "tests/arena/short_log.hpp"
+#include "tests/arena/outbox_support.hpp"
 #include "tests/damage/counting_files.hpp"
 
 namespace varve::arena::test {
@@ -20,26 +20,20 @@ JournalOptions outbox_options(std::uint64_t segment_bytes, bool lazy = true, boo
 }
 
 // The number after the last record, if all from `number` on are right.
-std::optional<std::uint64_t> replayed_end(LogReader& reader, std::uint64_t number) {
+std::optional<std::uint64_t> replayed_end(
+    LogReader& reader, std::uint64_t number,
+    const std::function<std::string(std::uint64_t)>& payload_of = crash_payload) {
   for (auto batch = reader.read_batch(number, 5); batch; batch = reader.read_batch(number, 5)) {
     if (batch->empty()) {
       return number;
     }
     for (const NumberedRecord& record : *batch) {
-      if (record.number != number || base::as_text(record.payload) != crash_payload(number++)) {
+      if (record.number != number || base::as_text(record.payload) != payload_of(number++)) {
         return std::nullopt;
       }
     }
   }
   return std::nullopt;
-}
-
-std::size_t calls_of(io::SimulatedFileSystem& files, io::CallMask kinds, const auto& work) {
-  files.set_trace(true);
-  EXPECT_TRUE(work());
-  return static_cast<std::size_t>(std::ranges::count_if(
-      files.trace(),
-      [kinds](const io::Call& call) { return (io::mask_of(call.kind) & kinds) != 0; }));
 }
 
 TEST(ArenaOutbox, MatchesAModelWhileItsOptionsChange) {
@@ -48,14 +42,20 @@ TEST(ArenaOutbox, MatchesAModelWhileItsOptionsChange) {
     auto journal = Journal::open_or_create(files, "/log", outbox_options(4000)).value();
     const auto reader = LogReader::open(files, "/log").value();
     RecordNumbers model;
+    // No two appends have the same payload, so a stale record cannot pass for its successor.
+    std::map<std::uint64_t, std::string> payloads;
+    const auto payload_of = [&](std::uint64_t number) { return payloads.at(number); };
     std::mt19937 random(5);
     base::Bytes old_counts;
     for (std::uint64_t step = 0; step < varve::test::scaled(300); ++step) {
       SCOPED_TRACE(step);
       const std::uint64_t count = std::min<std::uint64_t>(random() % 9, model.end - model.first);
       if (const auto choice = random() % 20; choice < 7 || model.end == count) {
-        ASSERT_TRUE(extend_log(*journal, 7));
-        model.end += 7;
+        std::vector<std::string> batch;
+        for (std::uint64_t i = 0; i < 7; ++i) {
+          payloads[model.end++] = batch.emplace_back(crash_payload(step * 7 + i));
+        }
+        ASSERT_TRUE(journal->append_all(spans_of(batch), true));
       } else if (choice < 12 || count == 0) {
         ASSERT_TRUE(journal->drop_before_number(model.first += count));
       } else if (choice < 14) {
@@ -64,7 +64,16 @@ TEST(ArenaOutbox, MatchesAModelWhileItsOptionsChange) {
         ASSERT_EQ(start.value(), reader->first().value());
         ASSERT_EQ(reader->read(last).error().reason, "stale-position");
       } else if (choice < 16) {
-        ASSERT_TRUE(journal->truncate_after((model.end -= count) - 1));
+        // The reader is in the middle of its read-ahead when the numbers are used again.
+        const std::uint64_t last = (model.end -= count) - 1;
+        for (std::uint64_t number = std::max(model.first + 3, last) - 3; number <= last; ++number) {
+          ASSERT_TRUE(reader->read_number(number));
+        }
+        ASSERT_TRUE(journal->truncate_after(last));
+        payloads[model.end++] = crash_payload(step * 7);
+        ASSERT_TRUE(append(*journal, payloads[last + 1]));
+        ASSERT_EQ(base::as_text(reader->read_number(last + 1).value()->payload),
+                  payloads[last + 1]);
       } else if (choice < 19) {
         journal.reset();
         const auto counts = files.get("/log/.varve-counts").value_or(base::Bytes());
@@ -79,12 +88,16 @@ TEST(ArenaOutbox, MatchesAModelWhileItsOptionsChange) {
       ASSERT_EQ(reader->read_number(model.end + 999).error().reason, "number-ahead");
       ASSERT_TRUE(model.first == 0 ||
                   reader->read_number(model.first - 1).error().reason == "number-dropped");
-      ASSERT_EQ(replayed_end(*reader, model.first), model.end);
-      ASSERT_EQ(
-          replayed_end(*LogReader::open(files, "/log").value(), (model.first + model.end) / 2),
-          model.end);
+      ASSERT_EQ(replayed_end(*reader, model.first, payload_of), model.end);
+      ASSERT_EQ(replayed_end(*LogReader::open(files, "/log").value(), (model.first + model.end) / 2,
+                             payload_of),
+                model.end);
       const auto view = open_view(files, "/log");
-      ASSERT_EQ(scan(*view).lines.size(), model.end - model.first);
+      std::vector<std::string> expected;
+      for (std::uint64_t number = model.first; number < model.end; ++number) {
+        expected.push_back(bytes_json(payload_of(number)));
+      }
+      ASSERT_EQ(payloads_of(scan(*view).lines), expected);
       ASSERT_EQ(view->info().value().records, model.end - model.first);
       ASSERT_EQ(verify(*view).words(Severity::warning), "");
     }

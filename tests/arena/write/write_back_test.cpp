@@ -152,6 +152,7 @@ TEST(ArenaWriteBack, ACleanOpenWritesNothing) {
   io::SimulatedFileSystem files;
   put_segment(files, three_frames());
   put(files, "/arena/.hms.lock", "pid=4242\n");
+  put(files, "/arena/.varve-reserve", zeros(256 << 10));
   io::FixedEnvironment environment;
   const std::uint64_t before = files.hash();
   {

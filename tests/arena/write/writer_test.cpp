@@ -200,8 +200,8 @@ TEST(ArenaWriter, ABatchIsOneWriteAndOneSync) {
   for (const io::Call& call : files.trace()) {
     calls += std::string(io::to_text(call.kind)) + " ";
   }
-  // The first write checks that nobody has replaced the file.
-  EXPECT_EQ(calls, "identity write sync ");
+  // The first append claims disk space, and checks that nobody has replaced the file.
+  EXPECT_EQ(calls.substr(calls.find("allocate")), "allocate identity write sync ");
   EXPECT_EQ(payloads_in(read_log(files, "/arena", k_version_3)), texts);
 }
 
@@ -341,6 +341,7 @@ TEST(ArenaWriter, AppendsGoOnWhereZerosAheadFindNoRoom) {
   put_bare_arena(files, k_small_growing);
   JournalOptions options = quiet_options();
   options.zero_ahead_bytes = 300;
+  options.reserve_bytes = 0;
   const auto journal = must_open(files, "/arena", k_small_growing, options);
   const auto full = [](io::CallKind kind) {
     return io::Fault{0, io::FaultKind::no_space, true, mask_of(kind)};

@@ -1,0 +1,436 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Consumers whose place the log keeps, through truncations, repairs, copies and crashes.
+#include <gmock/gmock.h>
+
+#include <random>
+
+#include "arena/log/consumer_file.hpp"
+#include "engine/salvage_in_place.hpp"
+#include "tests/arena/outbox_support.hpp"
+
+namespace varve::arena::test {
+namespace {
+
+using ::testing::HasSubstr;
+
+constexpr const char* k_mailer_place = "/log/consumers/mailer.place";
+
+Result<WriteReport> rewind_mailer(io::FileSystem& files, bool dry_run = false) {
+  WriteRequest request;
+  request.dry_run = dry_run;
+  request.options = {{"rewind-consumer", "mailer"}};
+  return format().recover(files, "/log", request);
+}
+
+// Equal records, so that no checksum can show that one has replaced another.
+Result<void> append_twins(Journal& journal, std::uint64_t count) {
+  return journal.append_all(spans_of(std::vector<std::string>(count, noise(100))), true);
+}
+
+// A standalone log of ten records, of which the consumer "mailer" has committed six.
+class ArenaPlace : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    ASSERT_TRUE(extend_log(*journal_, 10));
+    ASSERT_EQ(take(*mailer_, 6), (RecordNumbers{0, 6}));
+  }
+  std::string places() {
+    return open_view(files_, "/log")->info().value().detail.find("consumers")->text();
+  }
+  // The consumer, the writer and `verify` agree that it is stuck, and the command frees it.
+  void expect_rewind_needed(std::string_view why) {
+    const RecordNumbers before = journal_->numbers().value();
+    const auto refused = mailer_->read_batch(1);
+    ASSERT_FALSE(refused);
+    EXPECT_EQ(refused.error().reason, "consumer-place");
+    EXPECT_THAT(refused.error().message, HasSubstr(why));
+    EXPECT_THAT(refused.error().message,
+                HasSubstr("`varve recover --rewind-consumer=mailer /log`"));
+    EXPECT_EQ(take(*open_consumer(files_, "eager"), 100), before);
+    EXPECT_EQ(journal_->drop_consumed().value().obstacle.value().message, refused.error().message);
+    EXPECT_EQ(journal_->numbers().value(), before);
+    EXPECT_EQ(verify(files_, "/log").words(Severity::warning), "consumer-place");
+    EXPECT_THAT(places(), HasSubstr(why));
+    ASSERT_TRUE(rewind_mailer(files_, true));
+    EXPECT_FALSE(Consumer::open(files_, "/log", "mailer"));
+    ASSERT_TRUE(rewind_mailer(files_));
+    EXPECT_EQ(take(*mailer_, 100), before);
+    EXPECT_EQ(verify(files_, "/log").words(Severity::warning), "");
+  }
+
+  io::SimulatedFileSystem files_{
+      {.environment = nullptr, .record = false, .mount = io::Mount::local}};
+  std::unique_ptr<Journal> journal_ = open_standalone(files_).value();
+  std::unique_ptr<Consumer> mailer_ = open_consumer(files_, "mailer");
+};
+
+TEST_F(ArenaPlace, RepeatsWhatItHasNotCommitted) {
+  ASSERT_EQ(mailer_->read_batch(3).value().size(), 3U);
+  EXPECT_EQ(mailer_->read_batch(2).value().front().number, 6U);
+  EXPECT_EQ(mailer_->commit(8).error().reason, "commit");
+  EXPECT_EQ(mailer_->commit(5).error().reason, "commit");
+  ASSERT_TRUE(mailer_->commit(6));
+  EXPECT_EQ(Consumer::open(files_, "/log", "mailer").error().code, ErrorCode::locked);
+  EXPECT_EQ(rewind_mailer(files_).error().code, ErrorCode::locked);
+  mailer_.reset();
+  journal_.reset();
+  EXPECT_EQ(take(*open_consumer(files_, "mailer"), 100), (RecordNumbers{7, 10}));
+}
+
+TEST_F(ArenaPlace, NeedsAPlainNameAndABareLog) {
+  for (const std::string& name :
+       {std::string(), std::string("../x"), std::string("a.place"), std::string(65, 'a')}) {
+    EXPECT_EQ(Consumer::open(files_, "/log", name).error().reason, "consumer-name");
+  }
+  ASSERT_TRUE(create_store(files_, "/store"));
+  EXPECT_EQ(Consumer::open(files_, "/store", "mailer").error().reason, "not-bare");
+  EXPECT_EQ(Journal::open(files_, "/store", {.standalone = true}).error().reason, "not-bare");
+}
+
+TEST_F(ArenaPlace, TheSlowestDecidesWhatIsDropped) {
+  const auto audit = open_consumer(files_, "audit");
+  EXPECT_EQ(journal_->drop_consumed().value().dropped, 0U);
+  take(*audit, 2);
+  EXPECT_EQ(journal_->drop_consumed().value().dropped, 2U);
+  EXPECT_EQ(places(), R"({"audit":{"place":2,"lag":8},"mailer":{"place":6,"lag":4}})");
+  ASSERT_TRUE(audit->remove());
+  EXPECT_EQ(audit->read_batch(1).error().reason, "closed");
+  EXPECT_EQ(journal_->drop_consumed().value().dropped, 4U);
+  take(*mailer_, 2);
+  ASSERT_TRUE(mailer_->remove());
+  EXPECT_EQ(journal_->drop_consumed().value().dropped, 0U);
+  EXPECT_EQ(journal_->numbers().value(), (RecordNumbers{6, 10}));
+}
+
+TEST_F(ArenaPlace, AMessageCostsTwoSyncs) {
+  constexpr std::size_t k_messages = 1000;
+  take(*mailer_, 4);
+  journal_.reset();
+  journal_ = open_standalone(files_, 50'000).value();  // a default segment has 80 times as many
+  const std::string generation = journal_->end().generation;
+  const auto deliver = [&] {
+    for (std::size_t i = 0; i < k_messages; ++i) {
+      if (!append_twins(*journal_, 1) || mailer_->read_batch(1).value().size() != 1 ||
+          !mailer_->commit() || journal_->drop_consumed().value().dropped == 0) {
+        return false;
+      }
+    }
+    return true;
+  };
+  const std::size_t syncs = calls_of(files_, k_sync_calls, deliver);
+  EXPECT_GE(syncs, 2 * k_messages);
+  EXPECT_LE(syncs, 2 * k_messages + k_messages / 10);
+  EXPECT_NE(journal_->end().generation, generation);
+  ASSERT_TRUE(append_twins(*journal_, 1) && mailer_->read_batch(1));
+  EXPECT_EQ(calls_of(files_, io::k_all_calls, [&] { return mailer_->commit(); }), 2U);
+}
+
+TEST_F(ArenaPlace, WaitsForTheWritersSyncOnlyIfItMayWait) {
+  take(*mailer_, 4);
+  const auto own_syncs = [&](std::chrono::milliseconds wait) {
+    EXPECT_TRUE(append_twins(*journal_, 1) && mailer_->read_batch(1) && mailer_->commit());
+    EXPECT_TRUE(journal_->append_all(spans_of({"in flight"}), false));
+    int polls = 0;
+    files_.set_hook([&](const io::Call& call) {
+      if (call.kind == io::CallKind::read && call.path.ends_with("committed_end") && ++polls == 2) {
+        EXPECT_TRUE(journal_->sync());
+      }
+    });
+    const std::size_t syncs =
+        calls_of(files_, k_sync_calls, [&] { return mailer_->read_batch(1, wait)->size() == 1; });
+    files_.set_hook(nullptr);
+    EXPECT_TRUE(mailer_->commit());
+    return syncs;
+  };
+  EXPECT_EQ(own_syncs({}), 1U);
+  const std::chrono::seconds wait(5);  // a stalled machine may use up the patience once
+  EXPECT_EQ(std::min({own_syncs(wait), own_syncs(wait), own_syncs(wait)}), 0U);
+}
+
+TEST_F(ArenaPlace, FollowsTruncationsBetweenReadAndCommit) {
+  struct Modelled {
+    std::string name;
+    std::uint64_t odds = 1;  // against taking a step
+    std::uint64_t place = 0;
+    std::uint64_t read_end = 0;
+    std::unique_ptr<Consumer> handle = {};
+  };
+  std::array<Modelled, 2> consumers{{{"busy", 1}, {"sleepy", 12}}};
+  ASSERT_TRUE(mailer_->remove() && journal_->restart_at(0));
+  for (Modelled& one : consumers) {
+    one.handle = open_consumer(files_, one.name);
+  }
+  RecordNumbers log;
+  std::mt19937 random(3);
+  for (std::uint64_t step = 0; step < varve::test::scaled(600); ++step) {
+    SCOPED_TRACE(step);
+    const std::uint64_t kept = log.end - std::min<std::uint64_t>(random() % 4, log.end - log.first);
+    if (const auto choice = random() % 10; choice < 4 || kept == 0) {
+      ASSERT_TRUE(append_twins(*journal_, 5));
+      log.end += 5;
+    } else if (choice < 8) {
+      ASSERT_TRUE(journal_->truncate_after((log.end = kept) - 1));
+    } else if (choice < 9) {
+      ASSERT_FALSE(journal_->drop_consumed().value().obstacle);
+      log.first = std::min(consumers[0].place, consumers[1].place);
+    } else {
+      journal_.reset();
+      journal_ = open_standalone(files_).value();
+    }
+    ASSERT_EQ(journal_->numbers().value(), log);
+    for (Modelled& one : consumers) {
+      one.place = std::min(one.place, log.end);
+      one.read_end = std::min(one.read_end, log.end);
+      if (random() % one.odds != 0) {
+        continue;
+      }
+      ASSERT_TRUE(one.handle->commit());
+      one.place = one.read_end;
+      if (random() % 5 == 0) {
+        one.handle.reset();
+        one.handle = open_consumer(files_, one.name);
+      }
+      const auto batch = one.handle->read_batch(100);
+      ASSERT_TRUE(batch) << batch.error().text();
+      ASSERT_EQ(one.handle->place(), one.place) << one.name;
+      ASSERT_EQ(batch->empty(), one.place == log.end);
+      one.read_end += batch->size();
+    }
+  }
+}
+
+TEST_F(ArenaPlace, SleepsThroughMoreTruncationsThanANameLists) {
+  for (std::uint64_t last = 3; last < 12; ++last) {
+    ASSERT_TRUE(journal_->truncate_after(last) && append_twins(*journal_, 3));
+  }
+  EXPECT_EQ(take(*mailer_, 100), (RecordNumbers{4, 15}));
+}
+
+TEST_F(ArenaPlace, ARecoveryLowersAPlaceThatIsSavedAfterIt) {
+  ASSERT_TRUE(journal_->restart_at(6) && append_twins(*journal_, 6));
+  const std::string segment = "/log/" + journal_->end().generation + "/seg_0.bin";
+  ASSERT_EQ(mailer_->read_batch(100).value().size(), 6U);
+  journal_.reset();
+  ASSERT_TRUE(files_.set_size(segment, 2 * (100 + k_header_bytes) + 50));
+  ASSERT_TRUE(files_.erase(io::split_path(segment).parent + "/committed_end"));
+  WriteRequest request;
+  for (const bool dry_run : {true, false}) {
+    request.dry_run = dry_run;
+    EXPECT_EQ(format().recover(files_, "/log", request).value().actions.at(0).what,
+              "limit the place to record 8");
+  }
+  journal_ = open_standalone(files_).value();
+  ASSERT_TRUE(append_twins(*journal_, 6) && mailer_->commit());
+  EXPECT_EQ(journal_->drop_consumed().value().dropped, 2U);
+  EXPECT_EQ(take(*mailer_, 100), (RecordNumbers{8, 14}));
+  EXPECT_EQ(journal_->drop_consumed().value().dropped, 6U);
+}
+
+TEST_F(ArenaPlace, ARestartSkipsNothingSilently) {
+  take(*mailer_, 4);
+  ASSERT_TRUE(journal_->restart_at(500) && extend_log(*journal_, 3));
+  EXPECT_EQ(take(*mailer_, 2), (RecordNumbers{500, 502}));
+  ASSERT_TRUE(journal_->restart_at(900) && extend_log(*journal_, 3));
+  expect_rewind_needed("records before 503 were removed");
+}
+
+TEST_F(ArenaPlace, IsToldOfADropPastItsPlace) {
+  ASSERT_TRUE(journal_->drop_before_number(6));
+  ASSERT_EQ(take(*mailer_, 1), (RecordNumbers{6, 7}));
+  ASSERT_TRUE(journal_->drop_before_number(8));
+  expect_rewind_needed("records before 8 were removed");
+}
+
+TEST_F(ArenaPlace, AMissingOrShortenedPlaceKeepsAllRecords) {
+  ASSERT_TRUE(files_.erase(k_mailer_place));
+  expect_rewind_needed("missing or corrupt");
+  ASSERT_TRUE(files_.set_size(k_mailer_place, 1030));
+  ASSERT_TRUE(files_.erase("/log/consumers/eager.registered") &&
+              files_.erase("/log/consumers/eager.place"));
+  expect_rewind_needed("missing or corrupt");
+}
+
+TEST_F(ArenaPlace, AnUnreadablePlaceKeepsAllRecords) {
+  ASSERT_TRUE(files_.make_unreadable(k_mailer_place, 0));
+  EXPECT_EQ(journal_->truncate_after(2).error().reason, "consumer-place");
+  expect_rewind_needed("Input/output error");
+}
+
+TEST_F(ArenaPlace, NoFlippedBitMakesItSkip) {
+  take(*mailer_, 1);
+  mailer_.reset();
+  const std::string intact = text_of_file(files_, k_mailer_place);
+  std::set<std::string> outcomes;
+  for (std::size_t at = 0; at < 1024 + 52; at += at % 512 < 52 ? 1 : 460) {
+    std::string damaged = intact;
+    damaged[at] ^= 4;
+    put(files_, k_mailer_place, damaged);
+    EXPECT_EQ(verify(files_, "/log").words(Severity::warning),
+              at % 512 < 52 ? "consumer-place" : "");
+    const auto opened = Consumer::open(files_, "/log", "mailer");
+    outcomes.insert(opened ? std::to_string((*opened)->place()) : opened.error().reason);
+  }
+  EXPECT_EQ(outcomes, (std::set<std::string>{"6", "7", "consumer-place"}));
+}
+
+TEST_F(ArenaPlace, APlaceOfAnotherLogKeepsAllRecords) {
+  const std::string foreign = text_of_file(files_, k_mailer_place);
+  for (const std::uint64_t records : {3U, 8U}) {
+    journal_.reset();
+    ASSERT_TRUE(files_.erase("/log"));
+    ASSERT_TRUE(append_twins(*open_standalone(files_).value(), records));
+    open_consumer(files_, "mailer");
+    put(files_, k_mailer_place, foreign);
+    EXPECT_EQ(Consumer::open(files_, "/log", "mailer").error().reason, "consumer-place");
+    journal_ = open_standalone(files_).value();
+    ASSERT_TRUE(extend_log(*journal_, 5));  // with 3 records, these are the consumer's old ones
+    expect_rewind_needed("another history");
+  }
+}
+
+TEST_F(ArenaPlace, SkipsDamageOnRequestAndContinuesAfterASalvage) {
+  ASSERT_TRUE(extend_log(*journal_, 60));
+  const LogFrame seventh = read_log(files_, "/log", *geometry_of(3)).at(7);
+  ASSERT_TRUE(files_.rot("/log/seg_0.bin", seventh.place.offset + 30, base::as_bytes("rot")));
+  EXPECT_EQ(take(*mailer_, 1), (RecordNumbers{6, 7}));
+  EXPECT_EQ(mailer_->read_batch(1).error().code, ErrorCode::damaged);
+  EXPECT_EQ(mailer_->skip_damage().value(), (RecordNumbers{7, 8}));
+  EXPECT_EQ(journal_->drop_consumed().value().dropped, 0U);  // nothing verifies that place
+  EXPECT_EQ(take(*mailer_, 2), (RecordNumbers{8, 10}));
+  EXPECT_EQ(journal_->drop_consumed().value().dropped, 10U);
+
+  ASSERT_TRUE(files_.rot("/log/seg_1.bin", 30, base::as_bytes("rot")));
+  journal_.reset();
+  FindingList findings;
+  EXPECT_EQ(model::salvage_in_place(format(), files_, "/log", {}, findings).error().code,
+            ErrorCode::locked);
+  mailer_.reset();
+  ASSERT_TRUE(model::salvage_in_place(format(), files_, "/log", {}, findings));
+  journal_ = Journal::open(files_, "/log").value();
+  EXPECT_EQ(journal_->drop_consumed().value().dropped, 0U);
+  mailer_ = open_consumer(files_, "mailer");
+  const auto batch = mailer_->read_batch(1).value();
+  EXPECT_EQ(batch.front().number, journal_->numbers().value().first);
+  EXPECT_EQ(base::as_text(batch.front().payload), crash_payload(10));
+}
+
+TEST_F(ArenaPlace, ContinuesInABackupOfABusyOutbox) {
+  for (int moment = 0; moment < 160; moment += varve::test::small_run() ? 17 : 3) {
+    SCOPED_TRACE(moment);
+    const std::uint64_t place = mailer_->place();
+    int calls = 0;
+    files_.set_hook([&](const io::Call&) {
+      if (calls++ == moment) {
+        EXPECT_TRUE(extend_log(*journal_, 3));
+        take(*mailer_, 100);
+        EXPECT_TRUE(journal_->drop_consumed());
+      }
+    });
+    const auto copied = format().backup(files_, "/log", "/copy", {});
+    files_.set_hook(nullptr);
+    ASSERT_TRUE(copied) << copied.error().text();
+    const RecordNumbers numbers = Journal::open(files_, "/copy/log").value()->numbers().value();
+    const auto restored = Consumer::open(files_, "/copy/log", "mailer");
+    ASSERT_TRUE(restored) << restored.error().text();
+    EXPECT_GE((*restored)->place(), place);
+    EXPECT_LE((*restored)->place(), numbers.end);
+    ASSERT_TRUE(files_.erase("/copy"));
+  }
+}
+
+// Runs `change` on the log of the fixture. Afterwards the consumer must be at one of `places`; once
+// the change has acknowledged N steps, at one from the Nth on. "stuck" stands for its error.
+void expect_places(const std::string& operation, const io::SimulatedFileSystem& before,
+                   const auto& change, const std::vector<std::string>& places) {
+  const auto check = [&](io::SimulatedFileSystem& files, const Claim& claim) -> std::string {
+    const auto journal = open_standalone(files);
+    if (!journal || !append_twins(**journal, 6) || !(*journal)->drop_consumed()) {
+      return "the writer is stuck";
+    }
+    const auto consumer = Consumer::open(files, "/log", "mailer");
+    const std::string found =
+        consumer ? std::to_string((*consumer)->place()) +
+                       (claim.owed() == 0 && (*journal)->numbers()->end == 16 ? " of all" : "")
+                 : consumer.error().reason;
+    const bool is_allowed = std::ranges::count(std::span(places).subspan(claim.owed()), found) != 0;
+    return is_allowed ? (consumer ? verify(files, "/log").words(Severity::warning) : "") : found;
+  };
+  const std::string writer = "arena: consumers of a log";
+  const CrashOutcome crashes = every_crash(before.image(), change, check, crash_options());
+  EXPECT_EQ(crashes.problems, 0U) << crashes.first_problem;
+  EXPECT_GT(crashes.report.states, 3U);
+  CallOptions failing = call_options();
+  failing.calls = io::k_changing_calls;
+  const CallOutcome calls = every_call(before.image(), change, check, failing);
+  EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
+  EXPECT_TRUE(varve::test::publish_row(writer, operation, crashes));
+  EXPECT_TRUE(varve::test::publish_row(writer, operation, calls));
+}
+
+using ArenaPlaceCrashes = ArenaPlace;
+
+TEST_F(ArenaPlaceCrashes, WhileItIsCreatedAndCommitsAndTheWriterDrops) {
+  ASSERT_TRUE(mailer_->remove());
+  const auto change = [](io::SimulatedFileSystem& files, Promises& promises) {
+    const auto journal = open_standalone(files);
+    const auto consumer = Consumer::open(files, "/log", "mailer");
+    for (std::uint64_t step = 1; step <= 3; ++step) {
+      if (!journal || !consumer || !(*consumer)->read_batch(2) || !(*consumer)->commit()) {
+        return;
+      }
+      promises.acknowledge(step + 1);
+      std::ignore = (*journal)->drop_consumed();
+    }
+  };
+  expect_places("create, commit and drop", files_, change, {"0 of all", "2 of all", "2", "4", "6"});
+}
+
+TEST_F(ArenaPlaceCrashes, WhileTheLogIsTruncatedBelowIt) {
+  ASSERT_TRUE(journal_->truncate_after(8) && extend_log(*journal_, 1));
+  const auto change = [](io::SimulatedFileSystem& files, Promises& promises) {
+    if (const auto journal = open_standalone(files); journal && (*journal)->truncate_after(3)) {
+      promises.acknowledge(1);
+      std::ignore = Consumer::open(files, "/log", "mailer");
+    }
+  };
+  expect_places("truncate below a place", files_, change, {"6 of all", "4"});
+}
+
+TEST_F(ArenaPlaceCrashes, WhileARecoveryCutsTheLogBelowIt) {
+  const std::uint64_t fifth = read_log(files_, "/log", *geometry_of(3)).at(4).place.offset;
+  ASSERT_TRUE(files_.set_size("/log/seg_0.bin", fifth + 30) && files_.erase("/log/committed_end"));
+  const auto change = [](io::SimulatedFileSystem& files, Promises&) {
+    std::ignore = open_standalone(files);
+  };
+  expect_places("recover below a place", files_, change, {"4"});
+}
+
+TEST_F(ArenaPlaceCrashes, WhileItIsRewound) {
+  ASSERT_TRUE(files_.rot(k_mailer_place, 1024, base::as_bytes("rot")));
+  const auto change = [](io::SimulatedFileSystem& files, Promises& promises) {
+    if (rewind_mailer(files)) {
+      promises.acknowledge(2);
+    }
+  };
+  expect_places("rewind", files_, change, {"consumer-place", "0 of all", "0"});
+}
+
+TEST_F(ArenaPlace, ADropThatIsAskedForIsDurableAfterAnUnsyncedOne) {
+  const auto change = [](io::SimulatedFileSystem& running, Promises& promises) {
+    const auto journal = open_standalone(running).value();
+    ASSERT_TRUE(journal->drop_before_number(2));
+    promises.acknowledge(2);
+    ASSERT_TRUE(journal->drop_consumed() && journal->drop_before_number(6));
+    promises.acknowledge(6);
+    take(*open_consumer(running, "mailer"), 1);
+    ASSERT_TRUE(journal->drop_consumed() && journal->truncate_after(8));
+  };
+  const auto check = [](io::SimulatedFileSystem& crashed, const Claim& claim) -> std::string {
+    return map_store(crashed, "/log").value().first_number() < claim.owed() ? "back again" : "";
+  };
+  const CrashOutcome crashes = every_crash(files_.image(), change, check, crash_options());
+  EXPECT_EQ(crashes.problems, 0U) << crashes.first_problem;
+}
+
+}  // namespace
+}  // namespace varve::arena::test

@@ -46,6 +46,15 @@ class Examples(unittest.TestCase):
         example("kladde_document", self.store, "remove", "3", code=64)
         self.verify()
 
+    def test_outbox(self):
+        example("arena_outbox", self.store, "send", text="a\nb\n")
+        self.assertEqual(example("arena_outbox", self.store, "deliver", "mail"), "a\nb\n")
+        example("arena_outbox", self.store, "send", text="c\n")
+        for name in ("mail", "audit"):  # the second one came after the drop
+            self.assertEqual(example("arena_outbox", self.store, "deliver", name), "c\n")
+        self.assertEqual(example("arena_outbox", self.store, "deliver", "mail"), "")
+        self.verify()
+
     def test_archiver(self):
         lines = [f"did:plc:{n} org.example.post k{n} text {n} {'x' * n}\n" for n in range(300)]
         out = example("jss_archiver", self.store, text="".join(lines[:250]))

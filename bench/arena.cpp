@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "bench/arena_consumer.hpp"
 #include "bench/arena_logs.hpp"
 #include "bench/arena_outbox.hpp"
 #include "bench/arena_peers.hpp"
@@ -199,6 +200,8 @@ int main(int argc, char** argv) {
   bench::outbox(runner, directory, 1, 0);
   bench::outbox(runner, directory, 100, 0);
   bench::outbox(runner, directory, 100, 100'000);
+  bench::outbox_with_consumer(runner, directory, 1);
+  bench::outbox_with_consumer(runner, directory, 100);
   bench::long_log(runner, directory, "100 MB", 100'000'000);
   if (!runner.quick()) {
     bench::long_log(runner, directory, "2 GB", 2'000'000'000);

@@ -17,6 +17,8 @@
 namespace varve::bench {
 
 inline constexpr std::size_t k_outbox_record_bytes = 100;
+// Between two attempts of a peer that waits for another process; the log's first pause is the same.
+inline constexpr std::chrono::microseconds k_outbox_pause{100};
 
 // It does not compress, so all contenders store the same bytes.
 inline std::string outbox_record() {
@@ -87,6 +89,17 @@ class LmdbOutbox {
       return found != 0 ? found : std::memcmp(value.mv_data, record_.data(), record_.size());
     });
   }
+  bool read_if_present(std::uint64_t first, std::uint64_t end) {
+    MDB_txn* const transaction = begin(MDB_RDONLY);
+    MDB_val key{sizeof first, &first};
+    MDB_val value{};
+    const bool is_present = mdb_get(transaction, table_, &key, &value) == 0;
+    mdb_txn_abort(transaction);
+    if (is_present) {
+      read(first, end);
+    }
+    return is_present;
+  }
   void drop(std::uint64_t first, std::uint64_t end) {
     each(0, first, end, [this](MDB_txn* transaction, MDB_val* key) {
       return mdb_del(transaction, table_, key, nullptr);
@@ -117,10 +130,15 @@ class LmdbOutbox {
 class SqliteOutbox {
  public:
   explicit SqliteOutbox(const std::string& path) {
+    const auto pause = [](void*, int) {  // SQLite's own handler would sleep for milliseconds
+      std::this_thread::sleep_for(k_outbox_pause);
+      return 1;
+    };
     must(sqlite3_open(path.c_str(), &db_) == SQLITE_OK &&
+             sqlite3_busy_handler(db_, pause, nullptr) == SQLITE_OK &&
              sqlite3_exec(db_,
-                          "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; CREATE TABLE v(id "
-                          "INTEGER PRIMARY KEY, bytes BLOB)",
+                          "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; CREATE TABLE IF NOT "
+                          "EXISTS v(id INTEGER PRIMARY KEY, bytes BLOB)",
                           nullptr, nullptr, nullptr) == SQLITE_OK,
          "sqlite3_open");
     constexpr std::array k_texts{"BEGIN IMMEDIATE", "INSERT INTO v VALUES(?, ?)", "COMMIT",
@@ -146,9 +164,10 @@ class SqliteOutbox {
     }
     run(k_commit);
   }
-  void read(std::uint64_t first, std::uint64_t end) {
-    must(run(k_select, end) == end - first, "read");
+  bool read_if_present(std::uint64_t first, std::uint64_t end) {
+    return run(k_select, end) == end - first;
   }
+  void read(std::uint64_t first, std::uint64_t end) { must(read_if_present(first, end), "read"); }
   void drop(std::uint64_t, std::uint64_t end) { run(k_delete, end); }
 
  private:

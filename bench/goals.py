@@ -41,6 +41,9 @@ RATIOS = [
     ("arena: append, synced each, beside append + `fdatasync`", 1.5,
      ARENA_SYNCED, "arena", "pwrite + fdatasync"),
     ("arena: the same beside SQLite's WAL", 1, ARENA_SYNCED, "arena", "SQLite, WAL"),
+    *((f"arena: an outbox with a consumer process, batches of {batch}, compared with {peer}", 1,
+       ("arena", "outbox with a consumer process", f"batches of {batch}"), "log, standalone", peer)
+      for batch in (1, 100) for peer in ("SQLite, WAL", "LMDB")),
     ("arena: opening after a crash, a million records, beside LevelDB", 1,
      ARENA_OPEN, "arena, to append", "LevelDB"),
     ("arena: read at a position, 100,000 records, compared with `pread`", 0.33,

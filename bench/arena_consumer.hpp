@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// An outbox whose consumer is another process, compared with LMDB and SQLite. In all three, each
+// batch is durable when it is appended, and the consumer durably notes each batch that it has
+// taken. Include this in one source only, since it replaces fsync and fdatasync in order to count
+// them.
+#pragma once
+
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <csignal>
+
+#include "bench/arena_outbox.hpp"
+#include "varve/arena_consumer.hpp"
+
+namespace varve::bench {
+inline std::atomic<std::uint64_t> g_syncs = 0;  // of this process, by any library
+}  // namespace varve::bench
+
+// NOLINTBEGIN(misc-definitions-in-headers,readability-inconsistent-declaration-parameter-name)
+extern "C" int fsync(int descriptor) {
+  ++varve::bench::g_syncs;
+  return static_cast<int>(::syscall(SYS_fsync, descriptor));
+}
+extern "C" int fdatasync(int descriptor) {
+  ++varve::bench::g_syncs;
+  return static_cast<int>(::syscall(SYS_fdatasync, descriptor));
+}
+// NOLINTEND(misc-definitions-in-headers,readability-inconsistent-declaration-parameter-name)
+
+namespace varve::bench {
+
+class StandaloneOutbox {
+ public:
+  explicit StandaloneOutbox(const std::string& path)
+      : journal_(arena::Journal::open_or_create(io::posix_file_system(), path, {.standalone = true})
+                     .value()) {}
+
+  void append(std::uint64_t first, std::uint64_t end) {
+    const std::vector<base::ByteSpan> records(end - first, base::as_bytes(record_));
+    must(journal_->append_numbered(records, arena::Durability::synced) == first, "append");
+    if (++appends_ % k_appends_per_drop == 0) {
+      const auto dropped = journal_->drop_consumed();
+      must(dropped && !dropped->obstacle, "drop_consumed");
+    }
+  }
+
+ private:
+  static constexpr std::uint64_t k_appends_per_drop = 20;
+  std::unique_ptr<arena::Journal> journal_;
+  std::string record_ = outbox_record();
+  std::uint64_t appends_ = 0;
+};
+
+// Both kinds of consumer wait for up to `limit` records from `first` on, and return their count.
+class LogConsumer {
+ public:
+  explicit LogConsumer(const std::string& path)
+      : consumer_(arena::Consumer::open(io::posix_file_system(), path, "bench").value()) {}
+
+  std::uint64_t take(std::uint64_t first, std::uint64_t limit) {
+    const auto batch = consumer_->read_batch(limit, std::chrono::minutes(1));
+    must(batch && !batch->empty() && batch->front().number == first && consumer_->commit(), "take");
+    return batch->size();
+  }
+
+ private:
+  std::unique_ptr<arena::Consumer> consumer_;
+};
+
+// Deletes what it has read, which notes its place and frees the space in one transaction.
+template <class Store>
+class TableConsumer {
+ public:
+  explicit TableConsumer(const std::string& path) : store_(path) {}
+
+  std::uint64_t take(std::uint64_t first, std::uint64_t limit) {
+    while (!store_.read_if_present(first, first + limit)) {
+      std::this_thread::sleep_for(k_outbox_pause);
+    }
+    store_.drop(first, first + limit);
+    return limit;
+  }
+
+ private:
+  Store store_;
+};
+
+// The writer in this process, and the consumer in a child that sleeps between two runs.
+template <class Writer, class Taker>
+class TwoProcesses {
+ public:
+  TwoProcesses(const std::string& path, std::uint64_t batch) : batch_(batch) {
+    std::array<int, 2> ends{};
+    must(::socketpair(AF_UNIX, SOCK_SEQPACKET, 0, ends.data()) == 0, "socketpair");
+    child_ = ::fork();  // first, since no peer may be opened before a fork and used after it
+    must(child_ >= 0, "fork");
+    socket_ = ends[child_ == 0 ? 1 : 0];
+    ::close(ends[child_ == 0 ? 0 : 1]);
+    if (child_ == 0) {
+      consume(path);
+    }
+    writer_.emplace(path);
+  }
+  ~TwoProcesses() {
+    send(0);
+    ::waitpid(child_, nullptr, 0);
+    ::close(socket_);
+  }
+  TwoProcesses(const TwoProcesses&) = delete;
+  TwoProcesses& operator=(const TwoProcesses&) = delete;
+
+  // Returns once the consumer has noted the last record.
+  void deliver(std::uint64_t batches) {
+    const std::uint64_t syncs_before = g_syncs;
+    const std::uint64_t end = end_ + batches * batch_;
+    send(end);
+    for (; end_ < end; end_ += batch_) {
+      writer_->append(end_, end_ + batch_);
+    }
+    syncs_ += receive() + (g_syncs - syncs_before);
+  }
+  double syncs_per_record() const {
+    return static_cast<double>(syncs_) / static_cast<double>(end_);
+  }
+
+ private:
+  [[noreturn]] void consume(const std::string& path) {
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    std::optional<Taker> taker;
+    for (std::uint64_t end = receive(); end != 0; end = receive()) {
+      if (!taker) {
+        taker.emplace(path);
+      }
+      g_syncs = 0;
+      while (end_ < end) {
+        end_ += taker->take(end_, std::min(batch_, end - end_));
+      }
+      send(g_syncs);
+    }
+    ::_exit(0);
+  }
+  void send(std::uint64_t value) const {
+    must(::write(socket_, &value, sizeof value) == sizeof value, "write");
+  }
+  std::uint64_t receive() const {
+    std::uint64_t value = 0;
+    must(::read(socket_, &value, sizeof value) == sizeof value, "the other process");
+    return value;
+  }
+
+  std::uint64_t batch_;
+  pid_t child_ = 0;
+  int socket_ = -1;
+  std::optional<Writer> writer_;
+  std::uint64_t end_ = 0;
+  std::uint64_t syncs_ = 0;
+};
+
+inline void outbox_with_consumer(Runner& runner, const std::string& directory,
+                                 std::uint64_t batch) {
+  // With batches of 100, each run fills and removes a segment, and includes SQLite's checkpoints.
+  const std::uint64_t batches = runner.quick() ? 40 : 400;
+  const Measurement measurement{fmt::format("outbox with a consumer process, batches of {}", batch),
+                                "records", batches * batch};
+  if (!runner.wants(measurement.name)) {
+    return;
+  }
+  const std::string path = fmt::format("{}/consumed-{}-", directory, batch);
+  TwoProcesses<SqliteOutbox, TableConsumer<SqliteOutbox>> sqlite(path + "sqlite", batch);
+  TwoProcesses<LmdbOutbox, TableConsumer<LmdbOutbox>> lmdb(path + "lmdb", batch);
+  TwoProcesses<StandaloneOutbox, LogConsumer> log(path + "log", batch);
+  runner.compare(measurement, {{"SQLite, WAL", k_limit, [&] { sqlite.deliver(batches); }},
+                               {"LMDB", k_peer, [&] { lmdb.deliver(batches); }},
+                               {"log, standalone", k_ours, [&] { log.deliver(batches); }}});
+  const std::string unit = "syncs per record";
+  runner.note(measurement.name + ": SQLite", sqlite.syncs_per_record(), unit);
+  runner.note(measurement.name + ": LMDB, not counting its O_DSYNC write after each",
+              lmdb.syncs_per_record(), unit);
+  runner.note(measurement.name + ": log", log.syncs_per_record(), unit);
+}
+
+}  // namespace varve::bench

@@ -217,11 +217,19 @@ Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinit
   }
   const std::uint64_t now = engine_.now_ms();
   auto start_at = start.delay_ms ? now + *start.delay_ms : definition.start_at_ms;
-  if (!start_at && start.at_once && definition.every_ms != 0) {
-    // Neither a change of the job's options nor a brief cancellation is a reason for an extra run.
+  if (!start_at && definition.every_ms != 0) {
+    // A change of the job's options neither restarts the interval nor causes an extra run. Where
+    // an interval begins with a run, no other change or brief cancellation causes one either.
     const bool same_period =
         old != entries_.end() && old->second.definition.every_ms == definition.every_ms;
-    start_at = same_period && (is_active || stored(id).next_at > now) ? stored(id).next_at : now;
+    const bool same_rule = same_period && old->second.definition.overlap == definition.overlap &&
+                           old->second.definition.catch_up == definition.catch_up;
+    if (start.at_once ? same_period && (is_active || stored(id).next_at > now)
+                      : same_rule && is_active) {
+      start_at = stored(id).next_at;
+    } else if (start.at_once) {
+      start_at = now;
+    }
   }
   const auto first = entry.rule->first(now, start_at);
   if (!first) {

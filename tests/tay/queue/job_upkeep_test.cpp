@@ -180,6 +180,15 @@ TEST_F(Upkeep, TheFirstStartOfAnExistingScheduleCounts) {
   EXPECT_EQ(store->schedule("s", rule).value().next_at_ms, rule.start_at_ms);
 }
 
+TEST_F(Upkeep, AnEditedOptionKeepsTheInterval) {
+  open();
+  ScheduleDefinition rule = each_minute();
+  const std::uint64_t due = store->schedule("s", rule).value().next_at_ms;
+  jobs_after(k_minute_ns / 2);
+  ++rule.job.timeout_ms;
+  EXPECT_EQ(store->schedule("s", rule).value().next_at_ms, due);
+}
+
 TEST_F(Upkeep, AJobMadeUnderAWrongClockLeavesTheEarlierDueTimesToRun) {
   open();
   ASSERT_TRUE(store->schedule("s", each_minute()));

@@ -56,6 +56,19 @@ class Deploy(Served):
         self.assertIsNotNone(daily("new")["last_at"])
         self.assertIn("of 10", self.job("show", self.job("add", "--worker", "w").strip()))
 
+    def test_create_makes_a_store_once_and_serves_it_as_a_worker_would(self) -> None:
+        self.stop()
+        self.store += "-new"
+        self.job("serve", "--socket", self.socket, code=66)
+        self.server = self.serve("--create")
+        client = Peer(self)
+        for queue in "aab":
+            client.ask("enqueue", task="w", options={"queue": queue})
+        self.restart("--create", "--drain", "0")
+        worker = Peer(self, 3, ["w"])
+        self.assertEqual([worker.receive()["queue"] for _ in range(3)], list("aba"))
+        self.assertRegex(self.varve("info", "--json", self.store), r"retention[^,]*\b168\b")
+
     def test_a_stopping_server_awaits_its_runs_and_its_successor_awaits_it(self) -> None:
         client, worker = self.restart("--metrics", "127.0.0.1:0"), Peer(self, 2, ["w"])
         address = until(lambda: re.search(r"127.0.0.1:\d+", self.log.read_text()))[0]

@@ -56,17 +56,28 @@ class ServerSignals {
   io::RangeLocks locks_;
 };
 
+Result<std::unique_ptr<JobStore>> open_or_create_v2(io::FileSystem& files, const std::string& path,
+                                                    JobStoreOptions options) {
+  options.format_version = 2;
+  if (!files.identity_of(io::join(path, std::string(k_current_name))) &&
+      !files.identity_of(io::join(path, std::string(k_store_name)))) {
+    options.retention = options.retention.value_or(k_created_retention);
+  }
+  return JobStore::open_or_create(files, path, options);
+}
+
 // Null if a temporary server is not needed after all.
 Result<std::unique_ptr<JobStore>> take_store_over(io::FileSystem& files, const std::string& path,
                                                   const model::JobService& service,
-                                                  const JobStoreOptions& options,
+                                                  const JobStoreOptions& options, bool creates,
                                                   ServerSignals& signals) {
   // A `job add` may hold the lock for a moment, and the previous server until its jobs have ended.
   LockWait wait(files, path, k_draining_signal, std::chrono::days(1));
   // The signals are renewed, because the other owner may have replaced the directory by a salvage.
   for (;; signals = ServerSignals(files, path, service.rank)) {
     if (service.rank == ServerRank::permanent) {
-      auto store = JobStore::open(files, path, options);
+      auto store =
+          creates ? open_or_create_v2(files, path, options) : JobStore::open(files, path, options);
       if (store || store.error().reason != reasons::k_store_busy || service.stop() ||
           !wait.again()) {
         return store;
@@ -75,13 +86,7 @@ Result<std::unique_ptr<JobStore>> take_store_over(io::FileSystem& files, const s
     }
     if (!signals.must_yield()) {
       signals.announce_exit();  // so that a permanent server waits for this one
-      JobStoreOptions creating = options;
-      creating.format_version = 2;
-      if (!files.identity_of(io::join(path, std::string(k_current_name))) &&
-          !files.identity_of(io::join(path, std::string(k_store_name)))) {
-        creating.retention = options.retention.value_or(k_created_retention);
-      }
-      auto store = JobStore::open_or_create(files, path, creating);
+      auto store = open_or_create_v2(files, path, options);
       if (store || store.error().code != ErrorCode::locked) {
         return store;
       }
@@ -179,10 +184,11 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
   options.crash_counts_as_attempt = service.crash_counts_as_attempt;
   options.salvage_torn_tail = service.salvage_torn_tail;
   VARVE_ASSIGN(options.retention, requested_retention(request.options));
+  const bool creates = request.options.contains("create");
   ServerSignals waiting(files, path, service.rank);
-  VARVE_ASSIGN(const auto store,
-               with_torn_tail_remedy(take_store_over(files, path, service, options, waiting),
-                                     "leave out --no-salvage"));
+  VARVE_ASSIGN(const auto store, with_torn_tail_remedy(take_store_over(files, path, service,
+                                                                       options, creates, waiting),
+                                                       "leave out --no-salvage"));
   if (!store) {
     return {};
   }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <array>
+#include <cerrno>
 #include <optional>
 #include <ranges>
 
@@ -245,10 +246,14 @@ Result<model::JobChange> job_change(const Session& session) {
   return out;
 }
 
-// A temporary server creates its store, so there may be no format to detect.
+// There is no format to detect if a server is to create the store, or if the store is another
+// user's, whose server may still admit this one.
 Result<Target> job_target(Session& session, const std::string& path) {
+  const auto root = session.context().files.open_directory(path);
+  const bool is_unseen = session.has("temporary") || session.has("create") ||
+                         (!root && root.error().system_errno == EACCES);
   for (const Format* format : session.context().formats) {
-    if (session.has("temporary") && format->descriptor().job_queue != nullptr) {
+    if (is_unseen && format->descriptor().job_queue != nullptr) {
       return target_of(session, *format, path);
     }
   }
@@ -341,7 +346,10 @@ const Registration k_job({
                  {"job schedules jobs", "show when each schedule runs next"},
                  {"job unschedule jobs ID", "end a schedule"}},
     .options =
-        {{"socket", "PATH", "serve: the socket (default: where tay-client looks for it)"},
+        {{"create", "",
+          "serve: as for varve.tasks, create a missing store (with a retention of 7d by default), "
+          "and imply --fair-queues and --isolate-crashes"},
+         {"socket", "PATH", "serve: the socket (default: where tay-client looks for it)"},
          {"socket-mode", "MODE", "serve: 600 (the default), or 660 to admit the group", 0, false,
           "600 660"},
          {"crash-counts-as-attempt", "",

@@ -79,8 +79,8 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
   service.crash_counts_as_attempt = session.has("crash-counts-as-attempt");
   service.salvage_torn_tail = !session.has("no-salvage");
   service.legacy_defaults = session.has("legacy-defaults");
-  service.fair_queues = session.has("fair-queues");
-  service.isolate_crashes = session.has("isolate-crashes");
+  service.fair_queues = session.has("fair-queues") || session.has("create");
+  service.isolate_crashes = session.has("isolate-crashes") || session.has("create");
   service.cancel_replaced_schedules = session.has("cancel-replaced-schedules");
   if (session.has("drain")) {
     VARVE_ASSIGN(service.drain, parse_duration("drain", session.arguments().value("drain")));
@@ -154,8 +154,11 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
   service.stop = [temporary] {
     return SignalGuard::pending() != 0 || (temporary && has_stdin_ended());
   };
-  VARVE_TRY(queue.serve_jobs(session.context().files, target.path, service,
-                             write_request(session, target)));
+  WriteRequest request = write_request(session, target);
+  if (session.has("create")) {
+    request.options.emplace("create", "");
+  }
+  VARVE_TRY(queue.serve_jobs(session.context().files, target.path, service, request));
   return k_done;
 }
 

@@ -69,7 +69,9 @@ class Surveyor {
   }
 
   Result<void> visit(const TreeEntry& entry, int depth, bool inside_aside) {
-    if (entry.is_file() && (entry.name == io::k_reserve_name || entry.name == k_socket_note_name)) {
+    // The note's name is also that of a socket, in a job store's `epochs`.
+    if ((entry.is_file() && entry.name == io::k_reserve_name) ||
+        (!entry.is_directory() && entry.name == k_socket_note_name)) {
       return {};  // holds no data, and the copy's writer makes its own
     }
     if (entry.is_file() && is_removed_but_open(entry.name)) {

@@ -239,7 +239,7 @@ Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& p
     auto direct = change_as_owner(files, path, change, id, options);
     // A user who may not write to the store may still be admitted to its socket.
     const bool denied =
-        !direct && direct.error().path.ends_with(k_lock_name) &&
+        !direct && (direct.error().path.ends_with(k_lock_name) || direct.error().path == path) &&
         (direct.error().system_errno == EACCES || direct.error().system_errno == EROFS);
     if (direct || (!denied && direct.error().reason != reasons::k_store_busy)) {
       return direct;
@@ -249,7 +249,8 @@ Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& p
       return asked;
     }
     if (!wait.again()) {
-      direct.error().message += denied ? ""
+      direct.error().message += denied ? "; another user needs a running server with "
+                                         "`--socket-mode 660`, and must be in its group"
                                        : " and does not listen; call listen() in that process, or "
                                          "run `varve job serve` instead";
       return direct;

@@ -91,6 +91,8 @@ class JobEngine {
   // The next job for a worker, from the queues of the highest priority that may start one. If
   // queues take turns, it is from the next of them after `last_queue`.
   std::optional<Index> first_ready_for(const JobDemand& demand);
+  // The first available job of each task; with `and_queue`, of each of its queues at least.
+  std::vector<Index> first_ready_of_each(bool and_queue);
   // Whether the worker runs such jobs, and the policy of the job's queue lets it start now.
   bool may_run(const JobDemand& demand, const Job& job);
 

@@ -8,11 +8,13 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <tuple>
 #include <utility>
 
 #include "base/interrupt.hpp"
 #include "base/start_thread.hpp"
 #include "io/disk_reserve.hpp"
+#include "io/range_lock.hpp"
 
 namespace varve::tay {
 
@@ -25,6 +27,9 @@ constexpr std::size_t k_kept_input_bytes = 4096;  // of an idle connection's buf
 // The time of day is read again this often, in case the clock was set.
 constexpr std::uint64_t k_max_poll_ms = 1000;
 constexpr std::chrono::seconds k_hello_timeout(10);
+// When a producer's idle connection is closed, and when it already makes way for a new one.
+constexpr std::chrono::seconds k_idle_timeout(60);
+constexpr std::chrono::seconds k_crowded_idle_timeout(1);
 constexpr std::chrono::milliseconds k_path_check_interval(500);
 constexpr std::chrono::milliseconds k_accept_pause(100);
 constexpr std::chrono::microseconds k_longest_producer_wait(2000);
@@ -62,8 +67,22 @@ Result<void> JobListener::open() {
   ListeningSocket& socket = socket_.emplace();
   VARVE_TRY(socket.open(options_, store));
   path_ = socket.path();
+  std::ignore = remove_stale_socket(inner_socket_path(root_));  // of an owner that was killed
+  if (const std::string adjacent = adjacent_socket_path(root_.path());
+      socket.admits_group() && !socket.is_at(adjacent)) {
+    open_further(adjacent, "next to the store for other users");
+  }
   // Workers must be able to drain a queue that has filled its disk.
   return io::with_reserve(root_, path_.size(), [this] { return write_socket_note(root_, path_); });
+}
+
+void JobListener::open_further(std::string path, std::string_view place) {
+  if (const auto opened = further_sockets_.emplace_back().open_like(*socket_, std::move(path));
+      !opened) {
+    further_sockets_.pop_back();
+    note("there is no socket " + std::string(place) + " (" + opened.error().text() +
+         "); such clients need `socket=` with the path " + path_);
+  }
 }
 
 Result<void> JobListener::start() {
@@ -79,6 +98,8 @@ Result<void> JobListener::start() {
 }
 
 void JobListener::shut_down(Result<void> served) {
+  io::RangeLocks(root_).release_all();
+  further_sockets_.clear();
   socket_.reset();
   const auto give_jobs_back = [this] {
     for (Connection& connection : connections_) {
@@ -120,15 +141,25 @@ void JobListener::write_log() {
   }
 }
 
-void JobListener::accept_all() {
+bool JobListener::close_idlest() {
+  Connection* idlest = nullptr;
+  for (Connection& connection : connections_) {
+    if (connection.is_dispensable(k_crowded_idle_timeout) &&
+        (idlest == nullptr || connection.read_at < idlest->read_at)) {
+      idlest = &connection;
+    }
+  }
+  return idlest != nullptr && !std::exchange(idlest->closing, true);
+}
+
+void JobListener::accept_all(int listening) {
   for (;;) {
-    io::Descriptor accepted(
-        ::accept4(socket_->get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    io::Descriptor accepted(::accept4(listening, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (!accepted.valid()) {
       accept_from_ = errno == EAGAIN ? accept_from_ : Clock::now() + k_accept_pause;
       return;
     }
-    if (connections_.size() >= options_.max_connections) {
+    if (connections_.size() >= options_.max_connections && !close_idlest()) {
       note("refused a connection: " + std::to_string(connections_.size()) + " are open");
       return;
     }
@@ -160,6 +191,10 @@ void JobListener::wait_and_read(std::optional<std::uint64_t> idle_ms) {
   const bool accepts = Clock::now() >= accept_from_;
   std::vector<pollfd> sockets = {{wake_.get(), POLLIN, 0},
                                  {accepts ? socket_->get() : -1, POLLIN, 0}};
+  for (const ListeningSocket& further : further_sockets_) {
+    sockets.push_back({accepts ? further.get() : -1, POLLIN, 0});
+  }
+  const std::size_t first_connection = sockets.size();
   for (const Connection& connection : connections_) {
     const std::size_t unsent = connection.peer.output.size();
     // A complete frame always fits, so input above the limit only waits to be answered.
@@ -177,11 +212,12 @@ void JobListener::wait_and_read(std::optional<std::uint64_t> idle_ms) {
     ::eventfd_read(wake_.get(), &count);
   }
   const Clock::time_point now = Clock::now();
-  auto polled = sockets.begin() + 2;
+  auto polled = sockets.begin() + static_cast<std::ptrdiff_t>(first_connection);
   for (Connection& connection : connections_) {
     if (((polled++)->revents & ~POLLOUT) == 0) {
-      connection.closing = connection.closing || (!connection.peer.greeted &&
-                                                  now - connection.accepted_at > k_hello_timeout);
+      connection.closing =
+          connection.closing || connection.is_dispensable(k_idle_timeout) ||
+          (!connection.peer.greeted && now - connection.accepted_at > k_hello_timeout);
       continue;
     }
     const ssize_t count = ::recv(connection.socket.get(), buffer_.data(), buffer_.size(), 0);
@@ -192,8 +228,10 @@ void JobListener::wait_and_read(std::optional<std::uint64_t> idle_ms) {
       connection.closing = true;
     }
   }
-  if (sockets[1].revents != 0) {
-    accept_all();
+  for (std::size_t i = 1; i < first_connection; ++i) {
+    if (sockets[i].revents != 0) {
+      accept_all(sockets[i].fd);
+    }
   }
 }
 
@@ -215,6 +253,14 @@ void JobListener::stay_reachable() {
   }
   if (!std::exchange(reported_unreachable_, !reachable) && !reachable) {
     note("new clients cannot connect: " + reachable.error().text());
+  }
+  further_sockets_.remove_if(
+      [](ListeningSocket& further) { return !further.is_reachable() && !further.bind(); });
+  const io::RangeLocks signals(root_);
+  signals.hold(k_listening_signal);
+  if (signals.held_elsewhere(k_inner_socket_signal, k_inner_socket_signal + 1) &&
+      !std::exchange(tried_inner_socket_, true)) {
+    open_further(inner_socket_path(root_), "in the store's `epochs` for other containers");
   }
 }
 

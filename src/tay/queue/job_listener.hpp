@@ -64,13 +64,20 @@ class JobListener {
     Clock::time_point accepted_at = Clock::now();
     Clock::time_point read_at = accepted_at;
     bool closing = false;  // no more input is read; the next round removes it
+    // Varve's own producers connect again when they need to. An SDK would report an error.
+    bool is_dispensable(Clock::duration idle) const {
+      return peer.is_varve && peer.capacity == 0 && !closing && input.empty() &&
+             peer.output.empty() && Clock::now() - read_at >= idle;
+    }
   };
 
   Result<void> serve(const std::stop_token& stop);
   void shut_down(Result<void> served);
   void wait_and_read(std::optional<std::uint64_t> idle_ms);
   void limit_input();
-  void accept_all();
+  void accept_all(int listening);
+  bool close_idlest();
+  void open_further(std::string path, std::string_view place);
   void stay_reachable();
   void answer(Connection& connection);
   // True if the connection has work for another round.
@@ -84,6 +91,8 @@ class JobListener {
   io::Directory& root_;
   ListenOptions options_;
   std::optional<ListeningSocket> socket_;
+  std::list<ListeningSocket> further_sockets_;  // see job_socket.hpp
+  bool tried_inner_socket_ = false;
   std::list<Connection> connections_;
   std::vector<char> buffer_;
   Clock::time_point accept_from_;

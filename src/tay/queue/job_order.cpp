@@ -119,6 +119,12 @@ std::optional<std::uint64_t> JobEngine::idle_ms(std::string_view queue_key) {
   return wait == k_nil ? idle_ms() : sooner(wait, idle_ms());
 }
 
+std::vector<JobEngine::Index> JobEngine::first_ready_of_each(bool and_queue) {
+  std::vector<Index> out;
+  by_worker(and_queue).for_each_first(0, k_u64_max, [&out](Index index) { out.push_back(index); });
+  return out;
+}
+
 bool JobEngine::may_run(const JobDemand& demand, const Job& one) {
   return (demand.all_tasks || demand.tasks.contains(jobs_.text(one.worker))) &&
          (demand.queues.empty() || demand.queues.contains(jobs_.text(one.queue))) &&

@@ -28,6 +28,10 @@
 // `started` and `failed`: `timeout_ms`, `retry_in_ms` and `last` replace the job's own timeout,
 // backoff and remaining attempts, and with `keep_attempt` the run counts as interrupted. One
 // process may have several connections, so `alone` in `execute` asks it to isolate a job itself.
+//
+// A worker that imports tasks by name cannot list them, and registers with `offers`. When it has a
+// free slot, it gets `offer_tasks` with the tasks of waiting jobs that it has not been asked about.
+// It gets no job until it has registered those that it runs, and named any `missing` ones.
 #pragma once
 
 #include <list>
@@ -71,6 +75,10 @@ struct JobPeer {
   bool greeted = false;
   std::uint64_t capacity = 0;
   JobDemand demand;
+  bool wants_offers = false;
+  bool owes_answer = false;  // to `offer_tasks`
+  std::set<std::string, std::less<>> offered;
+  std::set<std::string, std::less<>> missing;  // a subset of `offered`
   bool sends_started = false;
   std::map<std::string, Run, std::less<>> runs;  // by execution id
   std::size_t silent_runs = 0;
@@ -137,6 +145,7 @@ class JobProtocol {
   Result<Json> policies(Request& request);
   Result<Json> report(Request& request);
   Result<Json> heartbeat(Request& request);
+  Result<Json> unclaimed(Request& request);
 
   Result<JobEngine::Index> job_of(Request& request) const;
   Result<Json> job_json(JobEngine::Index index, bool full) const;
@@ -144,6 +153,10 @@ class JobProtocol {
   bool has_tay_defaults(const JobPeer& peer) const {
     return !peer.is_varve && !options_.legacy_defaults;
   }
+  bool is_this_store(std::string_view token);
+  // True if the peer has yet to answer an offer.
+  bool offer_tasks(JobPeer& peer);
+  void find_unclaimed(std::span<JobPeer* const> peers);
   void check_declarations();
   void note_refusal(const Error& error);
   Ending ending_of(Request& request, const JobPeer::Run& run);
@@ -176,7 +189,9 @@ class JobProtocol {
   ListenerStatistics statistics_;
   std::string run_prefix_;  // random, so that no execution id occurs in two listeners
   std::size_t next_peer_ = 0;
-  std::list<Ending> unrecorded_;  // for lack of disk space
+  std::list<Ending> unrecorded_;     // for lack of disk space
+  std::set<std::string> unclaimed_;  // tasks that have available jobs and no worker
+  std::uint64_t find_unclaimed_at_ms_ = 0;
   std::vector<std::string> notes_;
   std::map<std::string, std::uint64_t> quiet_until_ms_;  // by the reason of a refusal
 };

@@ -10,6 +10,7 @@
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/job_protocol.hpp"
 #include "tay/queue/job_reports.hpp"
+#include "tay/queue/job_socket.hpp"
 #include "tay/queue/policy_file.hpp"
 
 namespace varve::tay {
@@ -17,6 +18,8 @@ namespace varve::tay {
 namespace {
 
 constexpr std::size_t k_max_tasks_per_peer = 4096;
+constexpr std::size_t k_max_named_tasks = 500;  // in one frame
+constexpr std::uint64_t k_unclaimed_interval_ms = 500;
 constexpr std::size_t k_max_schedule_id_bytes = 128;
 constexpr std::uint64_t k_max_peer_capacity = 65'535;
 constexpr std::uint32_t k_max_sdk_items = 10'000;
@@ -123,6 +126,7 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
       Route{"started", "accepted", &JobProtocol::report},
       Route{"succeeded", "accepted", &JobProtocol::report},
       Route{"failed", "accepted", &JobProtocol::report},
+      Route{"unclaimed", "unclaimed", &JobProtocol::unclaimed},
       Route{"heartbeat", "heartbeat_ok", &JobProtocol::heartbeat},
   };
   VARVE_ASSIGN(const WireMessage message, decode_message(frame));
@@ -161,6 +165,15 @@ void JobProtocol::note_refusal(const Error& error) {
   }
 }
 
+// A client that was given the socket, and cannot see the store at all, says "any".
+bool JobProtocol::is_this_store(std::string_view token) {
+  if (token == store_token_ || token == "any") {
+    return true;
+  }
+  const auto root = engine_.writer().owner().root().identity();
+  return root && token == identity_token(root->device, root->inode);
+}
+
 Result<Json> JobProtocol::hello(Request& request) {
   MapFields& in = request.in;
   const std::string_view mode = in.text("mode");
@@ -172,7 +185,7 @@ Result<Json> JobProtocol::hello(Request& request) {
                        "`hello` needs a `runtime_id`, and the `mode` client with `max_concurrency` "
                        "0, or worker or embedded with 1 to 65535");
   }
-  if (is_given(in, "store") && in.text("store") != store_token_) {
+  if (is_given(in, "store") && !is_this_store(in.text("store"))) {
     return bad_request("other_store", "the socket belongs to another store");
   }
   request.peer.greeted = true;
@@ -181,7 +194,8 @@ Result<Json> JobProtocol::hello(Request& request) {
   // That is how Tay's SDK names itself. Any other worker shows it with its first run.
   request.peer.sends_started =
       request.peer.is_varve || in.text("runtime_id").starts_with("python-");
-  return request.peer.is_varve ? Json::object().set("serves_tasks", true) : Json::object();
+  return request.peer.is_varve ? Json::object().set("serves_tasks", true).set("offers_tasks", true)
+                               : Json::object();
 }
 
 Result<Json> JobProtocol::heartbeat(Request& /*request*/) { return Json::object(); }
@@ -208,12 +222,67 @@ Result<Json> JobProtocol::change_tasks(Request& request) {
       tasks.erase(task);
     }
   }
+  const bool offers = is_given(in, "offers") ? in.boolean("offers") : request.peer.wants_offers;
+  for (const ByteSpan item :
+       is_given(in, "missing") ? in.list("missing") : std::vector<ByteSpan>()) {
+    if (const std::string_view task = in.text_of(item); request.peer.offered.contains(task)) {
+      request.peer.missing.emplace(task);
+    }
+  }
   if (!in.good() || request.peer.capacity == 0 || tasks.size() > k_max_tasks_per_peer) {
     return bad_request("invalid_tasks",
                        "a worker can register up to 4096 `tasks`, each of 1 to 255 bytes");
   }
   request.peer.demand = std::move(demand);
+  request.peer.wants_offers = offers;
+  request.peer.owes_answer = false;
   return Json::object();
+}
+
+bool JobProtocol::offer_tasks(JobPeer& peer) {
+  if (!peer.wants_offers || peer.owes_answer) {
+    return peer.owes_answer;
+  }
+  const auto& queues = peer.demand.queues;
+  Json::Array tasks;
+  for (const JobEngine::Index index : engine_.first_ready_of_each(!queues.empty())) {
+    const std::string_view task = engine_.jobs().text(engine_.job(index).worker);
+    if (tasks.size() < k_max_named_tasks && !peer.offered.contains(task) &&
+        (queues.empty() || queues.contains(engine_.jobs().text(engine_.job(index).queue)))) {
+      tasks.emplace_back(*peer.offered.emplace(task).first);
+    }
+  }
+  peer.owes_answer = !tasks.empty();
+  if (peer.owes_answer) {
+    append_frame(peer.output, "offer_tasks", "offer",
+                 Json::object().set("tasks", std::move(tasks)));
+  }
+  return peer.owes_answer;
+}
+
+// Workers that take offers may be too busy to answer, so only a refusal counts against them.
+void JobProtocol::find_unclaimed(std::span<JobPeer* const> peers) {
+  if (engine_.elapsed_ms() < find_unclaimed_at_ms_) {
+    return;
+  }
+  find_unclaimed_at_ms_ = engine_.elapsed_ms() + k_unclaimed_interval_ms;
+  unclaimed_.clear();
+  const bool offered = std::ranges::any_of(peers, &JobPeer::wants_offers);
+  for (const JobEngine::Index index : engine_.first_ready_of_each(false)) {
+    const std::string_view task = engine_.jobs().text(engine_.job(index).worker);
+    const auto runs = [task](const JobPeer* peer) {
+      return peer->demand.all_tasks || peer->demand.tasks.contains(task);
+    };
+    const auto lacks = [task](const JobPeer* peer) { return peer->missing.contains(task); };
+    if (unclaimed_.size() < k_max_named_tasks && std::ranges::none_of(peers, runs) &&
+        (!offered || std::ranges::any_of(peers, lacks))) {
+      unclaimed_.emplace(task);
+    }
+  }
+}
+
+Result<Json> JobProtocol::unclaimed(Request& /*request*/) {
+  return Json::object().set("tasks", Json::Array(unclaimed_.begin(), unclaimed_.end()));
 }
 
 Result<JobEngine::Index> JobProtocol::job_of(Request& request) const {

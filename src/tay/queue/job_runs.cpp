@@ -385,7 +385,8 @@ std::optional<JobEngine::Index> JobProtocol::next_job(JobPeer& peer) {
 
 Result<bool> JobProtocol::start_one(JobPeer& peer) {
   if (peer.runs.size() - peer.silent_runs >= peer.capacity ||
-      peer.output.size() >= k_max_unsent_bytes || peer.paused_until_ms > engine_.elapsed_ms()) {
+      peer.output.size() >= k_max_unsent_bytes || peer.paused_until_ms > engine_.elapsed_ms() ||
+      offer_tasks(peer)) {
     return false;
   }
   const auto index = next_job(peer);
@@ -508,6 +509,7 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
   }
   note_progress(written);
   count_runs(peers);
+  find_unclaimed(peers);
   return statistics_.stalled ? k_dispatch_pause_ms : idle;
 }
 

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,6 +13,7 @@
 #include <filesystem>
 
 #include "base/bytes.hpp"
+#include "io/system_file.hpp"
 #include "io/take_after.hpp"
 #include "model/job_queue_format.hpp"
 #include "tay/codec/layout.hpp"
@@ -95,6 +97,8 @@ bool is_below(const std::filesystem::path& path, const io::FileIdentity& directo
   return false;
 }
 
+}  // namespace
+
 Result<void> remove_stale_socket(const std::string& path) {
   struct stat found{};
   if (::lstat(path.c_str(), &found) != 0) {
@@ -112,8 +116,6 @@ Result<void> remove_stale_socket(const std::string& path) {
   }
   return ::unlink(path.c_str()) == 0 ? Result<void>() : fail_errno(errno, "unlink", path);
 }
-
-}  // namespace
 
 Result<io::Descriptor> connect_socket(const std::string& path) {
   return addressed_socket(path, "connect", ::connect);
@@ -140,6 +142,30 @@ Result<void> ListeningSocket::open(const ListenOptions& options, const io::FileI
   return bind();
 }
 
+Result<void> ListeningSocket::open_like(const ListeningSocket& first, std::string path) {
+  path_ = std::move(path);
+  mode_ = 0600;
+  if (struct stat found{}; first.admits_group() && ::lstat(first.path_.c_str(), &found) == 0) {
+    mode_ = first.mode_;
+    group_ = found.st_gid;
+  }
+  return bind();
+}
+
+bool ListeningSocket::admits_group() const {
+  struct stat own{};
+  std::error_code failure;
+  auto above = std::filesystem::canonical(path_, failure);
+  bool admits = (mode_ & S_IWGRP) != 0 && !failure && ::lstat(path_.c_str(), &own) == 0;
+  while (admits && above.has_relative_path()) {
+    above = above.parent_path();
+    struct stat found{};
+    admits = ::stat(above.c_str(), &found) == 0 &&
+             (found.st_mode & (found.st_gid == own.st_gid ? S_IXGRP : S_IXOTH)) != 0;
+  }
+  return admits;
+}
+
 Result<void> ListeningSocket::bind() {
   if (owns_directory_) {
     VARVE_TRY(make_private_directory(std::filesystem::path(path_).parent_path().string()));
@@ -148,6 +174,13 @@ Result<void> ListeningSocket::bind() {
   VARVE_ASSIGN(io::Descriptor bound, addressed_socket(path_, "bind", ::bind));
   const int descriptor = socket_.emplace(std::move(bound)).get();
   VARVE_ASSIGN(identity_, io::posix_file_system().identity_of(path_));
+  if (group_) {
+    // The directory's default ACL could admit further users. Most sockets have none to remove.
+    ::lremovexattr(path_.c_str(), "system.posix_acl_access");
+    if (::lchown(path_.c_str(), static_cast<uid_t>(-1), *group_) != 0) {
+      return fail_errno(errno, "chown", path_);
+    }
+  }
   // Nobody can connect before listen(), so the mode applies to every connection.
   if (::chmod(path_.c_str(), mode_) != 0 || ::listen(descriptor, SOMAXCONN) != 0) {
     return fail_errno(errno, "listen", path_);
@@ -155,9 +188,9 @@ Result<void> ListeningSocket::bind() {
   return {};
 }
 
-bool ListeningSocket::is_reachable() const {
+bool ListeningSocket::is_at(const std::string& path) const {
   struct stat found{};
-  return identity_ && ::lstat(path_.c_str(), &found) == 0 && found.st_dev == identity_->device &&
+  return identity_ && ::lstat(path.c_str(), &found) == 0 && found.st_dev == identity_->device &&
          found.st_ino == identity_->inode;
 }
 
@@ -167,9 +200,26 @@ ListeningSocket::~ListeningSocket() {
   }
 }
 
+std::string inner_socket_path(const io::Directory& root) {
+  const auto descriptor = io::descriptor_of(root);
+  return descriptor ? "/proc/self/fd/" + std::to_string(*descriptor) + '/' +
+                          std::string(k_epochs_name) + '/' + std::string(model::k_socket_note_name)
+                    : "";
+}
+
+std::string adjacent_socket_path(const std::string& store_path) {
+  std::error_code failure;
+  const std::string real = std::filesystem::canonical(store_path, failure).string();
+  return (failure ? store_path : real) + ".sock";
+}
+
+std::string identity_token(std::uint64_t device, std::uint64_t inode) {
+  return std::to_string(device) + ':' + std::to_string(inode);
+}
+
 Result<std::string> store_token(const io::Directory& root) {
   VARVE_ASSIGN(const io::FileIdentity lock, root.identity_of(k_lock_name));
-  return std::to_string(lock.device) + ':' + std::to_string(lock.inode);
+  return identity_token(lock.device, lock.inode);
 }
 
 Result<void> write_socket_note(io::Directory& root, std::string_view socket_path) {

@@ -4,6 +4,16 @@
 // A store may not contain a socket, so the owner writes the socket's path into the regular file
 // model::k_socket_note_name. The file may be stale or copied; a client therefore names the store in
 // its `hello`, and the owner of any other store refuses it.
+//
+// Two further sockets serve the clients for which that is not enough:
+//
+//   client                          socket                     exists
+//   cannot read the store           STORE.sock                 if the group is admitted
+//   sees only the store's volume    epochs/.varve-socket       once a client has asked for it
+//
+// The second is made only on request, because some tools fail to copy a directory with a socket.
+// The owner holds k_listening_signal. A client that sees it and cannot connect holds
+// k_inner_socket_signal. varve/tasks/_address.py is the same search in Python.
 #pragma once
 
 #include <optional>
@@ -16,6 +26,10 @@
 #include "varve/tay_listen.hpp"
 
 namespace varve::tay {
+
+// On the store's directory; see io::RangeLocks.
+inline constexpr std::uint64_t k_listening_signal = 32;
+inline constexpr std::uint64_t k_inner_socket_signal = 34;
 
 // A descriptor that a forked child does not keep, so that peers notice when the owner dies.
 class OwnSocket {
@@ -41,8 +55,13 @@ class ListeningSocket {
 
   // Replaces a socket on which nobody listens, and nothing else.
   Result<void> open(const ListenOptions& options, const io::FileIdentity& store);
+  // Opens a further socket at `path`, which admits nobody whom `first` does not.
+  Result<void> open_like(const ListeningSocket& first, std::string path);
+  // Whether the mode, and the directories above the socket, let its group connect.
+  bool admits_group() const;
   // False if the socket's file was removed or replaced.
-  bool is_reachable() const;
+  bool is_reachable() const { return is_at(path_); }
+  bool is_at(const std::string& path) const;
   // Makes a new socket at the path, as open() did.
   Result<void> bind();
   int get() const { return socket_ ? socket_->get() : -1; }
@@ -52,13 +71,24 @@ class ListeningSocket {
   std::optional<OwnSocket> socket_;
   std::string path_;
   std::uint32_t mode_ = 0;
-  bool owns_directory_ = false;  // the default one, which is created and must be private
+  std::optional<std::uint32_t> group_;  // unset: the one that a new file gets
+  bool owns_directory_ = false;         // the default one, which is created and must be private
   std::optional<io::FileIdentity> identity_;
 };
 
 // A connection that does not block. ErrorCode::io with the reason `connect`.
 Result<io::Descriptor> connect_socket(const std::string& path);
 
+// A path to the socket in `epochs`, valid while `root` is open, and short whatever the store's path
+// is. Empty if the directory is not the operating system's.
+std::string inner_socket_path(const io::Directory& root);
+// STORE.sock, next to the directory that `store_path` leads to.
+std::string adjacent_socket_path(const std::string& store_path);
+// Removes nothing but a socket on which nobody listens.
+Result<void> remove_stale_socket(const std::string& path);
+
+// Of the store's lock file or, for a client that cannot see that, of its directory.
+std::string identity_token(std::uint64_t device, std::uint64_t inode);
 // Distinguishes a store from all others on this machine, its copies included.
 Result<std::string> store_token(const io::Directory& root);
 // Writes nothing if the note is correct.

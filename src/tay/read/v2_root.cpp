@@ -8,6 +8,7 @@
 
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
+#include "model/job_queue_format.hpp"
 #include "tay/read/refusal.hpp"
 
 namespace varve::tay {
@@ -217,7 +218,8 @@ Result<void> list_other_epochs(Snapshot& snapshot, const io::Directory& epochs,
                                const std::vector<io::DirectoryEntry>& entries, V2State& state) {
   for (const io::DirectoryEntry& entry : entries) {
     const std::optional<Id> id = epoch_id_of(entry);
-    if (id == state.current.epoch_id) {
+    if (id == state.current.epoch_id ||
+        (entry.name == model::k_socket_note_name && entry.identity.type == io::FileType::other)) {
       continue;
     }
     if (id && (!state.manifest || state.is_checkpoint())) {

@@ -101,6 +101,7 @@ CEILINGS = [
     ("job_tasks", "time per job in threads, of huey's", 0.5, "times"),
     ("job_tasks", "time per job in processes, of huey's", 0.5, "times"),
     ("job_tasks", "time per job with the paused queue", 1.1, "times"),
+    ("job_tasks", "1,000 async jobs that each wait a second", 5, "s"),
     ("job_tasks", "job list of the paused queue", 250, "MiB"),
     ("job_server", "from enqueue to start on an idle queue", 5, "ms"),
     ("record", "peak memory, 20 million events", 128, "MiB"),

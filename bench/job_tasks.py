@@ -5,6 +5,9 @@ Four processes enqueue, each waiting for one acknowledgement at a time, and four
 processes run the jobs and store their results. Both queues sync before they acknowledge. The clock
 runs from the first enqueue until every result is stored. The same work is then done in a store
 that also has a paused queue of --paused jobs, and that queue is listed.
+
+`--only async` measures just this: one worker runs 1,000 async jobs that each wait a second. The
+clock runs from the first enqueue until every result has been read.
 """
 import contextlib
 import itertools
@@ -41,6 +44,21 @@ shop.wait(job)
 print(flush=True)
 input()"""
 
+ASYNC_ROW = "1,000 async jobs that each wait a second"
+ASYNC_MODULE = """import asyncio
+from varve.tasks import App
+app = App("jobs", timeout=600, async_jobs=1000)
+@app.task
+async def wait(seconds):
+    await asyncio.sleep(seconds)
+"""
+ASYNC_PRODUCER = """import shop, time
+shop.wait.enqueue(0).result()
+began = time.monotonic()
+for job in shop.wait.enqueue_many([(1,)] * 1000):
+    job.result()
+print(time.monotonic() - began)"""
+
 
 @contextlib.contextmanager
 def python(directory: pathlib.Path, *arguments: str) -> Iterator["subprocess.Popen[bytes]"]:
@@ -53,8 +71,8 @@ def python(directory: pathlib.Path, *arguments: str) -> Iterator["subprocess.Pop
             process.wait()
 
 
-def rate(directory: pathlib.Path, queue: str, kind: str, jobs: int) -> float:
-    (directory / "shop.py").write_text(MODULES[queue])
+def install(directory: pathlib.Path, module: str) -> None:
+    (directory / "shop.py").write_text(module)
     if not (package := directory / "varve").exists():  # the layer needs no native module
         package.mkdir()
         (package / "__init__.py").touch()
@@ -62,6 +80,18 @@ def rate(directory: pathlib.Path, queue: str, kind: str, jobs: int) -> float:
         (package / "tasks").symlink_to(
             pathlib.Path(__file__).resolve().parents[1] / "bindings/python/varve/tasks")
     subprocess.run([sys.executable, "-Bc", "import shop"], cwd=directory, check=True)
+
+
+def async_seconds() -> float:
+    with scratch_directory() as name:
+        install(directory := pathlib.Path(name), ASYNC_MODULE)
+        with python(directory, "-m", "varve.tasks", "shop", "--quiet"):
+            return float(subprocess.check_output([sys.executable, "-Bc", ASYNC_PRODUCER],
+                                                 cwd=directory))
+
+
+def rate(directory: pathlib.Path, queue: str, kind: str, jobs: int) -> float:
+    install(directory, MODULES[queue])
     worker = (f"varve.tasks shop --quiet --{kind} 4" if queue == "varve" else
               "huey.bin.huey_consumer shop.app -q -n -w 4 -d 0.001 -m 0.01 -k "
               + ("thread" if kind == "threads" else "process"))
@@ -101,6 +131,12 @@ def main() -> None:
     parser.add_argument("--paused", type=int, default=1_000_000, help="a multiple of 1,000")
     arguments = parser.parse_args()
     report = Report("job_tasks")
+    waits = [async_seconds() for _ in range(arguments.rounds)]
+    report.note(ASYNC_ROW, statistics.median(waits), "s")
+    report.note(f"{ASYNC_ROW}, slowest round", max(waits), "s")
+    if arguments.only and arguments.only in ASYNC_ROW:
+        report.write(arguments.json)
+        return
     rates: dict[str, list[float]] = {}
     with scratch_directory() as kept:
         store = pathlib.Path(kept, "jobs")

@@ -137,7 +137,9 @@ def unknown_messages(root):
     """Each message by which the troubleshooting page is searched must be in the source."""
     source = "".join(path.read_text(encoding="utf-8") for folder in ("src", "tools")
                      for path in (root / folder).rglob("*.[ch]pp"))
-    source = re.sub(r'"\n *"', "", source)  # joins adjacent literals
+    source += "".join(path.read_text(encoding="utf-8")
+                      for path in (root / "bindings/python/varve/tasks").rglob("*.py"))
+    source = re.sub(r'"\n *f?"', "", source)  # joins adjacent literals
     for cell in re.findall(r"^\| (`.*?) \|", pages.Page(MESSAGES, root).text, re.M):
         for message in CODE.findall(cell):
             if not all(part.strip() in source for part in message.split("...")):

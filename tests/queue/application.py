@@ -5,12 +5,15 @@ varve.tasks is pure Python, so these tests import it from the sources without th
 That lets them run on the Python that each version of Django needs."""
 import atexit
 import collections
+import importlib
 import json
 import os
 import pathlib
+import runpy
 import subprocess
 import sys
 import tempfile
+import types
 
 from served import PATIENCE_S, VARVE, Served
 
@@ -26,6 +29,7 @@ _package.mkdir()
 (_package / "bin").symlink_to(pathlib.Path(VARVE).resolve().parent)
 sys.path[:0] = [_library.name, str(ROOT / "tests/docs")]
 os.environ.update(PYTHONPATH=_library.name, PYTHONDONTWRITEBYTECODE="1")
+JobFailed = importlib.import_module("varve.tasks").JobFailed
 
 NOTE = """
 def note(text):
@@ -35,6 +39,18 @@ def note(text):
 
 
 class Application(Served):
+    def load(self, text):
+        """Saves the module `shop`, and returns it."""
+        self.write("shop.py", text)
+        shop = types.SimpleNamespace(**runpy.run_path("shop.py", run_name="shop"))
+        self.addCleanup(lambda: [one._server.stop() for one in shop.app._clients.values()])
+        return shop
+
+    def failure(self, handle):
+        with self.assertRaises(JobFailed) as raised:
+            handle.result(PATIENCE_S)
+        return raised.exception
+
     def setUp(self):
         scratch = tempfile.TemporaryDirectory()
         self.addCleanup(scratch.cleanup)
@@ -59,8 +75,8 @@ class Application(Served):
         self.addCleanup(process.terminate)
         return process
 
-    def worker(self, *options):
-        return self.python("-m", "varve.tasks", "shop", *options)
+    def worker(self, *options, **more):
+        return self.python("-m", "varve.tasks", "shop", *options, **more)
 
     def stop(self, process):
         process.terminate()

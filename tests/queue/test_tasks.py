@@ -8,10 +8,8 @@ import datetime
 import http.server
 import multiprocessing
 import os
-import runpy
 import threading
 import time
-import types
 import unittest
 
 from application import FULL_SIZE, NOTE, Application
@@ -120,14 +118,7 @@ async def doomed(number): raise KeyError(place.get())
 class Tasks(Application):
     def setUp(self):
         super().setUp()
-        self.write("shop.py", SHOP)
-        self.shop = types.SimpleNamespace(**runpy.run_path("shop.py", run_name="shop"))
-        self.addCleanup(lambda: [one._server.stop() for one in self.shop.app._clients.values()])
-
-    def failure(self, handle):
-        with self.assertRaises(JobFailed) as raised:
-            handle.result(PATIENCE_S)
-        return raised.exception
+        self.shop = self.load(SHOP)
 
     def check_outcomes(self):
         shop = self.shop
@@ -162,6 +153,10 @@ class Tasks(Application):
         self.assertEqual(self.notes()["shell"], 1)
         self.failure(self.shop.sleep.enqueue())
         until(lambda: self.notes()["cancelled"])
+
+    def test_outcomes_with_one_event_loop(self):
+        self.worker("--async-jobs", "2")
+        self.check_outcomes()
 
     def test_outcomes_in_memory(self):
         with self.shop.app.testing(), self.assertLogs("varve.tasks"):
@@ -304,7 +299,7 @@ class Tasks(Application):
 
     def test_hooks_surround_each_attempt_and_hear_of_the_last_failure(self):
         self.write("shop.py", SHOP + HOOKS)
-        for mode in "--threads=1", "--processes=1":
+        for mode in "--threads=1", "--processes=1", "--async-jobs=1":
             before = self.notes()
             worker = self.worker(mode)
             printed = self.script("-c", "import shop; shop.doomed.enqueue(7).result(60)", code=1)
@@ -360,6 +355,18 @@ class Tasks(Application):
                              (cancelled, "every" in option))
         self.write("shop.py", f"{SHOP}@app.task(cron='often')\ndef tick(): pass")
         self.assertIn("shop.tick: ", self.script("-m", "varve.tasks", "shop", code=1))
+
+    def test_an_edited_option_does_not_restart_an_interval(self):
+        due = []
+        for options in "every=3600", "every=3600, timeout=5", "every=7200, timeout=5":
+            self.write("shop.py", f"{SHOP}@app.task({options})\ndef tick(): pass")
+            self.log.write_text("")
+            worker = self.worker()
+            self.await_log("running the jobs")
+            self.stop(worker)
+            due.append(self.listed("schedules")[0]["next_at"])
+        self.assertEqual(due[1], due[0])
+        self.assertGreater(due[2], due[0] + 3_600_000)
 
     def test_webhooks_stay_within_the_limit_of_a_service(self):
         arrivals, refusals = [], []

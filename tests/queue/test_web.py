@@ -1,26 +1,34 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Flask and Django under gunicorn, through restarts and kills. See `web`."""
-import concurrent.futures
+"""Flask and Django under gunicorn and FastAPI under uvicorn, through restarts and kills. See
+`web`."""
 import contextlib
 import http.client
-import random
+import http.server
+import importlib.util
+import os
 import socket
+import sqlite3
 import threading
-import time
 import unittest
+from unittest import mock
 
 import django
-from application import FULL_SIZE, NOTE, Application
+from application import NOTE
+from endurance import Endurance
 from served import PATIENCE_S, until
 
 # isort: split
 import pages
 
-RESTARTS, KILLS = (30, 50) if FULL_SIZE else (2, 2)
 FRAMEWORK = "django.tasks" if django.VERSION >= (6,) else "django_tasks"
 
 
-class Web(Application):
+def needs(*modules):
+    missing = [name for name in modules if not importlib.util.find_spec(name)]
+    return unittest.skipIf(missing, f"needs {', '.join(missing)}; tests/queue/web installs them")
+
+
+class Web(Endurance):
     def gunicorn(self, application):
         with socket.create_server(("127.0.0.1", 0)) as listener:
             self.port = listener.getsockname()[1]
@@ -36,61 +44,11 @@ class Web(Application):
             self.assertLess(response.status, 300, self.log.read_text()[-3000:])
             return response.read().decode()
 
-    def progress(self):
-        before = len(self.notes())
-        until(lambda: len(self.notes()) > before + 2)
-        time.sleep(random.uniform(0, 0.05))
-
-    @contextlib.contextmanager
-    def traffic(self, label, exactly_once):
-        def produce():
-            names = []
-            while not done.wait(0.04):
-                names.append(f"{label}{len(names)}")
-                self.request("POST", f"/work/{names[-1]}")
-            return names
-
-        done = threading.Event()
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            sent = pool.submit(produce)
-            try:
-                yield
-            finally:
-                done.set()
-                names = sent.result()
-        live = [f"--state={state}" for state in ("available", "executing", "retryable")]
-        until(lambda: not self.listed("list", *live))
-        runs = list(map(self.notes().__getitem__, names))
-        print(f"{type(self).__name__}, {label}: {len(names)} jobs, {sum(runs)} runs")
-        self.assertGreaterEqual(min(runs), 1)
-        if exactly_once:
-            self.assertEqual(max(runs), 1)
-
-    def endure(self):
-        def next_worker():
-            return self.worker(random.choice(["--threads", "--processes"]), "3", "--quiet")
-
-        worker = next_worker()
-        with self.traffic("worker-restarts", True):
-            for _ in range(RESTARTS):
-                self.progress()
-                self.stop(worker)
-                worker = next_worker()
-        with self.traffic("server-restarts", True):
-            server = self.serve()
-            for _ in range(RESTARTS):
-                self.progress()
-                self.stop(server)
-                server = self.serve()
-        with self.traffic("kills", False):
-            for turn in range(KILLS):
-                self.progress()
-                (victim := server if turn % 2 else worker).kill()
-                victim.wait()
-                server, worker = (self.serve(), worker) if turn % 2 else (server, next_worker())
-        self.varve("verify", self.store)
+    def submit(self, name):
+        self.request("POST", f"/work/{name}")
 
 
+@needs("flask")
 class Flask(Web):
     def test_the_application_of_the_guide(self):
         guide = pages.block("docs/queue/first-job.md", "The application", "python")
@@ -108,6 +66,53 @@ web.post("/work/<name>")(lambda name: work.enqueue(name).id)
         self.assertEqual(self.request("GET", f"/greetings/{job_id}"), "Hello, Ada")
 
 
+class Prices(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"  # so that the client keeps its connections
+
+    def do_GET(self):
+        self.send_response_only(200)
+        self.send_header("Content-Length", "2")
+        self.end_headers()
+        self.wfile.write(b"42")
+
+
+@needs("fastapi", "uvicorn", "httpx", "sqlalchemy", "aiosqlite", "greenlet")
+class FastAPI(Web):
+    def test_the_application_of_the_guide(self):
+        service = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Prices))
+        service.handle_error = lambda *_: None  # a worker is killed during a request
+        threading.Thread(target=service.serve_forever, args=[0.05], daemon=True).start()
+        self.addCleanup(service.shutdown)
+        self.enterContext(mock.patch.dict(
+            os.environ, PRICES_URL=f"http://127.0.0.1:{service.server_port}", no_proxy="127.0.0.1"))
+        guide = pages.block("docs/queue/async.md", "A FastAPI application", "python")
+        for before, after in (("timeout=10", "timeout=120"), ("timeout=30", "timeout=120"),
+                              ("shop.db", "shop.db?timeout=120"), ("retries=3, ", ""),
+                              ("AsyncClient(", "AsyncClient(timeout=120, ")):
+            self.assertIn(before, guide)
+            guide = guide.replace(before, after)
+        self.write("shop.py", guide + NOTE + """
+@app.task
+async def work(name):
+    await refresh(name)
+    note(name)
+@web.post("/work/{name}")
+async def order_work(name: str):
+    await work.aenqueue(name)
+""")
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            self.port = listener.getsockname()[1]
+            self.python("-m", "uvicorn", "--fd", str(listener.fileno()), "--no-access-log",
+                        "shop:web", pass_fds=[listener.fileno()])
+        ids = [self.request("POST", f"/prices/item{n}").strip('"') for n in range(20)]
+        worker = self.worker()
+        self.assertEqual([self.request("GET", f"/jobs/{one}") for one in ids], ["42"] * 20)
+        self.stop(worker)
+        with contextlib.closing(sqlite3.connect("shop.db")) as database:
+            self.assertEqual(database.execute("select count(*) from prices").fetchone(), (20,))
+        self.endure()
+
+
 SETTINGS = f"""
 import pathlib
 BASE_DIR = pathlib.Path(__file__).parent
@@ -116,7 +121,8 @@ INSTALLED_APPS = {[] if django.VERSION >= (6,) else [FRAMEWORK]}
 DATABASES = {{"default": {{"ENGINE": "django.db.backends.sqlite3", "NAME": "db"}}}}
 """
 TASKS = NOTE + f"""
-import time
+import asyncio, sys, time
+from asgiref.sync import sync_to_async
 from django.db import connection
 from {FRAMEWORK} import signals, task
 
@@ -135,9 +141,28 @@ def work(name):
     time.sleep(0.04)
     note(name)
 
+@task
+def export(kind):
+    return dict(bytes="x" * 600_000, values=[0] * 100_001, set={{1}}, keys={{1: "one"}})[kind]
+
+@task
+def slow():
+    while "exceeded its timeout" not in open("log").read() or "--processes" in sys.argv:
+        time.sleep(0.02)
+
+meeting = []
+@task
+async def meet(count):
+    meeting.append(id(asyncio.get_running_loop()))
+    while len(meeting) < count:
+        await asyncio.sleep(0.02)
+    await sync_to_async(lambda: connection.cursor().execute("select 1"))()
+    return len(set(meeting))
+
 def finished(task_result, **_):
+    connection.cursor().execute("select 1")
     if task_result.task.name != "work":
-        note(task_result.status)
+        note(f"{{task_result.task.name}} {{task_result.status}} {{sys.exc_info()[0] is not None}}")
 signals.task_finished.connect(finished)
 """
 WEB = """
@@ -149,10 +174,10 @@ application = get_wsgi_application()
 from shop.tasks import work
 urlpatterns = [urls.path("work/<name>", lambda _, name: http.HttpResponse(work.enqueue(name).id))]
 """
-CHECKS = f"""
+PRELUDE = f"""
 import asyncio, datetime, time, unittest, web
-from {FRAMEWORK} import exceptions
-from shop.tasks import report, send
+from {FRAMEWORK} import default_task_backend, exceptions
+from shop.tasks import *
 check = unittest.TestCase()
 
 def ended(result):
@@ -161,7 +186,8 @@ def ended(result):
         result.refresh()
     assert result.started_at <= result.finished_at
     return result
-
+"""
+CHECKS = PRELUDE + """
 sent = ended(send.enqueue("a", times=2))
 check.assertEqual((sent.return_value, sent.attempts), ([sent.id, "aa"], 2))
 check.assertEqual(send.get_result(sent.id).kwargs, dict(times=2))
@@ -169,6 +195,8 @@ failed = ended(asyncio.run(report.aenqueue()))
 check.assertEqual((failed.status, failed.errors[0].exception_class), ("FAILED", AttributeError))
 when = datetime.datetime(2999, 1, 1, tzinfo=datetime.timezone.utc)
 deferred = report.get_result(report.using(run_after=when).enqueue().id)
+waiting = report.using(run_after=when).enqueue({1: 2})
+check.assertEqual(report.get_result(waiting.id), waiting)
 check.assertEqual((deferred.status, deferred.task.run_after), ("READY", when))
 check.assertRaises(exceptions.TaskException, send.using, priority=1)
 check.assertRaises(TypeError, send.enqueue, when)
@@ -192,9 +220,74 @@ class Django(Web):
     def test_what_the_backend_declares(self):
         self.worker("--processes", "2")
         self.script("-c", CHECKS)
-        self.assertEqual(self.notes(), {"SUCCESSFUL": 1, "FAILED": 1})
+        until(lambda: self.notes().total() == 2)
+        self.assertEqual(self.notes(), {"send SUCCESSFUL False": 1, "report FAILED True": 1})
         self.assertEqual(self.listed("policy")[0]["rate"], 5)
         self.assertEqual(self.listed("schedules")[0]["task"], "shop.tasks.report")
+
+    def configure(self, text):
+        with open("settings.py", "a") as settings:
+            settings.write(f'TASKS["default"]["OPTIONS"]{text}\n')
+
+    def test_the_signal_has_the_stored_outcome_once(self):
+        self.configure('["tasks"]["shop.tasks.slow"] = dict(timeout=0.1, retries=1, backoff=0)')
+        worker = self.worker()
+        self.script("-c", PRELUDE + """
+*failed, keys = [ended(export.enqueue(kind)) for kind in ("bytes", "values", "set", "keys")]
+check.assertEqual([one.status for one in failed], ["FAILED"] * 3)
+check.assertEqual(failed[2].errors[0].exception_class, TypeError)
+check.assertEqual(keys.return_value, {"1": "one"})
+""")
+        until(lambda: self.notes().total() == 4)
+        self.stop(worker)
+        self.assertEqual(self.notes(), {"export FAILED True": 2, "export FAILED False": 1,
+                                        "export SUCCESSFUL False": 1})
+        self.write("notes", "")
+        worker = self.worker("--processes", "1")  # which is killed, and cannot send it
+        self.script("-c", PRELUDE + "check.assertEqual(ended(slow.enqueue()).attempts, 2)")
+        until(self.notes)
+        self.stop(worker)
+        self.assertEqual(self.notes(), {"slow FAILED False": 1})
+
+    def test_a_thread_that_returns_too_late_announces_a_failure(self):
+        self.configure('["tasks"]["shop.tasks.slow"] = dict(timeout=0.1)')
+        worker = self.worker()
+        self.script("-c", PRELUDE + "ended(slow.enqueue())")
+        until(self.notes)
+        self.stop(worker)
+        self.assertEqual(self.notes(), {"slow FAILED True": 1})
+
+    def test_async_tasks_share_a_loop_and_plain_ones_run_too(self):
+        self.configure('["async_jobs"] = 20')
+        worker = self.worker("--threads", "1")
+        self.script("-c", PRELUDE + """
+results = [meet.enqueue(12) for _ in range(11)]
+check.assertEqual(ended(work.enqueue("plain")).status, "SUCCESSFUL")
+results.append(meet.enqueue(12))
+check.assertEqual([ended(one).return_value for one in results], [1] * 12)
+check.assertIn("job retry", ended(meet.enqueue(renamed=1)).errors[0].traceback)
+""")
+        self.stop(worker)
+        self.assertEqual(self.notes(),
+                         {"plain": 1, "meet SUCCESSFUL False": 12, "meet FAILED True": 1})
+
+    def test_the_jobs_of_a_missing_task_wait_for_a_newer_worker(self):
+        ids = [self.script("-c", PRELUDE + "print(work.enqueue('first').id)").strip()]
+        ids += [self.job("add", "--worker", "shop.tasks.welcome").strip() for _ in range(5)]
+        old = self.worker("--threads", "1")
+        self.script("-c", PRELUDE + f"""
+check.assertEqual(ended(work.enqueue("after them")).status, "SUCCESSFUL")
+result = default_task_backend.get_result("{ids[1]}")
+check.assertEqual((result.task.module_path, result.status, result.attempts),
+                  ("shop.tasks.welcome", "READY", 0))
+""")
+        self.await_log("jobs wait for the task 'shop.tasks.welcome', which no worker has")
+        self.assertEqual(self.log.read_text().count("cannot import the task"), 1)
+        self.write("shop/tasks.py", TASKS + "@task\ndef welcome(): pass")
+        self.worker()
+        until(lambda: self.notes()["welcome SUCCESSFUL False"] == 5)
+        self.await_log("no problem keeps jobs from running")
+        self.stop(old)
 
     def test_a_mistyped_setting_fails_the_check(self):
         settings = (self.directory / "settings.py").read_text()

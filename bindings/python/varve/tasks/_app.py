@@ -11,10 +11,12 @@ import inspect
 import os
 import pathlib
 import random
+import shlex
 import sys
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Generic, Protocol, TypeVar, overload
 
+from ._address import Address
 from ._client import Client, QueueError, TemporaryServer, accepted, frame
 from ._handle import JobHandle
 from ._run import CurrentJob
@@ -35,6 +37,7 @@ _DAY = 86_400
 _MAX_RETRIES = 65_534
 # Their replies must fit in what the server buffers, because they are read afterwards.
 _JOBS_PER_WRITE = 500
+MAX_ASYNC_JOBS = 65_535
 _JITTER = 0.1  # so that jobs which failed together do not return together
 
 
@@ -45,6 +48,15 @@ def _name_of(function: Callable[..., Any]) -> str:
         module = (main.__spec__.name if main.__spec__
                   else pathlib.Path(getattr(main, "__file__", module)).stem)
     return f"{module}.{function.__qualname__}"
+
+
+def signature_of(function: Callable[..., Any], follow_wrapped: bool = False) -> inspect.Signature:
+    """Evaluates no annotation, which may name something that only a type checker imports."""
+    if sys.version_info >= (3, 14):
+        import annotationlib
+        return inspect.signature(function, follow_wrapped=follow_wrapped,
+                                 annotation_format=annotationlib.Format.STRING)
+    return inspect.signature(function, follow_wrapped=follow_wrapped)
 
 
 class Task(Generic[P, R]):
@@ -58,7 +70,9 @@ class Task(Generic[P, R]):
         functools.update_wrapper(self, function)
         self.name, self._app, self._function = name, app, function
         # A decorator may supply arguments of the function that it wraps.
-        self._signature = inspect.signature(function, follow_wrapped=False)
+        self._signature = signature_of(function)
+        self._is_async = inspect.iscoroutinefunction(function)
+        self._storable: Callable[[Any], Any] = lambda result: result
         self._retries, self._timeout_ms, self._schedule = retries, timeout_ms, schedule
         self._backoff_ms, self._max_backoff_ms = backoff_ms, max_backoff_ms
         self._options: Message = {"queue": queue, "retries": retries, "timeout_ms": timeout_ms}
@@ -136,7 +150,7 @@ class Task(Generic[P, R]):
             raise
         return [self._app.job(job_id) for job_id in ids.values()]
 
-    def _request(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
+    def _request(self, args: Sequence[Any], kwargs: Mapping[str, Any], **members: object) -> bytes:
         """A job stores its arguments by name, as `varve job add` and Tay's SDK do."""
         try:
             bound = self._signature.bind(*args, **kwargs)
@@ -156,7 +170,7 @@ class Task(Generic[P, R]):
             raise ValueError(f"the arguments of {self.name} exceed 256 KiB")
         # With its own id, a request whose reply was lost can be repeated.
         return frame("enqueue", task=self.name, args=named, unique=self._unique,
-                     options={**self._options, "id": os.urandom(16).hex()})
+                     options={**self._options, "id": os.urandom(16).hex()}, **members)
 
     def _call(self, named: Message) -> Any:
         args: list[Any] = []
@@ -165,7 +179,22 @@ class Task(Generic[P, R]):
                 break
             value = named.pop(name)
             args += value if parameter.kind is parameter.VAR_POSITIONAL else [value]
-        return self._function(*args, **named)
+        try:
+            return self._function(*args, **named)
+        except TypeError:
+            self._check_fit(self._function, args, named)
+            raise
+
+    def _check_fit(self, function: Callable[..., Any], args: Sequence[Any],
+                   kwargs: Mapping[str, Any]) -> None:
+        try:
+            signature_of(function).bind(*args, **kwargs)
+        except TypeError as error:
+            retry = shlex.join(["varve", "job", "retry", self._app._path, "--worker", self.name,
+                                "--error", "do not fit"])
+            raise TypeError(f"the job's arguments do not fit {self.name} ({error}); if its "
+                            "parameters have changed, let it accept these too, restart the "
+                            f"workers, and run `{retry}`") from None
 
     def _terms(self, attempt: int) -> Message:
         """Sent when a run starts, so that the options also hold for a job from another producer."""
@@ -187,11 +216,19 @@ class App:
 
     A process that finds no server starts a temporary one, unless `start_server` is False. A call
     waits up to `timeout` for a server. `retention` is how long that server keeps ended jobs; by
-    default it is the store's own, and seven days in a new store."""
+    default it is the store's own, and seven days in a new store. `socket` is the server's socket,
+    for a process that cannot see the store. `async_jobs` is the default of the worker's
+    `--async-jobs`."""
 
     def __init__(self, path: str | os.PathLike[str], *, retention: Duration | None = None,
-                 timeout: Duration = 20, start_server: bool = True) -> None:
-        self._path = os.path.abspath(path)
+                 timeout: Duration = 20, start_server: bool = True,
+                 socket: str | os.PathLike[str] | None = None,
+                 async_jobs: int | None = None) -> None:
+        if async_jobs is not None and (type(async_jobs) is not int
+                                       or not 1 <= async_jobs <= MAX_ASYNC_JOBS):
+            raise ValueError(f"async_jobs must be an integer from 1 to {MAX_ASYNC_JOBS}")
+        self._path, self._async_jobs = os.path.abspath(path), async_jobs
+        self._address = Address(self._path, os.path.abspath(socket) if socket else None)
         self._timeout = max(milliseconds("timeout", timeout), 1) / 1000
         self._starts_server = start_server
         self._server_options = (
@@ -267,7 +304,7 @@ class App:
     def on_failure(self, hook: _FailureHook) -> _FailureHook:
         """Calls `hook(job, arguments, error)` when a job raises and will not be retried."""
         try:
-            inspect.signature(hook).bind(None, None, None)
+            signature_of(hook, follow_wrapped=True).bind(None, None, None)
         except TypeError:
             raise TypeError("on_failure takes a function of (job, arguments, error)") from None
         self._failure_hooks.append(hook)
@@ -292,7 +329,8 @@ class App:
         if self._memory is not None:
             return self._memory._exchange(frames)
         if (client := self._clients.get(os.getpid())) is None:
-            server = TemporaryServer(self._path, "producer", self._server_options)
+            server = TemporaryServer(self._path, "producer", self._server_options,
+                                     self._address.socket)
             client = self._clients.setdefault(os.getpid(), Client(
-                self._path, self._timeout, server if self._starts_server else None))
+                self._address, self._timeout, server if self._starts_server else None))
         return client.exchange(frames)

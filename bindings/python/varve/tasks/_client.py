@@ -14,17 +14,20 @@ import tempfile
 import threading
 import time
 import weakref
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import IO
 
+from ._address import Address, Denied
 from ._values import Message, encode
 
 RECONNECT_SECONDS = 0.02
 _RESTART_SECONDS = 0.5  # between two starts of a server
+_DENIAL_SECONDS = 0.3  # a new socket gets its mode and group within this time
+_MAX_IDLE_SECONDS = 30  # the server closes a producer's connection after twice that
 _MAX_FRAME_BYTES = 1 << 20
 _MAX_SOCKET_PATH_BYTES = 107
-# Damage, wrong usage, a missing directory, or something else at the path.
-_FINAL_EXIT_CODES = (2, 3, 64, 66, 73)
+# Damage, wrong usage, a missing directory, something else at the path, or no permission.
+_FINAL_EXIT_CODES = (2, 3, 64, 66, 73, 77)
 
 # A forked child must not keep these open, or the other end would not notice its parent's death.
 _not_inherited: weakref.WeakSet[socket.socket | IO[bytes]] = weakref.WeakSet()
@@ -63,25 +66,44 @@ def accepted(reply: Message) -> Message:
 
 
 class Connection:
-    """To the owner of the store at `path`. Raises OSError if there is none, or when it goes."""
+    """To the owner of a store. Raises OSError if there is none, or when it goes, and QueueError if
+    waiting cannot help."""
 
-    def __init__(self, path: str, timeout: float, slots: int = 0) -> None:
-        address = pathlib.Path(path, ".varve-socket").read_bytes()
-        lock = os.stat(os.path.join(path, ".tay-owner.lock"))
-        self.unread = bytearray()
-        self.socket = socket.socket(socket.AF_UNIX)
-        self.close = weakref.finalize(self, self.socket.close)
-        _not_inherited.add(self.socket)
-        self.socket.settimeout(timeout)
-        self.socket.connect(address)
-        (reply,) = self.exchange([frame(
-            "hello", mode="worker" if slots else "client", runtime_id="varve.tasks",
-            max_concurrency=slots, store=f"{lock.st_dev}:{lock.st_ino}")])
-        if reply["type"] == "error":  # the store is a copy, with the address of its original
-            raise ConnectionError(reply["error"]["message"])
-        if not reply.get("serves_tasks"):
-            raise QueueError(f"the server of {path} is from an earlier release; restart it",
-                             "unknown_type")
+    def __init__(self, address: Address, timeout: float, slots: int = 0) -> None:
+        self._close: Callable[[], object] = lambda: None
+
+        def connect(path: str) -> socket.socket:
+            self.close()  # the previous candidate
+            self.unread = bytearray()
+            self.socket = socket.socket(socket.AF_UNIX)
+            self._close = weakref.finalize(self, self.socket.close)
+            _not_inherited.add(self.socket)
+            self.socket.settimeout(timeout)
+            self.socket.connect(path)
+            return self.socket
+
+        def greet() -> None:
+            (reply,) = self.exchange([frame(
+                "hello", mode="worker" if slots else "client", runtime_id="varve.tasks",
+                max_concurrency=slots, store=address.token())])
+            if reply["type"] == "error":  # the store is a copy, with the address of its original
+                raise ConnectionError(reply["error"]["message"])
+            if not reply.get("serves_tasks"):
+                raise QueueError(f"the server of {address.path} is from an earlier release; "
+                                 "restart it", "unknown_type")
+            self.offers_tasks = bool(reply.get("offers_tasks"))
+
+        try:
+            address.reach(connect, greet)
+        except Denied:
+            time.sleep(_DENIAL_SECONDS)
+            try:
+                address.reach(connect, greet)
+            except Denied as error:
+                raise QueueError(f"cannot connect: {error}", "no_listener") from None
+
+    def close(self) -> None:
+        self._close()
 
     def send(self, frames: Sequence[bytes]) -> None:
         self.socket.sendall(b"".join(frames), socket.MSG_NOSIGNAL)
@@ -104,8 +126,9 @@ class TemporaryServer:
     """A `varve job serve --temporary`, which lives no longer than this process. It shares stderr,
     where it explains its failures."""
 
-    def __init__(self, path: str, role: str, options: Sequence[str] = ()) -> None:
-        self._path = path
+    def __init__(self, path: str, role: str, options: Sequence[str] = (),
+                 socket_path: str | None = None) -> None:
+        self._path, self._given_socket = path, socket_path
         self._options = ["--temporary", role, *options]
         self._process: subprocess.Popen[bytes] | None = None
         self._next_start = 0.0
@@ -115,7 +138,7 @@ class TemporaryServer:
         self._lock = threading.Lock()
 
     def _socket_path(self) -> str:
-        beside = os.path.realpath(self._path) + ".sock"
+        beside = Address(self._path).adjacent()
         if (len(os.fsencode(beside)) <= _MAX_SOCKET_PATH_BYTES
                 and os.access(os.path.dirname(beside), os.W_OK)):
             return beside
@@ -134,15 +157,18 @@ class TemporaryServer:
                 if self._refusals > 1:
                     raise QueueError(f"the server of {self._path} exited with code {code}; the "
                                      "reason is on stderr", "no_listener")
-            if time.monotonic() < self._next_start:
+            # Another user's store can be served only by that user.
+            if time.monotonic() < self._next_start or any(
+                    os.path.exists(path) and not os.access(path, os.W_OK, effective_ids=True)
+                    for path in (self._path, os.path.join(self._path, ".tay-owner.lock"))):
                 return
             self._next_start = time.monotonic() + _RESTART_SECONDS
             bundled = pathlib.Path(__file__).parents[1] / "bin"
             if not (program := shutil.which("varve", path=bundled) or shutil.which("varve")):
                 raise QueueError("the program `varve` is not on the PATH", "no_listener")
             self._process = subprocess.Popen(
-                [program, "job", "serve", self._path, "--socket", self._socket_path(),
-                 *self._options],
+                [program, "job", "serve", self._path, "--socket",
+                 self._given_socket or self._socket_path(), *self._options],
                 stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0, start_new_session=True,
                 env={name: text for name, text in os.environ.items() if name != "NOTIFY_SOCKET"})
             assert self._process.stdin is not None
@@ -164,31 +190,41 @@ class TemporaryServer:
 class Client:
     """Sends requests that are safe to repeat, from any thread of the process that made it."""
 
-    def __init__(self, path: str, timeout: float, server: TemporaryServer | None) -> None:
-        self._path, self._timeout, self._server = path, timeout, server
-        self._idle: list[Connection] = []
+    def __init__(self, address: Address, timeout: float, server: TemporaryServer | None) -> None:
+        self._address, self._timeout, self._server = address, timeout, server
+        self._idle: list[tuple[float, Connection]] = []  # each with the time of its last use
+
+    def _reusable(self) -> Connection | None:
+        with contextlib.suppress(IndexError):
+            used_at, connection = self._idle.pop()
+            if time.monotonic() - used_at < _MAX_IDLE_SECONDS:
+                return connection
+            self._idle.clear()  # the others are older still
+        return None
 
     def exchange(self, frames: Sequence[bytes]) -> list[Message]:
         deadline = time.monotonic() + self._timeout
         reason, outcome = "no_listener", "nothing was changed"
         while True:
+            reused = self._reusable()
             try:
                 try:
-                    connection = self._idle.pop()
-                except IndexError:
-                    connection = Connection(self._path, self._timeout)
-                reason, outcome = "unknown_outcome", "a change may or may not be stored"
-                replies = connection.exchange(frames)
-                self._idle.append(connection)
-                return replies
-            except OSError as error:
-                self._idle.clear()
-                if time.monotonic() >= deadline:
-                    raise QueueError(f"no server of {self._path} answered within {self._timeout:g} "
-                                     f"s ({error}); {outcome}", reason) from None
-            try:
-                if self._server is not None:
-                    self._server.keep_running()
+                    connection = reused or Connection(self._address, self._timeout)
+                    reason, outcome = "unknown_outcome", "a change may or may not be stored"
+                    replies = connection.exchange(frames)
+                    self._idle.append((time.monotonic(), connection))
+                    return replies
+                except OSError as error:
+                    self._idle.clear()
+                    if time.monotonic() >= deadline:
+                        raise QueueError(
+                            f"no server of {self._address.path} answered within {self._timeout:g} "
+                            f"s ({error}); {self._address.remedy()}", "no_listener") from None
+                if reused is None:  # else the server may only have closed an idle connection
+                    if self._server is not None:
+                        self._server.keep_running()
+                    time.sleep(RECONNECT_SECONDS)
             except QueueError as error:
+                if error.reason != "no_listener":
+                    raise
                 raise QueueError(f"{error}; {outcome}", reason) from None
-            time.sleep(RECONNECT_SECONDS)

@@ -5,8 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
+import functools
 import inspect
 import logging
+import re
 import time
 import traceback
 from collections.abc import Awaitable, Callable
@@ -21,6 +23,10 @@ log = logging.getLogger("varve.tasks")
 # The server's limits.
 _MAX_RESULT_BYTES = 512 << 10
 _MAX_ERROR_BYTES = 8192
+# asyncio has no type for these errors. The text decides only whether advice is added.
+_OTHER_LOOP = re.compile(r"(attached|bound) to a different (event )?loop|Event loop is closed")
+_ONE_LOOP_ADVICE = ("to share connections between async jobs, run them on one event loop: start "
+                    "the worker with --async-jobs N, or set async_jobs in the App")
 
 
 class RetryLater(Exception):
@@ -33,6 +39,10 @@ class RetryLater(Exception):
 
 class GiveUp(Exception):
     """Raised by a task to fail without further attempts."""
+
+
+class Cancelled(BaseException):
+    """The job was cancelled, and its async function with it."""
 
 
 class CurrentJob(NamedTuple):
@@ -69,21 +79,64 @@ def _describe(error: BaseException) -> Message:
             "traceback": trace.encode(errors="replace")[-_MAX_ERROR_BYTES:].decode(errors="ignore")}
 
 
-def _announce_failure(task: Task[Any, Any], job: CurrentJob, arguments: Message,
-                      error: BaseException, complete: Callable[[Awaitable[Any]], Any]) -> None:
-    for hook in task._app._failure_hooks:
+class Outcome(NamedTuple):
+    kind: str  # the type of the report
+    report: Message
+    error: BaseException | None = None
+
+
+class Runner:
+    """How a run waits. This one blocks its thread, so its coroutines never suspend. `block` runs a
+    coroutine to its end. `is_interruption` recognises a failure that the worker's stop caused."""
+
+    def __init__(self, block: Callable[[Any], Any],
+                 is_interruption: Callable[[BaseException], bool] = lambda _: False) -> None:
+        self._block, self.is_interruption = block, is_interruption
+
+    async def complete(self, awaitable: Awaitable[Any], seconds: float) -> Any:
+        return self._block(asyncio.wait_for(awaitable, seconds))
+
+    async def call_hook(self, hook: Callable[[], Any], seconds: float) -> None:
+        if inspect.isawaitable(called := hook()):
+            await self.complete(called, seconds)
+
+
+async def _fail(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runner,
+                error: BaseException, last: bool) -> Outcome:
+    described, advice = _describe(error), ""
+    if not task._app._async_jobs and _OTHER_LOOP.search(described["traceback"]):
+        advice = f"; {_ONE_LOOP_ADVICE}"
+        described["message"] += advice
+    log.exception("job %s (%s) failed in attempt %d of %d, %s%s", job.id, task.name, job.attempt,
+                  job.max_attempts, "and will not be retried" if last else "and is retried", advice)
+    for hook in task._app._failure_hooks if last else ():
         try:
-            if inspect.isawaitable(called := hook(job, arguments, error)):
-                complete(asyncio.wait_for(called, task._timeout_ms / 1000))
+            await runner.call_hook(functools.partial(hook, job, arguments, error),
+                                   task._timeout_ms / 1000)
         except KeyboardInterrupt:
             raise
         except BaseException:  # the job keeps its own error
             log.exception("an on_failure hook failed for job %s (%s)", job.id, task.name)
+    return Outcome("failed", {"error": described, "last": last}, error)
 
 
-def run(task: Task[Any, Any], job: CurrentJob, arguments: Message,
-        complete: Callable[[Awaitable[Any]], Any]) -> tuple[str, Message]:
-    """Returns the type and the members of the report. `complete` runs a coroutine to its end."""
+def _postpone(delay_ms: int) -> Outcome:
+    wait = max(delay_ms, 1)  # the server distinguishes runs by their start times
+    return Outcome("failed", {"keep_attempt": True, "last": False, "retry_in_ms": wait})
+
+
+def run(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runner) -> Outcome:
+    """As `arun`, in the calling thread and without an event loop."""
+    try:
+        arun(task, job, arguments, runner).send(None)
+    except StopIteration as end:
+        outcome: Outcome = end.value
+        return outcome
+    raise AssertionError("a blocking Runner was suspended")
+
+
+async def arun(task: Task[Any, Any], job: CurrentJob, arguments: Message,
+               runner: Runner) -> Outcome:
     token, began, has_bad_result = _current.set(job), time.monotonic(), False
     try:
         if task._at_most_once and (job.interrupted or job.attempt > 1):
@@ -95,29 +148,32 @@ def run(task: Task[Any, Any], job: CurrentJob, arguments: Message,
                 contexts.enter_context(context())
             called = task._call(dict(arguments))
             if inspect.isawaitable(called):
-                called = complete(asyncio.wait_for(called, task._timeout_ms / 1000))
+                called = await runner.complete(called, task._timeout_ms / 1000)
             # The contexts see these failures too, so that they can roll back.
             if time.monotonic() - began > task._timeout_ms / 1000:
                 raise TimeoutError("the function returned after its timeout")
             has_bad_result = True  # the work is done, so that must not repeat it
-            check_json("the result", called)
+            check_json("the result", called := task._storable(called))
             if len(encode(called)) > _MAX_RESULT_BYTES:
                 raise ValueError("the result exceeds 512 KiB of JSON")
             result, has_bad_result = called, False
     except RetryLater as later:
         log.info("job %s (%s) runs again in %g s", job.id, task.name, later.delay_ms / 1000)
-        wait = max(later.delay_ms, 1)  # the server distinguishes runs by their start times
-        return "failed", {"keep_attempt": True, "last": False, "retry_in_ms": wait}
+        return _postpone(later.delay_ms)
+    except Cancelled as error:
+        log.info("job %s (%s) was cancelled", job.id, task.name)
+        return Outcome("failed", {"error": _describe(error)})
     except KeyboardInterrupt:
         raise
     except BaseException as error:
-        last = has_bad_result or isinstance(error, GiveUp) or job.attempt >= job.max_attempts
-        log.exception("job %s (%s) failed in attempt %d of %d, %s", job.id, task.name, job.attempt,
-                      job.max_attempts, "and will not be retried" if last else "and is retried")
-        if last:
-            _announce_failure(task, job, arguments, error, complete)
-        return "failed", {"error": _describe(error), "last": last}
+        gives_up = has_bad_result or isinstance(error, GiveUp)
+        if not gives_up and not task._at_most_once and runner.is_interruption(error):
+            log.warning("job %s (%s) failed after Ctrl-C, which also reached the programs that it "
+                        "ran; it runs again without using an attempt", job.id, task.name)
+            return _postpone(0)
+        return await _fail(task, job, arguments, runner, error,
+                           gives_up or job.attempt >= job.max_attempts)
     finally:
         _current.reset(token)
     log.info("job %s (%s) completed in %.3f s", job.id, task.name, time.monotonic() - began)
-    return "succeeded", {"result": result}
+    return Outcome("succeeded", {"result": result})

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from ._client import QueueError
 from ._handle import ENDED
-from ._run import CurrentJob, run
+from ._run import CurrentJob, Runner, run
 from ._values import Message
 
 if TYPE_CHECKING:
@@ -72,8 +72,8 @@ class MemoryQueue:
             # As in a worker, the task does not see the context of a web request.
             current = CurrentJob(job.id, job.queue, job.attempt, job.inserted_at, False, task.name,
                                  task._retries + 1)
-            kind, report = contextvars.Context().run(
-                run, task, current, _stored(job.args), _complete)
+            kind, report, _ = contextvars.Context().run(
+                run, task, current, _stored(job.args), Runner(_complete))
             if kind == "succeeded":
                 job.state, job.result = "completed", _stored(report["result"])
             elif "keep_attempt" in report:

@@ -1,45 +1,39 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The worker command.
 
-Each *slot* is a thread or a process with a connection of its own, and runs one job at a time. A
-process that dies thus takes one job with it, and the server knows which. The main thread runs no
-task: it replaces slots, kills those past their timeout, and keeps a temporary server on standby.
-
-To stop, a slot withdraws its tasks and reads up to the reply. A job that was already on its way is
-still run, so an orderly stop neither repeats nor delays one."""
+Slots (_slot.py, _loop.py) run the jobs, each in a thread or a process. The main thread runs no
+task: it replaces slots, kills those past their timeout, reports problems (_health.py), and keeps a
+temporary server on standby."""
 from __future__ import annotations
 
 import argparse
-import asyncio
 import contextlib
+import io
 import logging
-import math
-import mmap
 import multiprocessing
 import os
-import select
 import signal
 import sys
 import threading
 import time
-from collections.abc import Callable, Sequence
 from typing import Any
 
-from ._app import App, Task
+from ._app import MAX_ASYNC_JOBS, App
 from ._client import RECONNECT_SECONDS, Connection, QueueError, TemporaryServer, accepted, frame
-from ._run import CurrentJob, log, run
+from ._health import Health
+from ._loop import LoopSlot
+from ._run import log
+from ._slot import Crew, Framework, Slot
 from ._values import Message
 
 _WATCH_SECONDS = 0.1
-_KILL_GRACE_SECONDS = 0.5  # in which an async function can handle its cancellation
-_PATIENCE_SECONDS = 5  # until a missing server is reported
 _SCHEDULE_PREFIX = "varve.tasks:"
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
 
 
 def _count(text: str) -> int:
-    if not text.isdecimal() or int(text) < 1:
-        raise argparse.ArgumentTypeError("expected a positive integer")
+    if not text.isdecimal() or not 1 <= int(text) <= MAX_ASYNC_JOBS:
+        raise argparse.ArgumentTypeError(f"expected a positive integer up to {MAX_ASYNC_JOBS}")
     return int(text)
 
 
@@ -49,10 +43,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
                        help="run N jobs at once in threads (the default, with 4)")
     kinds.add_argument("--processes", type=_count, metavar="N",
                        help="run N jobs at once in processes, which a timeout can stop")
+    parser.add_argument("--async-jobs", type=_count, metavar="N",
+                        help="also run N jobs of async tasks at once, on one event loop for each "
+                             "process")
     parser.add_argument("--queue", action="append", dest="queues", metavar="NAME",
                         help="run only the jobs of this queue (may be repeated)")
     parser.add_argument("--no-server", action="store_true",
                         help="wait for `varve job serve` instead of starting a server")
+    parser.add_argument("--status-file", metavar="PATH",
+                        help="keep `ok`, or the reason why jobs do not run, in this file")
     parser.add_argument("--quiet", action="store_true", help="log only failures")
 
 
@@ -62,20 +61,27 @@ def _reset_signals() -> None:
 
 
 class Worker:
-    """`options` are those of add_arguments. With `find_task`, it takes the jobs of every task."""
+    """`options` are those of add_arguments. With a `framework`, it runs every task of that."""
 
     def __init__(self, app: App, options: argparse.Namespace,
-                 find_task: Callable[[str], Task[Any, Any]] | None = None) -> None:
+                 framework: Framework | None = None) -> None:
         self._app, self._options = app, options
-        self._find_task = find_task or app._tasks.__getitem__
-        self._takes_all = find_task is not None
+        self._takes_all = framework is not None
         self._count: int = options.processes or options.threads or 4
-        # When each slot's run times out, by time.monotonic(); 0 while it is idle.
-        self._deadlines: Any = memoryview(mmap.mmap(-1, 8 * self._count)).cast("d")
-        self._stop_reader, self._stop_writer = os.pipe()  # readable once the worker is to stop
+        app._async_jobs = options.async_jobs or app._async_jobs
+        kinds = {False, True} if framework else {task._is_async for task in app._tasks.values()}
+        plain = self._count if False in kinds or not app._async_jobs else 0
+        loops = (options.processes or 1) if True in kinds and app._async_jobs else 0
+        size = app._async_jobs or 1
+        self._crew = crew = Crew(app, framework, options.queues, plain + loops * size,
+                                 bool(options.processes))
+        # Plain tasks get processes of their own, so that their timeouts kill no async job.
+        self._slots = [Slot(crew, range(seat, seat + 1)) for seat in range(plain)]
+        self._slots += [LoopSlot(crew, range(seat, seat + size))
+                        for seat in range(plain, plain + loops * size, size)]
+        self._running: dict[Slot, Any] = {}  # the thread or process of each
+        self._health = Health(app, [] if framework else list(app._tasks), options.status_file)
         self._stopping = False
-        self._turn = threading.Lock()  # of the thread that starts a job next
-        self._alone = False  # the job that started last must have no company
         self._pid = os.getpid()
         self._server: TemporaryServer | None = None
         # Its server may run the jobs of other workers too, and must outlast them.
@@ -83,94 +89,31 @@ class Worker:
         if app._starts_server and not options.no_server:
             self._server = TemporaryServer(app._path, "worker", [
                 "--fair-queues", "--isolate-crashes", f"--drain={self._drain_ms}ms",
-                *app._server_options])
+                *app._server_options], app._address.socket)
 
-    def _stops_within(self, seconds: float | None, connection: Connection | None = None) -> bool:
-        """Waits for the stop, or until the connection has something to read."""
-        waiting = select.poll()
-        waiting.register(self._stop_reader, select.POLLIN)
-        if connection is not None:
-            waiting.register(connection.socket, select.POLLIN)
-        return self._stop_reader in dict(waiting.poll(None if seconds is None else seconds * 1000))
-
-    def _take_turn(self, slot: int, alone: bool, timeout: float) -> None:
-        """A job that may have crashed a worker shares its process with no other, so that the next
-        crash is charged only to it. A thread that is past its timeout is not waited for."""
-        with self._turn:
-            while ((alone or self._alone) and not self._options.processes
-                   and max(self._deadlines) > time.monotonic()):
-                time.sleep(RECONNECT_SECONDS)
-            self._alone = alone
-            self._deadlines[slot] = time.monotonic() + timeout
-
-    def _execute(self, slot: int, connection: Connection, order: Message,
-                 loop: asyncio.AbstractEventLoop) -> bytes:
-        task = self._find_task(order["task"])
-        job = CurrentJob(order["job_id"], order["queue"], order["attempt"], order["inserted_at"],
-                         order["interrupted"], task.name,
-                         min(order["max_attempts"], task._retries + 1))
-        names = {key: order[key] for key in ("execution_id", "reservation_id")}
-        self._take_turn(slot, order["alone"], task._timeout_ms / 1000)
-        connection.send([frame("started", **names, **task._terms(job.attempt))])
-        kind, report = run(task, job, order["args"], loop.run_until_complete)
-        return frame(kind, **names, **report)
-
-    def _serve(self, slot: int, connection: Connection, loop: asyncio.AbstractEventLoop) -> None:
-        connection.socket.settimeout(None)
-        tasks = [] if self._takes_all else list(self._app._tasks)
-        demand = {"tasks": tasks, "all_tasks": self._takes_all, "queues": self._options.queues}
-        accepted(*connection.exchange([frame("register_tasks", **demand)]))
-        output: list[bytes] = []
-        unanswered, leaving = 0, False
-        while not leaving or unanswered or output:
-            if not leaving and (self._stops_within(0) if output else not connection.unread
-                                and self._stops_within(None, connection)):
-                # Before the report, which frees the slot for another job.
-                output.insert(0, frame("unregister_tasks", tasks=tasks, all_tasks=False))
-                leaving = True
-            if output:
-                connection.send(output)
-                self._deadlines[slot] = 0
-                unanswered += len(output)
-                output = []
-            message = accepted(connection.receive())
-            if message["type"] == "execute":
-                output.append(self._execute(slot, connection, message, loop))
-                unanswered += 1  # for `started`
-            elif message["type"] != "cancel_execution":
-                unanswered -= 1
-
-    def _run_slot(self, slot: int) -> None:
-        with contextlib.closing(asyncio.new_event_loop()) as loop:
-            while not self._stops_within(RECONNECT_SECONDS):
-                with contextlib.suppress(OSError):  # the server has gone
-                    connection = Connection(self._app._path, self._app._timeout, slots=1)
-                    try:
-                        self._serve(slot, connection, loop)
-                    finally:
-                        self._deadlines[slot] = 0
-                        connection.close()
-
-    def _run_process(self, slot: int) -> None:
+    def _run_process(self, slot: Slot, start_method: str | None) -> None:
         def end_with_parent() -> None:
             while os.getppid() == self._pid:
                 time.sleep(_WATCH_SECONDS)
             os.killpg(0, signal.SIGKILL)
 
+        # multiprocessing has made this process's method the default, also for the tasks' own.
+        multiprocessing.set_start_method(start_method, force=True)
         os.setpgid(0, 0)  # so that a timeout also stops the programs that the task has started
         for number in _SIGNALS:  # systemd signals every process of a service
             signal.signal(number, lambda *_: None)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, _SIGNALS)
         threading.Thread(target=end_with_parent, daemon=True).start()
-        self._run_slot(slot)
+        slot.run()
 
-    def _start(self, slot: int) -> Any:
-        self._deadlines[slot] = 0
+    def _start(self, slot: Slot) -> Any:
+        slot.reset()
         if not self._options.processes:
-            thread = threading.Thread(target=self._run_slot, args=[slot], daemon=True)
+            thread = threading.Thread(target=slot.run, daemon=True)
             thread.start()
             return thread
-        process = multiprocessing.get_context("fork").Process(target=self._run_process, args=[slot])
+        process = multiprocessing.get_context("fork").Process(
+            target=self._run_process, args=[slot, multiprocessing.get_start_method(True)])
         signal.pthread_sigmask(signal.SIG_BLOCK, _SIGNALS)
         try:
             process.start()
@@ -203,55 +146,62 @@ class Worker:
                 ask(name, "cancel_schedule", schedule_id=old["id"])
 
     def _prepare(self) -> None:
-        report_at = time.monotonic() + _PATIENCE_SECONDS
         while not self._stopping:
             if self._server is not None:
                 self._server.keep_running()
-            try:
-                self._declare(Connection(self._app._path, self._app._timeout))
+            with contextlib.suppress(OSError):
+                self._declare(Connection(self._app._address, self._app._timeout))
                 return
-            except OSError as error:
-                if time.monotonic() > report_at:
-                    report_at = math.inf
-                    log.warning("waiting for a server of %s (%s)", self._app._path, error)
+            self._health.check([])
             time.sleep(RECONNECT_SECONDS)
 
     def _stop(self, number: int = 0, _: object = None) -> None:
         if self._stopping and number == signal.SIGINT:
             os._exit(128 + number)
         self._stopping = True
-        os.write(self._stop_writer, b"x")
+        self._crew.got_ctrl_c |= number == signal.SIGINT
+        os.write(self._crew.stop_writer, b"x")
 
-    def _enforce_timeouts(self, slots: Sequence[Any]) -> bool:
+    def _enforce_timeouts(self) -> bool:
         """Returns whether a slot is alive and within its time."""
         busy = False
-        for slot, one in enumerate(slots):
+        for slot, one in self._running.items():
             if not one.is_alive():
                 continue
-            if not 0 < self._deadlines[slot] < time.monotonic() - _KILL_GRACE_SECONDS:
+            if not slot.is_overdue():
                 busy = True
             elif self._options.processes:
                 os.killpg(one.pid, signal.SIGKILL)
         return busy
 
-    def _supervise(self, slots: list[Any]) -> None:
+    def _describe_slots(self) -> str:
+        loops = sum(slot.is_async for slot in self._slots)
+        plain = len(self._slots) - loops
+        return " and ".join(
+            [f"in {plain} {'processes' if self._options.processes else 'threads'}"] * bool(plain)
+            + [f"on {'an event loop' if loops == 1 else f'each of {loops} event loops'} "
+               f"({self._app._async_jobs} at once)"] * bool(loops))
+
+    def _supervise(self) -> None:
         if not self._takes_all:
             used = {task._options["queue"] for task in self._app._tasks.values()}
             for name in sorted({*self._app._policies, *(self._options.queues or ())} - used):
                 log.info("no task is declared with the queue %s; check its name", name)
         self._prepare()
-        slots.extend(map(self._start, range(self._count)))
-        log.info("running the jobs of %s in %d %s; queues: %s; tasks: %s", self._app._path,
-                 self._count, "processes" if self._options.processes else "threads",
-                 ", ".join(self._options.queues or ["all"]),
+        for slot in self._slots:
+            self._running[slot] = self._start(slot)
+        log.info("running the jobs of %s %s; queues: %s; tasks: %s", self._app._path,
+                 self._describe_slots(), ", ".join(self._options.queues or ["all"]),
                  "all" if self._takes_all else ", ".join(self._app._tasks))
-        while not self._stops_within(_WATCH_SECONDS):
-            self._enforce_timeouts(slots)
-            for slot, one in enumerate(slots):
+        self._health.notify("READY=1")
+        while not self._crew.stops_within(_WATCH_SECONDS):
+            self._enforce_timeouts()
+            for slot, one in self._running.items():
                 if not one.is_alive() and not self._stopping:
-                    slots[slot] = self._start(slot)
+                    self._running[slot] = self._start(slot)
             if self._server is not None:
                 self._server.keep_running()
+            self._health.check(self._slots)
         log.info("stopping after the running jobs; Ctrl-C stops at once")
 
     def run(self) -> None:
@@ -259,18 +209,22 @@ class Worker:
         logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
         if self._options.quiet or log.level == logging.NOTSET:
             log.setLevel(logging.WARNING if self._options.quiet else logging.INFO)
+        if isinstance(sys.stdout, io.TextIOWrapper):  # else a task's output waits in a buffer
+            sys.stdout.reconfigure(line_buffering=True)
         for number in _SIGNALS:
             signal.signal(number, self._stop)
         os.register_at_fork(after_in_child=_reset_signals)  # for the processes that tasks start
-        slots: list[Any] = []
         try:
-            self._supervise(slots)
+            self._supervise()
         except QueueError as error:
             sys.exit(f"varve.tasks: {error}")
         finally:
             self._stop()
-            while self._enforce_timeouts(slots):
+            self._health.notify("STOPPING=1")
+            while self._enforce_timeouts():
+                self._health.check([], stopping=True)
                 time.sleep(RECONNECT_SECONDS)
+            self._health.check([], stopping=True)
             # The server would wait for a thread that hangs, which ends only with this process.
             if self._server is not None:
-                self._server.stop(0 if any(self._deadlines) else self._drain_ms / 1000)
+                self._server.stop(0 if any(self._crew.deadlines) else self._drain_ms / 1000)

@@ -7,21 +7,23 @@ from __future__ import annotations
 import datetime
 import functools
 import importlib
+import json
 import time
 from collections.abc import Sequence
 from typing import Any
 
 import django
+from asgiref.sync import ThreadSensitiveContext, iscoroutinefunction, sync_to_async
 from django.conf import settings
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
-from django.db import close_old_connections
+from django.db import close_old_connections, connections
 from django.utils.module_loading import import_string
 
 from .._app import App, Task
-from .._client import QueueError
-from .._run import GiveUp, RetryLater, _describe, current_job
-from .._values import Message, check_json
+from .._client import QueueError, accepted
+from .._run import RetryLater, current_job, log
+from .._values import Message
 
 _PACKAGE = ("django_tasks" if django.VERSION < (6,) or any(
     name.split(".")[0] == "django_tasks" for name in settings.INSTALLED_APPS) else "django.tasks")
@@ -29,8 +31,9 @@ framework, _base, _signals, _exceptions = (
     importlib.import_module(_PACKAGE + part) for part in ("", ".base", ".signals", ".exceptions"))
 _BaseTaskBackend: Any = import_string(f"{_PACKAGE}.backends.base.BaseTaskBackend")
 
-_APP_OPTIONS = ("path", "retention", "start_server")
+_APP_OPTIONS = ("path", "retention", "start_server", "socket", "async_jobs")
 _TASK_OPTIONS = ("retries", "backoff", "max_backoff", "timeout")
+_MISSING_TASK_SECONDS = 10
 _STATUS = {"executing": "RUNNING", "completed": "SUCCESSFUL", "discarded": "FAILED",
            "cancelled": "FAILED"}
 
@@ -50,6 +53,21 @@ def _django_task(path: str) -> Any:
     if not isinstance(task := import_string(path), _base.Task):
         raise ImportError(f"{path} is not a task of {_PACKAGE}")
     return task
+
+
+def _stand_in(path: str, **fields: Any) -> Any:
+    """For the result of a task that this process cannot import."""
+    def missing(*_: Any, **__: Any) -> None:
+        raise ImportError(f"the task {path} cannot be imported")
+
+    missing.__module__, _, missing.__name__ = path.rpartition(".")
+    missing.__qualname__ = missing.__name__
+    return _base.Task(func=missing, **fields)
+
+
+def _storable(value: Any) -> Any:
+    """As in a JSONField, keys become text."""
+    return json.loads(json.dumps(_base.normalize_json(value)))
 
 
 def _task_error(last: Message) -> Any:
@@ -96,18 +114,34 @@ class Backend(_BaseTaskBackend):
                 raise ImproperlyConfigured(f"write {task.module_path} instead of {path} in TASKS")
             self.find_task(path)._options["queue"] = task.queue_name
 
+    def import_task(self, path: str) -> bool:
+        importlib.invalidate_caches()  # the module may be newer than the worker
+        return bool(iscoroutinefunction(_django_task(path).func))
+
     def find_task(self, path: str) -> Task[Any, Any]:
-        """The Django task is imported when a job runs, so that a failure is that job's error."""
         def call(args: Sequence[Any] = (), kwargs: Message | None = None) -> Any:
+            try:
+                task = _django_task(path)
+            except Exception as error:  # only a server of an earlier release sends such a job
+                log.warning("this worker cannot import the task %s (%s); its jobs wait for a "
+                            "worker that can", path, error)
+                raise RetryLater(_MISSING_TASK_SECONDS) from None
+            if self.app._async_jobs and iscoroutinefunction(task.func):
+                return self._arun(task, list(args), kwargs or {})
             close_old_connections()
             try:
-                return self._run(_django_task(path), list(args), kwargs or {})
+                running, positional = self._start(task, list(args), kwargs or {})
+                return task.call(*positional, **running.kwargs)
+            except TypeError:
+                self._check_fit(task, args, kwargs or {})
+                raise
             finally:
                 close_old_connections()
 
         if path not in self.app._tasks:
             options = {**self._given(_TASK_OPTIONS), **self.options.get("tasks", {}).get(path, {})}
             self.app.task(name=path, **options)(call)
+        self.app._tasks[path]._storable = _storable
         return self.app._tasks[path]
 
     def _result(self, task: Any, job: Message, value: Any = None) -> Any:
@@ -126,43 +160,62 @@ class Backend(_BaseTaskBackend):
         object.__setattr__(result, "_return_value", value)
         return result
 
-    def _run(self, task: Any, args: list[Any], kwargs: Message) -> Any:
-        def announce_end(value: Any, **fields: Any) -> None:
-            ended = self._result(task, {**job, **fields, "ended_at": time.time() * 1000}, value)
-            # A receiver that raises must not fail, and so repeat, work that is done.
-            _signals.task_finished.send_robust(type(self), task_result=ended)
+    def _stored_result(self, job: Message, value: Any) -> Any:
+        fields = {"queue_name": job["queue"], "backend": self.alias,
+                  "run_after": _time(job["scheduled_at"])}
+        try:
+            task = _django_task(job["task"]).using(**fields)
+        except ImportError:
+            task = _stand_in(job["task"], **fields)
+        return self._result(task, job, value)
 
+    def _start(self, task: Any, args: list[Any], kwargs: Message) -> tuple[Any, list[Any]]:
+        """Returns the running job's result, and the positional arguments of its function."""
         current = current_job()
         assert current is not None
-        task = task.using(queue_name=current.queue, backend=self.alias)
-        job = {**current._asdict(), "state": "executing", "attempted_at": time.time() * 1000,
-               "args": {"args": args, "kwargs": kwargs}}
-        running = self._result(task, job)
+        running = self._result(task.using(queue_name=current.queue, backend=self.alias), {
+            **current._asdict(), "state": "executing", "attempted_at": time.time() * 1000,
+            "args": {"args": args, "kwargs": kwargs}})
         _signals.task_started.send_robust(type(self), task_result=running)
         context = [_base.TaskContext(task_result=running)] if task.takes_context else []
-        try:
-            value = task.call(*context, *running.args, **running.kwargs)
+        return running, [*context, *running.args]
+
+    def _check_fit(self, task: Any, args: Sequence[Any], kwargs: Message) -> None:
+        self.find_task(task.module_path)._check_fit(
+            task.func, [*[None] * task.takes_context, *args], kwargs)
+
+    async def _arun(self, task: Any, args: list[Any], kwargs: Message) -> Any:
+        # As in a request under ASGI, the job's queries get a thread and connections of their own.
+        async with ThreadSensitiveContext():
             try:
-                check_json("the result", value := _base.normalize_json(value))
-            except (TypeError, ValueError) as error:
-                raise GiveUp(f"the result is not JSON: {error}") from error
-        except RetryLater:
-            raise
-        except BaseException as error:
-            if isinstance(error, GiveUp) or current.attempt >= current.max_attempts:
-                last = _describe(error)
-                announce_end(None, state="discarded",
-                             last_error={**last, "message": last["type"] + ": "})
-            raise
-        announce_end(value, state="completed")
-        return value
+                running, positional = await sync_to_async(self._start)(task, args, kwargs)
+                return await task.acall(*positional, **running.kwargs)
+            except TypeError:
+                self._check_fit(task, args, kwargs)
+                raise
+            finally:
+                await sync_to_async(connections.close_all)()
+
+    def announce_end(self, job: Message, error: BaseException | None) -> None:
+        send = functools.partial(_signals.task_finished.send_robust, type(self),
+                                 task_result=self._stored_result(job, job.get("result")))
+        try:
+            if error is not None:
+                raise error  # receivers read it from sys.exc_info()
+        except BaseException:
+            send()
+        else:
+            send()
+        finally:
+            close_old_connections()
 
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Message) -> Any:
         self.validate_task(task)
-        arguments = _base.normalize_json({"args": args, "kwargs": kwargs})
+        arguments = _storable({"args": args, "kwargs": kwargs})
         own = self.find_task(task.module_path).using(queue=task.queue_name, at=task.run_after)
-        result = self._result(task, {"inserted_at": time.time() * 1000, "args": arguments,
-                                     "id": own.enqueue(**arguments).id})
+        job = accepted(*self.app._exchange([own._request((), arguments, full=True)]))["job"]
+        result = self._result(task, {"id": job["id"], "inserted_at": job["inserted_at"],
+                                     "args": arguments})
         _signals.task_enqueued.send(type(self), task_result=result)
         return result
 
@@ -175,6 +228,4 @@ class Backend(_BaseTaskBackend):
             if error.reason in ("unknown_job", "job_id"):
                 raise _exceptions.TaskResultDoesNotExist(result_id) from None
             raise
-        task = _django_task(job["task"]).using(queue_name=job["queue"], backend=self.alias,
-                                               run_after=_time(job["scheduled_at"]))
-        return self._result(task, job, value)
+        return self._stored_result(job, value)

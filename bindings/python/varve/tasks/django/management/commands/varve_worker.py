@@ -26,4 +26,4 @@ class Command(BaseCommand):
             connection.close()
             if hasattr(connection, "close_pool"):
                 connection.close_pool()
-        Worker(backend.app, argparse.Namespace(**options), backend.find_task).run()
+        Worker(backend.app, argparse.Namespace(**options), backend).run()

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Finding the socket of a store's server; src/tay/queue/job_socket.hpp describes the search."""
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import pathlib
+import shlex
+import socket
+import struct
+import weakref
+from collections.abc import Callable
+
+_NOTE = ".varve-socket"
+_INNER_SOCKET = f"epochs/{_NOTE}"
+# Bytes of the store's directory on which a shared lock is a signal.
+_LISTENING, _WANTS_INNER_SOCKET = 2**62 + 32, 2**62 + 34
+_FLOCK = struct.Struct("hhqqi4x")
+
+
+class Denied(OSError):
+    """Waiting will not help."""
+
+
+class _Directory:
+    def __init__(self, path: str) -> None:
+        self.descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+        weakref.finalize(self, os.close, self.descriptor)
+
+    def _lock(self, command: int, kind: int, signal: int) -> tuple[int, ...]:
+        with contextlib.suppress(OSError):  # not every file system has such locks
+            wanted = _FLOCK.pack(kind, os.SEEK_SET, signal, 1, 0)
+            return _FLOCK.unpack(fcntl.fcntl(self.descriptor, command, wanted))[:4]
+        return ()
+
+    def hold(self, signal: int) -> None:
+        self._lock(fcntl.F_OFD_SETLK, fcntl.F_RDLCK, signal)
+
+    def is_held(self, signal: int) -> bool:
+        found = self._lock(fcntl.F_OFD_GETLK, fcntl.F_WRLCK, signal)
+        return found == (fcntl.F_RDLCK, os.SEEK_SET, signal, 1)
+
+
+class Address:
+    """Of the server of the store at `path`. With `socket`, no other socket is tried."""
+
+    def __init__(self, path: str, socket: str | None = None) -> None:
+        self.path, self.socket = path, socket
+        self._asking: _Directory | None = None  # kept, so that the next server need not be asked
+
+    def adjacent(self) -> str:
+        return os.path.realpath(self.path) + ".sock"
+
+    def remedy(self) -> str:
+        """For a server that does not answer."""
+        return (f"start a worker or `varve job serve {shlex.quote(self.path)}`; for another user, "
+                "who must be in the socket's group, add `--socket-mode 660`")
+
+    def token(self) -> str:
+        """What identifies the store, as far as this process can see it."""
+        for path in os.path.join(self.path, ".tay-owner.lock"), self.path:
+            with contextlib.suppress(OSError):
+                found = os.stat(path)
+                return f"{found.st_dev}:{found.st_ino}"
+        return "any" if self.socket else ""
+
+    def _check_owner(self, connected: socket.socket) -> None:
+        """Any user may be able to create a socket next to the store."""
+        credentials = connected.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
+        if struct.unpack("iII", credentials)[1] not in (0, os.geteuid(), os.stat(self.path).st_uid):
+            raise ConnectionError("the socket belongs to another user than the store")
+
+    def reach(self, connect: Callable[[str], socket.socket], greet: Callable[[], None]) -> None:
+        """Calls `connect` and `greet` for each possible socket, until neither raises an OSError.
+        Otherwise raises one that names the path."""
+        root, paths, listens, is_private = None, [self.socket] if self.socket else [], False, False
+        problem: OSError = ConnectionError(f"no socket is named in {self.path}/{_NOTE}")
+        try:
+            if not paths:
+                root = _Directory(self.path)
+                listens = root.is_held(_LISTENING)  # first, or a server may just have started
+                paths.append(os.fsdecode(pathlib.Path(self.path, _NOTE).read_bytes()))
+        except NotADirectoryError:
+            raise Denied(f"{self.path} is not a directory; give the store another path") from None
+        except PermissionError:
+            is_private = True
+        except FileNotFoundError:
+            pass
+        inner = f"/proc/self/fd/{root.descriptor}/{_INNER_SOCKET}" if root else ""
+        named = len(paths)
+        paths += [self.adjacent(), inner] if listens else [self.adjacent()] * is_private
+        for position, path in enumerate(paths):
+            try:
+                connected = connect(path)
+                if position == named:
+                    self._check_owner(connected)
+                greet()
+                self._asking = self._asking if path == inner else None
+                return
+            except OSError as error:
+                shown = os.path.join(self.path, _INNER_SOCKET) if path == inner else path
+                text = f"{shown}: {error.strerror or error}"
+                # Without a server, the store may name the socket of an earlier one.
+                if isinstance(error, PermissionError) and (listens or is_private or self.socket):
+                    raise Denied(f"{text}; another user needs a server with `--socket-mode 660`, "
+                                 "membership in the socket's group, and search permission "
+                                 "(chmod g+x) on the directories above it") from None
+                problem = ConnectionError(text) if position == 0 else problem
+                if isinstance(error, socket.timeout):
+                    raise problem from None
+        if root and listens:
+            root.hold(_WANTS_INNER_SOCKET)
+            self._asking = root
+        raise problem

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""What keeps a worker from running jobs, as its log, systemd and a status file show it."""
+from __future__ import annotations
+
+import contextlib
+import os
+import pathlib
+import shlex
+import socket
+import time
+from collections.abc import Iterator, Sequence
+
+from ._app import App
+from ._client import Connection, QueueError, frame
+from ._loop import BLOCKED_SECONDS, LoopSlot
+from ._run import log
+from ._slot import GRACE_SECONDS, Slot
+
+_CHECK_SECONDS = 0.5
+# A server or another worker that restarts is absent for less time.
+_SERVER_PATIENCE_SECONDS = 5
+_WORKER_PATIENCE_SECONDS = 2
+_DATAGRAMS = socket.AF_UNIX, socket.SOCK_DGRAM
+_MAX_STATUS_LENGTH = 1000  # systemd drops a message of more than 4 KiB
+
+
+def _hangs(slots: Sequence[Slot]) -> Iterator[str]:
+    threads = [slot for slot in slots if not slot.is_async and not slot.crew.in_processes]
+    if threads and all(slot.is_overdue() for slot in threads):
+        yield ("every thread is past its job's timeout, and takes no job until its function "
+               "returns; restart the worker, and use --processes to stop such functions")
+    late = time.monotonic() - GRACE_SECONDS
+    for slot in slots:
+        if isinstance(slot, LoopSlot) and slot.is_blocked():
+            yield (f"the event loop has been blocked for over {BLOCKED_SECONDS} s, which stalls "
+                   "every async job; move blocking calls into asyncio.to_thread or a plain task")
+        elif (slot.is_async and not slot.crew.in_processes
+              and all(0 < deadline < late for deadline in slot.deadlines)):
+            yield ("every async job is past its timeout and ignores its cancellation; restart "
+                   "the worker, and let CancelledError pass through the task")
+
+
+class Health:
+    """For the main thread. `own_tasks` are not reported as lacking a worker."""
+
+    def __init__(self, app: App, own_tasks: Sequence[str], status_file: str | None) -> None:
+        self._app, self._own_tasks = app, own_tasks
+        self._status_file = status_file and os.path.abspath(status_file)
+        self._connection: Connection | None = None
+        self._check_at = 0.0
+        self._answered_at = time.monotonic()
+        self._absence = self._status = ""
+        self._unclaimed_since: dict[str, float] = {}
+        self._problems: list[str] = []
+
+    def notify(self, message: str) -> None:
+        """As sd_notify(3)."""
+        if address := os.environ.get("NOTIFY_SOCKET"):
+            address = "\0" + address[1:] if address[0] == "@" else address
+            with contextlib.suppress(OSError), socket.socket(*_DATAGRAMS) as manager:
+                manager.sendto(message[:_MAX_STATUS_LENGTH].encode(errors="replace"),
+                               socket.MSG_DONTWAIT, address)
+
+    def _ask_server(self) -> list[str]:
+        path, now = self._app._path, time.monotonic()
+        try:
+            self._connection = self._connection or Connection(self._app._address, _CHECK_SECONDS)
+            (reply,) = self._connection.exchange([frame("unclaimed")])
+        except (OSError, QueueError) as error:
+            self._connection, self._unclaimed_since = None, {}
+            if now - self._answered_at < _SERVER_PATIENCE_SECONDS:
+                return []
+            self._absence = self._absence or (
+                f"waiting for a server of {path} ({error}); {self._app._address.remedy()}")
+            return [self._absence]
+        self._answered_at, self._absence = now, ""
+        # A server of an earlier release refuses the request.
+        self._unclaimed_since = {name: self._unclaimed_since.get(name, now)
+                                 for name in reply.get("tasks", ()) if name not in self._own_tasks}
+        return [f"jobs wait for the task {name!r}, which no worker has; start a worker that has "
+                f"it, or run `{shlex.join(['varve', 'job', 'cancel', path, '--worker', name])}`"
+                for name, since in self._unclaimed_since.items()
+                if now - since >= _WORKER_PATIENCE_SECONDS]
+
+    def check(self, slots: Sequence[Slot], stopping: bool = False) -> None:
+        """Does nothing if it was called a moment ago, unless the stop is new."""
+        if time.monotonic() < self._check_at and stopping == (self._status == "stopping"):
+            return
+        hangs = list(_hangs(slots))
+        problems = hangs + ([] if stopping else self._ask_server())
+        self._check_at = time.monotonic() + _CHECK_SECONDS
+        status = "; ".join(problems) or ("stopping" if stopping else "ok" if slots else "starting")
+        try:
+            if self._status_file:
+                staged = pathlib.Path(f"{self._status_file}.tmp")
+                staged.write_text(status + "\n", errors="replace")
+                staged.replace(self._status_file)
+        except OSError as error:
+            problems.append(f"the status file cannot be written: {error}")
+        for problem in problems:
+            if problem not in self._problems:
+                log.warning("%s", problem)
+        if self._problems and not problems and not stopping:
+            log.warning("no problem keeps jobs from running any more")
+        self._problems = problems
+        if status != self._status:
+            self._status = status
+            self.notify("STATUS=" + status.replace("\n", " "))
+        if not hangs and "WATCHDOG_USEC" in os.environ:  # a restart cures only a hang
+            self.notify("WATCHDOG=1")

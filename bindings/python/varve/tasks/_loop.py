@@ -1,0 +1,196 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The slot that runs many async jobs at once, on the event loop of its process.
+
+The slot's thread connects, and then waits while a _Session serves the connection on the loop. As
+in a thread, a job outlives a lost connection, and keeps its seat until it ends."""
+from __future__ import annotations
+
+import asyncio
+import collections
+import contextlib
+import json
+import time
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from ._client import RECONNECT_SECONDS, Connection, accepted
+from ._run import Cancelled, Runner, arun
+from ._slot import GRACE_SECONDS, Crew, Slot, shared_numbers
+from ._values import Message
+
+BLOCKED_SECONDS = 5  # a loop that has not turned for so long is reported
+_BEAT_SECONDS = 0.5
+_CLOCK_SLACK_SECONDS = 0.02  # by which the server's timeout may precede the worker's
+
+
+class _LoopRunner(Runner):
+    """`revoked` is done once the server has cancelled the job or recorded its timeout."""
+
+    def __init__(self, revoked: asyncio.Future[None], deadline: float, crew: Crew) -> None:
+        self.is_interruption = crew.watch_for_ctrl_c()
+        self._revoked, self._deadline = revoked, deadline
+
+    async def call_hook(self, hook: Callable[[], Any], seconds: float) -> None:
+        self._revoked, self._deadline = asyncio.get_running_loop().create_future(), 0
+        if hasattr(called := await asyncio.to_thread(hook), "__await__"):
+            await self.complete(called, seconds)
+
+    async def complete(self, awaitable: Awaitable[Any], seconds: float) -> Any:
+        work = asyncio.ensure_future(awaitable)
+        await asyncio.wait([work, self._revoked], timeout=seconds,
+                           return_when=asyncio.FIRST_COMPLETED)
+        is_late = time.monotonic() >= self._deadline - _CLOCK_SLACK_SECONDS
+        was_running = work.cancel()  # only once, so that the function can clean up
+        try:
+            return await work
+        except asyncio.CancelledError as error:
+            if not was_running:
+                raise
+            raise (asyncio.TimeoutError("the run exceeded its timeout") if is_late
+                   else Cancelled()) from error
+        except KeyboardInterrupt as error:  # it ends a thread, but must not end the other jobs
+            raise RuntimeError("the task raised KeyboardInterrupt") from error
+
+
+class _Session:
+    """One connection of a LoopSlot. Everything here runs on the loop."""
+
+    def __init__(self, slot: LoopSlot, writer: asyncio.StreamWriter) -> None:
+        self._slot, self._writer = slot, writer
+        self._loop = asyncio.get_running_loop()
+        # For each request that has no reply yet; None if nobody awaits it.
+        self._replies: collections.deque[asyncio.Future[Message] | None] = collections.deque()
+        self._revoked: dict[str, asyncio.Future[None]] = {}  # by execution id
+        self._jobs: set[asyncio.Task[None]] = set()
+        self._leaving = False
+
+    def _send(self, *frames: bytes) -> None:
+        if self._writer.is_closing():
+            raise ConnectionError("the server closed the connection")
+        self._writer.write(b"".join(frames))
+        self._replies.extend([None] * len(frames))
+
+    async def _ask(self, *frames: bytes) -> Message:
+        """Returns the last reply."""
+        self._send(*frames)
+        reply: asyncio.Future[Message] = self._loop.create_future()
+        self._replies[-1] = reply
+        return await reply
+
+    async def _run(self, order: Message, seat: int, revoked: asyncio.Future[None]) -> None:
+        slot = self._slot
+        task, job = slot.job_of(order)
+        self._send(slot.start_report(seat, order, task))
+        outcome = await arun(task, job, order["args"],
+                             _LoopRunner(revoked, slot.crew.deadlines[seat], slot.crew))
+        reply = await self._ask(*slot.end_reports(order, outcome))
+        if reply["type"] == "jobs":
+            await asyncio.to_thread(slot.announce, seat, reply["jobs"], outcome.error)
+
+    async def _execute(self, order: Message) -> None:
+        slot = self._slot
+        self._revoked[order["execution_id"]] = revoked = self._loop.create_future()
+        seconds = slot.job_of(order)[0]._timeout_ms / 1000
+        async with slot.starting:
+            seat = await slot.free_seats.get()
+            with contextlib.closing(slot.crew.turn(slot, seat, order["alone"], seconds)) as pauses:
+                while not self._writer.is_closing() and (pause := next(pauses, None)):
+                    await asyncio.sleep(pause)
+        try:
+            with contextlib.suppress(ConnectionError):
+                await self._run(order, seat, revoked)
+        finally:
+            slot.crew.deadlines[seat] = 0
+            slot.free_seats.put_nowait(seat)
+            del self._revoked[order["execution_id"]]
+
+    async def _answer(self, offer: Message) -> None:
+        answer = await asyncio.to_thread(self._slot.answer, offer)  # an import may block
+        if not self._leaving and not self._writer.is_closing():
+            self._send(answer)
+
+    async def _read(self, reader: asyncio.StreamReader) -> None:
+        try:
+            while True:
+                size = int.from_bytes(await reader.readexactly(4), "big")
+                message = accepted(json.loads(await reader.readexactly(size)))
+                if message["type"] in ("execute", "offer_tasks"):
+                    handle = self._execute if message["type"] == "execute" else self._answer
+                    job = self._loop.create_task(handle(message))
+                    for jobs in self._jobs, self._slot.jobs:
+                        jobs.add(job)
+                        job.add_done_callback(jobs.discard)
+                elif message["type"] == "cancel_execution":
+                    if revoked := self._revoked.get(message["execution_id"]):
+                        revoked.set_result(None)
+                elif reply := self._replies.popleft():
+                    reply.set_result(message)
+        except (OSError, EOFError):
+            pass
+        finally:
+            self._writer.transport.abort()
+            for reply in filter(None, self._replies):
+                reply.set_exception(ConnectionError("the server closed the connection"))
+
+    async def serve(self, reader: asyncio.StreamReader) -> None:
+        reading, stop = self._loop.create_task(self._read(reader)), self._loop.create_future()
+        self._loop.add_reader(self._slot.crew.stop_reader, stop.cancel)
+        await asyncio.wait([reading, stop], return_when=asyncio.FIRST_COMPLETED)
+        self._loop.remove_reader(self._slot.crew.stop_reader)
+        self._leaving = True
+        with contextlib.suppress(ConnectionError):
+            await self._ask(self._slot.withdrawal())
+            await asyncio.gather(*self._jobs)
+        self._writer.close()
+        await reading
+
+
+class LoopSlot(Slot):
+    is_async = True
+
+    def __init__(self, crew: Crew, seats: range) -> None:
+        super().__init__(crew, seats)
+        self._turned_at = shared_numbers(1)  # by time.monotonic(); 0 before the loop runs
+        self.jobs: set[asyncio.Task[None]] = set()  # of all sessions
+
+    def is_blocked(self) -> bool:
+        return bool(0 < self._turned_at[0] < time.monotonic() - BLOCKED_SECONDS)
+
+    def is_overdue(self) -> bool:
+        late = time.monotonic() - GRACE_SECONDS
+        return super().is_overdue() or (
+            self.is_blocked() and any(0 < deadline < late for deadline in self.deadlines))
+
+    def reset(self) -> None:
+        super().reset()
+        self._turned_at[0] = 0
+
+    def _beat(self) -> None:
+        self._turned_at[0] = time.monotonic()
+        asyncio.get_running_loop().call_later(_BEAT_SECONDS, self._beat)
+
+    async def _prepare(self) -> None:
+        # Python 3.9 binds these to the loop on which they are made.
+        self.starting = asyncio.Lock()  # keeps the jobs in order
+        self.free_seats: asyncio.Queue[int] = asyncio.Queue()
+        for seat in self.seats:
+            self.free_seats.put_nowait(seat)
+        self._beat()
+
+    async def _run_session(self, connection: Connection) -> None:
+        reader = asyncio.StreamReader()
+        reader.feed_data(bytes(connection.unread))
+        loop, protocol = asyncio.get_running_loop(), asyncio.StreamReaderProtocol(reader)
+        transport, _ = await loop.create_unix_connection(lambda: protocol, sock=connection.socket)
+        await _Session(self, asyncio.StreamWriter(transport, protocol, reader, loop)).serve(reader)
+
+    def _serve(self, connection: Connection) -> None:
+        self._complete(self._run_session(connection))
+
+    def run(self) -> None:
+        self._complete(self._prepare())
+        try:
+            super().run()
+        finally:
+            while self.jobs:
+                time.sleep(RECONNECT_SECONDS)

@@ -1,0 +1,278 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The part of a worker that runs jobs.
+
+Each *slot* is a thread or a process with a connection of its own. A process that dies thus takes
+only its own jobs with it, and the server knows which. A slot has one *seat* for each job that it
+can run at once. The seats are in shared memory, where the main thread watches their deadlines.
+
+To stop, a slot withdraws its tasks and reads up to the reply. A job that was already on its way is
+still run, so an orderly stop neither repeats nor delays one."""
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import mmap
+import os
+import resource
+import select
+import signal
+import struct
+import threading
+import time
+from collections.abc import Callable, Generator
+from typing import Any, Protocol
+
+from ._app import App, Task
+from ._client import RECONNECT_SECONDS, Connection, QueueError, accepted, frame
+from ._handle import ENDED
+from ._run import CurrentJob, Outcome, Runner, log, run
+from ._values import Message
+
+GRACE_SECONDS = 0.5  # in which an async function can handle its cancellation
+_ANNOUNCE_SECONDS = 60  # the timeout of Framework.announce_end
+_RUN = struct.Struct("32sd")  # a job's id, and milliseconds since 1970 at the start of its run
+
+
+class Framework(Protocol):
+    """Has tasks that are imported by name, when their first job waits."""
+
+    def find_task(self, path: str) -> Task[Any, Any]:
+        """Imports nothing."""
+
+    def import_task(self, path: str) -> bool:
+        """Returns whether the task is async."""
+
+    def announce_end(self, job: Message, error: BaseException | None) -> None:
+        """`job` has ended, and is as the server describes it."""
+
+
+def shared_numbers(count: int) -> Any:
+    return memoryview(mmap.mmap(-1, 8 * count)).cast("d")
+
+
+def _spin(loop: asyncio.AbstractEventLoop) -> None:
+    asyncio.set_event_loop(loop)
+    while True:
+        # asyncio passes these on to the loop, besides storing them in the job that raised them.
+        with contextlib.suppress(SystemExit, KeyboardInterrupt):
+            loop.run_forever()
+
+
+class Crew:
+    """What the slots of a worker share."""
+
+    def __init__(self, app: App, framework: Framework | None, queues: list[str] | None,
+                 seats: int, in_processes: bool) -> None:
+        self.app, self.framework, self.queues = app, framework, queues
+        self.in_processes = in_processes
+        # When each seat's run times out, by time.monotonic(); 0 while the seat is free.
+        self.deadlines = shared_numbers(seats)
+        self.unannounced = mmap.mmap(-1, _RUN.size * seats)
+        self.stop_reader, self.stop_writer = os.pipe()  # readable once the worker is to stop
+        self.got_ctrl_c = False
+        self.missing: set[str] = set()  # the tasks whose failed import was logged
+        self._turn = threading.Lock()  # of the slot that starts a job next
+        self._alone = False  # the job that started last must have no company
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._loop_lock = threading.Lock()
+
+    def loop(self) -> asyncio.AbstractEventLoop:
+        """The one event loop of this process, which has a thread of its own."""
+        with self._loop_lock:
+            if self._loop is None:
+                self._loop = asyncio.new_event_loop()
+                threading.Thread(target=_spin, args=[self._loop], daemon=True).start()
+            return self._loop
+
+    def stops_within(self, seconds: float | None, connection: Connection | None = None) -> bool:
+        """Waits for the stop, or until the connection has something to read."""
+        waiting = select.poll()
+        waiting.register(self.stop_reader, select.POLLIN)
+        if connection is not None:
+            waiting.register(connection.socket, select.POLLIN)
+        return self.stop_reader in dict(waiting.poll(None if seconds is None else seconds * 1000))
+
+    def turn(self, slot: Slot, seat: int, alone: bool,
+             seconds: float) -> Generator[float, None, None]:
+        """Yields pauses until the job may start, and then sets its deadline. A job that may have
+        crashed a worker shares its process with no other, so that the next crash is charged only
+        to it. A run that is past its timeout is not waited for."""
+        company = slot.deadlines if self.in_processes else self.deadlines
+        while not self._turn.acquire(blocking=not slot.is_async):
+            yield RECONNECT_SECONDS
+        try:
+            while (alone or self._alone) and max(company) > time.monotonic():
+                yield RECONNECT_SECONDS
+            self._alone = alone
+            self.deadlines[seat] = time.monotonic() + seconds
+        finally:
+            self._turn.release()
+
+    def watch_for_ctrl_c(self) -> Callable[[BaseException], bool]:
+        """A terminal also sends Ctrl-C to the programs that tasks have started. The function
+        returns whether that can explain an error: it came, and a child process has ended."""
+        def explains(error: BaseException) -> bool:
+            if getattr(error, "returncode", 0) in (-signal.SIGINT, 128 + signal.SIGINT):
+                self.stops_within(GRACE_SECONDS)  # the main thread may not have run yet
+            return self.got_ctrl_c and resource.getrusage(resource.RUSAGE_CHILDREN) != before
+
+        before = resource.getrusage(resource.RUSAGE_CHILDREN)
+        return explains
+
+
+class Slot:
+    """Runs one job at a time, in the calling thread."""
+
+    is_async = False
+
+    def __init__(self, crew: Crew, seats: range) -> None:
+        self.crew, self.seats = crew, seats
+        self.deadlines = crew.deadlines[seats.start:seats.stop]
+        self._tasks: list[str] = []  # those that the current connection has registered
+        self._own_loop: asyncio.AbstractEventLoop | None = None
+
+    def is_overdue(self) -> bool:
+        """Whether a run is past its timeout, and ending the process would interrupt no other."""
+        return bool(0 < max(self.deadlines) < time.monotonic() - GRACE_SECONDS)
+
+    def reset(self) -> None:
+        for seat in self.seats:
+            self.crew.deadlines[seat] = 0
+
+    def _takes(self, is_async: bool) -> bool:
+        return self.is_async == (is_async and bool(self.crew.app._async_jobs))
+
+    def registration(self, connection: Connection) -> bytes:
+        imports = self.crew.framework is not None
+        self._tasks = [] if imports else [
+            name for name, task in self.crew.app._tasks.items() if self._takes(task._is_async)]
+        # A server of an earlier release makes no offers, so plain slots take every job.
+        return frame("register_tasks", tasks=self._tasks, queues=self.crew.queues, offers=imports,
+                     all_tasks=imports and not connection.offers_tasks and not self.is_async)
+
+    def withdrawal(self) -> bytes:
+        return frame("unregister_tasks", tasks=self._tasks, all_tasks=False, offers=False)
+
+    def answer(self, offer: Message) -> bytes:
+        assert self.crew.framework is not None
+        taken, missing = [], []
+        for name in offer["tasks"]:
+            try:
+                taken += [name] * self._takes(self.crew.framework.import_task(name))
+            except (Exception, SystemExit):
+                missing.append(name)
+                if name not in self.crew.missing:
+                    self.crew.missing.add(name)
+                    log.exception("this worker cannot import the task %s; its jobs wait for a "
+                                  "worker that can", name)
+        self._tasks += taken
+        return frame("register_tasks", tasks=taken, missing=missing)
+
+    def job_of(self, order: Message) -> tuple[Task[Any, Any], CurrentJob]:
+        framework, name = self.crew.framework, order["task"]
+        task = framework.find_task(name) if framework else self.crew.app._tasks[name]
+        return task, CurrentJob(order["job_id"], order["queue"], order["attempt"],
+                                order["inserted_at"], order["interrupted"], task.name,
+                                min(order["max_attempts"], task._retries + 1))
+
+    def start_report(self, seat: int, order: Message, task: Task[Any, Any]) -> bytes:
+        if self.crew.framework is not None:
+            _RUN.pack_into(self.crew.unannounced, seat * _RUN.size, order["job_id"].encode(),
+                           time.time() * 1000)
+        return _report("started", order, task._terms(order["attempt"]))
+
+    def end_reports(self, order: Message, outcome: Outcome) -> list[bytes]:
+        """Only the server knows whether the report ends the job, and how. It holds the job until
+        the report, so the reply to `jobs` shows the effect of this run and of no other."""
+        asks = [frame("jobs", job_id=order["job_id"])] if self.crew.framework else []
+        return [_report(outcome.kind, order, outcome.report), *asks]
+
+    def announce(self, seat: int, jobs: list[Message], error: BaseException | None) -> None:
+        assert self.crew.framework is not None
+        _RUN.pack_into(self.crew.unannounced, seat * _RUN.size, b"", 0)
+        if jobs and jobs[0]["state"] in ENDED:
+            self.crew.deadlines[seat] = time.monotonic() + _ANNOUNCE_SECONDS
+            try:
+                self.crew.framework.announce_end(jobs[0], error)
+            except Exception:
+                log.exception("the end of job %s could not be announced", jobs[0]["id"])
+            finally:
+                self.crew.deadlines[seat] = 0
+
+    def _announce_earlier_runs(self, connection: Connection) -> None:
+        """Those whose process was killed, or whose connection closed before the reply."""
+        for seat in self.seats:
+            job_id, began = _RUN.unpack_from(self.crew.unannounced, seat * _RUN.size)
+            if began and not self.crew.deadlines[seat]:
+                (reply,) = connection.exchange([frame("jobs", job_id=job_id.decode())])
+                self.announce(seat, [job for job in reply.get("jobs", ())
+                                     if (job["attempted_at"] or 0) <= began], None)
+
+    def _complete(self, coroutine: Any) -> Any:
+        if self.crew.app._async_jobs:
+            return asyncio.run_coroutine_threadsafe(coroutine, self.crew.loop()).result()
+        self._own_loop = self._own_loop or asyncio.new_event_loop()
+        return self._own_loop.run_until_complete(coroutine)
+
+    def _execute(self, connection: Connection, order: Message) -> Outcome:
+        task, job = self.job_of(order)
+        for pause in self.crew.turn(self, self.seats[0], order["alone"], task._timeout_ms / 1000):
+            time.sleep(pause)
+        connection.send([self.start_report(self.seats[0], order, task)])
+        return run(task, job, order["args"], Runner(self._complete, self.crew.watch_for_ctrl_c()))
+
+    def _converse(self, connection: Connection) -> None:
+        crew, error = self.crew, None
+        output: list[bytes] = []
+        unanswered, leaving = 0, False
+        while not leaving or unanswered or output:
+            if not leaving and (crew.stops_within(0) if output else not connection.unread
+                                and crew.stops_within(None, connection)):
+                # Before the report, which frees the slot for another job.
+                output.insert(0, self.withdrawal())
+                leaving = True
+            if output:
+                connection.send(output)
+                self.reset()
+                unanswered += len(output)
+                output = []
+            message = accepted(connection.receive())
+            if message["type"] == "execute":
+                outcome = self._execute(connection, message)
+                output, error = self.end_reports(message, outcome), outcome.error
+                unanswered += 1  # for `started`
+            elif message["type"] == "offer_tasks":
+                if not leaving:
+                    connection.send([self.answer(message)])
+                    unanswered += 1
+            elif message["type"] != "cancel_execution":
+                unanswered -= 1
+                if message["type"] == "jobs":
+                    self.announce(self.seats[0], message["jobs"], error)
+
+    def _serve(self, connection: Connection) -> None:
+        try:
+            self._converse(connection)
+        finally:
+            self.reset()
+
+    def run(self) -> None:
+        """Returns once the worker is to stop and the slot's jobs have ended."""
+        app = self.crew.app
+        while not self.crew.stops_within(RECONNECT_SECONDS):
+            try:
+                connection = Connection(app._address, app._timeout, slots=len(self.seats))
+            except (OSError, QueueError):  # the main thread reports that
+                continue
+            with contextlib.suppress(OSError), contextlib.closing(connection):
+                self._announce_earlier_runs(connection)
+                connection.socket.settimeout(None)
+                accepted(*connection.exchange([self.registration(connection)]))
+                self._serve(connection)
+        if self._own_loop is not None:
+            self._own_loop.close()
+
+
+def _report(kind: str, order: Message, members: Message) -> bytes:
+    return frame(kind, execution_id=order["execution_id"], reservation_id=order["reservation_id"],
+                 **members)

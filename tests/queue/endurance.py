@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Steady traffic through orderly restarts and kills of the worker and the server."""
+import concurrent.futures
+import contextlib
+import random
+import threading
+import time
+
+from application import FULL_SIZE, Application
+from served import until
+
+RESTARTS, KILLS = (30, 50) if FULL_SIZE else (2, 2)
+
+
+class Endurance(Application):
+    def submit(self, name):
+        """Adds a job that notes `name`."""
+        raise NotImplementedError
+
+    def progress(self):
+        before = len(self.notes())
+        until(lambda: len(self.notes()) > before + 2)
+        time.sleep(random.uniform(0, 0.05))
+
+    @contextlib.contextmanager
+    def traffic(self, label, exactly_once):
+        def produce():
+            names = []
+            while not done.wait(0.04):
+                names.append(f"{label}{len(names)}")
+                self.submit(names[-1])
+            return names
+
+        done = threading.Event()
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            sent = pool.submit(produce)
+            try:
+                yield
+            finally:
+                done.set()
+                names = sent.result()
+        live = [f"--state={state}" for state in ("available", "executing", "retryable")]
+        until(lambda: not self.listed("list", *live))
+        runs = list(map(self.notes().__getitem__, names))
+        print(f"{type(self).__name__}, {label}: {len(names)} jobs, {sum(runs)} runs")
+        self.assertGreaterEqual(min(runs), 1)
+        if exactly_once:
+            self.assertEqual(max(runs), 1)
+
+    def endure(self, server=None):
+        """Without a `server`, the first workers start their own."""
+        def next_worker():
+            kind = random.choice(["--threads", "--processes"])
+            return self.worker(kind, "3", "--quiet")
+
+        worker = next_worker()
+        with self.traffic("worker-restarts", True):
+            for _ in range(RESTARTS):
+                self.progress()
+                self.stop(worker)
+                worker = next_worker()
+        with self.traffic("server-restarts", True):
+            server = server or self.serve()
+            for _ in range(RESTARTS):
+                self.progress()
+                self.stop(server)
+                server = self.serve()
+        with self.traffic("kills", False):
+            for turn in range(KILLS):
+                self.progress()
+                (victim := server if turn % 2 else worker).kill()
+                victim.wait()
+                server, worker = (self.serve(), worker) if turn % 2 else (server, next_worker())
+        self.varve("verify", self.store)

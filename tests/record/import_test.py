@@ -4,10 +4,11 @@
 import gzip
 import json
 import random
+import subprocess
 import unittest
 
 from history_test import did, log, resync, row, tid, time_us, write
-from recording import RecordTest, rows, varve
+from recording import VARVE, RecordTest, rows, varve
 from unattended_test import POST
 
 
@@ -114,6 +115,32 @@ class Imports(RecordTest):
         before = (self.directory / "0.jsonl").read_bytes()
         varve("append", self.copy, "--set-aside", self.directory / "0.jsonl", text="{", code=73)
         self.assertEqual((self.directory / "0.jsonl").read_bytes(), before)
+
+    def test_a_cut_first_line_costs_no_other(self):
+        whole = line(0, extra=[{"a": [1]}])
+        starts = [whole[:at + 1] for at, sign in enumerate(whole) if sign in ":["]
+        ends = [whole[at:] for at, sign in enumerate(whole) if sign == "["]
+        firsts = [*starts, *ends, "[INFO] connected", '[{"a":']
+        parts = [[first, line(2 * n + 1), line(2 * n + 2)] for n, first in enumerate(firsts)]
+        report = self.load(*parts, options=("--set-aside", self.directory / "bad.jsonl"))
+        self.assertEqual(report["appended"], 2 * len(firsts))
+
+    def test_does_not_read_its_own_set_aside_file(self):
+        bad = self.directory / "bad.jsonl"
+        self.load(["{}"], options=("--set-aside", bad))
+        with bad.open() as lines:
+            run = subprocess.run([VARVE, "append", self.copy, "--set-aside", bad], stdin=lines,
+                                 capture_output=True, timeout=60, check=False)
+        self.assertEqual((run.returncode, len(bad.read_text().splitlines())), (64, 1))
+
+    def test_a_null_member_is_an_absent_one(self):
+        lines = [line(1), status(2, 1, active=True), line(3, 1, "delete")]
+        self.load(lines, archive=self.source)
+        absent = dict.fromkeys(["commit", "identity", "account", "sync", "cursor"])
+        self.load([json.dumps(absent | json.loads(one)) for one in lines])
+        self.assertEqual(rows(self.copy), rows(self.source))
+        own = {"kind": "identity", "did": did(1), "collection": None, "rkey": None, "rev": None}
+        self.assertEqual(self.load([json.dumps(own)])["appended"], 1)
 
     def test_passes_a_compressed_file_that_is_cut(self):
         write(self.copy, [])

@@ -83,11 +83,6 @@ const char* take_hex(ondemand::value value, base::Bytes& out) {
   return key.size() == std::strlen(name) && std::memcmp(key.data(), name, std::strlen(name)) == 0;
 }
 
-bool is_null(ondemand::value value) {
-  bool null = false;
-  return value.is_null().get(null) == simdjson::SUCCESS && null;
-}
-
 }  // namespace
 
 // Text, or bytes where it is not UTF-8.
@@ -161,9 +156,12 @@ const char* EventLineParser::take(std::string_view key, Value value) {
     has_did_ = true;
     return take_text(value, did_, event_.did);
   }
-  if (is_key(key, "collection")) return take_text(value, collection_, event_.collection);
-  if (is_key(key, "rkey")) return take_text(value, rkey_, event_.rkey);
-  if (is_key(key, "rev")) return take_text(value, rev_, event_.rev);
+  const auto take_optional = [&](std::string& memory, std::string_view& out) {
+    return is_null(value) ? nullptr : take_text(value, memory, out);
+  };
+  if (is_key(key, "collection")) return take_optional(collection_, event_.collection);
+  if (is_key(key, "rkey")) return take_optional(rkey_, event_.rkey);
+  if (is_key(key, "rev")) return take_optional(rev_, event_.rev);
   if (is_key(key, "record")) return take_payload(value, nullptr);
   if (is_key(key, "payload")) return take_payload(value, take_bytes);
   if (is_key(key, "hex")) return take_payload(value, take_hex);

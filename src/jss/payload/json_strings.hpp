@@ -24,6 +24,12 @@ namespace varve::jss {
   return value.get_raw_json_string().error() == simdjson::SUCCESS;
 }
 
+// Takes `value` if it is null. Otherwise it can still be read.
+[[gnu::always_inline]] inline bool is_null(simdjson::ondemand::value value) {
+  bool null = false;
+  return value.is_null().get(null) == simdjson::SUCCESS && null;
+}
+
 // False if the member is malformed.
 [[gnu::always_inline]] inline bool take_member(
     simdjson::simdjson_result<simdjson::ondemand::field>& member, std::string_view& key,

@@ -97,6 +97,10 @@ Result<void> StreamLineParser::take_members(Object members, Level level) {
     if (!take_member(member, key, value)) {
       return model::bad_line(k_malformed_stream_line);
     }
+    // A table of events, as in pandas, gives every event the members of all.
+    if (is_null(value)) {
+      continue;
+    }
     const bool is_frame = level == Level::v2_frame;
     if (is_frame ? key == "payload" : level == Level::v1_event && key == "commit") {
       Object inner;
@@ -187,9 +191,7 @@ const char* StreamLineParser::take_commit_member(std::string_view key, Value val
       wrong = "not create, update or delete";
     }
   } else if (key == "cid") {
-    if (!value.raw_json_token().starts_with("null")) {
-      wrong = take_string(value, seen_.cid);
-    }
+    wrong = take_string(value, seen_.cid);
   } else {
     seen_.unknown_key = seen_.unknown_key.value_or(key);
     return nullptr;

@@ -42,7 +42,16 @@ bool JsonInput::find_start() {
   bool found = false;
   while (!found && begin_ < buffer_.size()) {
     const char next = buffer_[begin_];
-    if (next == (in_array_ ? ']' : '[') && !(expects_cut_lines_ && seen_json_line_)) {
+    bool is_bracket = next == (in_array_ ? ']' : '[') && !(expects_cut_lines_ && seen_json_line_);
+    if (is_bracket && expects_cut_lines_ && !in_array_) {
+      const std::size_t element = unread().find_first_not_of(k_json_space, 1);
+      if (element == std::string_view::npos && !ended_ && unread().size() <= max_bytes_) {
+        break;
+      }
+      is_bracket =
+          element != std::string_view::npos && std::string_view("{]").contains(unread()[element]);
+    }
+    if (is_bracket) {
       in_array_ = !in_array_;
       elements_ = 0;
       ++begin_;
@@ -122,6 +131,16 @@ std::optional<std::size_t> JsonInput::find_closing_bracket() {
   return std::nullopt;
 }
 
+// A line that was cut where a value is due takes the next line for that value.
+std::size_t JsonInput::without_swallowed_lines(std::size_t length) const {
+  const std::string_view document = unread().substr(0, length);
+  const std::size_t feed = document.find('\n');
+  const bool was_cut = expects_cut_lines_ && scan_.by_brackets && !scan_.open.empty();
+  return was_cut && feed != std::string_view::npos && document.substr(feed).starts_with("\n{")
+             ? feed
+             : length;
+}
+
 std::string_view JsonInput::take(std::size_t length) {
   const std::span<char> document(buffer_.data() + begin_, length);
   if (scan_.by_brackets) {
@@ -161,10 +180,10 @@ Result<InputEvent> JsonInput::next(Deadline deadline) {
                    : fail(ErrorCode::limit, reasons::k_line_length, what, name());
       }
       if (end || ended_) {
-        return InputEvent{InputStatus::data, take(length)};
+        return InputEvent{InputStatus::data, take(without_swallowed_lines(length))};
       }
     } else if (ended_ && in_array_) {
-      return fail(ErrorCode::invalid_argument, "line",
+      return fail(ErrorCode::invalid_argument, expects_cut_lines_ ? "encoding" : "line",
                   "the input ends before the closing ']' of its array", name());
     } else if (ended_) {
       return InputEvent{InputStatus::end, {}};

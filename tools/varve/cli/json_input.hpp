@@ -36,7 +36,9 @@ class JsonInput {
   // The next document, with its line breaks replaced by spaces. Malformed JSON is returned too, cut
   // where it cannot continue, for the caller's parser to refuse.
   Result<InputEvent> next(Deadline deadline);
-  // Once a line was a complete object, every later line is one document, however it begins.
+  // Once a line was a complete object, every later line is one document, however it begins. Before
+  // that, a cut line is not taken for the start of an array, nor joined with the objects after it.
+  // An array that is not closed is then an error with the reason "encoding", like a cut gzip file.
   void expect_cut_lines() { expects_cut_lines_ = true; }
   // Of the document returned last; after an error, of the one that was being read.
   const InputPlace& place() const { return place_; }
@@ -48,6 +50,7 @@ class JsonInput {
   bool find_start();
   std::optional<std::size_t> find_end();
   std::optional<std::size_t> find_closing_bracket();
+  std::size_t without_swallowed_lines(std::size_t length) const;
   std::string_view take(std::size_t length);
   void append(std::string_view text);
 

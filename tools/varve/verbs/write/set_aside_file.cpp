@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "verbs/write/set_aside_file.hpp"
 
+#include <sys/stat.h>
+
 #include <cerrno>
 #include <filesystem>
 #include <utility>
@@ -9,6 +11,17 @@
 #include "cli/output_place.hpp"
 
 namespace varve::cli {
+
+namespace {
+
+bool is_open_as(const std::string& path, int descriptor) {
+  struct stat named{};
+  struct stat open{};
+  return ::stat(path.c_str(), &named) == 0 && ::fstat(descriptor, &open) == 0 &&
+         named.st_dev == open.st_dev && named.st_ino == open.st_ino;
+}
+
+}  // namespace
 
 Result<SetAsideFile> SetAsideFile::open(const Session& session, const std::string& path,
                                         const std::vector<std::string>& inputs) {
@@ -23,7 +36,9 @@ Result<SetAsideFile> SetAsideFile::open(const Session& session, const std::strin
   VARVE_TRY(out.file_->lock(io::LockKind::exclusive));
   VARVE_ASSIGN(const io::FileIdentity identity, out.file_->identity());
   for (const std::string& input : inputs) {
-    if (const auto other = files.identity_of(input); other && other->same_object(identity)) {
+    if (const auto other = files.identity_of(input); input == "-"
+                                                         ? is_open_as(path, session.context().input)
+                                                         : other && other->same_object(identity)) {
       return fail(ErrorCode::invalid_argument, "usage", "--set-aside names an input", path);
     }
   }

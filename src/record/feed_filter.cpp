@@ -23,6 +23,15 @@ constexpr std::uint64_t k_max_did_file_bytes = std::uint64_t{256} << 20;
 constexpr std::int64_t k_did_file_rest_us = 300'000;
 constexpr int k_max_did_file_rests = 30;
 
+// The directory of did:plc issues 24 digits of base32, in lower case.
+bool is_mistyped_plc(std::string_view did) {
+  constexpr std::string_view k_prefix = "did:plc:";
+  constexpr std::size_t k_digits = 24;
+  return did.starts_with(k_prefix) &&
+         (did.size() != k_prefix.size() + k_digits ||
+          did.find_first_not_of("abcdefghijklmnopqrstuvwxyz234567", k_prefix.size()) != did.npos);
+}
+
 std::string hash_of_filters(const std::vector<FilterTerm>& filters) {
   std::set<std::string> terms;
   for (const FilterTerm& term : filters) {
@@ -60,6 +69,7 @@ Result<void> FeedFilter::read_accounts(std::vector<FilterTerm>& terms) const {
                io::read_text_file(world_.files, options_.did_file, k_max_did_file_bytes));
   std::string_view rest = text;
   const std::size_t terms_before = terms.size();
+  bool has_warned = false;
   for (std::size_t number = 1; !rest.empty(); ++number) {
     std::string_view line = rest.substr(0, rest.find('\n'));
     rest.remove_prefix(std::min(line.size() + 1, rest.size()));
@@ -72,6 +82,12 @@ Result<void> FeedFilter::read_accounts(std::vector<FilterTerm>& terms) const {
     if (!jss::is_did(line)) {
       return invalid(fmt::format("line {} is not a DID; write one DID per line{}", number,
                                  jss::handle_advice(line)));
+    }
+    if (is_mistyped_plc(line) && !std::exchange(has_warned, true)) {
+      options_.notify(fmt::format(
+          "warning: {}: line {} probably matches no account, because a did:plc has 24 lower-case "
+          "letters and digits; check it and the later lines",
+          options_.did_file, number));
     }
     terms.push_back({"did", std::string(line)});
   }

@@ -150,6 +150,7 @@ class TablePage {
         .set("rows", std::move(rows))
         .set("accounts", accounts_.json())
         .set("next", next_)
+        .set("words", Json::Array(search_.terms().begin(), search_.terms().end()))
         .set("warnings", Json::Array(warnings_.begin(), warnings_.end()))
         .set("verdict", to_text(findings_.verdict()))
         .set("findings", output::findings_json(findings_));
@@ -178,9 +179,7 @@ class TablePage {
       predicate.terms.push_back({"kind", "update"});
     }
     VARVE_ASSIGN(const std::string search, text_parameter(request, "q", k_longest_name));
-    for (const std::string& word : base::split_words(search)) {
-      words_.emplace_back(word);
-    }
+    search_ = query::WordSearch(search);
     VARVE_ASSIGN(thread_, text_parameter(request, "thread", k_longest_name));
     VARVE_ASSIGN(is_download_, flag_parameter(request, "download"));
     VARVE_ASSIGN(const auto soon, unsigned_parameter(request, "soon"));
@@ -223,10 +222,11 @@ class TablePage {
         text(column_named(batch, "reply_root_uri")) != thread_) {
       return false;
     }
-    return std::ranges::all_of(words_, [&](const query::TextSearch& word) {
-      return std::ranges::any_of(
-          searched_, [&](std::size_t i) { return word.found_in(text(batch.columns[i])); });
-    });
+    std::vector<std::string_view> texts;
+    for (const std::size_t i : searched_) {
+      texts.push_back(text(batch.columns[i]));
+    }
+    return search_.found_in(texts);
   }
 
   // False once the page is complete.
@@ -306,7 +306,7 @@ class TablePage {
   StoreView& archive_;
   StoreView& table_;
   ScanRequest versions_;
-  std::vector<query::TextSearch> words_;
+  query::WordSearch search_;
   std::vector<std::size_t> searched_;
   std::string thread_;
   std::uint64_t limit_ = 0;

@@ -91,6 +91,7 @@ Result<Json> jobs_document(const ExploredStore& store, io::FileSystem& files,
   }
   VARVE_ASSIGN(browsing.filter.worker, text_parameter(request, "task", k_longest_name));
   VARVE_ASSIGN(browsing.filter.id, text_parameter(request, "id", k_longest_name));
+  VARVE_ASSIGN(browsing.filter.error, text_parameter(request, "q", k_longest_name));
   VARVE_ASSIGN(browsing.after, text_parameter(request, "after", k_longest_name));
   VARVE_ASSIGN(browsing.with_summary, flag_parameter(request, "summary"));
   return browse_jobs(store, files, std::move(browsing));

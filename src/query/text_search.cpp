@@ -59,6 +59,47 @@ std::string search_form(std::string_view text) {
   return out;
 }
 
+// The text with one ASCII space in place of each run of spaces and line breaks.
+std::string single_spaced(std::string_view text) {
+  std::string out;
+  while (!text.empty()) {
+    utf8proc_int32_t point = -1;
+    const auto size = static_cast<std::size_t>(std::max<utf8proc_ssize_t>(
+        1, utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data()),
+                            std::ssize(text), &point)));
+    const utf8proc_category_t category = utf8proc_category(std::max(point, 0));
+    const bool is_space = (point >= '\t' && point <= '\r') || point == 0x85 ||
+                          (category >= UTF8PROC_CATEGORY_ZS && category <= UTF8PROC_CATEGORY_ZP);
+    out += !is_space ? text.substr(0, size) : out.ends_with(' ') ? "" : " ";
+    text.remove_prefix(size);
+  }
+  return out;
+}
+
+// The length of the quotation mark that the text begins with, or 0.
+std::size_t quote_bytes(std::string_view text) {
+  for (const std::string_view mark : {"\"", "\u201c", "\u201d", "\u201e", "\uff02"}) {
+    if (text.starts_with(mark)) {
+      return mark.size();
+    }
+  }
+  return 0;
+}
+
+// Takes the word or phrase that `rest` begins with. A quote that is never closed is part of a word.
+std::string_view take_term(std::string_view& rest) {
+  const std::string_view text = rest;
+  for (std::size_t at = quote_bytes(text); quote_bytes(text) != 0 && at < text.size(); ++at) {
+    if (const std::size_t closing = quote_bytes(text.substr(at)); closing != 0) {
+      rest.remove_prefix(at + closing);
+      return text.substr(quote_bytes(text), at - quote_bytes(text));
+    }
+  }
+  const std::string_view word = text.substr(0, text.find(' '));
+  rest.remove_prefix(std::max<std::size_t>(word.size(), 1));
+  return word;
+}
+
 }  // namespace
 
 // Most text is ASCII, so only the other runs go through the tables, each with the letter before it,
@@ -94,6 +135,28 @@ TextSearch::TextSearch(std::string_view needle) : needle_(search_form(needle)) {
 
 bool TextSearch::found_in(std::string_view text) const {
   return search_form(text).contains(needle_);
+}
+
+WordSearch::WordSearch(std::string_view typed) {
+  const std::string spaced = single_spaced(typed);
+  for (std::string_view rest = spaced; !rest.empty();) {
+    if (const std::string_view term = take_term(rest); !term.empty() && term != " ") {
+      searches_.emplace_back(terms_.emplace_back(term));
+    }
+  }
+}
+
+bool WordSearch::found_in(const std::vector<std::string_view>& texts) const {
+  for (std::size_t i = 0; i < terms_.size(); ++i) {
+    const bool is_phrase = terms_[i].contains(' ');
+    if (std::ranges::none_of(texts, [&](std::string_view text) {
+          return is_phrase ? searches_[i].found_in(single_spaced(text))
+                           : searches_[i].found_in(text);
+        })) {
+      return false;
+    }
+  }
+  return true;
 }
 
 }  // namespace varve::query

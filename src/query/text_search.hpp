@@ -4,6 +4,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace varve::query {
 
@@ -24,6 +25,21 @@ class TextSearch {
 
  private:
   std::string needle_;
+};
+
+// What a person has typed into a search field: words between any of Unicode's spaces, and phrases
+// in straight or curly double quotes. A text matches if it has all of them.
+class WordSearch {
+ public:
+  explicit WordSearch(std::string_view typed = {});
+  // Each word or phrase may be in any of the texts.
+  bool found_in(const std::vector<std::string_view>& texts) const;
+  // A phrase has single spaces, which match any run of spaces in a text.
+  const std::vector<std::string>& terms() const { return terms_; }
+
+ private:
+  std::vector<std::string> terms_;
+  std::vector<TextSearch> searches_;
 };
 
 }  // namespace varve::query

@@ -92,6 +92,28 @@ async function useArchive(page) {
   assert.match(await page.textContent(".legend"), /posts \d+/);
   await page.getByText("Show older").click();
   await page.waitForFunction(() => document.querySelectorAll(".post").length > 100);
+  await settled(page);
+
+  // A thread opens at the clicked post, and Back returns to the same place in the same pages.
+  const loaded = await texts(), reply = page.locator(".post", { hasText: "Thanks." });
+  await page.setViewportSize({ width: 400, height: 300 });
+  await reply.getByRole("link", { name: "Thread" }).scrollIntoViewIfNeeded();
+  const scrolled = await page.evaluate("scrollY");
+  await reply.getByRole("link", { name: "Thread" }).click();
+  await page.waitForSelector(".thread");
+  await settled(page);
+  const { y, height } = await reply.boundingBox();
+  assert(y >= 0 && y + height <= 300, `the clicked post is at ${y}`);
+  await page.goBack();
+  await page.waitForSelector(".list");
+  await settled(page);
+  assert.deepStrictEqual([await texts(), await page.evaluate("scrollY")], [loaded, scrolled]);
+
+  await search("q", '"VOTES? a long"\u3000question');
+  await settled(page);
+  assert.deepStrictEqual((await page.locator("mark").allTextContents()).slice(0, 2), ["votes?\nA long", "question"]);
+  await page.getByText("Clear").click();
+  await settled(page);
 
   await search("q", "élection");
   await look(page, "search");
@@ -126,11 +148,16 @@ async function useQueue(page) {
   for (const part of [`ValueError: the printer is empty ${markup}`, `print_page("${markup}")`, '"month": 7',
     `"${markup}": 9007199254740993`, "raised an exception"]) assert(text.includes(part), `${part} in ${text}`);
   place.run((await page.textContent(".command")).split(" ").slice(1));
-  while (await page.locator(".grid tbody tr").count() < 2) {
-    await page.click("#refresh");
+  await page.locator(".grid tbody tr").nth(1).waitFor(); // the page shows the second attempt by itself
+  for (const words of ["PRINTER is", '"month":7']) {
+    await page.getByText(/^(All jobs|Clear)$/).click();
+    await page.fill('input[name="q"]', words);
+    await page.keyboard.press("Enter");
+    await page.waitForURL(/q=/);
     await settled(page);
+    assert.deepStrictEqual(await page.locator(".jobs tbody a").allTextContents(), ["report"]);
   }
-  await page.getByText("All jobs").click();
+  await page.getByText("Clear").click();
   await page.click(".tile.completed");
   await settled(page);
   await page.getByRole("link", { name: "mail.send" }).first().click();

@@ -56,6 +56,8 @@ class Reader {
   accounts = new Map();
   notices = new Map();
   next = {};
+  words = [];
+  namedRows = 0; // whose accounts have been read
 
   constructor(context, selection) {
     this.context = context;
@@ -76,6 +78,7 @@ class Reader {
       if (told.rows.length) soon = Date.now() - begun;
       this.rows = this.rows.concat(told.rows);
       this.next = told.next;
+      this.words = told.words;
       this.learn(told);
       for (const warning of told.warnings) this.notices.set(warning, notice(warning));
       const root = told.rows.find((row) => row.uri === selection.thread && row.kind === "create");
@@ -96,10 +99,12 @@ class Reader {
   async readAccounts(fromRow) {
     const dids = [...new Set(this.rows.slice(fromRow).flatMap((row) => [row.did, row.subject_did]))]
       .filter((did) => /^did:[\w.:%-]{1,80}$/.test(did));
+    const count = this.rows.length;
     while (dids.length) {
       const did = dids.splice(0, 64); // within the limits on the length of an address
       this.learn(await this.context.api.ask("accounts", { did }, { signal: this.context.signal }));
     }
+    this.namedRows = count;
   }
 }
 
@@ -147,38 +152,45 @@ function controls(context) {
 }
 
 async function showRows(context, list) {
-  const selection = await selectionOf(context);
-  const reader = new Reader(context, selection);
-  const { name, thread } = selection;
-  const view = { context, accounts: reader.accounts, words: (selection.q ?? "").split(" ").filter(Boolean) };
+  // Back finds the pages that were loaded, without reading them again.
+  const reader = context.kept.reader ??= new Reader(context, await selectionOf(context));
+  reader.context = context;
+  const { name, thread } = reader.selection;
+  const view = { context, accounts: reader.accounts, get words() { return reader.words; } };
   const body = el("div"), status = el("span", { class: "soft", role: "status" }, "Reading…");
   const more = el("button", { "data-key": "n", hidden: true }, "Show older");
   list.replaceChildren(body, el("div", { class: "pager" }, more, status));
   const draw = ({ rows } = reader) => body.replaceChildren(...reader.notices.values(), rows.length === 0 ? ""
     : thread ? threadOf(view, rows)
       : name === "posts" ? el("div", { class: "list" }, rows.map((row) => post(view, row))) : tableOf(view, rows));
-  const read = async () => {
-    const before = reader.rows.length;
+  const read = async (count, before = reader.rows.length) => {
     const found = () => counted(reader.rows.length, name.slice(0, -1));
     more.hidden = true;
-    await reader.readUpTo(before + (thread ? threadRows : pageRows), (told) => {
-      if (reader.rows.length === told.rows.length) context.dated(told);
+    await reader.readUpTo(count, (told) => {
+      if (reader.rows.length === told.rows.length) context.dated(context.kept.dated = told);
       if (told.rows.length || !told.next) draw();
       if (told.next) status.textContent = `${found()}; searching before ${clockText(told.next.witnessed_at / 1000)} UTC…`;
     });
     more.hidden = !reader.next;
     status.textContent = reader.next ? `The newest ${found()}.` : reader.rows.length ? `${found()} in all.` : `No ${name} match.`;
     const known = JSON.stringify([reader.notices.size, ...reader.accounts]);
+    if (before === 0 && !context.kept.scrolled) body.querySelector('.post[aria-current="true"]')?.scrollIntoView({ block: "center" });
     await reader.readAccounts(before);
     if (known !== JSON.stringify([reader.notices.size, ...reader.accounts])) draw();
   };
-  more.addEventListener("click", () => read().catch((error) => list.append(problem(error))));
-  await read();
+  const step = thread ? threadRows : pageRows;
+  more.addEventListener("click", () => read(reader.rows.length + step).catch((error) => list.append(problem(error))));
+  if (context.kept.dated) {
+    context.dated(context.kept.dated);
+    draw();
+    context.scrollBack();
+  }
+  await read(step, reader.namedRows);
 }
 
 export async function archive(context) {
   const { q, account, thread } = context.parameters;
-  const events = el("div", { class: "activity" }, empty("Counting…")), list = el("div", {}, empty("Reading…"));
+  const events = context.kept.events ??= el("div", { class: "activity" }, empty("Counting…")), list = el("div", {}, empty("Reading…"));
   const withChart = !q && !account && !thread;
   context.panel.replaceChildren(withChart ? card(["Events ", el("small", { class: "soft" }, "including updates and deletes")], events) : "",
     ...controls(context), list);

@@ -60,16 +60,28 @@ async function attemptsOf(context, id) {
 export async function job(context) {
   const { panel, api, signal, parameters: { id } } = context;
   document.addEventListener("step-up", () => context.go("content"), { signal });
-  const told = await api.ask("jobs", { id }, { signal });
-  context.dated(told);
-  const [one] = told.jobs.jobs;
-  panel.replaceChildren(incomplete(told));
-  if (!id || !one) throw { title: "Job not found. ", message: "Finished jobs are removed after the queue's retention." };
-  const attempts = empty("Reading the log…");
-  const hasRun = one.attempted_at !== null || errorOf(one);
-  panel.append(el("div", { class: "head" }, el("a", { href: context.address("content") }, "All jobs"),
-    el("h2", { class: "wrap" }, one.task), chip(one.state), el("span", { class: "spring" }),
-    el("a", { class: "button", href: context.address("records", { "f.job": id }) }, "Log records")),
-  ...jobDetails(context, one, hasRun ? card("Attempts", attempts) : null));
-  if (hasRun) attempts.replaceWith(await attemptsOf(context, id).catch(problem));
+  let shown, round;
+  const update = async () => {
+    const told = await api.ask("jobs", { id, round }, { signal });
+    if (told.served) round = Math.floor(Date.now() / 10e3);
+    const [one] = told.jobs.jobs;
+    if (!id || !one) {
+      if (!shown) panel.replaceChildren(incomplete(told));
+      throw { title: "Job not found. ", message: "Finished jobs are removed after the queue's retention." };
+    }
+    context.dated(told);
+    // Drawing again takes away the selection, so only a change does that.
+    if (shown === JSON.stringify(one)) return;
+    shown = JSON.stringify(one);
+    const attempts = empty("Reading the log…");
+    const hasRun = one.attempted_at !== null || errorOf(one);
+    panel.replaceChildren(incomplete(told),
+      el("div", { class: "head" }, el("a", { href: context.address("content") }, "All jobs"),
+        el("h2", { class: "wrap" }, one.task), chip(one.state), el("span", { class: "spring" }),
+        el("a", { class: "button", href: context.address("records", { "f.job": id }) }, "Log records")),
+      ...jobDetails(context, one, hasRun ? card("Attempts", attempts) : null));
+    if (hasRun) attempts.replaceWith(await attemptsOf(context, id).catch(problem));
+  };
+  await update();
+  context.follow(update);
 }

@@ -25,6 +25,8 @@ let stores = [];
 let leave = null;      // of the view that is shown
 let current = null;    // { store, view, parameters, opening, asOf }
 let watching = null;
+const visits = new Map(); // what the views of the latest history entries have kept
+const maxVisits = 8;
 
 export function addressOf(store, view, parameters = {}) {
   const query = new URLSearchParams();
@@ -130,7 +132,18 @@ async function watch() {
   watching = setTimeout(watch, running ? 300 : 4000);
 }
 
-function show() {
+// What the view of this history entry has kept, if Back or Forward leads to it.
+function visit(returning) {
+  if (!returning || !visits.has(history.state?.visit)) {
+    visits.delete(history.state?.visit);
+    history.replaceState({ visit: Math.random() }, "");
+    visits.set(history.state.visit, {});
+    if (visits.size > maxVisits) visits.delete(visits.keys().next().value);
+  }
+  return visits.get(history.state.visit);
+}
+
+function show(event) {
   const next = route();
   const panel = byId("panel");
   if (!next.store) {
@@ -138,6 +151,8 @@ function show() {
     return;
   }
   const sameStore = current?.store === next.store;
+  if (current) current.kept.scrolled = scrollY;
+  const kept = next.kept = visit(event?.type === "hashchange");
   current = next;
   leave?.abort();
   leave = new AbortController();
@@ -157,13 +172,14 @@ function show() {
       if (location.hash === context.address(view, p)) show();
       else location.hash = context.address(view, p);
     },
+    kept, scrollBack: () => scrollTo(0, kept.scrolled ?? 0),
     dated: (told) => { next.asOf = told.asOf; showAge(); },
     follow: (update) => follow(update, context.signal),
     // The same view with other parameters, without a step in the history.
     become: (p) => {
       // The address changes before the event that ends this view.
       if (panel.dataset.address !== location.hash) return;
-      history.replaceState(null, "", addressOf(next.store.id, next.view, p));
+      history.replaceState(history.state, "", addressOf(next.store.id, next.view, p));
       panel.dataset.address = location.hash;
       current.parameters = p;
     } };
@@ -174,7 +190,9 @@ function show() {
   views[next.view](context).catch((error) => {
     if (!context.signal.aborted) panel.append(problem(error));
   }).finally(() => {
-    if (!context.signal.aborted) panel.removeAttribute("aria-busy");
+    if (context.signal.aborted) return;
+    panel.removeAttribute("aria-busy");
+    if (kept.scrolled && scrollY === 0) context.scrollBack();
   });
   say(`${document.title}`);
 }
@@ -227,6 +245,7 @@ function keys(event) {
 
 async function main() {
   theme(0);
+  history.scrollRestoration = "manual"; // the browser would scroll the view that is being left
   byId("theme").addEventListener("click", () => theme(1));
   byId("help").addEventListener("click", () => byId("keys").showModal());
   byId("skip").addEventListener("click", (event) => {

@@ -15,7 +15,7 @@ function account(view, did) {
 
 function marked({ words }, text) {
   if (words.length === 0) return text;
-  const any = words.map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")).join("|");
+  const any = words.map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replaceAll(" ", "\\s+")).join("|");
   return text.split(new RegExp(`(${any})`, "iu")).map((part, i) => (i % 2 ? el("mark", {}, part) : part));
 }
 

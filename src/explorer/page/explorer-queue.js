@@ -70,13 +70,13 @@ function jobList(context, { jobs, matches, next }) {
     [el("code", { class: "clamp" }, JSON.stringify(one.args).slice(0, 400)),
       (hasFailed(one) || one.state === "cancelled") && el("span", { class: "failure clamp" }, errorOf(one))]]), "jobs"),
   el("div", { class: "pager" }, turn("Newest", "p", undefined, !parameters.after), turn("Older", "n", next, !next),
-    el("span", { class: "soft" }, next ? counted(matches - jobs.length, "older job") : ""))];
+    el("span", { class: "soft" }, next && !parameters.q ? counted(matches - jobs.length, "older job") : ""))];
 }
 
 function filters(context) {
-  const { state, queue: name, task } = context.parameters;
+  const { state, queue: name, task, q } = context.parameters;
   return filterForm(({ id, ...rest }) => (id ? context.go("job", { id }) : context.go("content", rest)),
-    textField("task", "task", task), textField("queue", "queue", name),
+    textField("q", "text", q, "in the error or the arguments", "grow"), textField("task", "task", task), textField("queue", "queue", name),
     el("label", {}, "state", el("select", { name: "state" }, ["", ...states].map((value) =>
       el("option", { value, selected: value === state }, value || "any")))),
     textField("id", "job id"), el("button", { class: "main" }, "Show"),
@@ -97,7 +97,7 @@ export async function queue(context) {
     context.dated(told);
     const scrolled = top.querySelector(".error-groups")?.scrollTop;
     top.replaceChildren(incomplete(told),
-      told.served ? "" : el("p", { class: "soft" }, "No job server answers, so this was read from the log."),
+      told.served || parameters.q ? "" : el("p", { class: "soft" }, "No job server answers, so this was read from the log."),
       tiles(context, told.summary), ...(Object.keys(parameters).length ? [] : dashboard(context, told)));
     top.querySelector(".error-groups")?.scrollTo(0, scrolled);
     list.replaceChildren(...jobList(context, told.jobs));

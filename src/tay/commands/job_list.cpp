@@ -120,25 +120,37 @@ Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, con
   Bytes encoded;
   VARVE_TRY(encode_json(fields.text(), false, encoded));
   MapFields in(encoded);
-  VARVE_ASSIGN(const JobPage page, select_page(found.jobs, in, browsing.limit));
+  // A search has to read the jobs, in their order, until a page of them has matched.
+  const std::string& wanted = browsing.filter.error;
+  VARVE_ASSIGN(const JobPage page,
+               select_page(found.jobs, in, wanted.empty() ? browsing.limit : k_no_limit));
   Json jobs = Json::array();
+  std::size_t handled = 0;
+  std::uint64_t taken = 0;
   const auto take = [&](std::uint32_t index, const JobValues& values) -> Result<bool> {
+    ++handled;
+    const Job& stored = found.jobs.jobs()[index];
+    const std::optional<JobError> error = errors.find(stored.id, stored.inserted_at);
+    if (!wanted.empty() && !model::error_mentions(value_json(values.definition.args), wanted) &&
+        !(error && model::error_mentions(error->message + '\n' + error->traceback, wanted))) {
+      return true;
+    }
     const ByteSpan definition = values.definition.bytes;
-    JobCopy copy{found.jobs.jobs()[index], Bytes(definition.begin(), definition.end())};
+    JobCopy copy{stored, Bytes(definition.begin(), definition.end())};
     if (copy.job.state == JobState::retryable) {
       const auto policy = policies.find(std::string(found.jobs.text(copy.job.queue)));
       copy.job.eligible_at =
           retry_due_ms(copy.job, policy != policies.end() ? &policy->second : nullptr, errors);
     }
-    Json job = job_members(copy, errors.find(copy.job.id, copy.job.inserted_at), true);
+    Json job = job_members(copy, error, true);
     if (!browsing.filter.id.empty() && !values.result.empty()) {
       job.set("result", Json::raw(value_json(values.result)));
     }
     jobs.push(std::move(job));
-    return true;
+    return ++taken < browsing.limit;
   };
   VARVE_TRY(for_each_job(snapshot, found, page.jobs, take));
-  out.set("jobs", page_reply(found.jobs, page, page.jobs.size()).set("jobs", std::move(jobs)));
+  out.set("jobs", page_reply(found.jobs, page, handled).set("jobs", std::move(jobs)));
   if (browsing.with_summary) {
     out.set("summary", summarize_jobs(found.jobs, errors, policies))
         .set("schedules", stored_schedules(found));
@@ -150,12 +162,13 @@ Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, con
 
 Result<Json> browse_jobs(io::FileSystem& files, const std::string& path,
                          const model::JobBrowsing& browsing) {
-  const Json page = page_request(browsing.filter, browsing.after)
-                        .set("limit", browsing.limit)
-                        .set("newest", true);
-  if (auto served = browse_served(files, path, page, browsing.with_summary);
-      served || served.error().reason == "filter") {
-    return served;
+  Json page = page_request(browsing.filter, browsing.after).set("newest", true);
+  if (browsing.filter.error.empty()) {  // the owner does not search arguments
+    page.set("limit", browsing.limit);
+    if (auto served = browse_served(files, path, page, browsing.with_summary);
+        served || served.error().reason == "filter") {
+      return served;
+    }
   }
   return browse_replayed(files, path, page, browsing);
 }

@@ -48,6 +48,7 @@ set_source_files_properties(query/constraint.cpp query/sqlite_module.cpp query/t
                             query/sqlite_text.cpp PROPERTIES UNITY_GROUP query_module)
 set_source_files_properties(query/sql.cpp query/sql_connection.cpp query/sql_advice.cpp
                             query/sqlite_scratch.cpp query/duckdb_session.cpp query/duckdb_sql.cpp
+                            query/name_binding.cpp query/typed_numbers.cpp
                             PROPERTIES UNITY_GROUP query_program)
 set_source_files_properties(model/version.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
                             COMPILE_DEFINITIONS VARVE_VERSION="${PROJECT_VERSION}")

@@ -162,7 +162,8 @@ void export_result(const std::vector<std::string>& names, const py::list& rows,
   auto table = std::make_unique<exports::ResultTable>("");
   std::vector<query::ResultType> expected;
   for (const auto& [kind, depth] : types) {
-    expected.push_back({std::min(query::ResultKind{kind}, query::ResultKind::date), depth});
+    expected.push_back(
+        {std::min(query::ResultKind{kind}, query::ResultKind::time_unless_zero), depth});
   }
   table->types(expected);
   unwrap(table->columns(names));
@@ -174,8 +175,15 @@ void export_result(const std::vector<std::string>& names, const py::list& rows,
     }
     unwrap(table->row(values));
   }
-  const WithoutGil released;
-  unwrap(table->finish());
+  {
+    const WithoutGil released;
+    unwrap(table->finish());
+  }
+  for (const std::string& warning : table->warnings) {
+    if (PyErr_WarnEx(PyExc_UserWarning, warning.c_str(), 1) != 0) {
+      throw py::error_already_set();
+    }
+  }
   exports::export_result_stream(std::move(table), out);
 }
 

@@ -47,6 +47,16 @@ class Interruptible {
 // Throws Interrupted if this thread's poll returns true. Does nothing while the stack unwinds.
 void interruption_point();
 
+// The same question, for a caller that no exception may leave.
+inline bool is_interrupted() {
+  try {
+    interruption_point();
+    return false;
+  } catch (const Interrupted&) {
+    return true;
+  }
+}
+
 // For clean-up in a destructor: runs `step` uninterrupted, and drops what it returns or throws.
 template <class Step>
 void best_effort(Step step) noexcept {

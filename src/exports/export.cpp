@@ -98,8 +98,9 @@ Result<std::string> export_form(const ExportOptions& options) {
   if ((options.apply_deletes || options.null_partitions) && !options.partition_by) {
     return usage_error("--apply-deletes and --null-partitions apply only with --partition-by");
   }
-  if (options.spreadsheet && form != "csv") {
-    return usage_error("--spreadsheet applies only to --to csv");
+  if ((options.spreadsheet || options.bom) && form != "csv") {
+    return usage_error(std::string(options.bom ? "--bom" : "--spreadsheet") +
+                       " applies only to --to csv");
   }
   return form;
 }

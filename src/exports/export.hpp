@@ -31,6 +31,7 @@ struct ExportOptions {
   RenderOptions render = {};
   // CSV.
   bool spreadsheet = false;
+  bool bom = false;
   // Parquet.
   std::optional<std::uint64_t> row_group = {};
   std::optional<std::string> partition_by = {};

@@ -33,6 +33,9 @@ std::vector<std::string> form_of(const ExportOptions& options) {
   if (options.spreadsheet) {
     form.emplace_back("spreadsheet");
   }
+  if (options.bom) {
+    form.emplace_back("bom");
+  }
   return form;
 }
 

@@ -33,6 +33,7 @@ class Csv final : public StagedExporter, private BatchSink {
  public:
   Csv(const ExportJob& job, std::vector<std::size_t> columns)
       : StagedExporter(job.file),
+        has_bom_(job.options.bom),
         observer_(job.observer),
         schema_(job.view.schema(job.face)),
         columns_(columns),
@@ -59,7 +60,7 @@ class Csv final : public StagedExporter, private BatchSink {
  private:
   Result<void> write_header() {
     if (std::exchange(lacks_header_, false)) {
-      VARVE_TRY(out_.write(renderer_.header()));
+      VARVE_TRY(out_.write((has_bom_ ? output::k_csv_bom : "") + renderer_.header()));
     }
     return {};
   }
@@ -69,6 +70,7 @@ class Csv final : public StagedExporter, private BatchSink {
   }
 
   bool lacks_header_ = false;
+  bool has_bom_;
   ExportObserver& observer_;
   const Schema& schema_;
   std::vector<std::size_t> columns_;

@@ -28,22 +28,42 @@ std::optional<std::int64_t> bits_of_integer(ResultKind kind, std::int64_t value)
     return value * 1000;
   }
   const bool fits = kind == ResultKind::integer || kind == ResultKind::time ||
+                    kind == ResultKind::time_unless_zero ||
                     (kind == ResultKind::unsigned_integer && value >= 0) ||
                     (kind == ResultKind::boolean && (value == 0 || value == 1));
   return fits ? std::optional(value) : std::nullopt;
 }
 
+constexpr std::int64_t k_day_us = 86'400'000'000;
+
+// DuckDB also prints "0001-12-31 (BC) 19:03:58" and "10000-01-01". The calendar repeats every 400
+// years, so such a date is read in a year that the parser accepts, and then moved.
+std::optional<std::int64_t> microseconds_of_text(std::string_view text) {
+  constexpr std::string_view k_before_christ = " (BC)";
+  constexpr std::int64_t k_cycle_us = 146'097 * k_day_us;
+  constexpr std::int64_t k_max_year = 290'000;  // of 64 bits
+  const std::size_t era = text.find(k_before_christ);
+  const std::size_t dash = text.find('-');
+  const auto year = base::whole_number<std::int64_t>(text.substr(0, dash));
+  std::string moved(text);
+  std::int64_t cycles = 0;
+  if (year && dash != text.npos && *year <= k_max_year && (era != text.npos || *year > 9999)) {
+    const std::int64_t counted = era != text.npos ? 1 - *year : *year;
+    cycles = counted / 400 - 5;
+    moved.erase(std::min(era, moved.size()), k_before_christ.size());
+    moved.replace(0, dash, std::to_string(counted - 400 * cycles));
+  }
+  const auto time = base::parse_calendar_time(moved);
+  return time ? std::optional(time->microseconds + cycles * k_cycle_us) : std::nullopt;
+}
+
 std::optional<std::int64_t> bits_of_text(ResultKind kind, std::string_view text) {
-  constexpr std::int64_t k_day_us = 86'400'000'000;
   if (kind == ResultKind::unsigned_integer) {
     const std::uint64_t number = base::whole_number<std::uint64_t>(text).value_or(0);
     return number > INT64_MAX ? std::optional(static_cast<std::int64_t>(number)) : std::nullopt;
   }
-  const auto time = kind >= ResultKind::time && !text.contains("(BC)")
-                        ? base::parse_calendar_time(text)
-                        : std::nullopt;
-  return time ? std::optional(time->microseconds / (kind == ResultKind::date ? k_day_us : 1))
-              : std::nullopt;
+  const auto time = kind >= ResultKind::time ? microseconds_of_text(text) : std::nullopt;
+  return time ? std::optional(*time / (kind == ResultKind::date ? k_day_us : 1)) : std::nullopt;
 }
 
 // As an engine would give it outside a list.
@@ -82,8 +102,15 @@ const KindTraits& traits_of(ResultKind kind) {
                                             {"tsu:UTC", "TIMESTAMPTZ", timestamp_us},
                                             {"tsu:UTC", "TIMESTAMPTZ", timestamp_us},
                                             {"tsu:", "TIMESTAMP", text},
-                                            {"tdD", "DATE", text}};
+                                            {"tdD", "DATE", text},
+                                            {"tsu:UTC", "TIMESTAMPTZ", timestamp_us}};
   return k_traits[static_cast<std::size_t>(kind)];
+}
+
+bool is_null_as(ResultKind kind, const SqlValue& value) {
+  const auto* const integer = std::get_if<std::int64_t>(&value);
+  return std::holds_alternative<std::monostate>(value) ||
+         (kind == ResultKind::time_unless_zero && integer != nullptr && *integer == 0);
 }
 
 std::optional<std::int64_t> fixed_bits(ResultKind kind, const SqlValue& value) {
@@ -141,7 +168,7 @@ bool ResultColumn::add_list(std::string_view json) {
 }
 
 bool ResultColumn::add(const SqlValue& value) {
-  const bool is_null = std::holds_alternative<std::monostate>(value);
+  const bool is_null = is_null_as(type_.kind, value);
   push_bit(validity_, rows_++, !is_null);
   std::string scratch;
   if (elements_) {

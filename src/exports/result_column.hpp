@@ -20,6 +20,8 @@ struct KindTraits {
 };
 const KindTraits& traits_of(query::ResultKind kind);
 
+// Whether a column of that kind has null for the value.
+bool is_null_as(query::ResultKind kind, const query::SqlValue& value);
 // The bits of a value in a kind of fixed width; nullopt if that would change it.
 std::optional<std::int64_t> fixed_bits(query::ResultKind kind, const query::SqlValue& value);
 // Any value as UTF-8, which may be stored in `scratch`.

@@ -39,7 +39,7 @@ Batch typed_part(const ResultTable& table, const Batch& part, const Schema& sche
   for (std::size_t row = 0; row < part.rows; ++row) {
     for (std::size_t i = 0; i < schema.fields.size(); ++i) {
       const query::SqlValue value = ResultTable::value(part.columns[i], row);
-      if (std::holds_alternative<std::monostate>(value)) {
+      if (is_null_as(table.type(i).kind, value)) {
         out.add_null(i);
       } else if (schema.fields[i].type == ColumnType::text) {
         out.add_bytes(i, result_text(value, scratch));

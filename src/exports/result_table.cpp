@@ -2,12 +2,15 @@
 // A value is kept as a letter for its type, followed by its bytes.
 #include "exports/result_table.hpp"
 
+#include <fmt/format.h>
+
 #include <array>
 #include <bit>
 #include <cerrno>
 
 #include "encoders/arrow/arrow_layout.hpp"
 #include "encoders/arrow/owned_array.hpp"
+#include "encoders/column_traits.hpp"
 #include "exports/result_column.hpp"
 #include "query/distinct_names.hpp"
 
@@ -106,6 +109,7 @@ Result<void> ResultTable::finish() {
   using enum query::ResultKind;
   constexpr std::array k_fallbacks{integer, real, bytes, text};
   VARVE_TRY(end_part());
+  const std::vector<query::ResultType> expected = types_;
   std::vector<std::size_t> tried(types_.size());
   // Goes round until all parts have passed since the last change.
   for (std::size_t number = 0, passed = 0; passed < parts(); ++number, ++passed) {
@@ -115,6 +119,45 @@ Result<void> ResultTable::finish() {
         types_[i] = {k_fallbacks.at(tried[i]++)};
       }
     }
+  }
+  for (std::size_t i = 0; i < types_.size(); ++i) {
+    // Integers among fractions are no surprise.
+    if (tried[i] != 0 && (types_[i].kind != real || expected[i].kind != integer)) {
+      VARVE_TRY(warn_of_odd_value(i, expected[i]));
+    }
+  }
+  return {};
+}
+
+// SQLite expects an integer wherever it knows nothing. Such a column is odd only if it is mixed.
+Result<void> ResultTable::warn_of_odd_value(std::size_t column, query::ResultType expected) {
+  constexpr std::size_t k_max_quoted_bytes = 60;
+  const bool is_unknown = expected.kind == query::ResultKind::integer && expected.list_depth == 0;
+  std::array<std::uint64_t, std::variant_size_v<query::SqlValue>> counts{};
+  std::array<std::string, counts.size()> samples;
+  std::string scratch;
+  std::uint64_t values = 0;
+  for (std::size_t number = 0; number < parts(); ++number) {
+    VARVE_ASSIGN(const Batch rows, part(number));
+    for (std::size_t row = 0; row < rows.rows; ++row) {
+      const query::SqlValue one = value(rows.columns[column], row);
+      if (!std::holds_alternative<std::monostate>(one) &&
+          (is_unknown || !ResultColumn(expected).add(one))) {
+        ++values;
+        if (counts[one.index()]++ == 0) {
+          samples[one.index()] = result_text(one, scratch).substr(0, k_max_quoted_bytes);
+        }
+      }
+    }
+  }
+  const auto* const rarest = std::ranges::min_element(
+      counts, {}, [](std::uint64_t count) { return count == 0 ? UINT64_MAX : count; });
+  if (values != 0 && (!is_unknown || *rarest != values)) {
+    warnings.push_back(fmt::format(
+        "the column {} has the type {}, because its values do not all fit one other type, such as "
+        "'{}'; cast the column, or leave such rows out",
+        schema_.fields[column].name, traits_of(types_[column].kind).duckdb,
+        output::as_valid_utf8(samples[static_cast<std::size_t>(rarest - counts.data())], scratch)));
   }
   return {};
 }

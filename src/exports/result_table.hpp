@@ -2,7 +2,7 @@
 // The complete result of a statement, for the forms that state their types before their rows.
 //
 // A column has the type that its engine expects if all its values fit that. Otherwise it has the
-// first of integer, real, bytes and text that they fit.
+// first of integer, real, bytes and text that they fit, and a warning names the odd value.
 #pragma once
 
 #include "query/kept_batches.hpp"
@@ -23,7 +23,8 @@ class ResultTable final : public query::SqlSink {
   }
   Result<void> columns(std::span<const std::string> names) override;
   Result<bool> row(std::span<const query::SqlValue> values) override;
-  // Decides the types. Call it after the last row, and before the functions below.
+  // Decides the types, which can add warnings. Call it after the last row, and before the functions
+  // below.
   Result<void> finish();
 
   // Has the distinct names. Read the values of a part with value().
@@ -40,6 +41,7 @@ class ResultTable final : public query::SqlSink {
 
  private:
   Result<void> end_part();
+  Result<void> warn_of_odd_value(std::size_t column, query::ResultType expected);
 
   std::string directory_;
   Schema schema_;

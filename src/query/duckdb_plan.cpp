@@ -298,7 +298,51 @@ void push_down(const TableColumn& column, const Accepted& accepted, Predicate& p
   }
 }
 
+void append_without_names(PlanNode node, std::string& out) {
+  if (const auto members = plan_value<simdjson::dom::object>(PlanNode(node))) {
+    out += '{';
+    for (const auto [key, value] : *members) {
+      if (!key.contains("location") && !key.contains("name") && !key.contains("alias")) {
+        append_without_names(value, out);
+      }
+    }
+    out += '}';
+  } else if (node.is_array()) {
+    for (const PlanNode element : plan_list(PlanNode(node))) {
+      append_without_names(element, out);
+    }
+  } else if (!node.is_string()) {
+    out += simdjson::minify(node) + ',';
+  }
+}
+
+bool has_text(PlanNode node, std::string_view part) {
+  std::vector<PlanNode> children = plan_list(PlanNode(node));
+  if (const auto members = plan_value<simdjson::dom::object>(PlanNode(node))) {
+    for (const auto [key, value] : *members) {
+      children.push_back(value);
+    }
+  }
+  return plan_text(node["value"]).contains(part) ||
+         std::ranges::any_of(children, [&](PlanNode child) { return has_text(child, part); });
+}
+
 }  // namespace
+
+std::string plan_without_names(std::string_view plan) {
+  simdjson::dom::parser parser;
+  std::string out;
+  for (const PlanNode root : plan_list(parser.parse(plan.data(), plan.size())["plans"])) {
+    append_without_names(root, out);
+  }
+  return out;
+}
+
+bool plan_has_text(std::string_view plan, std::string_view part) {
+  simdjson::dom::parser parser;
+  return std::ranges::any_of(plan_list(parser.parse(plan.data(), plan.size())["plans"]),
+                             [&](PlanNode root) { return has_text(root, part); });
+}
 
 bool is_duckdb_plan(std::string_view plan) {
   simdjson::dom::parser parser;

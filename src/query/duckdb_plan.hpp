@@ -35,6 +35,12 @@ struct TableUse {
 // `plan` is the output of json_serialize_plan. False if it reports an error or several statements.
 bool is_duckdb_plan(std::string_view plan);
 
+// The operators of a plan and the columns that they refer to, by number.
+std::string plan_without_names(std::string_view plan);
+
+// Whether a text constant of the plan contains `part`.
+bool plan_has_text(std::string_view plan, std::string_view part);
+
 // nullopt if the plan does not scan the table.
 std::optional<TableUse> use_in_plan(std::string_view plan, std::string_view table,
                                     const TableShape& shape);

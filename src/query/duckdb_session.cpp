@@ -133,8 +133,10 @@ Result<void> DuckdbSession::configure() {
 Result<void> DuckdbSession::open(std::string_view statement, std::string_view extra_columns) {
   database_.reset();
   offered_.clear();
+  withheld_.clear();
   VARVE_ASSIGN(database_,
                output::DuckdbDatabase::open(base::thread_count(source_.request.threads)));
+  database_->allow_interruption();
   add_duckdb_text_functions(database_->connection());
   if (may_name(statement, "icontains")) {  // as in SQLite, a number or a list is searched as text
     VARVE_TRY(database_->run(
@@ -147,6 +149,7 @@ Result<void> DuckdbSession::open(std::string_view statement, std::string_view ex
   // A DuckDB without its ICU extension has no such setting and uses UTC.
   static_cast<void>(database_->run("SET TimeZone = 'UTC'"));
   VARVE_TRY(configure());
+  VARVE_TRY(check_names(statement));
   VARVE_TRY(push_down(statement));
   return database_->run("SET lock_configuration = true");
 }
@@ -200,6 +203,9 @@ Result<void> DuckdbSession::add_tables(std::string_view statement, std::string_v
     // Programs compare the list of tables, so `accounts` is in it only if the statement names it.
     if (table.name == "accounts" ? may_name(statement, table.name) : is_needed(table.name)) {
       VARVE_ASSIGN(auto tables, StoreTables::open(with_extra_columns(table.source, extra_columns)));
+      if (SqlTokens(statement, SqlEngine::duckdb).has_name(table.name)) {
+        VARVE_TRY(add_withheld_columns(table, *tables->shape(table.kind).schema, withheld_));
+      }
       VARVE_TRY(add_table({table.name, std::move(tables), table.kind}));
     }
   }
@@ -212,11 +218,41 @@ Result<void> DuckdbSession::add_tables(std::string_view statement, std::string_v
   return {};
 }
 
-Result<std::string> DuckdbSession::plan_over_empty_tables(std::string_view statement) {
+// They hide the views, whose functions DuckDB cannot put into a serialized plan.
+Result<void> DuckdbSession::add_empty_tables(const std::vector<WithheldColumn>& added,
+                                             Naming naming) {
   for (const Offered& table : offered_) {
-    VARVE_TRY(database_->run(fmt::format("CREATE TEMP TABLE {} AS FROM {} LIMIT 0",
-                                         base::in_quotes(table.name), call_of_table(table.name))));
+    std::string columns = "*";
+    for (const WithheldColumn& column : added) {
+      columns += column.table == table.name ? ", NULL::VARCHAR AS " + column.quoted(naming) : "";
+    }
+    VARVE_TRY(database_->run(fmt::format("CREATE TEMP TABLE {} AS SELECT {} FROM {} LIMIT 0",
+                                         base::in_quotes(table.name), columns,
+                                         call_of_table(table.name))));
   }
+  return {};
+}
+
+Result<void> DuckdbSession::check_names(std::string_view statement) {
+  std::optional<Naming> defined;
+  const auto plan_of = [&](std::string_view text, Naming naming) -> Result<std::string> {
+    if (defined != naming) {
+      VARVE_TRY(database_->run_all(std::exchange(defined, naming) ? "ROLLBACK; BEGIN" : "BEGIN"));
+      VARVE_TRY(add_empty_tables(withheld_, naming));
+    }
+    return single_text(*database_, fmt::format("SELECT json_serialize_plan({}, optimize := false)",
+                                               base::in_quotes(text, '\'')));
+  };
+  binding_warning_ = binding_warning(
+      statement, SqlEngine::duckdb, withheld_, [&](std::string_view text, Naming naming) {
+        const std::string plan = plan_of(text, naming).value_or("");
+        return is_duckdb_plan(plan) ? std::optional(plan_without_names(plan)) : std::nullopt;
+      });
+  return defined ? database_->run("ROLLBACK") : Result<void>();
+}
+
+Result<std::string> DuckdbSession::plan_over_empty_tables(std::string_view statement) {
+  VARVE_TRY(add_empty_tables({}, Naming::as_run));
   VARVE_ASSIGN(const std::string others, single_text(*database_, k_optimizers_to_disable));
   std::string plan;
   // DuckDB 2.0 fails to serialize some recursive queries once it has removed unused columns.
@@ -234,8 +270,8 @@ Result<std::string> DuckdbSession::plan_over_empty_tables(std::string_view state
 
 Result<void> DuckdbSession::push_down(std::string_view statement) {
   VARVE_TRY(database_->run("BEGIN"));
-  const std::string plan = plan_over_empty_tables(statement).value_or("");
-  planned_ = is_duckdb_plan(plan);
+  plan_ = plan_over_empty_tables(statement).value_or("");
+  planned_ = is_duckdb_plan(plan_);
   if (!planned_) {  // the statement reads everything, or fails with its own error
     VARVE_TRY(database_->run("ROLLBACK"));
     return database_->run("RESET disabled_optimizers");
@@ -243,7 +279,7 @@ Result<void> DuckdbSession::push_down(std::string_view statement) {
   VARVE_TRY(database_->run("RESET disabled_optimizers"));
   for (Offered& table : offered_) {
     VARVE_TRY(database_->run("DROP TABLE temp.main." + base::in_quotes(table.name)));
-    table.use = use_in_plan(plan, table.name, table.tables->shape(table.kind));
+    table.use = use_in_plan(plan_, table.name, table.tables->shape(table.kind));
   }
   return count_from_indexes(offered_.front());
 }
@@ -344,8 +380,16 @@ Result<std::vector<PlannedScan>> DuckdbSession::scans() {
 }
 
 std::vector<std::string> DuckdbSession::doubts() const {
-  return misleading_comparisons(statement_, SqlEngine::duckdb,
-                                {&offered_.front().tables->shape(TableKind::log)});
+  std::vector<std::string> doubts = misleading_comparisons(
+      statement_, SqlEngine::duckdb, {&offered_.front().tables->shape(TableKind::log)});
+  if (!binding_warning_.empty()) {
+    doubts.push_back(binding_warning_);
+  }
+  return doubts;
+}
+
+bool DuckdbSession::may_have_text(std::string_view part) const {
+  return !planned_ || plan_has_text(plan_, part);
 }
 
 void DuckdbSession::report_findings() {

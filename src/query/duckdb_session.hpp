@@ -3,6 +3,7 @@
 //
 // 1. Each table that the statement may name becomes a view over a table function.
 // 2. The database is cut off from files, except its scratch directory and those the user names.
+//    Names that miss a column on request are found (name_binding.hpp).
 // 3. The statement is planned over empty tables that hide those views (duckdb_plan.hpp), and the
 //    functions get its conditions. The transaction stays open, so that now() keeps its value.
 // 4. The settings are locked.
@@ -36,8 +37,10 @@ class DuckdbSession {
   output::DuckdbDatabase& database() { return *database_; }
   // What the statement will read of each table.
   Result<std::vector<PlannedScan>> scans();
-  // See misleading_comparisons().
+  // See misleading_comparisons() and binding_warning().
   std::vector<std::string> doubts() const;
+  // Whether a text constant of the prepared statement, once folded, may contain `part`.
+  bool may_have_text(std::string_view part) const;
   // Passes on what the scans have found so far.
   void report_findings();
   // Ends the scans, whose results must have been destroyed. Returns their verdict, or the error
@@ -60,6 +63,8 @@ class DuckdbSession {
   Result<void> open(std::string_view statement, std::string_view extra_columns);
   Result<void> configure();
   Result<void> add_tables(std::string_view statement, std::string_view extra_columns);
+  Result<void> add_empty_tables(const std::vector<WithheldColumn>& added, Naming naming);
+  Result<void> check_names(std::string_view statement);
   Result<void> copy_table(const Offered& table);
   Result<void> end_early(Offered& table, std::string_view statement);
   Result<std::string> plan_over_empty_tables(std::string_view statement);
@@ -73,6 +78,9 @@ class DuckdbSession {
   std::string statement_;
   std::string table_names_;
   std::list<Offered> offered_;  // the table functions refer to its elements
+  std::vector<WithheldColumn> withheld_;
+  std::string binding_warning_;
+  std::string plan_;
   bool planned_ = false;
   std::atomic<bool> scan_ended_ = false;  // a scan has reached the end of its table
   std::mutex mutex_;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/in_quotes.hpp"
+#include "base/interrupt.hpp"
 #include "base/whole_number.hpp"
 #include "query/duckdb_session.hpp"
 #include "query/named_tables.hpp"
@@ -98,8 +99,7 @@ SqlValue carried_value(Carried carried, output::DuckdbHandle vector, std::size_t
     return static_cast<const std::int64_t*>(values)[row];
   }
   if (carried == Carried::real) {
-    const double real = static_cast<const double*>(values)[row];
-    return std::isnan(real) ? SqlValue() : real;  // as in SQLite
+    return static_cast<const double*>(values)[row];
   }
   const std::string_view text = output::duckdb_text_at(vector, row);
   if (const auto number = carried == Carried::wide_integer ? base::whole_number<std::int64_t>(text)
@@ -190,12 +190,20 @@ Result<void> push_result(DuckdbSession& session, std::string_view statement, Sql
   VARVE_TRY(database.start("SELECT " + casts + " " + columns->from, rows));
   VARVE_ASSIGN(output::DuckdbHandle chunk, rows.next_chunk());
   VARVE_TRY(sink.columns(columns->names));
+  bool met_nan = false;
   while (chunk != nullptr) {
+    base::interruption_point();
     session.report_findings();
     for (std::size_t row = 0; row < output::duckdb().data_chunk_get_size(chunk); ++row) {
       for (std::size_t i = 0; i < values.size(); ++i) {
         values[i] = carried_value(columns->carried[i],
                                   output::duckdb().data_chunk_get_vector(chunk, i), row);
+        if (const auto* const real = std::get_if<double>(&values[i]); real && std::isnan(*real)) {
+          values[i] = {};  // as in SQLite
+          if (!std::exchange(met_nan, true)) {
+            sink.warning(columns->names[i] + " has NaN, which is given as null; test with isnan()");
+          }
+        }
       }
       VARVE_ASSIGN(const bool more, sink.row(values));
       if (!more) {

@@ -26,6 +26,7 @@ enum class ResultKind : std::uint8_t {
   time_ms,
   local_time,  // as text without a zone
   date,        // as text
+  time_unless_zero,
 };
 
 // What an engine expects of a column. Its values may still differ, since SQLite has no fixed types.

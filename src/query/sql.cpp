@@ -6,6 +6,7 @@
 
 #include "query/sql_advice.hpp"
 #include "query/sql_connection.hpp"
+#include "query/time_comparison.hpp"
 
 namespace varve::query {
 
@@ -33,22 +34,22 @@ SqlValue value_of(sqlite3_stmt* statement, int column) {
   }
 }
 
-// Returns the warnings about the statement's text.
-Result<std::vector<std::string>> push_types(SqlConnection& connection, sqlite3_stmt* statement,
-                                            SqlSink& sink) {
-  VARVE_ASSIGN(TimeUnits units, connection.time_units(sqlite3_sql(statement)));
-  units.result_unit_us.resize(static_cast<std::size_t>(sqlite3_column_count(statement)));
-  sink.time_units(units.result_unit_us);
+void push_types(const SqlConnection& connection, sqlite3_stmt* statement, StatementTrace trace,
+                SqlSink& sink) {
+  trace.result.resize(static_cast<std::size_t>(sqlite3_column_count(statement)));
+  std::vector<std::int64_t> units_us;
   std::vector<ResultType> types;
-  for (const std::int64_t unit_us : units.result_unit_us) {
+  for (const auto [unit_us, unset_at_zero] : trace.result) {
+    const ResultKind time = unset_at_zero  ? ResultKind::time_unless_zero
+                            : unit_us == 1 ? ResultKind::time
+                                           : ResultKind::time_ms;
+    units_us.push_back(unit_us);
     types.push_back(unit_us == 0
                         ? connection.declared_type(statement, static_cast<int>(types.size()))
-                        : ResultType{unit_us == 1 ? ResultKind::time : ResultKind::time_ms});
+                        : ResultType{time});
   }
+  sink.time_units(units_us);
   sink.types(types);
-  std::vector<std::string> doubts = connection.doubts(sqlite3_sql(statement));
-  doubts.push_back(units.warning);
-  return doubts;
 }
 
 Result<void> push_rows(SqlConnection& connection, sqlite3_stmt* statement, SqlSink& sink) {
@@ -58,18 +59,17 @@ Result<void> push_rows(SqlConnection& connection, sqlite3_stmt* statement, SqlSi
     names.emplace_back(sqlite3_column_name(statement, i));
   }
   std::vector<SqlValue> values(static_cast<std::size_t>(columns));
-  std::vector<std::string> warned;
-  const auto warn = [&](std::string_view text) {
-    if (!text.empty() && std::ranges::count(warned, text) == 0) {
-      sink.warning(warned.emplace_back(text));
+  const auto warn = [&] {
+    for (const std::string& text : connection.take_warnings()) {
+      sink.warning(text);
     }
   };
-  VARVE_ASSIGN(const auto doubts, push_types(connection, statement, sink));
-  std::ranges::for_each(doubts, warn);
+  VARVE_ASSIGN(StatementTrace trace, connection.check(sqlite3_sql(statement)));
+  push_types(connection, statement, std::move(trace), sink);
+  warn();
   for (bool first = true;; first = false) {
     VARVE_ASSIGN(const bool there, connection.step(statement));
-    warn(connection.time_warning());
-    warn(connection.missed_case() ? k_ascii_case_warning : "");
+    warn();
     if (first) {  // not where the statement fails at once
       VARVE_TRY(sink.columns(names));
     }
@@ -142,15 +142,12 @@ struct Counting {
   Statement statement;  // of the connection
 };
 
-// nullopt if the statement does more. Fails if it compares a time with a date in quotes.
+// nullopt if the statement does more.
 Result<std::optional<Counting>> prepare_counting(StoreTables& tables, SqlObserver& observer,
                                                  std::string_view statement) {
   observer.count_rows();
   VARVE_ASSIGN(auto connection, SqlConnection::open(tables, observer));
   auto prepared = connection->prepare(statement);
-  if (prepared) {
-    VARVE_TRY(connection->check_times(statement));
-  }
   if (!prepared || !connection->only_counts(statement)) {
     return std::nullopt;
   }
@@ -210,6 +207,7 @@ Result<Json> plan_sql(StoreTables& tables, std::string_view statement) {
   SqlObserver observer(ignored, &scans);
   VARVE_ASSIGN(const auto connection, SqlConnection::open(tables, observer));
   VARVE_ASSIGN(const Statement prepared, connection->prepare(statement));
+  VARVE_TRY(refuse_fault(connection->trace(statement).date_fault));
   for (;;) {
     VARVE_ASSIGN(const bool there, connection->step(prepared.get()));
     if (!there) {

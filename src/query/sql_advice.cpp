@@ -98,24 +98,6 @@ std::string doubt_of_column(const SqlTokens& tokens, std::size_t at, const Schem
              : "";
 }
 
-// The warning for `->> 'createdAt' > varve_time(...)`, with the key at that place, or "".
-std::string doubt_of_json_time(const SqlTokens& tokens, std::size_t at) {
-  // Three signs and a name, which may have a table's before it, follow a function's parenthesis.
-  const SqlToken& function = tokens[at - (tokens[at - 5].is({"."}) ? 8 : 6)];
-  if (!tokens[at - 1].is({">"}) || !tokens[at].value.ends_with("At") ||
-      function.is({"varve_time"})) {
-    return "";
-  }
-  std::size_t next = at + 1;
-  while (tokens[next].is({")", "<", ">", "=", "between", "("})) {
-    ++next;
-  }
-  return tokens[next].is({"varve_time"})
-             ? fmt::format("a time in JSON is text; write varve_time(... ->> {})",
-                           tokens[at].source)
-             : "";
-}
-
 }  // namespace
 
 Result<std::string> expand_listing(const StoreSource& source, std::string_view statement,
@@ -170,6 +152,24 @@ std::string known_columns(const StoreSource& source, std::string_view statement,
   return out;
 }
 
+std::vector<std::string> known_names(const StoreSource& source, std::string_view statement,
+                                     SqlEngine engine) {
+  const SqlTokens tokens(statement, engine);
+  const auto tables = table_list(source, named_tables(source).value_or(std::vector<NamedTable>()));
+  const bool names_a_table =
+      std::ranges::any_of(tables, [&](const std::string& table) { return tokens.has_name(table); });
+  std::set<std::string> names(tables.begin(), tables.end());
+  for (const std::string& table : tables) {
+    if (tokens.has_name(table) || !names_a_table) {
+      for (const DescribedColumn& column :
+           describe_table(source, table, engine).value_or(std::vector<DescribedColumn>())) {
+        names.insert(column.name);
+      }
+    }
+  }
+  return {names.begin(), names.end()};
+}
+
 std::vector<std::string> misleading_comparisons(std::string_view statement, SqlEngine engine,
                                                 const std::vector<const TableShape*>& tables) {
   const SqlTokens tokens(statement, engine);
@@ -187,7 +187,6 @@ std::vector<std::string> misleading_comparisons(std::string_view statement, SqlE
         (pattern ? has_other_case(*pattern) : any_cased)) {
       doubts.emplace(k_ascii_case_warning);
     }
-    doubts.insert(doubt_of_json_time(tokens, at));
     // DuckDB refuses the other mistakes itself.
     if (tokens[at].is_name() && !aliases.contains(tokens[at].value) &&
         (engine == SqlEngine::sqlite || tokens[at].is({"kind", "did"}))) {

@@ -15,6 +15,11 @@ Result<std::string> expand_listing(const StoreSource& source, std::string_view s
 // "; posts has uri, did, ..." for each table that the statement names.
 std::string known_columns(const StoreSource& source, std::string_view statement, SqlEngine engine);
 
+// The tables, and the columns of those that an unfinished statement names, in order. If it names
+// none yet, the columns of all.
+std::vector<std::string> known_names(const StoreSource& source, std::string_view statement,
+                                     SqlEngine engine);
+
 // Warnings about comparisons that miss the rows they are meant for. `tables` are the statement's.
 std::vector<std::string> misleading_comparisons(std::string_view statement, SqlEngine engine,
                                                 const std::vector<const TableShape*>& tables);

@@ -2,6 +2,7 @@
 #include "query/sql_connection.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -9,8 +10,10 @@
 
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
+#include "model/column_types.hpp"
 #include "model/descriptor.hpp"
 #include "model/extra_columns.hpp"
+#include "query/bytecode.hpp"
 #include "query/row_counts.hpp"
 #include "query/sql_advice.hpp"
 #include "query/time_comparison.hpp"
@@ -52,14 +55,7 @@ int authorize(void*, int action, const char* first, const char* second, const ch
 constexpr int k_steps_per_poll = 100'000;
 
 // Lets the host end a statement that computes without reading.
-int is_interrupted(void*) {
-  try {
-    base::interruption_point();
-    return 0;
-  } catch (const base::Interrupted&) {
-    return 1;
-  }
-}
+int is_interrupted(void*) { return base::is_interrupted() ? 1 : 0; }
 
 }  // namespace
 
@@ -91,15 +87,12 @@ Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
     rc = add_tables(out->connection_, tables, observer);
   }
   if (rc == SQLITE_OK) {
-    rc =
-        add_time_function(out->connection_, [&first = out->time_warning_](const std::string& text) {
-          if (first.empty()) {
-            first = text;
-          }
-        });
-  }
-  if (rc == SQLITE_OK && observer.marks_times()) {
-    rc = add_time_collation(out->connection_);
+    // Its argument can differ in every row, so only the first warning counts.
+    rc = add_time_function(out->connection_, [self = out.get()](const std::string& text) {
+      if (!std::exchange(self->has_time_warning_, true)) {
+        self->warn(text);
+      }
+    });
   }
   if (rc == SQLITE_OK && observer.counting()) {
     rc = add_weighted_count(out->connection_, observer.row_weight());
@@ -239,12 +232,132 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
   return statement;
 }
 
-std::vector<std::string> SqlConnection::doubts(std::string_view statement) const {
+void SqlConnection::warn(std::string_view text) {
+  if (!text.empty() && std::ranges::count(warnings_, text) == 0) {
+    warnings_.emplace_back(text);
+  }
+}
+
+std::span<const std::string> SqlConnection::take_warnings() {
+  warn(std::exchange(missed_case_, false) ? k_ascii_case_warning : "");
+  return std::span(warnings_).subspan(std::exchange(taken_warnings_, warnings_.size()));
+}
+
+SqlConnection::ColumnReads SqlConnection::reads_of(std::string_view statement) {
+  ColumnReads reads;
+  const auto note = [](void* out, int action, const char* table, const char* column, const char*,
+                       const char*) {
+    try {
+      if (action == SQLITE_READ && table != nullptr && column != nullptr) {
+        ++(*static_cast<ColumnReads*>(out))[{table, column}];
+      }
+      return authorize(nullptr, action, table, column, nullptr, nullptr);
+    } catch (const std::bad_alloc&) {
+      return SQLITE_DENY;
+    }
+  };
+  sqlite3_set_authorizer(connection_, note, &reads);
+  sqlite3_stmt* raw = nullptr;
+  sqlite3_prepare_v2(connection_, statement.data(), static_cast<int>(statement.size()), &raw,
+                     nullptr);
+  sqlite3_finalize(raw);
+  sqlite3_set_authorizer(connection_, authorize, nullptr);
+  return reads;
+}
+
+Result<std::unique_ptr<SqlConnection>> SqlConnection::open_model(
+    std::string_view statement, const std::vector<WithheldColumn>& withheld, Naming naming,
+    SqlObserver& observer) const {
+  VARVE_ASSIGN(auto model, open(tables_, observer));
+  model->has_scratch_directory_ = false;  // this connection still needs the setting
+  for (const auto& [name, shape] : shapes_) {
+    std::vector<std::string> columns;
+    for (const TableColumn& column : shape->columns) {
+      if (!column.hidden || may_name(statement, column.name)) {
+        columns.push_back(base::in_quotes(column.name) + " " + model::sqlite_type(column.type));
+      }
+    }
+    for (const WithheldColumn& column : withheld) {
+      if (column.table == name) {
+        columns.push_back(column.quoted(naming));
+      }
+    }
+    VARVE_TRY(model->execute(
+        fmt::format("create table {}({})", base::in_quotes(name), fmt::join(columns, ","))));
+  }
+  return model;
+}
+
+Result<void> SqlConnection::check_names(std::string_view statement) {
+  const SqlTokens tokens(statement, SqlEngine::sqlite);
+  std::vector<WithheldColumn> withheld;
+  std::vector<std::pair<std::string, std::string>> hidden;  // offered, but not part of `*`
+  for (const NamedTable& table : named_) {
+    if (shapes_.contains(table.name) && tokens.has_name(table.name)) {
+      const Schema& offered = *shapes_.at(table.name)->schema;
+      VARVE_TRY(add_withheld_columns(table, offered, withheld));
+      for (const Field& field : offered.fields) {
+        if (field.on_request && tokens.has_name(field.name)) {
+          hidden.emplace_back(table.name, field.name);
+        }
+      }
+    }
+  }
+  FindingList ignored(0);
+  SqlObserver observer(ignored, nullptr);
+  std::map<Naming, Result<std::unique_ptr<SqlConnection>>> models;
+  const auto model_of = [&](Naming naming) -> SqlConnection* {
+    if (!models.contains(naming)) {
+      models.emplace(naming, open_model(statement, withheld, naming, observer));
+    }
+    return models.at(naming) ? models.at(naming)->get() : nullptr;
+  };
+  const auto compile = [&](std::string_view text, Naming naming) -> std::optional<std::string> {
+    const SqlConnection* const model = model_of(naming);
+    std::string program;
+    for (const Instruction& now :
+         model != nullptr ? program_of(model->connection_, text) : std::vector<Instruction>()) {
+      program += fmt::format("{} {} {} {}\n", now.opcode, now.p1, now.p2, now.p3);
+    }
+    return program.empty() ? std::nullopt : std::optional(program);
+  };
+  warn(binding_warning(statement, SqlEngine::sqlite, withheld, compile));
+  // A name also misses an offered column behind a `*`, and can then reach that of another table.
+  if (SqlConnection* const plain = hidden.empty() ? nullptr : model_of(Naming::plain)) {
+    ColumnReads ours = reads_of(statement);
+    ColumnReads theirs = plain->reads_of(statement);
+    for (const auto& [column, count] : ours) {
+      if (count > theirs[column] &&
+          std::ranges::count(hidden, column.second, &decltype(hidden)::value_type::second) != 0) {
+        warn(fmt::format(
+            "{1} is the column of {0} here, because `*` leaves out the columns on request; select "
+            "it by name in the subquery, as in `select *, {1}`",
+            column.first, column.second));
+      }
+    }
+  }
+  for (const auto& [naming, model] : models) {
+    VARVE_TRY(model);
+  }
+  return {};
+}
+
+Result<StatementTrace> SqlConnection::check(std::string_view statement) {
+  StatementTrace traced = trace(statement);
+  VARVE_TRY(refuse_fault(traced.date_fault));
+  VARVE_TRY(refuse_fault(traced.unit_fault));
   std::vector<const TableShape*> used;
   for (const auto& [table, shape] : observer_.shapes) {
     used.push_back(shape);
   }
-  return misleading_comparisons(statement, SqlEngine::sqlite, used);
+  for (const std::string& text : misleading_comparisons(statement, SqlEngine::sqlite, used)) {
+    warn(text);
+  }
+  for (const std::string& text : traced.warnings) {
+    warn(text);
+  }
+  VARVE_TRY(check_names(statement));
+  return traced;
 }
 
 ResultType SqlConnection::declared_type(sqlite3_stmt* statement, int column) const {
@@ -271,10 +384,6 @@ ResultType SqlConnection::declared_type(sqlite3_stmt* statement, int column) con
 
 bool SqlConnection::only_counts(std::string_view statement) const {
   return query::only_counts(connection_, statement);
-}
-
-Result<void> SqlConnection::check_times(std::string_view statement) const {
-  return check_time_comparisons(connection_, statement);
 }
 
 Result<bool> SqlConnection::step(sqlite3_stmt* statement) {

@@ -8,7 +8,7 @@
 #include <unordered_set>
 #include <vector>
 
-#include "query/named_tables.hpp"
+#include "query/name_binding.hpp"
 #include "query/result_type.hpp"
 #include "query/sqlite_module.hpp"
 #include "query/sqlite_scratch.hpp"
@@ -28,8 +28,6 @@ class SqlObserver final : public TableObserver {
   std::vector<PlannedScan>* planning() override { return planned_; }
   std::int64_t* row_weight() override { return counting_ ? &weight_ : nullptr; }
   void too_many_values() override { too_many_values_ = true; }
-  // A collation slows sorting, but a connection that counts never sorts times.
-  bool marks_times() const override { return counting_; }
   bool names_collation() const override { return names_collation_; }
   bool checks_units() const override { return true; }
   void set_names_collation(bool names) { names_collation_ = names; }
@@ -67,19 +65,15 @@ class SqlConnection {
   Result<Statement> prepare(std::string_view text);
   // Whether the statement, here, does nothing but count.
   bool only_counts(std::string_view statement) const;
-  // Fails if the statement compares a time with a date in quotes. The observer must mark times.
-  Result<void> check_times(std::string_view statement) const;
-  Result<TimeUnits> time_units(std::string_view statement) const {
-    return check_time_units(connection_, statement, observer_.shapes);
+  StatementTrace trace(std::string_view statement) const {
+    return trace_statement(connection_, statement, observer_.shapes);
   }
+  // Fails if the prepared statement would give a wrong answer. Notes the warnings about it.
+  Result<StatementTrace> check(std::string_view statement);
   // True if there is a row; false at the end.
   Result<bool> step(sqlite3_stmt* statement);
-  // The first warning of varve_time(), or "".
-  const std::string& time_warning() const { return time_warning_; }
-  // Whether lower() or upper() has left a letter unchanged where that matters.
-  bool missed_case() const { return missed_case_; }
-  // See misleading_comparisons().
-  std::vector<std::string> doubts(std::string_view statement) const;
+  // The warnings that check() and step() have noted since the last call. Each comes once.
+  std::span<const std::string> take_warnings();
   // The type of a result column that is a column of a table, times apart.
   ResultType declared_type(sqlite3_stmt* statement, int column) const;
 
@@ -95,6 +89,16 @@ class SqlConnection {
   Result<void> add_named_tables(std::string_view statement,
                                 std::optional<std::string_view> extra_columns);
   std::unexpected<Error> error(int code, std::string_view statement = {}) const;
+  void warn(std::string_view text);
+
+  // How often a statement names each column, by table and column.
+  using ColumnReads = std::map<std::pair<std::string, std::string>, int>;
+  ColumnReads reads_of(std::string_view statement);
+  // A connection in which the tables of this one are empty, and have only ordinary columns.
+  Result<std::unique_ptr<SqlConnection>> open_model(std::string_view statement,
+                                                    const std::vector<WithheldColumn>& withheld,
+                                                    Naming naming, SqlObserver& observer) const;
+  Result<void> check_names(std::string_view statement);
 
   StoreTables& tables_;
   SqlObserver& observer_;
@@ -104,7 +108,9 @@ class SqlConnection {
   std::vector<NamedTable> named_;
   std::vector<std::unique_ptr<StoreTables>> opened_;
   std::string table_names_;
-  std::string time_warning_;
+  std::vector<std::string> warnings_;
+  std::size_t taken_warnings_ = 0;
+  bool has_time_warning_ = false;
   bool has_scratch_directory_ = false;
   sqlite3* connection_ = nullptr;
 };

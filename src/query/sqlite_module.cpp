@@ -28,29 +28,28 @@ struct Host {
   TableKind kind;
 };
 
-std::string declaration(const TableShape& shape, bool mark_times) {
+std::string declaration(const TableShape& shape, bool with_key) {
   std::string out = "CREATE TABLE x(";
   for (const TableColumn& column : shape.columns) {
     out += out.ends_with('(') ? "" : ",";
     out += base::in_quotes(column.name) + " " + model::sqlite_type(column.type) +
            (column.hidden ? " HIDDEN" : "");
-    if (mark_times && is_time_column(column)) {
-      out += std::string(" COLLATE ") + k_time_collation;
-    }
   }
   // The number of a row in a scan is no row id: it depends on what the scan leaves out.
   std::string key;
   for (const std::size_t at : shape.key) {
     key += (key.empty() ? "" : ",") + base::in_quotes(shape.columns[at].name);
   }
-  return out + (key.empty() ? ")" : ",PRIMARY KEY(" + key + ")) WITHOUT ROWID");
+  return out + (key.empty() || !with_key ? ")" : ",PRIMARY KEY(" + key + ")) WITHOUT ROWID");
 }
 
 int connect(sqlite3* connection, void* host, int, const char* const*, sqlite3_vtab** out,
             char** error) {
   const auto& given = *static_cast<const Host*>(host);
+  // Since 3.47, SQLite reports the key's columns as used, which would leave nothing to count. A key
+  // serves only a statement that scans a table several times, and one that counts does not.
   const int rc = declare_table(connection, given.tables.shape(given.kind), error,
-                               given.observer.marks_times());
+                               given.observer.row_weight() == nullptr);
   if (rc != SQLITE_OK) {
     return rc;
   }
@@ -325,8 +324,8 @@ sqlite3_module table_callbacks() {
   return module;
 }
 
-int declare_table(sqlite3* connection, const TableShape& shape, char** error, bool mark_times) {
-  const int rc = sqlite3_declare_vtab(connection, declaration(shape, mark_times).c_str());
+int declare_table(sqlite3* connection, const TableShape& shape, char** error, bool with_key) {
+  const int rc = sqlite3_declare_vtab(connection, declaration(shape, with_key).c_str());
   if (rc != SQLITE_OK) {
     *error = sqlite3_mprintf("%s", sqlite3_errmsg(connection));
   }

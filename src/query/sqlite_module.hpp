@@ -40,8 +40,6 @@ class TableObserver {
   virtual std::int64_t* row_weight() { return nullptr; }
   // There are more values than a counting table holds: the query fails and must be run without.
   virtual void too_many_values() {}
-  // Whether time columns are declared with the collation of time_comparison.hpp.
-  virtual bool marks_times() const { return false; }
   // Whether the statement being compiled may hide a collation in a row value (sql_text.hpp).
   virtual bool names_collation() const { return false; }
   // Whether the owner checks the units of a statement's times. Otherwise each table checks its own.

@@ -16,9 +16,7 @@ namespace varve::query {
 // The module's callbacks but those that make a table: xCreate, xConnect.
 sqlite3_module table_callbacks();
 // Tells SQLite the columns. Gives its result code; *error gets a text of its own allocator.
-// `mark_times`: see time_comparison.hpp.
-int declare_table(sqlite3* connection, const TableShape& shape, char** error,
-                  bool mark_times = false);
+int declare_table(sqlite3* connection, const TableShape& shape, char** error, bool with_key = true);
 
 class Cursor;
 

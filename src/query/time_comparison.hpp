@@ -10,20 +10,16 @@
 
 namespace varve::query {
 
-// The collation that marks time columns for check_time_comparisons(). It compares bytes.
-inline constexpr const char* k_time_collation = "varve_time";
-
-// Registers that collation. Returns SQLite's result code.
-int add_time_collation(sqlite3* connection);
-
 bool is_time_column(const TableColumn& column);
 
 // Fails with ErrorCode::invalid_argument if a time column must not be compared with this value.
 Result<void> check_time_operand(const TableColumn& column, sqlite3_value* value);
 
-// The same check for comparisons that SQLite does not pass to a table: under NOT, in CASE, HAVING
-// or the result columns. Reads the statement's bytecode; the connection's tables must have declared
-// their time columns with k_time_collation. A statement that does not compile passes.
-Result<void> check_time_comparisons(sqlite3* connection, std::string_view statement);
+// The parts of that check, for the comparisons that SQLite does not pass to a table
+// (time_units.hpp). The text in quotes if a time must not be compared with it, else "".
+std::string date_in_quotes(std::string_view text);
+std::string date_refusal(const std::string& column, const std::string& date);
+// Fails with that message, unless it is empty.
+Result<void> refuse_fault(const std::string& fault);
 
 }  // namespace varve::query

@@ -6,39 +6,22 @@
 #include <charconv>
 #include <cmath>
 
+#include "base/words.hpp"
+#include "encoders/column_traits.hpp"
 #include "query/bytecode.hpp"
 #include "query/time_comparison.hpp"
+#include "query/traced_value.hpp"
 
 namespace varve::query {
 
 namespace {
 
 constexpr int k_affinity_bits = 0x47;
+constexpr int k_text_affinity = 0x42;
 constexpr int k_numeric_affinity = 0x43;  // lower ones leave text as it is
 constexpr double k_us_per_second = 1e6;
 constexpr double k_ms_per_second = 1e3;
 constexpr double k_days_per_second = 1.0 / 86400;
-
-// What is known about a register.
-struct TracedValue {
-  double per_second = 0;  // not 0: a time with this many units per second
-  std::string text = {};  // a time's name, or a text constant
-  bool of_column = false;
-  bool scaled = false;
-  bool shifted = false;
-  double number = 0;       // a constant
-  std::size_t record = 0;  // not 0: a whole row, by its number among the tracer's records
-  bool formatted = false;  // text from a date function
-  bool digits = false;     // text from the digits of a time
-  bool bare_date = false;  // a year minus a month or day
-  bool constant = false;
-  bool optional = false;   // a time only in some branches
-  int date_call = 0;       // not 0: the address of the date function that made this of a time
-  bool subsecond = false;  // a time in one of several units, all shorter than a second
-};
-using TracedRow = std::vector<TracedValue>;
-
-bool same_unit(double a, double b) { return std::fabs(a - b) <= b * 1e-9; }
 
 bool begins_with_date(const std::string& text) {
   return sqlite3_strglob("[12][0-9][0-9][0-9]-*", text.c_str()) == 0;
@@ -50,18 +33,6 @@ const char* unit_name(double per_second) {
          : same_unit(per_second, 1)                 ? "seconds"
          : same_unit(per_second, k_days_per_second) ? "days"
                                                     : "another unit";
-}
-
-// Rows from several places have a time only where all agree.
-void merge_traced(TracedRow& into, const TracedRow& row) {
-  if (into.size() != row.size()) {
-    into = row;
-  }
-  for (std::size_t i = 0; i < row.size(); ++i) {
-    if (into[i].per_second == 0 || !same_unit(into[i].per_second, row[i].per_second)) {
-      into[i] = {.record = into[i].record == row[i].record ? row[i].record : 0};
-    }
-  }
 }
 
 // The register in which an instruction leaves the value of an expression, or 0.
@@ -76,20 +47,19 @@ int result_register(const Instruction& now) {
   return now.opcode == "Cast" ? now.p1 : 0;
 }
 
-// The value of a CASE or coalesce(). A constant beside a time stands for a missing time. Branches
-// that differ in unit or factor are the statement's own choice of a unit, and have none.
-TracedValue either_of(const TracedRow& branches) {
-  const auto time = std::ranges::find_if(branches, &TracedValue::of_column);
-  TracedValue value = time == branches.end() ? branches.back() : *time;
-  for (const TracedValue& other : branches) {
-    if (other.per_second != 0 && !same_unit(value.per_second, other.per_second)) {
-      const auto is_subsecond = [](const TracedValue& branch) { return branch.per_second >= 2; };
-      return {.text = value.text, .subsecond = std::ranges::all_of(branches, is_subsecond)};
-    }
-    value.optional |= other.optional || (other.per_second == 0 && !other.constant);
-    value.number = other.number == value.number ? value.number : 0;
-  }
-  return value;
+// How many leading arguments a function converts to text.
+int text_arguments(std::string_view name) {
+  return name == "replace"                                     ? 3
+         : base::lists_word("icontains like glob instr", name) ? 2
+         : base::lists_word("casefold lower upper", name)      ? 1
+                                                               : 0;
+}
+
+bool may_return_text(std::string_view name) {
+  return base::lists_word(
+      "->> json_extract casefold lower upper replace substr substring trim ltrim rtrim printf "
+      "format concat concat_ws strftime date time datetime",
+      name);
 }
 
 // Executes the program once from top to bottom. Jumps matter only at the end of a branch.
@@ -105,57 +75,73 @@ class UnitTracer {
       branches_[now.p2][target].push_back(values_[target]);
     } else if (now.is({"Eq", "Ne", "Lt", "Le", "Gt", "Ge"})) {
       compare(values_[now.p1], values_[now.p3]);
-      const bool converts_text = (now.p5 & k_affinity_bits) >= k_numeric_affinity;
-      compare_with_text(values_[now.p1], values_[now.p3], converts_text);
-      compare_with_text(values_[now.p3], values_[now.p1], converts_text);
+      compare_with_text(values_[now.p1], values_[now.p3], now);
+      compare_with_text(values_[now.p3], values_[now.p1], now);
+    } else if (now.is({"Found", "NotFound"}) && now.p4 == "1" && !row_of(now.p1).empty()) {
+      // The test of an IN. Both sides have had their affinity applied.
+      compare_origins(values_[now.p3].origin, row_of(now.p1)[0].origin, true);
+      compare_origins(row_of(now.p1)[0].origin, values_[now.p3].origin, true);
+    } else if (now.opcode == "Affinity" && now.p2 == 1) {
+      apply_affinity(values_[now.p1].origin, now.p4[0]);
     } else if (now.opcode == "Cast") {
       TracedValue& value = values_[now.p1];
+      apply_affinity(value.origin, now.p2);
       value.formatted = false;
       value.digits = value.of_column && now.p2 < k_numeric_affinity;
+      value.origin = {.time_column = value.origin.time_column && !value.digits};
     } else if (now.is({"Function", "PureFunc"})) {
-      values_[now.p3] = call(now.p4.substr(0, now.p4.find('(')), now.p2, now.address);
+      const std::string name = now.p4.substr(0, now.p4.find('('));
+      ValueOrigin origin = origin_of_call(name, now.p2);
+      values_[now.p3] = call(name, now.p2, now.address);
+      values_[now.p3].origin = std::move(origin);
     } else if (now.is({"Add", "Subtract", "Multiply", "Divide"})) {
       values_[now.p3] = calculate(now, values_[now.p2], values_[now.p1]);
+      values_[now.p3].origin = {};
+    } else if (now.opcode == "Concat") {
+      trace_.marks_made_text.insert({values_[now.p1].origin.mark, values_[now.p2].origin.mark});
+      values_[now.p3] = {.origin = {.maybe_text = true}};
     } else if (now.loads_number() || now.opcode == "Null") {
-      values_[now.p2] = {.number = now.number, .constant = true};
+      values_[now.p2] = {.number = now.number,
+                         .constant = true,
+                         .origin = {.mark = now.number >= k_first_mark ? now.number : 0}};
     } else if (now.opcode == "String8") {
-      values_[now.p2] = {.text = now.p4};
+      values_[now.p2] = {.text = now.p4, .origin = {.date = date_in_quotes(now.p4)}};
     } else if (now.is({"Copy", "SCopy", "Move"})) {
       for (int i = 0; i < now.p3 + (now.opcode == "Move" ? 0 : 1); ++i) {
         values_[now.p2 + i] = values_[now.p1 + i];
       }
     } else if (now.opcode == "AggStep") {
-      const bool keeps = now.p4 == "min(1)" || now.p4 == "max(1)" || now.p4 == "avg(1)" ||
-                         now.p4 == "last_value(1)";
+      const bool is_extreme = now.p4 == "min(1)" || now.p4 == "max(1)";
+      const bool keeps = is_extreme || now.p4 == "avg(1)" || now.p4 == "last_value(1)";
       values_[now.p3] = keeps ? values_[now.p2] : TracedValue();
+      values_[now.p3].origin.time_column &= is_extreme;
+      values_[now.p3].origin.date.clear();
     } else if (now.opcode == "AggValue") {
       values_[now.p3] = values_[now.p1];
     } else if (now.is({"Blob", "Variable", "Rowid", "IdxRowid", "NewRowid", "IntCopy", "Not",
                        "BitNot", "IsTrue", "ZeroOrNull", "Count", "Sequence"})) {
       values_.erase(now.p2);
-    } else if (now.is({"Remainder", "Concat", "BitAnd", "BitOr", "ShiftLeft", "ShiftRight", "And",
-                       "Or"})) {
+    } else if (now.is({"Remainder", "BitAnd", "BitOr", "ShiftLeft", "ShiftRight", "And", "Or"})) {
       values_.erase(now.p3);
     } else {
       move_rows(now);
     }
   }
 
-  Result<TimeUnits> finish() {
+  StatementTrace finish() {
     for (const auto& [address, fault] : date_faults_) {
       (fault.certain ? refusal_ : doubt_) = fault.message;
     }
-    if (!refusal_.empty() || (!mismatch_.empty() && !converts_)) {
-      return fail(ErrorCode::invalid_argument, "sql",
-                  "sql: " + (refusal_.empty() ? mismatch_ : refusal_));
+    trace_.unit_fault = !refusal_.empty() || converts_ ? refusal_ : mismatch_;
+    if (!mismatch_.empty() || !doubt_.empty()) {
+      trace_.warnings.push_back(mismatch_.empty() ? doubt_ : mismatch_);
     }
-    TimeUnits units{mismatch_.empty() ? doubt_ : mismatch_, {}};
     for (const TracedValue& value : result_) {
-      units.result_unit_us.push_back(value.of_column && !value.scaled && !value.shifted
-                                         ? std::llround(k_us_per_second / value.per_second)
-                                         : 0);
+      const bool is_time = value.of_column && !value.scaled && !value.shifted;
+      trace_.result.push_back({is_time ? std::llround(k_us_per_second / value.per_second) : 0,
+                               value.origin.unset_at_zero});
     }
-    return units;
+    return std::move(trace_);
   }
 
  private:
@@ -192,15 +178,23 @@ class UnitTracer {
     std::uintptr_t table = 0;
     std::from_chars(address.data() + (address.find(':') + 1), address.data() + address.size(),
                     table, 16);
+    const auto found = tables_.find(reinterpret_cast<sqlite3_vtab*>(table));
+    if (found == tables_.end()) {  // json_each() or json_tree(): key, value, type, atom
+      const TracedValue member{.origin = {.maybe_text = true}};
+      return {TracedValue(), member, TracedValue(), member};
+    }
+    const std::vector<Field>& fields = found->second->schema->fields;
     TracedRow row;
-    if (const auto found = tables_.find(reinterpret_cast<sqlite3_vtab*>(table));
-        found != tables_.end()) {
-      for (const TableColumn& column : found->second->columns) {
-        const double unit =
-            column.type == ColumnType::timestamp_us ? k_us_per_second : k_ms_per_second;
-        row.push_back(is_time_column(column) ? TracedValue{unit, column.name, true}
-                                             : TracedValue());
-      }
+    for (const TableColumn& column : found->second->columns) {
+      const double unit =
+          column.type == ColumnType::timestamp_us ? k_us_per_second : k_ms_per_second;
+      const bool unset = row.size() < fields.size() && output::zero_is_null(fields[row.size()]);
+      row.push_back(is_time_column(column)
+                        ? TracedValue{.per_second = unit,
+                                      .text = column.name,
+                                      .of_column = true,
+                                      .origin = {.time_column = true, .unset_at_zero = unset}}
+                        : TracedValue());
     }
     return row;
   }
@@ -216,8 +210,16 @@ class UnitTracer {
       const TracedRow& row = row_of(now.p1);
       values_[now.p3] =
           now.p2 < std::ssize(row) ? row[static_cast<std::size_t>(now.p2)] : TracedValue();
+      // A window function can put its default in place of the row's value.
+      values_[now.p3].origin.time_column &= !window_cursors_.contains(now.p1);
+      values_[now.p3].origin.date.clear();
     } else if (now.opcode == "MakeRecord") {
-      records_.push_back(registers(now.p1, now.p2));
+      TracedRow& record = records_.emplace_back(registers(now.p1, now.p2));
+      if (now.p2 == 1 && !now.p4.empty()) {  // only the values of an IN get an affinity
+        apply_affinity(record[0].origin, now.p4[0]);
+      } else if (now.p2 == 1) {
+        record[0].origin.date.clear();
+      }
       values_[now.p3] = {.record = records_.size() - 1};
     } else if (now.is({"Insert", "IdxInsert", "SorterInsert"})) {
       merge_traced(row_of(now.p1), records_[values_[now.p2].record]);
@@ -225,6 +227,7 @@ class UnitTracer {
       duplicates_[now.p3] = now.p1;
     } else if (now.opcode == "OpenDup") {
       duplicates_[now.p1] = now.p2;
+      window_cursors_.insert(now.p1);
     } else if (now.opcode == "ResultRow") {
       merge_traced(result_, registers(now.p1, now.p2));
     }
@@ -262,8 +265,48 @@ class UnitTracer {
     }
   }
 
+  void apply_affinity(ValueOrigin& origin, int affinity) {
+    if (affinity == k_text_affinity) {
+      trace_.marks_made_text.insert(origin.mark);
+      origin = {};
+    } else if (affinity >= k_numeric_affinity) {
+      origin.mark = 0;
+    }
+  }
+
+  void compare_origins(const ValueOrigin& one, const ValueOrigin& other, bool expects_text) {
+    if (one.time_column && !other.date.empty() && trace_.date_fault.empty()) {
+      trace_.date_fault = date_refusal("a time column", other.date);
+    }
+    if (other.maybe_text && expects_text) {
+      trace_.marks_beside_text.insert(one.mark);
+    }
+  }
+
+  ValueOrigin origin_of_call(const std::string& name, int first) {
+    for (int i = 0; i < text_arguments(name); ++i) {
+      trace_.marks_made_text.insert(values_[first + i].origin.mark);
+    }
+    const bool is_date = name == "date" || name == "datetime" || name.starts_with("current_");
+    const std::string& key = values_[first + 1].text;
+    return {.date = is_date ? "the text that " + name + "() returns" : "",
+            .json_time = name == "->>" && key.ends_with("At") ? key : "",
+            .maybe_text = may_return_text(name)};
+  }
+
   // SQLite orders every number before every text.
-  void compare_with_text(const TracedValue& time, const TracedValue& other, bool converts_text) {
+  void compare_with_text(const TracedValue& time, const TracedValue& other,
+                         const Instruction& comparison) {
+    const int affinity = comparison.p5 & k_affinity_bits;
+    const bool converts_text = affinity >= k_numeric_affinity;
+    ValueOrigin origin = time.origin;
+    apply_affinity(origin, affinity);
+    compare_origins(origin, other.origin, comparison.is({"Eq", "Ne"}) || other.formatted);
+    if (time.per_second != 0 && !time.of_column && !time.formatted &&
+        !other.origin.json_time.empty()) {
+      trace_.warnings.push_back(fmt::format(
+          "a time in JSON is text; write varve_time(... ->> '{}')", other.origin.json_time));
+    }
     const bool is_number = time.per_second != 0 && !time.formatted && !time.digits;
     if ((is_number && other.formatted && !converts_text) ||
         ((is_number || time.digits) && begins_with_date(other.text))) {
@@ -365,7 +408,9 @@ class UnitTracer {
   std::vector<TracedRow> records_ = std::vector<TracedRow>(1);
   std::map<int, TracedRow> cursors_;
   std::map<int, int> duplicates_;  // cursors that read the rows of another
+  std::set<int> window_cursors_;
   TracedRow result_;
+  StatementTrace trace_;
   int written_ = 0;  // the result register of the previous instruction
   std::map<int, std::map<int, TracedRow>> branches_;  // by the address of their end, and register
   std::map<int, DateFault> date_faults_;              // by address
@@ -377,14 +422,12 @@ class UnitTracer {
 
 }  // namespace
 
-Result<TimeUnits> check_time_units(sqlite3* connection, std::string_view statement,
-                                   const TableShapes& tables) {
+StatementTrace trace_statement(sqlite3* connection, std::string_view statement,
+                               const TableShapes& tables) {
   if (!decodes_constants(connection)) {
-    return TimeUnits{
-        fmt::format("the units of times are not checked, because Varve cannot read the "
-                    "bytecode of SQLite {}",
-                    sqlite3_libversion()),
-        {}};
+    return {.warnings = {fmt::format("the units of times are not checked, because Varve cannot "
+                                     "read the bytecode of SQLite {}",
+                                     sqlite3_libversion())}};
   }
   UnitTracer tracer(tables);
   for (const Instruction& instruction : program_of(connection, statement)) {
@@ -397,10 +440,13 @@ Result<void> check_running_time_units(sqlite3* connection, const TableShapes& ta
   for (sqlite3_stmt* statement = sqlite3_next_stmt(connection, nullptr); statement != nullptr;
        statement = sqlite3_next_stmt(connection, statement)) {
     if (sqlite3_stmt_busy(statement) != 0 && sqlite3_sql(statement) != nullptr) {
-      VARVE_ASSIGN(const TimeUnits units,
-                   check_time_units(connection, sqlite3_sql(statement), tables));
-      if (!units.warning.empty()) {
-        sqlite3_log(SQLITE_WARNING, "varve: %s", units.warning.c_str());
+      StatementTrace trace = trace_statement(connection, sqlite3_sql(statement), tables);
+      VARVE_TRY(refuse_fault(trace.unit_fault));
+      trace.warnings.push_back(trace.date_fault);
+      for (const std::string& warning : trace.warnings) {
+        if (!warning.empty()) {
+          sqlite3_log(SQLITE_WARNING, "varve: %s", warning.c_str());
+        }
       }
     }
   }

@@ -63,6 +63,7 @@ SHAPING = {
     "int64": "string",
     "payload": "hex",
     "spreadsheet": None,
+    "bom": None,
     "row-group": 1,
     "batch": 1,
     "allow-gap": None,

@@ -86,6 +86,7 @@ Result<void> load_duckdb(const std::vector<std::string>& candidates) {
   VARVE_DUCKDB_FIND(0, , pending_error, )
   VARVE_DUCKDB_FIND(0, , execute_pending, )
   VARVE_DUCKDB_FIND(0, , destroy_pending, )
+  VARVE_DUCKDB_FIND(0, , interrupt, )
 #undef VARVE_DUCKDB_FIND
   find(library, "duckdb_unsafe_vector_assign_string_element_len",
        api.unsafe_vector_assign_string_element_len);

@@ -161,6 +161,7 @@ struct DuckdbApi {
   const char* (*pending_error)(DuckdbHandle pending) = nullptr;
   int (*execute_pending)(DuckdbHandle pending, DuckdbResult* out) = nullptr;
   void (*destroy_pending)(DuckdbHandle* pending) = nullptr;
+  void (*interrupt)(DuckdbHandle connection) = nullptr;
   // Not in the stable table either. It does not check the text; null if the library lacks it.
   decltype(vector_assign_string_element_len) unsafe_vector_assign_string_element_len = nullptr;
 };

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <thread>
 
+#include "base/interrupt.hpp"
 #include "base/reasons.hpp"
 
 namespace varve::output {
@@ -19,9 +20,12 @@ std::unexpected<Error> duckdb_failure(const char* said) {
 
 // Works on a statement until it has its first rows; false if it fails. DuckDB's own wait for its
 // other threads spins, which takes a core from the scans.
-bool await_first_rows(DuckdbHandle pending) {
+bool await_first_rows(DuckdbHandle pending, DuckdbHandle interruptible_connection) {
   constexpr std::chrono::microseconds k_max_pause(2000);
   for (std::chrono::microseconds pause(10);;) {
+    if (interruptible_connection != nullptr && base::is_interrupted()) {
+      duckdb().interrupt(interruptible_connection);
+    }
     const DuckdbPendingState state = duckdb().pending_execute_task(pending);
     if (state == DuckdbPendingState::no_task) {
       std::this_thread::sleep_for(pause);
@@ -115,7 +119,7 @@ Result<void> DuckdbDatabase::start(const std::string& sql, DuckdbRows& rows) {
   if (duckdb().prepare(connection_, sql.c_str(), &statement) != 0) {
     started = duckdb_failure(duckdb().prepare_error(statement));
   } else if (duckdb().pending_prepared_streaming(statement, &pending) != 0 ||
-             !await_first_rows(pending)) {
+             !await_first_rows(pending, interruptible_ ? connection_ : nullptr)) {
     started = duckdb_failure(duckdb().pending_error(pending));
   } else if (duckdb().execute_pending(pending, rows.result()) != 0) {
     started = duckdb_failure(duckdb().result_error(rows.result()));

@@ -49,6 +49,8 @@ class DuckdbDatabase {
   ~DuckdbDatabase();
 
   DuckdbHandle connection() const { return connection_; }
+  // From now on, a statement fails once the caller's poll asks for that (base/interrupt.hpp).
+  void allow_interruption() { interruptible_ = true; }
   // Runs exactly one statement to its end.
   Result<void> run(const std::string& sql);
   // Runs any number of statements.
@@ -61,6 +63,7 @@ class DuckdbDatabase {
 
   DuckdbHandle database_ = nullptr;
   DuckdbHandle connection_ = nullptr;
+  bool interruptible_ = false;
 };
 
 }  // namespace varve::output

@@ -37,6 +37,9 @@ class FormulaGuard {
 inline constexpr const char* k_formula_warning =
     "the CSV has text that a spreadsheet would run as a formula; --spreadsheet keeps it as text";
 
+// Excel reads a file as UTF-8 only after this byte order mark.
+inline constexpr const char* k_csv_bom = "\xef\xbb\xbf";
+
 // Ends the line that begins at `begin`. One that holds a single null would be empty, and readers
 // skip empty lines: it gets `""`, so that the row is not lost.
 void end_csv_line(std::string& out, std::size_t begin);

@@ -53,6 +53,8 @@ class Session {
   void message(std::string_view text);
   // The same for a warning, unless it was printed before.
   void warn_once(const std::string& text) const;
+  // Lets each warning be printed once more.
+  void forget_warnings() { warnings_.clear(); }
   // Text for people on stdout, fitted to a terminal.
   void print_report(std::string_view text) { out_.print(terminal::fitted(text, width())); }
   // A document on stdout: one line, or indented where a person reads it.

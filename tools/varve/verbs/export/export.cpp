@@ -12,6 +12,7 @@
 #include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
 #include "terminal/numbers.hpp"
+#include "terminal/printable_lines.hpp"
 #include "verbs/export/export_follow.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/read/gap_warnings.hpp"
@@ -59,6 +60,7 @@ Result<exports::ExportOptions> export_options(const Session& session) {
                                  .payload = given("payload"),
                                  .int64 = given("int64"),
                                  .spreadsheet = session.has("spreadsheet"),
+                                 .bom = session.has("bom"),
                                  .partition_by = given("partition-by"),
                                  .apply_deletes = session.has("apply-deletes"),
                                  .null_partitions = session.has("null-partitions"),
@@ -150,9 +152,11 @@ Result<int> export_table(Session& session, Target target, const std::string& tab
   }
   ExportPrinter printer(session, target.path, limit);
   const Context& context = session.context();
-  const auto done =
-      exports::run_export({*target.format, *view, target.path}, request, options, &session.out(),
-                          printer, context.files, context.environment);
+  terminal::PrintableLines csv(session.out());
+  output::ByteSink* const stream =
+      options.to == "csv" ? static_cast<output::ByteSink*>(&csv) : &session.out();
+  const auto done = exports::run_export({*target.format, *view, target.path}, request, options,
+                                        stream, printer, context.files, context.environment);
   printer.finish();
   return done ? conclude_export(session, options, *done)
               : session.report(done.error().error, target.path, done.error().exit_code);
@@ -284,6 +288,7 @@ const Registration k_export({
          {"face", "NAME", "the log (default) or the state", 0, false, "log state"},
          {"columns", "A,B...", "all but jsonl: only these columns, in this order"},
          {"spreadsheet", "", "csv: put ' before text that would be run as a formula"},
+         {"bom", "", "csv: begin with a byte order mark, which Excel needs for accents and emoji"},
          {"row-group", "N", "parquet: minimum rows per row group (default 122880)"},
          {"partition-by", "A,B...",
           "parquet: write a Hive-style dataset, partitioned by day or by columns"},

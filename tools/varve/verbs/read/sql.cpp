@@ -1,10 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve sql`: a question to a store in SQL.
-#include <sqlite3.h>
-
-#include <charconv>
-
-#include "base/whole_number.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/text_input.hpp"
@@ -12,21 +7,16 @@
 #include "exports/result_file.hpp"
 #include "io/unnamed_file.hpp"
 #include "model/options.hpp"
+#include "query/sql_advice.hpp"
+#include "query/typed_numbers.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/read/scan_verb.hpp"
 #include "verbs/read/sql_output.hpp"
+#include "verbs/read/sql_prompt.hpp"
 
 namespace varve::cli {
 
 namespace {
-
-void await_input(Session& session, bool waiting) {
-  if (terminal::SharedProgress* const progress = session.err().shared()) {
-    const std::scoped_lock lock(progress->mutex);
-    progress->erase_line();
-    progress->awaits_input = waiting;
-  }
-}
 
 Result<std::string> statement_of(Session& session) {
   const auto& operands = session.arguments().operands;
@@ -44,6 +34,10 @@ Result<std::string> statement_of(Session& session) {
 }
 
 bool uses_duckdb(const Session& session) { return session.arguments().value("engine") == "duckdb"; }
+
+query::SqlEngine engine_of(const Session& session) {
+  return uses_duckdb(session) ? query::SqlEngine::duckdb : query::SqlEngine::sqlite;
+}
 
 Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,
                                                         const Target& target) {
@@ -70,32 +64,14 @@ Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,
   return query::StoreTables::open(std::move(source));
 }
 
-// Only a plain integer or decimal is a number: 007 and '7' are text.
-query::SqlParameter typed_parameter(const std::string& text) {
-  if (const auto number = base::whole_number<std::int64_t>(text);
-      number && std::to_string(*number) == text) {
-    return {*number};
-  }
-  double real = 0;
-  const char* const end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, real);
-  const bool is_padded = text.starts_with('0') && !text.starts_with("0.");
-  if (text.contains('.') && !text.ends_with('.') && !is_padded && read.ptr == end &&
-      read.ec == std::errc()) {
-    return {real};
-  }
-  const bool quoted = text.size() > 1 && text.starts_with('\'') && text.ends_with('\'');
-  return {quoted ? text.substr(1, text.size() - 2) : text};
-}
-
-Result<query::SqlParameters> parameters_of(const Session& session) {
-  query::SqlParameters parameters;
+Result<query::TypedParameters> parameters_of(const Session& session) {
+  query::TypedParameters parameters;
   for (const std::string& pair : session.arguments().values("param")) {
     const std::size_t sign = pair.find('=');
     if (sign == 0 || sign == std::string::npos) {
       return fail(ErrorCode::invalid_argument, "usage", "--param takes NAME=VALUE");
     }
-    parameters[pair.substr(0, sign)] = typed_parameter(pair.substr(sign + 1));
+    parameters[pair.substr(0, sign)] = pair.substr(sign + 1);
   }
   return parameters;
 }
@@ -150,10 +126,14 @@ struct SqlRun {
     exports::ResultTable table(
         session.arguments().value("scratch-dir", io::default_scratch_directory()));
     VARVE_ASSIGN(const Verdict verdict, into(table, nullptr));
+    const std::size_t about_statement = table.warnings.size();
+    VARVE_TRY(table.finish());
+    if (form == "sqlite") {  // where each value keeps its own type
+      table.warnings.resize(about_statement);
+    }
     for (const std::string& warning : table.warnings) {
       session.warn_once(warning);
     }
-    VARVE_TRY(table.finish());
     VARVE_TRY(exports::write_result(table, form, target.threads,
                                     {{"varve.source", target.path},
                                      {"varve.verdict", std::string(to_text(verdict))},
@@ -185,9 +165,13 @@ struct SqlRun {
 Result<int> run_statement(Session& session, const Target& target, std::string_view written) {
   VARVE_ASSIGN(const auto parameters, parameters_of(session));
   VARVE_ASSIGN(const auto tables, open_tables(session, target));
-  const auto engine = uses_duckdb(session) ? query::SqlEngine::duckdb : query::SqlEngine::sqlite;
+  const query::SqlEngine engine = engine_of(session);
   VARVE_ASSIGN(const std::string statement,
-               query::complete_statement(tables->source(), written, engine, parameters));
+               query::complete_statement(tables->source(), written, engine,
+                                         query::parameter_values(parameters)));
+  for (const std::string& warning : query::misread_numbers(*tables, written, engine, parameters)) {
+    session.warn_once(warning);
+  }
   if (session.has("plan")) {
     VARVE_ASSIGN(const Json plan, uses_duckdb(session)
                                       ? query::plan_duckdb_sql(tables->source(), statement)
@@ -205,32 +189,16 @@ Result<int> run_statement(Session& session, const Target& target, std::string_vi
   return exit_code(verdict);
 }
 
-// Returns the exit code of the last statement. A terminal delivers one line per read.
-Result<int> prompt_for_statements(Session& session, const Target& target) {
-  session.message("end a statement with `;`. Try `.tables` and `describe TABLE;`. Ctrl-D quits.");
-  TextInput input("-", session.context().input);
-  std::string typed;
-  int code = k_done;
-  for (bool ended = false; !ended;) {
-    await_input(session, true);
-    session.out().flush();
-    session.err().print(typed.empty() ? "sql> " : "...> ");
-    session.err().flush();
-    VARVE_ASSIGN(const InputEvent line, input.read(Deadline::max()));
-    await_input(session, false);
-    ended = line.status == InputStatus::end;
-    session.err().print(ended ? "\n" : "");
-    const query::SqlTokens tokens(typed += line.text, query::SqlEngine::sqlite);
-    const bool dotted = tokens[0].is({"."});
-    if (tokens[dotted ? 1 : 0].is({"quit", "exit"})) {
-      break;
-    }
-    if (tokens.size() != 0 && (ended || dotted || sqlite3_complete(typed.c_str()) != 0)) {
-      const auto done = run_statement(session, target, std::exchange(typed, {}));
-      code = done ? *done : session.report(done.error(), target.path);
-    }
-  }
-  return code;
+Result<int> prompt(Session& session, const Target& target) {
+  const auto run = [&](std::string_view statement) {
+    return run_statement(session, target, statement);
+  };
+  const auto names = [&](const std::string& statement) {
+    const auto tables = open_tables(session, target);
+    return tables ? query::known_names((*tables)->source(), statement, engine_of(session))
+                  : std::vector<std::string>();
+  };
+  return prompt_for_statements(session, {engine_of(session), target.path, run, names});
 }
 
 Result<int> sql(Session& session, const std::string& path) {
@@ -238,8 +206,10 @@ Result<int> sql(Session& session, const std::string& path) {
     return fail(ErrorCode::invalid_argument, "usage", "sql: give either --json or --csv, not both");
   }
   VARVE_ASSIGN(const std::string form, result_form(session));
-  if (session.has("spreadsheet") && form != "csv") {
-    return fail(ErrorCode::invalid_argument, "usage", "--spreadsheet applies only to --csv");
+  for (const std::string option : {"spreadsheet", "bom"}) {
+    if (session.has(option) && form != "csv") {
+      return fail(ErrorCode::invalid_argument, "usage", "--" + option + " applies only to --csv");
+    }
   }
   if (session.has("allow-read") && !uses_duckdb(session)) {
     return fail(ErrorCode::invalid_argument, "usage",
@@ -254,7 +224,7 @@ Result<int> sql(Session& session, const std::string& path) {
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   if (session.arguments().operands.size() == 1 && !session.has("output") &&
       terminal::is_terminal(session.context().input)) {
-    return prompt_for_statements(session, target);
+    return prompt(session, target);
   }
   VARVE_ASSIGN(const std::string statement, statement_of(session));
   return run_statement(session, target, statement);
@@ -306,6 +276,8 @@ const Registration k_sql({
                 {"json", "", "print one JSON object per row"},
                 {"csv", "", "print CSV instead of a table"},
                 {"spreadsheet", "", "--csv: put ' before text that would be run as a formula"},
+                {"bom", "",
+                 "--csv: begin with a byte order mark, which Excel needs for accents and emoji"},
                 {"partial", "",
                  "state: replay the readable records even if the format rejects the log"},
                 {"strict", "", "stop at the first fault"},

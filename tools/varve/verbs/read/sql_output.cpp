@@ -12,6 +12,7 @@
 #include "query/distinct_names.hpp"
 #include "terminal/fitted_rows.hpp"
 #include "terminal/numbers.hpp"
+#include "terminal/printable_lines.hpp"
 
 namespace varve::cli {
 
@@ -81,7 +82,10 @@ class JsonOutput final : public SqlOutput {
 class CsvOutput final : public SqlOutput {
  public:
   CsvOutput(Session& session, output::ByteSink& out)
-      : SqlOutput(session), out_(out), guard_(session.has("spreadsheet")) {}
+      : SqlOutput(session),
+        printable_(session.out()),
+        out_(&out == &session.out() ? printable_ : out),
+        guard_(session.has("spreadsheet")) {}
 
   Result<void> columns(std::span<const std::string> names) override {
     for (const std::string& name : names) {
@@ -89,7 +93,7 @@ class CsvOutput final : public SqlOutput {
       guard_.append_text(line_, name);
     }
     line_ += "\r\n";
-    VARVE_TRY(out_.write(line_));
+    VARVE_TRY(out_.write((session_.has("bom") ? output::k_csv_bom : "") + line_));
     return {};
   }
   Result<bool> row(std::span<const SqlValue> values) override {
@@ -122,6 +126,7 @@ class CsvOutput final : public SqlOutput {
     }
   }
 
+  terminal::PrintableLines printable_;
   output::ByteSink& out_;
   output::FormulaGuard guard_;
   std::string line_;

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+if(TARGET varve_tool)
+  add_test(NAME python.prompt COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/test_prompt.py")
+  set_tests_properties(python.prompt PROPERTIES TIMEOUT 600
+    ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
+  if(VARVE_BUILD_PYTHON)
+    add_test(NAME python.meaning
+             COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/test_meaning.py")
+    set_tests_properties(python.meaning PROPERTIES ENVIRONMENT
+      "PYTHONPATH=${PROJECT_BINARY_DIR}/bindings/python;VARVE=$<TARGET_FILE:varve_tool>")
+  endif()
+endif()

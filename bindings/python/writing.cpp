@@ -110,7 +110,7 @@ std::string keep_up(const std::string& verb, const std::string& path, const std:
 // Returns the report and a warning, which may be empty.
 py::tuple salvage(const std::string& path, const std::string& format, const std::string& target,
                   unsigned threads, const std::optional<std::string>& max_loss, bool replace,
-                  const Words& words) {
+                  const Words& source_options, const Words& words) {
   std::string warning;
   const py::bytes report = unlocked([&] {
     io::FileSystem& files = io::posix_file_system();
@@ -125,6 +125,7 @@ py::tuple salvage(const std::string& path, const std::string& format, const std:
     }
     const store::Located at = locate(path, format);
     request.options = options_of(*at.format, words);
+    request.options.insert(source_options.begin(), source_options.end());
     if (!target.empty()) {
       unwrap(store::keep_output_outside(formats(), files, at.path, target));
     }

@@ -10,6 +10,7 @@
 #include "arena/commands/append.hpp"
 #include "arena/commands/backup.hpp"
 #include "arena/commands/explain_member.hpp"
+#include "arena/commands/fill.hpp"
 #include "arena/commands/salvage.hpp"
 #include "arena/commands/tenants.hpp"
 #include "arena/commands/view.hpp"
@@ -213,7 +214,8 @@ class ArenaFormat final
         .explain_backup_differences = explain_backup_differences,
         .other_readings = k_readings,
         .outside_key = {k_master_key_name, "key-file"},
-        .compare_copies = compare_copies};
+        .compare_copies = compare_copies,
+        .fill = &fill_rules()};
     return described;
   }
   std::string_view key_help() const override {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "engine/fill.hpp"
 #include "engine/inner_swap.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/replace_whole.hpp"
@@ -83,13 +84,14 @@ class InPlaceSalvage {
                  StoreGuard::take(format_, files_, path_,
                                   {request_.environment, request_.threads,
                                    request_.max_memory_bytes, true, request_.options}));
+    VARVE_ASSIGN(source_, SalvageSource::open(format_, files_, path_, request_));
     ReadingJudge given(&findings);
     SortedFaults faults(&given, format_.descriptor().outside_key.file);
-    VARVE_ASSIGN(report_, format_.salvage(files_, path_, request_, faults));
+    VARVE_ASSIGN(report_, source_->salvage(request_, faults));
     if (needs_no_salvage(report_) && as_opened().options != request_.options) {
       // An intact older state was chosen, which says nothing about the current one.
       FindingList ignored(0);
-      const auto current = format_.salvage(files_, path_, as_opened(), ignored);
+      const auto current = source_->salvage(as_opened(), ignored);
       if (current && current->verdict == Verdict::damaged) {
         report_.verdict = Verdict::damaged;
       }
@@ -98,7 +100,7 @@ class InPlaceSalvage {
       return std::move(report_);
     }
     request_.max_loss = {};  // the dry run has checked it
-    VARVE_TRY(check_damage(faults, given));
+    VARVE_TRY(source_->is_copied_exactly() ? Result<void>() : check_damage(faults, given));
     if (approve) {
       VARVE_TRY(approve(report_));
     }
@@ -188,7 +190,7 @@ class InPlaceSalvage {
       return {};
     }
     ReadingJudge judge;
-    const auto report = format_.salvage(files_, path_, other, judge);
+    const auto report = source_->salvage(other, judge);
     if (!report) {
       return is_inconclusive(report.error()) ? std::unexpected(report.error()) : Result<void>();
     }
@@ -196,7 +198,7 @@ class InPlaceSalvage {
     if (SalvageRequest current = as_opened();
         !reading.value.empty() && current.options != request_.options) {
       current.options[option] = reading.value;
-      std::ignore = format_.salvage(files_, path_, current, judge);
+      std::ignore = source_->salvage(current, judge);
     }
     if (judge.refuted(reading)) {
       return {};
@@ -227,6 +229,7 @@ class InPlaceSalvage {
       return;
     }
     intact_.insert(logs.begin(), logs.end() - 1);
+    std::erase_if(intact_, [this](const std::string& file) { return source_->alters(file); });
     for (const SalvageRange& range : report_.ranges) {
       if (range.fate == Fate::lost || !range.reason.empty() || faults.files.contains(range.file)) {
         intact_.erase(range.file);
@@ -254,7 +257,7 @@ class InPlaceSalvage {
     }
     FindingList reported(0);
     const Verdict verdict = report_.verdict;
-    VARVE_ASSIGN(report_, format_.salvage(files_, path_, writing, reported));
+    VARVE_ASSIGN(report_, source_->salvage(writing, reported));
     report_.verdict = worse(report_.verdict, verdict);
     return {};
   }
@@ -336,6 +339,7 @@ class InPlaceSalvage {
   std::string path_;
   SalvageRequest request_;                 // without a target
   std::unique_ptr<io::Directory> volume_;  // on the store's file system
+  std::shared_ptr<SalvageSource> source_;
   SalvageReport report_;
   std::set<std::string> intact_;
 };

@@ -96,7 +96,9 @@ class PosixFile final : public SystemFile {
                                 static_cast<off_t>(offset + done));
       if (n < 0) {
         if (errno == EINTR) continue;
-        return fail_errno(errno, "read", path_);
+        auto failed = fail_errno(errno, "read", path_);
+        failed.error().offset = offset + done;
+        return failed;
       }
       if (n == 0) {
         break;

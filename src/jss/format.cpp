@@ -11,6 +11,7 @@
 #include "jss/commands/append.hpp"
 #include "jss/commands/backup.hpp"
 #include "jss/commands/deletions.hpp"
+#include "jss/commands/fill.hpp"
 #include "jss/commands/table_view.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/archive_memory.hpp"
@@ -183,7 +184,8 @@ class JssFormat final : public model::WritableFormat<init_store, open_store_appe
         .log = {.fingerprint_columns = k_fingerprint, .sparse = true},
         .make_census = make_census,
         .make_remembering = remembering_format,
-        .explain_backup_differences = explain_backup_differences};
+        .explain_backup_differences = explain_backup_differences,
+        .fill = &fill_rules()};
     return described;
   }
   std::string_view key_help() const override { return "SEQ, at://DID/COLLECTION/RKEY or @OFFSET"; }

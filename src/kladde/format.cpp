@@ -9,6 +9,7 @@
 #include "engine/writable_format.hpp"
 #include "kladde/commands/append.hpp"
 #include "kladde/commands/backup.hpp"
+#include "kladde/commands/fill.hpp"
 #include "kladde/commands/salvage.hpp"
 #include "kladde/commands/view.hpp"
 #include "model/descriptor.hpp"
@@ -78,7 +79,8 @@ class KladdeFormat final : public model::WritableFormat<init_store, append_to_st
         .sql = {.queries = {}, .prefix_filters = {}, .state_key = k_state_key},
         .explain_backup_differences = explain_backup_differences,
         .other_readings = k_readings,
-        .compare_copies = compare_copies};
+        .compare_copies = compare_copies,
+        .fill = &fill_rules()};
     return described;
   }
   std::string_view key_help() const override {

@@ -23,6 +23,7 @@ struct CopyPair;       // engine/succession.hpp
 enum class Succession : std::uint8_t;
 class JobQueueFormat;  // model/job_queue_format.hpp
 class StateCensus;     // model/state_census.hpp
+struct FillRules;      // engine/fill_rules.hpp
 
 // Sets `by_writer` where writing to the store explains a difference from its backup catalogue.
 using ExplainDifferences = Result<void> (*)(ChangedBackup& backup);
@@ -88,6 +89,8 @@ struct FormatDescriptor {
   OutsideKey outside_key = {};
   // Null if only the log can show that a later copy has lost records.
   Result<Succession> (*compare_copies)(const CopyPair& pair) = nullptr;
+  // Null if a salvage cannot take bytes from a copy.
+  const FillRules* fill = nullptr;
 };
 
 }  // namespace varve::model

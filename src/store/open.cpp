@@ -42,7 +42,13 @@ Result<void> check_readable(io::FileSystem& files, const std::string& path,
     VARVE_ASSIGN(const auto directory, files.open_directory(path));
     VARVE_TRY(directory->list());
   } else if (identity.type == io::FileType::regular) {
-    VARVE_TRY(files.open_file(path, io::OpenMode::read));
+    VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
+    std::byte first{};
+    auto read = file->read_at({&first, 1}, 0);
+    if (!read) {
+      read.error().message += ", so the file's format is unknown; name it with --format";
+    }
+    VARVE_TRY(read);
   }
   return {};
 }

@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "base/size_text.hpp"
+#include "engine/fill.hpp"
 #include "engine/inner_swap.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/salvage_in_place.hpp"
@@ -40,13 +41,20 @@ Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std:
                          const SalvageRequest& request, bool replace, FindingSink& findings,
                          const AnnounceSalvage& announce) {
   Salvaged out;
+  // A replacement opens its own source, once it has shut writers out.
+  const auto open_source = [&]() -> Result<void> {
+    VARVE_ASSIGN(out.source, out.source ? out.source
+                                        : model::SalvageSource::open(format, files, path, request));
+    return {};
+  };
   const auto try_way = [&](const model::WayOptions& added) -> Result<Json> {
+    VARVE_TRY(open_source());
     SalvageRequest other = request;
     other.target.clear();
     other.max_loss = {};
     other.options.insert(added.begin(), added.end());
     FindingList ignored(0);
-    VARVE_ASSIGN(SalvageReport report, format.salvage(files, path, other, ignored));
+    VARVE_ASSIGN(SalvageReport report, out.source->salvage(other, ignored));
     return std::move(report.detail);
   };
   if (replace) {
@@ -63,7 +71,8 @@ Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std:
     return out;
   }
   model::ReadingJudge given(&findings);
-  VARVE_ASSIGN(out.report, format.salvage(files, path, request, given));
+  VARVE_TRY(open_source());
+  VARVE_ASSIGN(out.report, out.source->salvage(request, given));
   out.ways = model::compare_ways(out.report.detail, try_way);
   model::set_ways(out.report.detail, out.ways);
   if (const auto* const required =

@@ -3,12 +3,17 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "model/consequences.hpp"
 #include "varve/salvage.hpp"
 #include "varve/store.hpp"
+
+namespace varve::model {
+class SalvageSource;  // engine/fill.hpp
+}
 
 namespace varve::store {
 
@@ -23,12 +28,13 @@ struct Salvaged {
   SalvageReport report;
   std::string warning = {};           // not empty if the store parses only with another option
   std::vector<model::Way> ways = {};  // as in the report's detail; empty if there is no choice
+  std::shared_ptr<model::SalvageSource> source = {};  // for more dry runs, unless it was replaced
 };
 
 // Sees the report of the dry run before a store is replaced. May be empty.
 using AnnounceSalvage = std::function<void(const SalvageReport&)>;
 
-// Runs model::salvage_in_place() if `replace` is set, otherwise Format::salvage(), and fails as
+// Runs model::salvage_in_place() if `replace` is set, otherwise a SalvageSource, and fails as
 // they do. Compares the other ways that the format offers.
 VARVE_NODISCARD Result<Salvaged> salvage(const Format& format, io::FileSystem& files,
                                          const std::string& path, const SalvageRequest& request,

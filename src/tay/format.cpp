@@ -13,6 +13,7 @@
 #include "tay/commands/append.hpp"
 #include "tay/commands/backup.hpp"
 #include "tay/commands/explain_member.hpp"
+#include "tay/commands/fill.hpp"
 #include "tay/commands/job_list.hpp"
 #include "tay/commands/repair_impact.hpp"
 #include "tay/commands/view.hpp"
@@ -52,7 +53,8 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
         .sql = {.queries = k_queries, .prefix_filters = {}, .state_key = k_state_key},
         .explain_backup_differences = explain_backup_differences,
         .job_queue = this,
-        .compare_copies = compare_copies};
+        .compare_copies = compare_copies,
+        .fill = &fill_rules()};
     return described;
   }
   std::string_view key_help() const override {

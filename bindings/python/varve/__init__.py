@@ -319,20 +319,30 @@ def writer(path, format="", **options):
 
 
 def salvage(path, target=None, format="", threads=0, *, max_loss=None, replace=False,
-            dry_run=False, **options):
+            dry_run=False, fill_from=None, fill_unproven=False, skip_unreadable=False, **options):
     """Copies every intact record into the new store `target`, which must not exist. With `replace`,
     the copy takes the place of the store instead, and the original is kept at the path in
     report["detail"]["original"]; a clean store is left alone. With neither, or with `dry_run`,
     nothing is written. `max_loss` is a number of bytes, or text such as "64K" or "1%": if more or
-    an unknown amount would be lost, varve.Error is raised and nothing is written. Returns the
-    report, schema varve.salvage/1."""
+    an unknown amount would be lost, varve.Error is raised and nothing is written.
+
+    `fill_from` names a backup, a directory of backups, a mirror or a plain copy, or is a list of
+    them. Lost bytes are taken from there where the store proves them, and with `fill_unproven` also
+    where it does not; report["detail"]["fill"] says what came from where. `skip_unreadable` treats
+    sectors that the disk cannot read as lost. Returns the report, schema varve.salvage/1."""
     if replace and target:
         raise ValueError("give either a target or replace=True, not both")
     if dry_run:
         target, replace = None, False
+    source = {"fill-unproven": b"1" if fill_unproven else None,
+              "skip-unreadable": b"1" if skip_unreadable else None}
+    if fill_from is not None:
+        copies = fill_from if isinstance(fill_from, (list, tuple)) else [fill_from]
+        source["fill-from"] = b"\0".join(map(os.fsencode, copies)) if copies else None
     report, warning = _varve.salvage(
         os.fsencode(path), format, os.fsencode(target or ""), threads,
-        None if max_loss is None else str(max_loss), replace, _words(options))
+        None if max_loss is None else str(max_loss), replace,
+        [pair for pair in source.items() if pair[1] is not None], _words(options))
     if warning:
         warnings.warn(os.fsdecode(warning), stacklevel=2)
     return json.loads(report)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 import os
-from collections.abc import Generator, Iterable, Iterator
+from collections.abc import Generator, Iterable, Iterator, Sequence
 from datetime import date
 from types import TracebackType
 from typing import Any, Literal, NamedTuple
@@ -95,7 +95,9 @@ class Store:
     @property
     def findings(self) -> list[Document]: ...
     def salvage(self, target: Path | None = None, *, max_loss: int | str | None = None,
-                replace: bool = False, dry_run: bool = False, **options: Option) -> Document: ...
+                replace: bool = False, dry_run: bool = False,
+                fill_from: Path | Sequence[Path] | None = None, fill_unproven: bool = False,
+                skip_unreadable: bool = False, **options: Option) -> Document: ...
 
 class Position(NamedTuple):
     generation: int
@@ -183,7 +185,8 @@ def open(path: Path, format: str = "", *, threads: int = 0, max_memory_bytes: in
 def writer(path: Path, format: str = "", *, threads: int = 0, **options: Option) -> Writer: ...
 def salvage(path: Path, target: Path | None = None, format: str = "", threads: int = 0, *,
             max_loss: int | str | None = None, replace: bool = False, dry_run: bool = False,
-            **options: Option) -> Document: ...
+            fill_from: Path | Sequence[Path] | None = None, fill_unproven: bool = False,
+            skip_unreadable: bool = False, **options: Option) -> Document: ...
 def create(path: Path, format: str, *, threads: int = 0, dry_run: bool = False,
            **options: Option) -> Document: ...
 def seal(path: Path, format: str = "", *, threads: int = 0, dry_run: bool = False,

@@ -6,6 +6,7 @@
 #include <cerrno>
 
 #include "engine/other_reading.hpp"
+#include "engine/overlay.hpp"
 #include "io/disk_reserve.hpp"
 #include "model/cursor.hpp"
 #include "model/descriptor.hpp"
@@ -76,6 +77,9 @@ std::string other_reading_remedy(const Session& session, const std::string& stor
 std::string next_step(const Session& session, const Error& error, const std::string& store) {
   const Command& verb = session.command();
   const bool broken = error.code == ErrorCode::damaged || error.code == ErrorCode::torn;
+  if (model::is_unreadable(error) && error.path.starts_with(store)) {
+    return unreadable_advice(session, store);
+  }
   if (broken && lists_word("state export sql", verb.name) && !session.has("partial") &&
       !session.has("strict") && !session.has("partition-by") && !session.has("resume") &&
       !session.has("url") && !session.has("follow") && error.reason != model::k_hole_reason) {
@@ -93,8 +97,10 @@ std::string next_step(const Session& session, const Error& error, const std::str
     if (std::string other = other_reading_remedy(session, store); !other.empty()) {
       return other;
     }
-    return fmt::format("{} lists the faults, and {} shows what can be recovered",
-                       command_on(session, "verify", store), command_on(session, "salvage", store));
+    return fmt::format(
+        "{} lists the faults, and {} shows what can be recovered; if you have a "
+        "backup, add --fill-from COPY to take the lost bytes from it",
+        command_on(session, "verify", store), command_on(session, "salvage", store));
   }
   if (error.system_errno == ENOENT && error.path == store && lists_word("append job", verb.name)) {
     return fmt::format("`varve init --format {} {}` creates a store",

@@ -11,8 +11,10 @@
 #include "cli/open.hpp"
 #include "cli/store_entries.hpp"
 #include "encoders/report_json.hpp"
+#include "engine/fill.hpp"
 #include "exports/dataset/directory.hpp"
 #include "remote/remote_http.hpp"
+#include "store/backup_directory.hpp"
 #include "terminal/numbers.hpp"
 #include "varve/verify_receipt.hpp"
 #include "verbs/inspect/verify_text.hpp"
@@ -27,6 +29,7 @@ using Clock = std::chrono::steady_clock;
 struct Outcome {
   VerifyReport report;
   double elapsed_s = 0;
+  std::optional<Error> unreadable;  // the first sector that was
 };
 
 // Opening fails where not even the parts of a store can be told apart. That is a verdict too.
@@ -69,12 +72,12 @@ Result<VerifyReceipt> read_receipt(Session& session, const std::string& path) {
   return receipt;
 }
 
-Result<Outcome> check(Session& session, const Target& target, const VerifyReceipt* since,
-                      FindingList& findings) {
+Result<Outcome> check(Session& session, io::FileSystem& files, const Target& target,
+                      const VerifyReceipt* since, FindingList& findings) {
   terminal::Progress progress(session.err(), session.progress_mode(), "verify", target.path);
   const Clock::time_point start = Clock::now();
   Outcome outcome;
-  const auto view = open_view(session, target);
+  const auto view = store::open_view(*target.format, files, target.path, open_options(target));
   if (view) {
     VerifyRequest request;
     request.quick = session.has("quick");
@@ -91,6 +94,29 @@ Result<Outcome> check(Session& session, const Target& target, const VerifyReceip
     return std::unexpected(view.error());
   }
   outcome.elapsed_s = std::max(1e-6, std::chrono::duration<double>(Clock::now() - start).count());
+  return outcome;
+}
+
+// After an unreadable sector, checks the store again and passes over all such sectors.
+Result<Outcome> check_past_unreadable(Session& session, const Target& target,
+                                      const VerifyReceipt* since, std::size_t limit,
+                                      FindingList& findings) {
+  auto first = check(session, session.context().files, target, since, findings);
+  if (first || !model::is_unreadable(first.error()) || serve::is_remote(target.path)) {
+    return first;
+  }
+  model::Overlay tolerant(session.context().files);
+  findings = FindingList(limit);
+  VARVE_ASSIGN(Outcome outcome, check(session, tolerant, target, since, findings));
+  const auto ranges = tolerant.unreadable();
+  if (ranges.empty()) {
+    return first;  // a disk that fails only now and then is no less suspect
+  }
+  for (const model::UnreadableRange& range : ranges) {
+    findings.add(model::unreadable_finding(target.path, range));
+  }
+  outcome.report.verdict = Verdict::damaged;
+  outcome.unreadable = first.error();
   return outcome;
 }
 
@@ -175,7 +201,8 @@ Result<int> verify_store(Session& session, const std::string& path) {
     VARVE_TRY(check_receipt_place(session, target, session.arguments().value("receipt")));
   }
   FindingList findings(limit);
-  VARVE_ASSIGN(const Outcome outcome, check(session, target, since ? &*since : nullptr, findings));
+  VARVE_ASSIGN(const Outcome outcome,
+               check_past_unreadable(session, target, since ? &*since : nullptr, limit, findings));
   const std::vector<std::string> unchecked = unchecked_entries(session, target);
   const bool prints =
       !session.has("quiet") || outcome.report.verdict != Verdict::clean || findings.warnings() != 0;
@@ -191,6 +218,9 @@ Result<int> verify_store(Session& session, const std::string& path) {
   } else if (prints) {
     session.print_report(verify_text(session, *target.format, outcome.report, findings, unchecked,
                                      outcome.elapsed_s));
+  }
+  if (outcome.unreadable) {
+    return exit_code(*outcome.unreadable);
   }
   if (session.has("receipt")) {
     if (const int failed = write_receipt(session, outcome.report); failed != k_done) {

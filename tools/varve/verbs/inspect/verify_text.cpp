@@ -7,6 +7,7 @@
 
 #include "cli/store_entries.hpp"
 #include "encoders/report_json.hpp"
+#include "engine/fill.hpp"
 #include "io/join.hpp"
 #include "model/beyond_salvage.hpp"
 #include "remote/remote_view.hpp"
@@ -216,7 +217,16 @@ std::string next_steps(const Session& session, const Format& format, const Verif
   if (steps.empty() && advice.empty()) {
     return {};
   }
-  std::string out = session.style().bold("next") + '\n' + steps_text(steps, session.width());
+  std::string out = session.style().bold("next") + '\n';
+  if (std::ranges::count(findings.findings(), model::k_unreadable_code, &Finding::code) != 0) {
+    return out + "  " +
+           terminal::wrap_words(unreadable_advice(session, report.path), session.width(), 2) + '\n';
+  }
+  if (report.verdict == Verdict::damaged && may_salvage_help(findings) &&
+      !serve::is_remote(report.path)) {
+    out += fill_advice(session);
+  }
+  out += steps_text(steps, session.width());
   return advice.empty() ? out
                         : out + "  " + terminal::wrap_words(advice, session.width(), 2) + '\n';
 }
@@ -235,6 +245,24 @@ std::string carried_options(const Session& session, const Command& verb) {
     }
   }
   return out;
+}
+
+std::string fill_advice(const Session& session) {
+  return "  " +
+         terminal::wrap_words(
+             "If you have a backup or another copy, add --fill-from COPY to the "
+             "salvage. It takes the lost bytes from there, and keeps everything "
+             "newer.",
+             session.width(), 2) +
+         '\n';
+}
+
+std::string unreadable_advice(const Session& session, const std::string& store) {
+  return fmt::format(
+      "check the disk first (dmesg, smartctl), and if it is failing, copy it with ddrescue; then "
+      "`varve salvage{} --skip-unreadable {}` treats unreadable sectors as lost, and with "
+      "--fill-from COPY takes their bytes from a backup",
+      carried_options(session, *find_command("salvage")), shell_word(store));
 }
 
 std::string shell_word(const std::string& text) {

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve salvage`: what can be got back of a broken store, and getting it back.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
+#include "engine/fill.hpp"
+#include "model/table_options.hpp"
 #include "store/backup_directory.hpp"
 #include "store/salvage.hpp"
 #include "terminal/numbers.hpp"
@@ -17,6 +20,7 @@
 #include "verbs/read/scan_verb.hpp"
 #include "verbs/write/consequence_text.hpp"
 #include "verbs/write/file_lists.hpp"
+#include "verbs/write/fill_text.hpp"
 
 namespace varve::cli {
 
@@ -29,6 +33,20 @@ using terminal::Table;
 constexpr std::size_t k_most_ranges_shown = 200;
 
 bool replaces(const Session& session) { return session.has("replace") && !session.has("dry-run"); }
+
+constexpr const char* k_source_options[] = {
+    model::k_fill_from_option, model::k_fill_unproven_option, model::k_skip_unreadable_option};
+
+// The options that an advised salvage must repeat.
+std::string repeated_options(const Session& session) {
+  std::string out = carried_options(session, session.command());
+  for (const std::string name : k_source_options) {
+    for (const std::string& value : session.arguments().values(name)) {
+      out += " --" + name + (name == model::k_fill_from_option ? ' ' + shell_word(value) : "");
+    }
+  }
+  return out;
+}
 
 std::string seq_text(const SalvageRange& range) {
   if (!range.first_seq && !range.last_seq) {
@@ -122,8 +140,7 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
       saved && io::split_path(*saved).name == place.name) {
     return {};
   }
-  const std::string command =
-      "  varve salvage --replace" + carried_options(session, *find_command("salvage"));
+  const std::string command = "  varve salvage --replace" + repeated_options(session);
   if (!salvaged.ways.empty()) {
     return ways_text(session, salvaged.ways, command.substr(2), shell_word(report.path));
   }
@@ -140,7 +157,7 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
   if (SalvageRequest older = request;
       zeroed_allocations(report) != 0 && older.options.emplace("world", "older").second) {
     FindingList ignored(0);
-    const auto other = format.salvage(files, report.path, older, ignored);
+    const auto other = salvaged.source->salvage(older, ignored);
     if (other && !other->absent_unknown &&
         zeroed_allocations(*other) < zeroed_allocations(report)) {
       out += fmt::format(
@@ -156,7 +173,7 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
       continue;
     }
     FindingList ignored(0);
-    const auto more = format.salvage(files, report.path, other, ignored);
+    const auto more = salvaged.source->salvage(other, ignored);
     if (more && more->kept.records > report.kept.records) {
       out += fmt::format(
           "{} --{} {}  # the same, but keep {}\n    {}\n", command, flag.name,
@@ -175,8 +192,7 @@ std::string better_way_hint(const Session& session, const store::Salvaged& salva
     return {};
   }
   return session.style().bold("a way that does less harm") + '\n' +
-         ways_text(session, {*best},
-                   "varve salvage" + carried_options(session, *find_command("salvage")),
+         ways_text(session, {*best}, "varve salvage" + repeated_options(session),
                    shell_word(*original->as_text()) + " -o NEW") +
          "To take it, put NEW in the store's place before you start its writer.\n";
 }
@@ -193,6 +209,7 @@ std::string report_text(const Session& session, const SalvageReport& report) {
                   : replaces(session)    ? "nothing to salvage; the store is unchanged"
                                          : "dry run, nothing was written");
   out += '\n' + ranges_text(session, report) + '\n';
+  out += fill_text(session, report);
   if (const std::string others = file_lists_text(report.detail, session.width()); !others.empty()) {
     out += others + '\n';
   }
@@ -227,10 +244,10 @@ std::string report_text(const Session& session, const SalvageReport& report) {
   }
   out += consequences_text(session, report.detail);
   if (report.target.empty()) {
-    return out + fmt::format("{}\n  varve salvage{} {} -o NEW  # write the new store\n",
-                             session.style().bold("next"),
-                             carried_options(session, *find_command("salvage")),
-                             shell_word(report.path));
+    const bool may_fill = report.verdict == Verdict::damaged && !session.has("fill-from");
+    return out + fmt::format("{}\n{}  varve salvage{} {} -o NEW  # write the new store\n",
+                             session.style().bold("next"), may_fill ? fill_advice(session) : "",
+                             repeated_options(session), shell_word(report.path));
   }
   return out + fmt::format("new store: {}\nomitted data and the receipt salvage.json: {}\n",
                            printable(report.target), printable(report.lost_and_found));
@@ -265,6 +282,12 @@ int run_salvage(Session& session) {
   }
   request.threads = target->threads;
   request.options = target->options;
+  for (const char* const name : k_source_options) {
+    if (session.has(name)) {
+      request.options[name] = fmt::to_string(
+          fmt::join(session.arguments().values(name), {&model::k_value_separator, 1}));
+    }
+  }
   request.max_memory_bytes = target->max_memory_bytes;
   request.target = session.has("dry-run") ? std::string() : session.arguments().value("output");
   if (!request.target.empty()) {
@@ -322,6 +345,9 @@ const Registration k_salvage({
         "This is refused while a writer has the store "
         "open, for a part of a store, and for a store that is clean in another dialect or with its "
         "key.\n\n"
+        "With --fill-from, damaged and missing bytes are first taken from a copy, wherever the "
+        "store proves that they are its own. If all are, the new store is the old one as it was, "
+        "with everything that is newer than the copy. The copy is only read.\n\n"
         "The files of STORE are never modified. The exit code is the verdict on STORE (0 clean, 1 "
         "torn, 2 damaged, 3 unknown), even if the salvage succeeds, and is 2 if data from a clean "
         "store is set aside. A script therefore cannot mistake a store with gaps for a complete "
@@ -331,12 +357,20 @@ const Registration k_salvage({
                  {"salvage broken.jss -o repaired.jss", "write the new store and its lost+found"},
                  {"salvage --replace jobs/",
                   "replace the store with its salvaged copy; keep the original"},
+                 {"salvage --replace --fill-from /mnt/backups jobs/",
+                  "the same, with the lost bytes taken from the nightly backups"},
                  {"salvage --max-loss 1% broken.jss -o repaired.jss",
                   "refuse if more than 1% of the bytes would be lost"}},
     .options = {{"output", "NEW", "path of the new store, which must not exist", 'o', false, "",
                  false, true},
                 {"replace", "",
                  "replace STORE with the new store, and keep the original next to it"},
+                {"fill-from", "COPY",
+                 "take lost bytes from a backup, a directory of backups, a mirror or a plain copy",
+                 0, true, "", false, true},
+                {"fill-unproven", "",
+                 "also take bytes that may be of another history, such as the end of the log"},
+                {"skip-unreadable", "", "treat sectors that the disk cannot read as lost"},
                 {"list", "", "name the jobs or entries that each consequence affects"},
                 {"max-loss", "SIZE|N%",
                  "refuse (exit code 2) if more than this would be lost, or an unknown amount"}},

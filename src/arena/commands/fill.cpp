@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A drop or a truncation renames the segments, and copies only the one in which it cuts. So the
+// store's segment 0 is the rest of that segment of an earlier copy which has its first record, and
+// each later one is the copy's next. A generation's name records where truncations have cut.
+#include "arena/commands/fill.hpp"
+
+#include <algorithm>
+#include <ranges>
+
+#include "arena/codec/generation_name.hpp"
+#include "arena/read/log_frames.hpp"
+#include "arena/read/store_map.hpp"
+#include "engine/fill_rules.hpp"
+#include "io/join.hpp"
+
+namespace varve::arena {
+
+namespace {
+
+using model::FillUnit;
+using model::SideFile;
+
+Result<std::optional<FillUnit>> frame_unit_at(model::FileWindow& file, std::uint64_t offset) {
+  VARVE_ASSIGN(const base::ByteSpan head, file.at(offset, k_header_bytes));
+  if (head.size() < k_header_bytes) {
+    return std::nullopt;
+  }
+  const HeaderCheck check = check_header(decode_header(head.data()), file.file.size - offset);
+  if (check.kind == UnitKind::marker) {
+    return FillUnit{FillUnit::end, k_header_bytes};
+  }
+  if (check.kind != UnitKind::frame || check.header.claimed_bytes() > file.max_bytes) {
+    return std::nullopt;
+  }
+  VARVE_ASSIGN(const base::ByteSpan frame, file.at(offset, check.header.frame_bytes()));
+  base::Buffer room;
+  base::ByteSpan payload;
+  if (frame.empty() ||
+      check_data(check.header, frame.subspan(k_header_bytes),
+                 check.header.compressed() ? room.reserve(check.header.raw_len) : nullptr,
+                 payload)) {
+    return std::nullopt;
+  }
+  return FillUnit{FillUnit::witness, frame.size(), 1, offset + k_crc32_offset, k_raw_len_offset};
+}
+
+// The lowest number that may stand for different records in the two generations.
+std::uint64_t first_truncated(std::string_view one, std::string_view other) {
+  const auto ours = truncations_of(one);
+  const auto theirs = truncations_of(other);
+  std::uint64_t shared = 0;  // the ordinal of the last truncation that both know
+  for (const auto& cut : ours.latest) {
+    const auto is_same = [&](const auto& their) {
+      return their.ordinal == cut.ordinal && their.from == cut.from;
+    };
+    shared = std::ranges::any_of(theirs.latest, is_same) ? cut.ordinal : shared;
+  }
+  return std::min(ours.lowest_since(shared), theirs.lowest_since(shared));
+}
+
+// Counts the copy's records up to `ordinal`, or as far as they are intact. The first seq of each
+// segment says which one to read.
+Result<RecordMark> seek_in_copy(const StoreMap& copy, std::uint64_t ordinal) {
+  RecordMark mark;
+  std::optional<std::uint32_t> first_seq;
+  base::Buffer data;
+  base::Buffer room;
+  for (std::uint32_t i = 0; i < copy.segments.size() && copy.segments[i].number == i; ++i) {
+    VARVE_ASSIGN(const auto image, copy.open_segment(i));
+    VARVE_ASSIGN(const UnitCheck first, check_at(*image, 0, data, room));
+    first_seq = first_seq.value_or(first.header.seq);
+    const std::uint32_t before = first.header.seq - *first_seq;
+    if (first.kind != UnitKind::frame || before > ordinal || (i != 0 && before <= mark.ordinal)) {
+      break;
+    }
+    mark = {before, {i, 0}};
+  }
+  std::optional<std::uint32_t> next_seq;
+  const auto count = [&](const StoredFrame& frame) -> Result<void> {
+    // A writer that finds its last segment empty starts again at seq 0.
+    const bool follows = frame.header.seq == next_seq.value_or(frame.header.seq) ||
+                         (frame.header.seq == 0 && frame.place.offset == 0);
+    mark.place = follows ? frame.place : mark.place;
+    if (!follows || mark.ordinal == ordinal) {
+      return fail(ErrorCode::limit, "counted", "");  // ends the walk
+    }
+    next_seq = frame.header.seq + 1;
+    ++mark.ordinal;
+    mark.place.offset += frame.header.frame_bytes();
+    return {};
+  };
+  const auto walked = each_frame(*copy.live, copy.geometry, mark.place,
+                                 {copy.segments.back().number + 1, 0}, count);
+  if (!walked && walked.error().code == ErrorCode::io && !is_missing(walked.error())) {
+    return std::unexpected(walked.error());
+  }
+  return mark;
+}
+
+// The bytes [begin, end) of a copy's segment, as the drop that began a segment with them wrote
+// them: with the seqs of the store's file, which may have started again.
+Result<model::FileBytes> moved_frames(const model::FillWork& work, const model::LogFile& log,
+                                      std::uint64_t begin, std::uint64_t end) {
+  VARVE_ASSIGN(model::FileWindow copy, work.in_copy(log.from));
+  VARVE_ASSIGN(model::FileWindow store, work.in_store(log.file));
+  const auto bytes = std::make_shared<base::Bytes>();
+  std::vector<std::size_t> starts;
+  std::optional<std::uint32_t> shift;
+  for (std::uint64_t at = begin; at < end && bytes->size() < copy.max_bytes;) {
+    VARVE_ASSIGN(const auto unit, frame_unit_at(copy, at));
+    VARVE_ASSIGN(const base::ByteSpan frame, copy.at(at, unit ? unit->length : 0));
+    VARVE_ASSIGN(const base::ByteSpan own, store.at(at - begin, frame.size()));
+    bytes->insert(bytes->end(), frame.begin(), frame.end());
+    if (!unit || unit->kind == FillUnit::end) {
+      break;
+    }
+    if (!shift && own.size() == frame.size() &&
+        std::ranges::equal(own.first(k_seq_offset), frame.first(k_seq_offset)) &&
+        std::ranges::equal(own.subspan(k_header_bytes), frame.subspan(k_header_bytes))) {
+      shift = decode_header(own.data()).seq - decode_header(frame.data()).seq;
+    }
+    starts.push_back(at - begin);
+    at += unit->length;
+  }
+  for (const std::size_t start : starts) {
+    std::byte* const seq = bytes->data() + start + k_seq_offset;
+    base::store_le<std::uint32_t>(seq, base::u32le(seq) + shift.value_or(0));
+  }
+  // One more byte, so that frames without an end marker never pass for a whole segment.
+  bytes->emplace_back();
+  return model::FileBytes{bytes->size(), [bytes](std::span<std::byte> out, std::uint64_t offset) {
+                            base::copy_bytes(out.data(), bytes->data() + offset, out.size());
+                            return Result<void>();
+                          }};
+}
+
+Result<std::vector<model::LogFile>> paired_segments(const model::FillWork& work) {
+  VARVE_ASSIGN(const StoreMap own,
+               map_store(work.files, work.store, MapOptions::of(work.request.options)));
+  VARVE_ASSIGN(const StoreMap copy, map_store(work.copy_files, work.copy));
+  if (!own.live || !copy.live || copy.segments.empty()) {
+    return fail(ErrorCode::damaged, "fill-from", "the store or the copy names no usable log");
+  }
+  const std::uint64_t first = first_record_number(own.live_name);
+  const std::uint64_t copy_first = first_record_number(copy.live_name);
+  const std::uint64_t cut = first_truncated(own.live_name, copy.live_name);
+  const bool overlaps = copy_first <= first && first < cut;
+  VARVE_ASSIGN(const RecordMark start, overlaps&& first != copy_first
+                                           ? seek_in_copy(copy, first - copy_first)
+                                           : RecordMark());
+  if (!overlaps || start.ordinal != first - copy_first) {
+    return fail(ErrorCode::damaged, "fill-from",
+                "the log was dropped, truncated or renumbered since, so the copy has none of it");
+  }
+  const LogPlace begin = start.place;
+  LogPlace last = {copy.segments.back().number, UINT64_MAX};
+  if (cut != UINT64_MAX) {
+    VARVE_ASSIGN(const RecordMark shared, seek_in_copy(copy, cut - copy_first));
+    last = shared.place;
+  }
+  // A backup omits the holes of closed segments.
+  const bool has_holes = std::ranges::any_of(own.segments, [&](const SegmentFile& segment) {
+    return own.geometry.is_full_length(segment.file_bytes, true);
+  });
+  std::map<std::uint32_t, model::LogFile> logs;
+  for (const SegmentFile& segment : own.segments) {
+    logs[segment.number].file = own.segment_path(segment);
+  }
+  for (const SegmentFile& segment : copy.segments) {
+    if (segment.number < begin.segment || segment.number > last.segment) {
+      continue;
+    }
+    const std::uint32_t number = segment.number - begin.segment;
+    const bool closed = segment.number < last.segment;
+    model::LogFile& log = logs[number];
+    log = {own.live_prefix + segment_name(number), copy.segment_path(segment), closed,
+           closed ? UINT64_MAX : last.offset,
+           closed && has_holes ? own.geometry.segment_bytes : segment.file_bytes};
+    if (number == 0 && own.live_name != copy.live_name && (begin.offset != 0 || !closed)) {
+      log.rebuild = [&work, whole = log, from = begin.offset] {
+        return moved_frames(work, whole, from, whole.shared_bytes);
+      };
+    }
+  }
+  std::vector<model::LogFile> out;
+  std::ranges::copy(std::views::values(logs), std::back_inserter(out));
+  return out;
+}
+
+Result<std::vector<SideFile>> arena_side_files(const model::FillWork& work) {
+  VARVE_ASSIGN(const StoreMap own, map_store(work.files, work.store));
+  std::vector<SideFile> out;
+  const auto add_with_sidecar = [&](const std::string& file, const std::string& from) {
+    const std::string suffix(k_sidecar_suffix);
+    const bool has_sidecar =
+        work.files.identity_of(io::join(work.store, file + suffix)).has_value();
+    out.push_back({file, has_sidecar ? SideFile::checked : SideFile::constant, from});
+    out.push_back({file + suffix, SideFile::checked, from + suffix});
+  };
+  // A generation that lies next to others may be one that was superseded.
+  if (own.generations.size() == 1 && !own.arena_has_segments) {
+    out.push_back({own.arena_prefix + std::string(k_pointer_name), SideFile::checked});
+  }
+  const std::string manifest = own.arena_prefix + std::string(k_manifest_name);
+  add_with_sidecar(manifest, manifest);
+  if (!own.live_sub.empty()) {
+    add_with_sidecar(own.live_prefix + std::string(k_manifest_name), manifest);
+    out.push_back({own.checkpoint_path(), SideFile::checked});  // it is bound to the generation
+  }
+  add_with_sidecar(std::string(k_schema_name), std::string(k_schema_name));
+  for (const std::string_view name : {k_master_key_name, k_key_check_name, k_salt_name}) {
+    // A key that is kept elsewhere stays there.
+    if (name != k_master_key_name || !work.request.options.contains("key-file")) {
+      out.push_back({std::string(name), SideFile::constant});
+    }
+  }
+  out.push_back({own.arena_prefix + std::string(k_first_record_name), SideFile::changing});
+  return out;
+}
+
+}  // namespace
+
+const model::FillRules& fill_rules() {
+  static const model::FillRules rules{.log_files = paired_segments,
+                                      .unit_at = frame_unit_at,
+                                      .side_files = arena_side_files,
+                                      .thorough_option = "keep-frames-behind-end"};
+  return rules;
+}
+
+}  // namespace varve::arena

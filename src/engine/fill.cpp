@@ -1,0 +1,472 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "engine/fill.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <ranges>
+#include <utility>
+
+#include "base/words.hpp"
+#include "engine/fill_copies.hpp"
+#include "engine/other_reading.hpp"
+#include "engine/store_guard.hpp"
+#include "io/join.hpp"
+#include "io/publish.hpp"
+#include "model/beyond_salvage.hpp"
+#include "model/consequences.hpp"
+#include "model/table_options.hpp"
+
+namespace varve::model {
+
+namespace {
+
+std::string relative_to_store(const std::string& store, const std::string& path) {
+  const std::string prefix = io::join(store, "");
+  const std::size_t begin = path.find_first_not_of('/', prefix.size());
+  return path == store ? "" : path.starts_with(prefix) ? path.substr(begin) : path;
+}
+
+// A missing file is damage; any other error of the system says nothing about the store.
+bool stops_the_fill(const Error& error) {
+  return is_inconclusive(error) && error.system_errno != ENOENT;
+}
+
+bool loses_nothing(const FillSurvey& survey) {
+  const auto is_repairable = [](const Finding& finding) {
+    return finding.severity == Severity::error && !is_beyond_salvage(finding);
+  };
+  const Result<SalvageReport>& report = survey.report;
+  return report && report->missing_bytes() == 0 && !report->absent_unknown &&
+         report->absent_bytes == 0 && report->unknown_records == 0 &&
+         (report->verdict == Verdict::clean ||
+          (std::ranges::any_of(survey.findings, is_beyond_salvage) &&
+           std::ranges::none_of(survey.findings, is_repairable)));
+}
+
+// Whether the store opens, and its errors and warnings outside the log's files. Less is better.
+std::array<std::size_t, 3> side_faults(const FillSurvey& survey) {
+  std::array<std::size_t, 3> counts = {survey.report ? 0U : 1U, 0, 0};
+  for (const Finding& fault : survey.faults) {
+    const auto is_log_there = [&](const SalvageRange& range) {
+      return range.file == fault.file && range.records != 0;
+    };
+    if (!survey.report || std::ranges::none_of(survey.report->ranges, is_log_there)) {
+      ++counts[fault.severity == Severity::error ? 1 : 2];
+    }
+  }
+  return counts;
+}
+
+// Whether the store's own checks show that the offered bytes are not those that it lost.
+bool is_refuted(const Offer& offer, const FillSurvey& before, const FillSurvey& after,
+                std::string_view covering_checks) {
+  const auto overlaps = [&](const auto& place) {
+    return place.offset < offer.patch.offset + offer.patch.length &&
+           offer.patch.offset < place.offset + place.length;
+  };
+  bool has_loss = false;
+  for (const SalvageRange& range : after.report->ranges) {
+    if (range.file == offer.file && range.fate == Fate::lost) {
+      has_loss = true;
+      if (overlaps(range)) {
+        return true;
+      }
+    }
+  }
+  return !has_loss && std::ranges::any_of(after.faults, [&](const Finding& fault) {
+    return fault.file == offer.file && base::lists_word(covering_checks, fault.code) &&
+           std::ranges::none_of(before.faults, [&](const Finding& old) {
+             return old.file == fault.file && old.code == fault.code;
+           });
+  });
+}
+
+// 0, 1, or 2 for more; a missing byte counts as two.
+Result<int> differing_bytes(FileWindow& one, FileWindow& other) {
+  constexpr std::uint64_t k_step_bytes = 4096;
+  int count = one.file.read && one.file.size == other.file.size ? 0 : 2;
+  for (std::uint64_t at = 0; at < one.file.size && count < 2; at += k_step_bytes) {
+    VARVE_ASSIGN(const base::ByteSpan a, one.at(at, k_step_bytes));
+    VARVE_ASSIGN(const base::ByteSpan b, other.at(at, k_step_bytes));
+    for (std::size_t i = 0; i < a.size(); ++i) {
+      count += a[i] != b[i] ? 1 : 0;
+    }
+  }
+  return std::min(count, 2);
+}
+
+Json offer_json(const Offer& offer) {
+  return Json::object()
+      .set("file", offer.file)
+      .set("offset", offer.patch.offset)
+      .set("length", offer.patch.length)
+      .set("records", offer.records)
+      .set("from", offer.from)
+      .set("doubt", offer.doubt.empty() ? Json() : Json(offer.doubt));
+}
+
+}  // namespace
+
+Finding unreadable_finding(const std::string& path, const UnreadableRange& range) {
+  Finding finding;
+  finding.code = k_unreadable_code;
+  finding.file = relative_to_store(path, range.path);
+  finding.offset = range.offset;
+  finding.length = range.length;
+  finding.unit = "sector";
+  finding.message = "the disk cannot read " + count_of(range.length, "byte") + " here; check it first";
+  return finding;
+}
+
+SalvageSource::SalvageSource(const Format& format, io::FileSystem& files, std::string path)
+    : format_(format), files_(files), path_(std::move(path)), store_(files), copies_(files) {}
+
+Result<std::shared_ptr<SalvageSource>> SalvageSource::open(const Format& format,
+                                                           io::FileSystem& files,
+                                                           const std::string& path,
+                                                           const SalvageRequest& request) {
+  const std::shared_ptr<SalvageSource> source(new SalvageSource(format, files, path));
+  const bool fills = request.options.contains(k_fill_from_option);
+  if (!fills && request.options.contains(k_fill_unproven_option)) {
+    return fail(ErrorCode::invalid_argument, "usage", "--fill-unproven needs --fill-from");
+  }
+  if (fills && format.descriptor().fill == nullptr) {
+    return fail(ErrorCode::unsupported, "not_offered", "this store cannot be filled", path);
+  }
+  source->is_plain_ = !fills && !request.options.contains(k_skip_unreadable_option);
+  VARVE_TRY(source->is_plain_ ? Result<void>() : source->prepare(request));
+  return source;
+}
+
+Result<void> SalvageSource::prepare(const SalvageRequest& request) {
+  looking_ = {request.environment, request.threads, request.max_memory_bytes, {}, {},
+              request.options};
+  for (const OptionSpec& option : format_.options()) {
+    if (option.verbs == "salvage") {  // it says how to repair, not how to read
+      looking_.options.erase(std::string(option.name));
+    }
+  }
+  std::vector<std::string> copies;
+  if (const auto named = request.options.find(k_fill_from_option); named != request.options.end()) {
+    VARVE_TRY(refuse_part_of_store(format_, files_, path_));
+    for (const auto part : std::views::split(named->second, k_value_separator)) {
+      VARVE_ASSIGN(const auto found,
+                   find_copies(format_, files_, path_, std::string(part.begin(), part.end())));
+      copies.insert(copies.end(), found.begin(), found.end());
+    }
+    if (const std::string_view option = format_.descriptor().fill->thorough_option;
+        !option.empty()) {
+      looking_.options.emplace(option, "1");
+    }
+  }
+  VARVE_ASSIGN(survey_, survey());
+  verdict_ = survey_.report ? survey_.report->verdict : Verdict::damaged;
+  for (const std::string& copy : copies) {
+    VARVE_TRY(!taken_.empty() && survey_.damaged.empty() ? Result<void>() : fill_from(copy, false));
+  }
+  // Only now, so that no guess takes the place of what an older copy proves.
+  for (const std::string& copy : copies) {
+    if (request.options.contains(k_fill_unproven_option) && !declined_.empty()) {
+      VARVE_TRY(fill_from(copy, true));
+    }
+  }
+  exact_ = loses_nothing(survey_) && (!taken_.empty() || !store_.unreadable().empty()) &&
+           std::ranges::none_of(format_.descriptor().other_readings, [&](const OtherReading& way) {
+             return way.value.empty() && request.options.contains(std::string(way.option));
+           });
+  if (request.options.contains(k_skip_unreadable_option)) {
+    return {};
+  }
+  store_.admit_no_more_unreadable();
+  for (const UnreadableRange& range : store_.unreadable()) {
+    const std::string file = relative_to_store(path_, range.path);
+    const bool is_harmless =
+        exact_ && std::ranges::count(survey_.report->ranges, file, &SalvageRange::file) != 0;
+    if (!is_harmless && !is_filled(file, range.offset, range.length)) {
+      auto error = fail_errno(EIO, "read", range.path);
+      error.error().offset = range.offset;
+      error.error().length = range.length;
+      error.error().message += ", and no copy provably has these bytes";
+      return error;
+    }
+  }
+  return {};
+}
+
+Result<FillSurvey> SalvageSource::survey() {
+  FillSurvey out;
+  FindingList found;
+  out.report = format_.salvage(store_, path_, looking_, found);
+  VARVE_TRY(!out.report && stops_the_fill(out.report.error()) ? out.report : SalvageReport());
+  out.findings = found.findings();
+  // `verify` also looks at files that a salvage only copies.
+  VerifyRequest quick;
+  quick.quick = true;
+  quick.threads = looking_.threads;
+  ReadingJudge judge(&found);
+  const auto verified =
+      judge_reading(format_, store_, path_,
+                    {looking_.threads, looking_.max_memory_bytes, looking_.options}, quick, judge);
+  VARVE_TRY(!verified && stops_the_fill(verified.error()) ? verified : VerifyReport());
+  for (const Finding& finding : found.findings()) {
+    if (finding.severity != Severity::note) {
+      out.faults.push_back(finding);
+    }
+    if (finding.severity == Severity::error) {
+      out.damaged.insert(finding.file);
+    }
+  }
+  if (!out.report) {
+    out.damaged.insert(relative_to_store(path_, out.report.error().path));
+    return out;
+  }
+  for (const SalvageRange& range : out.report->ranges) {
+    if (range.fate == Fate::lost) {
+      out.damaged.insert(range.file);
+    }
+  }
+  return out;
+}
+
+// What is filled can bring further damage into view, so this repeats until the copy has no more.
+Result<void> SalvageSource::fill_from(const std::string& copy, bool takes_unproven) {
+  for (bool progress = true; progress;) {
+    FillWork work{store_, path_, copies_, copy, looking_, survey_};
+    auto filled = fill_side_files(work, takes_unproven);
+    if (filled && !*filled) {
+      filled = fill_log(work, takes_unproven);
+    }
+    if (!filled && !stops_the_fill(filled.error())) {
+      decline({"", copy, {}, 0, filled.error().message});
+      return {};
+    }
+    VARVE_ASSIGN(progress, std::move(filled));
+    progress = progress && (takes_unproven || !survey_.faults.empty() || !loses_nothing(survey_));
+  }
+  return {};
+}
+
+Result<bool> SalvageSource::fill_side_files(FillWork& work, bool takes_unproven) {
+  const FillRules& rules = *format_.descriptor().fill;
+  VARVE_ASSIGN(const auto sides,
+               rules.side_files != nullptr ? rules.side_files(work) : std::vector<SideFile>());
+  const bool has_fault = side_faults(survey_) != std::array<std::size_t, 3>{};
+  bool of_another_store = false;
+  for (const SideFile& side : sides) {
+    const bool is_missing = !store_.identity_of(io::join(path_, side.file));
+    // A file that changes may have been removed on purpose.
+    const bool may_be_faulty = side.proof == SideFile::changing
+                                   ? std::ranges::count(survey_.faults, side.file, &Finding::file)
+                                   : is_missing || has_fault;
+    if ((!may_be_faulty && side.proof != SideFile::identity) || is_filled(side.file, 0, 1) ||
+        !store_.identity_of(io::split_path(io::join(path_, side.file)).parent)) {
+      continue;
+    }
+    const std::string& from = side.from.empty() ? side.file : side.from;
+    VARVE_ASSIGN(FileWindow own, work.in_store(side.file));
+    VARVE_ASSIGN(FileWindow good, work.in_copy(from));
+    VARVE_ASSIGN(const int differing, good.file.read ? differing_bytes(own, good) : 0);
+    if (differing == 0) {
+      continue;
+    }
+    Offer offer{side.file, io::join(work.copy, from), {0, good.file.size, good.file.read, 0, true}};
+    if (side.proof == SideFile::changing && differing > 1) {
+      offer.doubt = "the file may have changed since the copy was made";
+    } else if (side.proof == SideFile::constant && differing > 1) {
+      const std::size_t patches = store_.patch_count();
+      VARVE_TRY(store_.add(io::join(path_, side.file), offer.patch));
+      const auto logs = rules.log_files(work);
+      const auto related = logs ? share_a_record(rules, *logs, work) : false;
+      store_.keep_patches(patches);
+      VARVE_ASSIGN(const bool is_related, related);
+      offer.doubt = is_related ? "" : "the copy has no record in common with the store";
+    }
+    if (!offer.doubt.empty() && !takes_unproven) {
+      decline(std::move(offer));
+      continue;
+    }
+    VARVE_ASSIGN(const bool helps, may_be_faulty ? try_offers({std::move(offer)}, false) : false);
+    if (helps) {
+      return true;
+    }
+    of_another_store = of_another_store || (side.proof == SideFile::identity && differing > 1 &&
+                                            !is_missing && !survey_.damaged.contains(side.file));
+  }
+  if (of_another_store) {
+    return fail(ErrorCode::invalid_argument, "fill-from", "the copy is of another store");
+  }
+  return false;
+}
+
+Result<bool> SalvageSource::fill_log(FillWork& work, bool takes_unproven) {
+  const FillRules& rules = *format_.descriptor().fill;
+  const auto is_proven = [](const Offer& offer) { return offer.doubt.empty(); };
+  if (rules.log_files != nullptr && survey_.report) {
+    VARVE_ASSIGN(const auto logs, rules.log_files(work));
+    VARVE_TRY(compare_logs(rules, logs, work));
+  }
+  if (rules.prove_more != nullptr && std::ranges::none_of(work.offers, is_proven)) {
+    VARVE_TRY(rules.prove_more(work));
+  }
+  std::vector<Offer> wanted;
+  for (Offer& offer : work.offers) {
+    if (offer.patch.read && (is_proven(offer) || takes_unproven) &&
+        !is_filled(offer.file, offer.patch.offset, offer.patch.length)) {
+      wanted.push_back(std::move(offer));
+    } else {
+      decline(std::move(offer));
+    }
+  }
+  return try_offers(std::move(wanted), true);
+}
+
+// Takes the offers unless the store's checks speak against them. Returns whether it took any.
+Result<bool> SalvageSource::try_offers(std::vector<Offer> offers, bool of_log) {
+  while (!offers.empty()) {
+    const std::size_t patches = store_.patch_count();
+    const bool was_missing = !store_.identity_of(path_in(path_, offers.front().file));
+    for (const Offer& offer : offers) {
+      VARVE_TRY(store_.add(path_in(path_, offer.file), offer.patch));
+    }
+    VARVE_ASSIGN(FillSurvey after, survey());
+    const auto intact = [](const FillSurvey& one) {
+      return one.report ? one.report->kept.records + one.report->set_aside.records : 0;
+    };
+    std::set<std::string> refuted;
+    for (const Offer& offer : offers) {
+      const bool holds =
+          of_log
+              ? after.report && intact(after) >= intact(survey_) &&
+                    !is_refuted(offer, survey_, after, format_.descriptor().fill->covering_checks)
+          : was_missing
+              ? side_faults(after) <= side_faults(survey_) && !after.damaged.contains(offer.file)
+              : side_faults(after) < side_faults(survey_);
+      if (!holds) {
+        refuted.insert(offer.file);
+      }
+    }
+    if (refuted.empty()) {
+      survey_ = std::move(after);
+      taken_.insert(taken_.end(), offers.begin(), offers.end());
+      return true;
+    }
+    store_.keep_patches(patches);
+    for (const std::string& file : refuted) {
+      decline({file,
+               std::ranges::find(offers, file, &Offer::file)->from,
+               {},
+               0,
+               "the copy's bytes fail the store's checks"});
+    }
+    std::erase_if(offers, [&](const Offer& offer) { return refuted.contains(offer.file); });
+  }
+  return false;
+}
+
+// A directory of backups would otherwise give each reason once per night.
+void SalvageSource::decline(Offer offer) {
+  if (std::ranges::none_of(declined_, [&](const Offer& known) {
+        return known.file == offer.file && known.patch.offset == offer.patch.offset &&
+               known.doubt == offer.doubt;
+      })) {
+    declined_.push_back(std::move(offer));
+  }
+}
+
+bool SalvageSource::is_filled(const std::string& file, std::uint64_t offset,
+                              std::uint64_t length) const {
+  return std::ranges::any_of(taken_, [&](const Offer& offer) {
+    const Patch& patch = offer.patch;
+    return offer.file == file &&
+           (patch.replaces_file ||
+            (patch.offset <= offset && offset + length <= patch.offset + patch.length));
+  });
+}
+
+bool SalvageSource::alters(const std::string& file) const {
+  return std::ranges::count(taken_, file, &Offer::file) != 0 ||
+         std::ranges::any_of(store_.unreadable(), [&](const UnreadableRange& range) {
+           return relative_to_store(path_, range.path) == file;
+         });
+}
+
+Result<SalvageReport> SalvageSource::salvage(const SalvageRequest& request, FindingSink& findings) {
+  if (is_plain_) {
+    return format_.salvage(files_, path_, request, findings);
+  }
+  Result<SalvageReport> report;
+  if (exact_) {
+    std::ranges::for_each(survey_.findings, [&](const Finding& one) { findings.add(one); });
+    SalvageReport planned = *survey_.report;
+    planned.detail = Json::object();  // it describes a store that is written anew
+    report = salvage_by_copying(format_, store_, path_, request, planned);
+  } else {
+    report = format_.salvage(store_, path_, request, findings);
+  }
+  VARVE_TRY(report);
+  describe(*report);
+  if (!report->target.empty()) {  // the receipt was written without that
+    std::string text;
+    to_json(*report).write_pretty(text);
+    VARVE_ASSIGN(const auto place, files_.open_directory(report->lost_and_found));
+    VARVE_TRY(io::publish_bytes(
+        *place, "salvage.json", base::as_bytes(text += '\n'), io::Replace::yes,
+        request.environment != nullptr ? *request.environment : io::system_environment()));
+  }
+  return report;
+}
+
+void SalvageSource::describe(SalvageReport& report) const {
+  Json::Array unreadable;
+  for (const UnreadableRange& range : store_.unreadable()) {
+    unreadable.push_back(Json::object()
+                             .set("file", relative_to_store(path_, range.path))
+                             .set("offset", range.offset)
+                             .set("length", range.length));
+  }
+  if (!taken_.empty() || !unreadable.empty()) {
+    report.verdict = report.verdict == Verdict::unknown ? report.verdict
+                     : verdict_ == Verdict::torn && unreadable.empty()
+                         ? worse(report.verdict, verdict_)
+                         : Verdict::damaged;
+  }
+  if (!unreadable.empty()) {
+    report.detail.set("unreadable", std::move(unreadable));
+  }
+  if (!looking_.options.contains(k_fill_from_option)) {
+    return;
+  }
+  Json::Array filled;
+  Json::Array unfilled;
+  std::set<std::string> notes;
+  std::uint64_t unproven_bytes = 0;
+  for (const Offer& offer : taken_) {
+    filled.push_back(offer_json(offer));
+    unproven_bytes += offer.doubt.empty() ? 0 : offer.patch.length;
+    if (!offer.note.empty() && notes.insert(offer.note).second) {
+      add_consequence(report.detail, {"follow_up", Harm::none, Bound::exact, 1, offer.note});
+    }
+  }
+  for (const Offer& offer : declined_) {
+    const bool is_offered = offer.patch.read != nullptr;
+    if (is_offered           ? !is_filled(offer.file, offer.patch.offset, offer.patch.length)
+        : offer.file.empty() ? !exact_
+                             : survey_.damaged.contains(offer.file)) {
+      unfilled.push_back(offer_json(offer).set("offered", is_offered));
+    }
+  }
+  if (unproven_bytes != 0) {
+    add_consequence(
+        report.detail,
+        {"unproven_fill", Harm::wrong, Bound::at_most, unproven_bytes,
+         count_of(unproven_bytes, "unproven byte") +
+             " may be of another history, and later records may be missing after them"});
+  }
+  report.detail.set("fill", Json::object()
+                                .set("complete", exact_ && !taken_.empty() && unproven_bytes == 0 &&
+                                                     survey_.damaged.empty())
+                                .set("filled", std::move(filled))
+                                .set("unfilled", std::move(unfilled)));
+}
+
+}  // namespace varve::model

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The store that a salvage reads: as it is, or with its damaged and missing bytes taken from
+// copies, and its unreadable sectors passed over. Neither the store nor a copy is written to.
+//
+//   1. Survey the store with a dry run.
+//   2. Ask each copy, the newest first, for the faulty side files and the damaged parts of the log.
+//      A format says how to compare them (fill_rules.hpp).
+//   3. Lay what is proven over the store (overlay.hpp), and survey again. Withdraw it if one of the
+//      store's checksums then fails.
+//   4. If nothing is wrong any more, the new store is a copy of the filled one, byte for byte.
+//      Otherwise the format salvages the filled store as it would any other.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "engine/fill_rules.hpp"
+#include "varve/store.hpp"
+
+namespace varve::model {
+
+// Options of a SalvageRequest. The first has the copies' paths, separated by k_value_separator.
+inline constexpr const char* k_fill_from_option = "fill-from";
+inline constexpr const char* k_fill_unproven_option = "fill-unproven";
+inline constexpr const char* k_skip_unreadable_option = "skip-unreadable";
+
+class SalvageSource {
+ public:
+  // Reads nothing unless the request has one of those options. `format` and `files` must outlive
+  // the result. Errors: ErrorCode::not_a_store for a path that has no copy of this format;
+  // ErrorCode::io for an unreadable sector that is neither filled nor to be skipped.
+  static Result<std::shared_ptr<SalvageSource>> open(const Format& format, io::FileSystem& files,
+                                                     const std::string& path,
+                                                     const SalvageRequest& request);
+
+  // As Format::salvage(). The verdict is that of the store as it is; the findings and ranges are
+  // what remains after the filling. The detail gains "fill" and "unreadable".
+  Result<SalvageReport> salvage(const SalvageRequest& request, FindingSink& findings);
+
+  // Whether the new store is a copy of the filled one, which no reading of it can make worse.
+  bool is_copied_exactly() const { return exact_; }
+  // Whether this file of the store reads differently here, so that the new store must not share it.
+  bool alters(const std::string& file) const;
+
+ private:
+  SalvageSource(const Format& format, io::FileSystem& files, std::string path);
+
+  Result<void> prepare(const SalvageRequest& request);
+  Result<FillSurvey> survey();
+  Result<void> fill_from(const std::string& copy, bool takes_unproven);
+  Result<bool> fill_side_files(FillWork& work, bool takes_unproven);
+  Result<bool> fill_log(FillWork& work, bool takes_unproven);
+  Result<bool> try_offers(std::vector<Offer> offers, bool of_log);
+  void decline(Offer offer);
+  bool is_filled(const std::string& file, std::uint64_t offset, std::uint64_t length) const;
+  void describe(SalvageReport& report) const;
+
+  const Format& format_;
+  io::FileSystem& files_;
+  std::string path_;
+  Overlay store_;
+  Overlay copies_;  // only so that an unreadable sector of a copy is damage like any other
+  bool is_plain_ = true;
+  SalvageRequest looking_;  // for surveys
+  Verdict verdict_ = Verdict::clean;
+  FillSurvey survey_;
+  std::vector<Offer> taken_;
+  std::vector<Offer> declined_;
+  bool exact_ = false;
+};
+
+inline constexpr std::string_view k_unreadable_code = "unreadable";
+// The error finding for a range of the store at `path`.
+Finding unreadable_finding(const std::string& path, const UnreadableRange& range);
+
+}  // namespace varve::model

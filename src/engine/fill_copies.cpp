@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "engine/fill_copies.hpp"
+
+#include <algorithm>
+#include <functional>
+#include <set>
+
+#include "engine/catalogue_check.hpp"
+#include "engine/copy_catalogue.hpp"
+#include "engine/fill_rules.hpp"
+#include "engine/inner_swap.hpp"
+#include "engine/piece.hpp"
+#include "io/disk_reserve.hpp"
+#include "io/hard_link.hpp"
+#include "io/join.hpp"
+
+namespace varve::model {
+
+namespace {
+
+// TreeCopy would hash the holes, which are most of a young log.
+Result<void> copy_sparsely(io::FileSystem& files, const std::string& source,
+                           const std::string& target) {
+  VARVE_ASSIGN(const auto from, files.open_file(source, io::OpenMode::read));
+  VARVE_ASSIGN(const auto to, files.open_file(target, io::OpenMode::create_exclusive));
+  VARVE_ASSIGN(const io::FileIdentity identity, from->identity());
+  base::Bytes piece;
+  for (std::uint64_t at = 0; at < identity.size_bytes; at += piece.size()) {
+    VARVE_ASSIGN(const auto data, from->next_data(at));
+    at = std::min(data.value_or(UINT64_MAX), identity.size_bytes);
+    VARVE_ASSIGN(const std::uint64_t hole, at < identity.size_bytes ? from->next_hole(at) : at);
+    const std::uint64_t end = std::min(hole > at ? hole : UINT64_MAX, identity.size_bytes);
+    piece.resize(std::min<std::uint64_t>(end - at, k_piece_bytes));
+    VARVE_TRY(reader_of(*from)(piece, at));
+    VARVE_TRY(piece.empty() ? Result<void>() : to->write_at(piece, at));
+  }
+  VARVE_TRY(to->truncate(identity.size_bytes));
+  return to->sync();
+}
+
+// Copies or shares the files that have ranges in the report.
+Result<void> copy_log_files(const Format& format, io::FileSystem& files, const std::string& path,
+                            const SalvageRequest& request, const SalvageReport& report,
+                            const std::string& target) {
+  std::map<std::string, std::vector<std::string>> folders = {{"", {}}};  // files in log order
+  std::set<std::string_view> seen;
+  for (const SalvageRange& range : report.ranges) {
+    if (seen.insert(range.file).second) {
+      folders[range.file.substr(0, range.file.rfind('/') + 1)].push_back(range.file);
+    }
+  }
+  for (const auto& [folder, members] : folders) {
+    VARVE_ASSIGN(const auto from, files.open_directory(path_in(path, folder)));
+    VARVE_ASSIGN(const auto to, files.make_directories(path_in(target, folder)));
+    for (const std::string& file : members) {
+      const std::string name = file.substr(folder.size());
+      const bool is_final = file != members.back() && !format.descriptor().owns_directory;
+      if (!is_final || !may_share(request, file) || !io::hard_link(*from, name, *to, name)) {
+        VARVE_TRY(copy_sparsely(files, io::join(path, file), io::join(target, file)));
+      }
+    }
+    VARVE_TRY(to->sync());
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> find_copies(const Format& format, io::FileSystem& files,
+                                             const std::string& store, const std::string& copy) {
+  VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(copy));
+  VARVE_ASSIGN(const io::FileIdentity own, files.identity_of(store));
+  if (identity.same_object(own)) {
+    return fail(ErrorCode::invalid_argument, "fill-from", "this is the store itself, not a copy",
+                copy);
+  }
+  std::vector<std::string> places = {copy};
+  const bool is_plain =
+      !read_catalogue(files, copy) && format.detect(files, copy) != Confidence::none;
+  if (is_plain && identity.type == own.type) {
+    return places;
+  }
+  if (identity.type == io::FileType::directory && !read_catalogue(files, copy)) {
+    VARVE_ASSIGN(const auto directory, files.open_directory(copy));
+    VARVE_ASSIGN(auto entries, directory->list());
+    std::ranges::sort(entries, std::greater(), &io::DirectoryEntry::name);
+    for (const io::DirectoryEntry& entry : entries) {
+      places.push_back(io::join(copy, entry.name));
+    }
+  }
+  std::map<std::string, std::vector<std::string>> by_origin;
+  for (const std::string& place : places) {
+    const auto catalogue = read_catalogue(files, place);
+    const std::string saved = catalogue ? io::join(place, catalogue->store) : "";
+    if (const auto found = files.identity_of(saved);
+        catalogue && found && found->type == own.type &&
+        (!catalogue->valid || catalogue->format == format.name())) {
+      by_origin[catalogue->origin].push_back(saved);
+    }
+  }
+  const std::string origin = absolute_origin(files, store);
+  if (by_origin.size() > 1 && !by_origin.contains(origin)) {  // the store may have moved
+    std::erase_if(by_origin, [&](const auto& one) {
+      return io::split_path(one.second.front()).name != copy_name(origin);
+    });
+  }
+  if (by_origin.size() == 1 || by_origin.contains(origin)) {
+    return by_origin.size() == 1 ? by_origin.begin()->second : by_origin[origin];
+  }
+  return fail(ErrorCode::not_a_store, "fill-from",
+              "this is no copy of the " + std::string(format.name()) +
+                  " store; name one backup, a directory of this store's backups, a mirror or a "
+                  "plain copy",
+              copy);
+}
+
+Result<SalvageReport> salvage_by_copying(const Format& format, io::FileSystem& files,
+                                         const std::string& path, const SalvageRequest& request,
+                                         const SalvageReport& report) {
+  const auto rule = [&](const TreeEntry& entry) -> Treatment {
+    if (entry.name == io::k_reserve_name) {
+      return {Treatment::handled};  // a copy would have its length, but not its space
+    }
+    if (is_inner_original(entry.name)) {
+      return {Treatment::leave, "kept-original"};
+    }
+    return kind_of(format.descriptor().entries, entry.path) == EntryKind::temporary
+               ? Treatment{Treatment::leave, "temporary"}
+               : Treatment{};
+  };
+  VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
+  std::unique_ptr<io::Directory> root;
+  OtherFiles others;
+  if (identity.type == io::FileType::directory) {
+    VARVE_ASSIGN(root, files.open_directory(path));
+    VARVE_ASSIGN(others, OtherFiles::find(*root, rule));
+  }
+  const auto pass = [&](SalvageOutput* output, FindingSink&) -> Result<SalvageReport> {
+    if (output != nullptr) {
+      const std::string target = output->store_path();
+      VARVE_TRY(root ? copy_log_files(format, files, path, request, report, target)
+                     : copy_sparsely(files, path, target));
+    }
+    return report;
+  };
+  FindingList none(0);
+  const bool inside = root && !format.descriptor().owns_directory;
+  return salvage_with(files, request, inside ? LostAndFound::inside : LostAndFound::beside, others,
+                      none, pass);
+}
+
+}  // namespace varve::model

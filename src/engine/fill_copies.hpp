@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The two ends of a fill: the copies that a path stands for, and the exact copy that it makes.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "varve/salvage.hpp"
+#include "varve/store.hpp"
+
+namespace varve::model {
+
+// The stores that `copy` stands for: itself, the one in a backup, or those in a directory of
+// backups, the newest first. Of several stores' backups, only those of `store` count.
+Result<std::vector<std::string>> find_copies(const Format& format, io::FileSystem& files,
+                                             const std::string& store, const std::string& copy);
+
+// A salvage that changes no byte of the store at `path`, whose dry run gave `report`.
+Result<SalvageReport> salvage_by_copying(const Format& format, io::FileSystem& files,
+                                         const std::string& path, const SalvageRequest& request,
+                                         const SalvageReport& report);
+
+}  // namespace varve::model

@@ -1,0 +1,298 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A compaction rewrites sealed segments, so an older copy may have other bytes for the same events.
+// Such a segment is taken whole. That brings back superseded rows, which is harmless only as long
+// as the events that superseded them are all there.
+#include "jss/commands/fill.hpp"
+
+#include <algorithm>
+
+#include "base/checksum.hpp"
+#include "engine/fill_rules.hpp"
+#include "engine/piece.hpp"
+#include "io/join.hpp"
+#include "jss/codec/block.hpp"
+#include "jss/codec/names.hpp"
+#include "jss/read/gap_notes.hpp"
+#include "jss/read/segment_directory.hpp"
+#include "jss/read/segment_file.hpp"
+#include "jss/write/compaction_note.hpp"
+
+namespace varve::jss {
+
+namespace {
+
+using model::FileWindow;
+using model::FillUnit;
+
+Result<SegmentHead> head_in(FileWindow& file) {
+  VARVE_ASSIGN(const base::ByteSpan bytes, file.at(0, k_header_bytes));
+  return parse_head(bytes, file.file.size, "");
+}
+
+Result<bool> is_sealed_intact(FileWindow& file, const SegmentHead& head) {
+  if (head.state != SegmentState::sealed) {
+    return false;
+  }
+  base::Xxh3Stream hash;
+  hash.update(std::span(head.raw).subspan(k_checksum_from));
+  for (auto at = head.header.footer_offset; at < file.file.size; at += model::k_piece_bytes) {
+    VARVE_ASSIGN(const base::ByteSpan piece, file.at(at, model::k_piece_bytes));
+    hash.update(piece);
+  }
+  return hash.digest() == head.header.checksum;
+}
+
+Result<std::optional<FillUnit>> block_unit_at(FileWindow& file, std::uint64_t offset,
+                                              Block& block) {
+  constexpr std::uint64_t k_content_checksum_bytes = 4;
+  constexpr std::uint8_t k_has_content_checksum = 0x04;  // in a zstd frame's descriptor
+  VARVE_ASSIGN(const base::ByteSpan prefix, file.at(offset, k_length_prefix_bytes));
+  const std::uint64_t length =
+      prefix.size() == k_length_prefix_bytes ? base::u64le(prefix.data()) : 0;
+  if (length <= k_zstd_magic_bytes || length > file.file.size - offset - k_length_prefix_bytes) {
+    return std::nullopt;
+  }
+  VARVE_ASSIGN(const base::ByteSpan frame, file.at(offset + k_length_prefix_bytes, length));
+  if (frame.empty() ||
+      FrameDecoder().decode(frame, std::min(file.max_bytes, k_max_body_bytes), block)) {
+    return std::nullopt;
+  }
+  const bool is_checked = (base::u8(frame[k_zstd_magic_bytes]) & k_has_content_checksum) != 0;
+  const std::uint64_t bytes = k_length_prefix_bytes + length;
+  return FillUnit{block.columns.rows == 0 ? FillUnit::plain : FillUnit::witness, bytes,
+                  block.columns.rows, offset + bytes - k_content_checksum_bytes,
+                  is_checked ? k_content_checksum_bytes : 0};
+}
+
+Result<std::optional<FillUnit>> archive_unit_at(FileWindow& file, std::uint64_t offset) {
+  Block block;
+  VARVE_ASSIGN(const auto unit, offset == 0 ? std::nullopt : block_unit_at(file, offset, block));
+  if (unit) {
+    return unit;
+  }
+  VARVE_ASSIGN(const SegmentHead head, head_in(file));
+  if (offset == 0 && head.state == SegmentState::active) {
+    return head.oddities.empty() ? std::optional(FillUnit{FillUnit::open_header, k_header_bytes})
+                                 : std::nullopt;
+  }
+  VARVE_ASSIGN(const bool intact, offset == 0 || offset == head.header.footer_offset
+                                      ? is_sealed_intact(file, head)
+                                      : false);
+  if (!intact) {
+    return std::nullopt;
+  }
+  return FillUnit{offset == 0 ? FillUnit::seal : FillUnit::witness,
+                  offset == 0 ? k_header_bytes : file.file.size - offset, 0, k_checksum_offset,
+                  k_checksum_from - k_checksum_offset};
+}
+
+Result<std::vector<model::LogFile>> archive_files(const model::FillWork& work) {
+  VARVE_ASSIGN(const StorePlace own, open_place(work.files, work.store));
+  if (!own.is_archive()) {
+    return std::vector<model::LogFile>(1);
+  }
+  VARVE_ASSIGN(const StorePlace copy, open_place(work.copy_files, work.copy));
+  VARVE_ASSIGN(auto logs, work.pair_by_name(own.prefix, copy.prefix, [](std::string_view name) {
+    return segment_number(name).has_value();
+  }));
+  // Retention has removed those before the store's first.
+  logs.erase(logs.begin(), std::ranges::find_if(logs, [&](const model::LogFile& log) {
+               return work.files.identity_of(io::join(work.store, log.file)).has_value();
+             }));
+  return logs;
+}
+
+using RowHashes = std::map<std::uint64_t, std::uint64_t>;  // by seq
+
+// Adds the rows of the blocks in [at, end). False if one of them is damaged.
+Result<bool> hash_rows(FileWindow& file, std::uint64_t at, std::uint64_t end, RowHashes& out) {
+  Block block;
+  std::string row;
+  while (at < end) {
+    VARVE_ASSIGN(const auto unit, block_unit_at(file, at, block));
+    if (!unit) {
+      return false;
+    }
+    const BlockColumns& in = block.columns;
+    for (std::uint32_t i = 0; i < in.rows; ++i) {
+      row = std::to_string(in.witnessed_at[i]) + ' ' + std::to_string(in.indexed_at[i]) + ' ' +
+            std::to_string(in.kind[i]);
+      for (const StringColumn& column : {in.collection, in.did, in.rkey, in.rev, in.payload}) {
+        row.append(1, '\0').append(column.at(i));
+      }
+      out[in.seq[i]] = base::xxh3_64(base::as_bytes(row));
+    }
+    at += unit->length;
+  }
+  return true;
+}
+
+// One segment in the store and in the copy.
+struct SegmentVersions {
+  SegmentHead own, copied;
+  model::FileBytes copy;
+  bool copy_is_intact = false;  // and sealed
+  bool rows_agree = true;       // the copy has each intact row of the store, as far as it goes
+  bool shares_a_row = false;
+  bool shares_its_last_row = false;
+
+  // A compaction keeps the bounds, and their times are in microseconds.
+  bool bounds_agree() const {
+    const auto bounds = [](const Header& h) {
+      return std::tuple(h.min_seq, h.max_seq, h.min_witnessed_at, h.max_witnessed_at);
+    };
+    return copied.state == SegmentState::sealed && bounds(own.header) == bounds(copied.header);
+  }
+};
+
+Result<SegmentVersions> compare_versions(const model::FillWork& work, const model::LogFile& log) {
+  SegmentVersions out;
+  VARVE_ASSIGN(FileWindow own, work.in_store(log.file));
+  VARVE_ASSIGN(FileWindow copy, work.in_copy(log.from));
+  VARVE_ASSIGN(out.own, head_in(own));
+  VARVE_ASSIGN(out.copied, head_in(copy));
+  out.copy = copy.file;
+  VARVE_ASSIGN(const bool sealed, is_sealed_intact(copy, out.copied));
+  RowHashes theirs;
+  VARVE_ASSIGN(const bool decodes,
+               hash_rows(copy, k_first_frame_offset,
+                         sealed ? out.copied.header.footer_offset : copy.file.size, theirs));
+  out.copy_is_intact = sealed && decodes;
+  RowHashes ours;
+  for (const SalvageRange& range : work.survey.report->ranges) {
+    if (range.file == log.file && range.fate != Fate::lost && range.records != 0) {
+      VARVE_TRY(hash_rows(own, range.offset, range.offset + range.length, ours));
+    }
+  }
+  for (const auto& [seq, hash] : ours) {
+    const auto their = theirs.lower_bound(seq);
+    if (their != theirs.end() || out.copy_is_intact) {
+      const bool same = their != theirs.end() && their->first == seq && their->second == hash;
+      out.rows_agree = out.rows_agree && same;
+      out.shares_a_row = out.shares_a_row || same;
+      out.shares_its_last_row = same && std::next(their) == theirs.end();
+    }
+  }
+  VARVE_ASSIGN(const bool own_bounds_hold, is_sealed_intact(own, out.own));
+  out.rows_agree =
+      out.rows_agree &&
+      (!own_bounds_hold || !sealed ||
+       (out.bounds_agree() && out.copied.header.event_count >= out.own.header.event_count));
+  return out;
+}
+
+Result<std::uint64_t> compacted_to(io::FileSystem& files, const std::string& path) {
+  VARVE_ASSIGN(const StorePlace place, open_place(files, path));
+  VARVE_ASSIGN(const CompactionNote note,
+               place.is_archive() ? read_compaction_note(*place.directory) : CompactionNote());
+  return note.watermark;
+}
+
+// Whether the store has the copy's history up to the end of `logs[at]`, and up to `seq`. Nullopt if
+// it has another.
+Result<std::optional<bool>> shares_history(const model::FillWork& work,
+                                           std::span<const model::LogFile> logs, std::size_t at,
+                                           const SegmentVersions& versions, std::uint64_t seq) {
+  bool shared = versions.bounds_agree() || versions.shares_its_last_row;
+  std::uint64_t reached = versions.copied.header.max_seq;
+  // The next segment is compared in any case, because two histories can have the same bounds.
+  for (std::size_t i = at + 1; i < logs.size() && (i == at + 1 || !shared || reached < seq); ++i) {
+    VARVE_ASSIGN(FileWindow own, work.in_store(logs[i].file));
+    VARVE_ASSIGN(FileWindow copy,
+                 logs[i].from.empty() ? FileWindow({}, 0) : work.in_copy(logs[i].from));
+    SegmentVersions next;
+    VARVE_ASSIGN(next.own, head_in(own));
+    VARVE_ASSIGN(next.copied, head_in(copy));
+    if (copy.file.read && (i == at + 1 || !next.bounds_agree())) {
+      VARVE_ASSIGN(next, compare_versions(work, logs[i]));
+    }
+    if (!next.rows_agree ||
+        (i == at + 1 && next.own.state == SegmentState::sealed &&
+         next.own.header.event_count != 0 && next.own.header.min_seq <= reached)) {
+      return std::nullopt;
+    }
+    if (next.bounds_agree() || next.shares_a_row) {
+      shared = true;
+      reached = std::max(reached, next.copied.header.max_seq);
+    }
+  }
+  return shared && reached >= seq;
+}
+
+Result<void> take_older_segments(model::FillWork& work) {
+  if (!work.survey.report) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto logs, archive_files(work));
+  VARVE_ASSIGN(const StorePlace place, open_place(work.files, work.store));
+  VARVE_ASSIGN(const auto gaps,
+               place.is_archive() ? read_gaps(*place.directory) : std::vector<model::Gap>());
+  VARVE_ASSIGN(const std::uint64_t own_watermark, compacted_to(work.files, work.store));
+  VARVE_ASSIGN(const std::uint64_t copy_watermark, compacted_to(work.copy_files, work.copy));
+  // A server, and so its mirror, compacts without a note.
+  const bool may_be_compacted = own_watermark != copy_watermark || !place.is_archive() ||
+                                !place.prefix.empty() ||
+                                place.directory->identity_of(".varve-mirror");
+  bool has_later_file = false;
+  bool has_later_loss = false;
+  for (std::size_t i = logs.size(); i-- > 0;) {
+    const model::LogFile& log = logs[i];
+    const bool exists = work.files.identity_of(model::path_in(work.store, log.file)).has_value();
+    has_later_file = has_later_file || exists;
+    // The finding about a missing segment names the next one.
+    const bool is_faulty = exists ? std::ranges::any_of(work.survey.faults,
+                                                        [&](const Finding& one) {
+                                                          return one.file == log.file &&
+                                                                 one.severity == Severity::error &&
+                                                                 one.code != "segment-gap";
+                                                        })
+                                  : has_later_file;
+    const bool loses_later = std::exchange(has_later_loss, has_later_loss || is_faulty);
+    if (!is_faulty || (log.from.empty() && place.is_archive())) {
+      continue;
+    }
+    VARVE_ASSIGN(const SegmentVersions versions, compare_versions(work, log));
+    if (!versions.copy_is_intact) {
+      continue;
+    }
+    const Header& header = versions.copied.header;
+    // What the copy's own compaction has dropped must have been superseded in the store too.
+    VARVE_ASSIGN(const auto shared, versions.rows_agree
+                                        ? shares_history(work, logs, i, versions, copy_watermark)
+                                        : std::nullopt);
+    model::Offer offer{log.file,
+                       model::path_in(work.copy, log.from),
+                       {0, versions.copy.size, shared ? versions.copy.read : nullptr, 0, true},
+                       header.event_count};
+    const auto is_later = [&](const model::Gap& gap) {
+      return gap.overlaps(header.min_seq, UINT64_MAX);
+    };
+    if (!shared || !*shared) {
+      offer.doubt = shared ? model::k_no_witness : model::k_other_records;
+    } else if (may_be_compacted && (loses_later || std::ranges::any_of(gaps, is_later))) {
+      offer.doubt = "later events are lost, so this older segment could revive deleted records";
+    }
+    if (may_be_compacted) {
+      offer.note = "an older segment may bring back superseded rows; `varve compact` removes them";
+    }
+    std::erase_if(work.offers, [&](const model::Offer& one) { return one.file == log.file; });
+    work.offers.push_back(std::move(offer));
+    if (work.offers.back().doubt.empty()) {
+      return {};  // the earlier ones depend on whether this one is taken
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+const model::FillRules& fill_rules() {
+  static const model::FillRules rules{.log_files = archive_files,
+                                      .unit_at = archive_unit_at,
+                                      .prove_more = take_older_segments,
+                                      .later_files_prove = false,
+                                      .covering_checks = "ChecksumMismatch VerifyMismatch"};
+  return rules;
+}
+
+}  // namespace varve::jss

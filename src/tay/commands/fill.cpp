@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A segment keeps its name and bytes for as long as its epoch lasts, and a compaction starts an
+// epoch of another name. So only files of the same path are compared.
+#include "tay/commands/fill.hpp"
+
+#include "engine/fill_rules.hpp"
+#include "io/join.hpp"
+#include "tay/codec/objects.hpp"
+#include "tay/codec/record.hpp"
+#include "tay/read/discovery.hpp"
+#include "tay/read/v2_root.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+Result<std::optional<model::FillUnit>> segment_unit_at(model::FileWindow& file,
+                                                       std::uint64_t offset) {
+  using model::FillUnit;
+  const auto unit = [&](FillUnit::Kind kind, std::uint64_t length, std::uint64_t records) {
+    return FillUnit{kind, length, records, offset + length - k_record_trailer_bytes,
+                    k_record_trailer_bytes};
+  };
+  VARVE_ASSIGN(const ByteSpan head, file.at(offset, offset == 0 ? k_header_bytes : k_footer_bytes));
+  if (SegmentHeader header; offset == 0) {
+    return decode_header(head, header) ? std::nullopt
+                                       : std::optional(unit(FillUnit::plain, k_header_bytes, 0));
+  }
+  if (SegmentFooter footer;
+      base::as_text(head).starts_with(k_footer_magic) && !decode_footer(head, footer)) {
+    return unit(FillUnit::witness, k_footer_bytes, 0);
+  }
+  const DecodedRecord start = decode_record_header(head);
+  VARVE_ASSIGN(const ByteSpan record,
+               file.at(offset, start.header_proven ? start.header.frame_bytes() : 0));
+  return decode_record(record).status == RecordStatus::record
+             ? std::optional(unit(FillUnit::witness, record.size(), 1))
+             : std::nullopt;
+}
+
+// The store's epochs as folders. An index may refer to earlier ones than the current.
+Result<std::vector<std::string>> epoch_folders(const model::FillWork& work) {
+  std::vector<std::string> out;
+  if (const auto epochs = work.files.open_directory(io::join(work.store, k_epochs_name))) {
+    VARVE_ASSIGN(const auto entries, (*epochs)->list());
+    for (const io::DirectoryEntry& entry : entries) {
+      if (const auto id = epoch_id_of(entry)) {
+        out.push_back(epoch_path(*id) + '/');
+      }
+    }
+  }
+  return out;
+}
+
+Result<std::vector<model::LogFile>> segments_to_fill(const model::FillWork& work) {
+  VARVE_ASSIGN(std::vector<std::string> folders, epoch_folders(work));
+  // The current epoch comes last, as the end of the log.
+  VARVE_ASSIGN(model::FileWindow pointer, work.in_store(std::string(k_current_name)));
+  VARVE_ASSIGN(const ByteSpan bytes, pointer.at(0, k_current_bytes));
+  if (Current current; !decode_current(bytes, current)) {
+    std::ranges::partition(
+        folders, [&](const std::string& one) { return one != epoch_path(current.epoch_id) + '/'; });
+  }
+  if (folders.empty()) {
+    folders.emplace_back();  // a Store v1
+  }
+  std::vector<model::LogFile> out;
+  for (const std::string& epoch : folders) {
+    const std::string folder = epoch + std::string(k_segments_name) + '/';
+    VARVE_ASSIGN(const auto logs, work.pair_by_name(folder, folder, [](std::string_view name) {
+      return segment_id_of(name).has_value();
+    }));
+    out.insert(out.end(), logs.begin(), logs.end());
+  }
+  if (std::ranges::all_of(out, [](const model::LogFile& log) { return log.from.empty(); })) {
+    return fail(ErrorCode::damaged, "fill-from",
+                "the queue was compacted since the copy was made, so they share no file");
+  }
+  return out;
+}
+
+Result<std::vector<model::SideFile>> queue_side_files(const model::FillWork& work) {
+  using model::SideFile;
+  VARVE_ASSIGN(const std::vector<std::string> epochs, epoch_folders(work));
+  // Every segment has the store's id, and CURRENT has the manifest's digest.
+  std::vector<SideFile> out = {
+      {std::string(epochs.empty() ? k_store_name : k_store_v2_name), SideFile::identity},
+      {std::string(k_policies_name), SideFile::changing}};
+  // An epoch that lies next to others may be one that was superseded.
+  if (epochs.size() == 1) {
+    out.push_back({std::string(k_current_name), SideFile::checked});
+  }
+  for (const std::string& epoch : epochs) {
+    out.push_back({epoch + std::string(k_manifest_name), SideFile::checked});
+    out.push_back({epoch + "RECOVERY", SideFile::checked});
+  }
+  return out;
+}
+
+}  // namespace
+
+const model::FillRules& fill_rules() {
+  static const model::FillRules rules{.log_files = segments_to_fill,
+                                      .unit_at = segment_unit_at,
+                                      .side_files = queue_side_files,
+                                      .covering_checks = "segment_crc id_or_store_mismatch"};
+  return rules;
+}
+
+}  // namespace varve::tay

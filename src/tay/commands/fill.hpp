@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What `salvage --fill-from` may take from a copy of a store of this format.
+#pragma once
+
+#include "model/descriptor.hpp"
+
+namespace varve::tay {
+
+const model::FillRules& fill_rules();
+
+}  // namespace varve::tay

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "verbs/write/fill_text.hpp"
+
+#include <fmt/format.h>
+
+#include "terminal/numbers.hpp"
+#include "terminal/style.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+std::string range_words(const Json& range, const std::string& store) {
+  const std::string& file = *range.find("file")->as_text();
+  const std::uint64_t length = *range.find("length")->as_uint64();
+  const std::string name = terminal::printable(file.empty() ? store : file);
+  return length == 0 ? name
+                     : fmt::format("{}: {} at {}", name, terminal::counted(length, "byte"),
+                                   range.find("offset")->text());
+}
+
+std::string offers_text(const Session& session, const char* heading, const Json& offers,
+                        const std::string& store) {
+  std::string out;
+  for (const Json& offer : *offers.as_array()) {
+    const std::uint64_t records = *offer.find("records")->as_uint64();
+    out += fmt::format("  {}{}\n    from {}\n", range_words(offer, store),
+                       records == 0 ? "" : ", " + terminal::counted(records, "record"),
+                       terminal::printable(*offer.find("from")->as_text()));
+    if (const std::string* const doubt = offer.find("doubt")->as_text()) {
+      const Json* const offered = offer.find("offered");
+      const char* const hint =
+          offered != nullptr && *offered->as_bool() ? "; --fill-unproven takes it anyway" : "";
+      out += "    " + terminal::wrap_words(terminal::printable(*doubt) + hint, session.width(), 4) +
+             '\n';
+    }
+  }
+  return out.empty() ? out : session.style().bold(heading) + '\n' + out;
+}
+
+}  // namespace
+
+std::string fill_text(const Session& session, const SalvageReport& report) {
+  std::string out;
+  if (const Json* const unreadable = report.detail.find("unreadable")) {
+    out += session.style().bold("unreadable") + " (check the disk before you use it again)\n";
+    for (const Json& range : *unreadable->as_array()) {
+      out += "  " + range_words(range, report.path) + '\n';
+    }
+  }
+  if (const Json* const fill = report.detail.find("fill")) {
+    out += offers_text(session, "filled", *fill->find("filled"), report.path) +
+           offers_text(session, "not filled", *fill->find("unfilled"), report.path);
+    if (*fill->find("complete")->as_bool()) {
+      out += "Nothing is lost, and every record keeps its number.\n";
+    } else if (fill->find("filled")->as_array()->empty()) {
+      out += "Nothing is taken from the copy.\n";
+    }
+  }
+  return out.empty() ? out : out + '\n';
+}
+
+}  // namespace varve::cli

@@ -121,6 +121,13 @@ Json scan_json(const PlannedScan& scan) {
       .set("plan", scan.plan);
 }
 
+Result<void> step_to_end(SqlConnection& connection, sqlite3_stmt* statement) {
+  for (bool there = true; there;) {
+    VARVE_ASSIGN(there, connection.step(statement));
+  }
+  return {};
+}
+
 // SQLite's own plan, a line a step.
 Result<Json> steps_json(SqlConnection& connection, std::string_view statement) {
   VARVE_ASSIGN(const Statement explained,
@@ -208,17 +215,17 @@ Result<Json> plan_sql(StoreTables& tables, std::string_view statement) {
   VARVE_ASSIGN(const auto connection, SqlConnection::open(tables, observer));
   VARVE_ASSIGN(const Statement prepared, connection->prepare(statement));
   VARVE_TRY(refuse_fault(connection->trace(statement).date_fault));
-  for (;;) {
-    VARVE_ASSIGN(const bool there, connection->step(prepared.get()));
-    if (!there) {
-      break;
-    }
-  }
-  SqlObserver counter(ignored, nullptr);
+  VARVE_TRY(step_to_end(*connection, prepared.get()));
+  // Only a table that counts knows exactly which columns the statement uses.
+  std::vector<PlannedScan> counted;
+  SqlObserver counter(ignored, &counted);
   VARVE_ASSIGN(const auto counting, prepare_counting(tables, counter, statement));
+  if (counting) {
+    VARVE_TRY(step_to_end(*counting->connection, counting->statement.get()));
+  }
   VARVE_ASSIGN(Json steps, steps_json(*connection, statement));
   return plan_document(tables.source(), scans,
-                       counting && std::ranges::all_of(scans, &PlannedScan::countable),
+                       counting && std::ranges::all_of(counted, &PlannedScan::countable),
                        std::move(steps));
 }
 

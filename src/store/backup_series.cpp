@@ -177,7 +177,8 @@ class SeriesBackup {
     FindingList findings;
     VARVE_ASSIGN(const VerifyReport report, view->verify(whole, findings));
     const bool lost = std::ranges::any_of(findings.findings(), [](const Finding& finding) {
-      return finding.code == "committed-end-ahead" || finding.code == "early-end";
+      return finding.code == "committed-end-ahead" || finding.code == "early-end" ||
+             finding.code == "incomplete_segment_header";
     });
     if (!lost && (report.verdict == Verdict::clean || report.verdict == Verdict::torn)) {
       return {};

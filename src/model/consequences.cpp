@@ -20,21 +20,13 @@ std::span<const Json> array_member(const Json& object, std::string_view key) {
                                                             : std::span<const Json>();
 }
 
-// Json::set() only appends. An empty array removes the member.
-void replace_array_member(Json& object, std::string_view key, Json::Array elements) {
-  Json::Object members = object.as_object() != nullptr ? *object.as_object() : Json::Object();
-  std::erase_if(members, [key](const Json::Member& member) { return member.first == key; });
-  if (!elements.empty()) {
-    members.emplace_back(key, std::move(elements));
-  }
-  object = std::move(members);
-}
-
+// In place, because the items of a large store are many.
 void push_to_member(Json& object, std::string_view key, Json element) {
-  const auto before = array_member(object, key);
-  Json::Array elements(before.begin(), before.end());
-  elements.push_back(std::move(element));
-  replace_array_member(object, key, std::move(elements));
+  if (object.find(key) == nullptr) {
+    object.set(std::string(key), Json::array());
+  }
+  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): `object` is not const
+  const_cast<Json*>(object.find(key))->push(std::move(element));
 }
 
 Json consequence_json(Consequence consequence) {
@@ -55,14 +47,20 @@ Enum enumerator_named(std::span<const std::string_view> names, const Json* name)
   return static_cast<Enum>(std::ranges::find(names, *name->as_text()) - names.begin());
 }
 
+Consequence consequence_without_items(const Json& entry) {
+  return {*entry.find("code")->as_text(), enumerator_named<Harm>(k_harm_names, entry.find("harm")),
+          enumerator_named<Bound>(k_bound_names, entry.find("bound")),
+          *entry.find("count")->as_uint64(), *entry.find("message")->as_text()};
+}
+
 Json way_options_json(const WayOptions& options) {
   return Json::object().set("options", Json::Object(options.begin(), options.end()));
 }
 
 Way way_of(WayOptions added, const Json& detail) {
-  Way way{std::move(added), consequences_in(detail)};
-  for (Consequence& consequence : way.consequences) {
-    consequence.items.clear();
+  Way way{std::move(added)};
+  for (const Json& entry : array_member(detail, k_consequences_key)) {
+    way.consequences.push_back(consequence_without_items(entry));
   }
   return way;
 }
@@ -89,11 +87,7 @@ std::vector<Consequence> consequences_in(const Json& detail) {
   std::vector<Consequence> out;
   for (const Json& entry : array_member(detail, k_consequences_key)) {
     const auto items = array_member(entry, "items");
-    out.push_back({*entry.find("code")->as_text(),
-                   enumerator_named<Harm>(k_harm_names, entry.find("harm")),
-                   enumerator_named<Bound>(k_bound_names, entry.find("bound")),
-                   *entry.find("count")->as_uint64(), *entry.find("message")->as_text(),
-                   Json::Array(items.begin(), items.end())});
+    out.emplace_back(consequence_without_items(entry)).items.assign(items.begin(), items.end());
   }
   return out;
 }
@@ -142,17 +136,25 @@ std::vector<Way> compare_ways(const Json& detail, const TryWay& try_way) {
 }
 
 void set_ways(Json& detail, const std::vector<Way>& ways) {
-  Json::Array elements;
+  remove_member(detail, k_ways_key);
   for (const Way& way : ways) {
     Json consequences = Json::array();
     for (const Consequence& consequence : way.consequences) {
       consequences.push(consequence_json(consequence));
     }
-    elements.push_back(way_options_json(way.added)
-                           .set("recommended", way.recommended)
-                           .set(std::string(k_consequences_key), std::move(consequences)));
+    push_to_member(detail, k_ways_key,
+                   way_options_json(way.added)
+                       .set("recommended", way.recommended)
+                       .set(std::string(k_consequences_key), std::move(consequences)));
   }
-  replace_array_member(detail, k_ways_key, std::move(elements));
+}
+
+void remove_member(Json& detail, std::string_view key) {
+  if (detail.find(key) != nullptr) {
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): `detail` is not const
+    std::erase_if(*const_cast<Json::Object*>(detail.as_object()),
+                  [key](const Json::Member& member) { return member.first == key; });
+  }
 }
 
 }  // namespace varve::model

@@ -72,5 +72,6 @@ using TryWay = std::function<Result<Json>(const WayOptions& added)>;
 std::vector<Way> compare_ways(const Json& detail, const TryWay& try_way);
 // Replaces the offers in `detail` with their comparison.
 void set_ways(Json& detail, const std::vector<Way>& ways);
+void remove_member(Json& detail, std::string_view key);
 
 }  // namespace varve::model

@@ -67,9 +67,7 @@ void announce_consequences(Session& session, const Json& detail) {
 
 void omit_announced(const Session& session, Json& detail) {
   if (!session.json() && !session.has("dry-run")) {
-    Json::Object members = *detail.as_object();
-    std::erase_if(members, [](const auto& one) { return one.first == model::k_consequences_key; });
-    detail = std::move(members);
+    model::remove_member(detail, model::k_consequences_key);
   }
 }
 

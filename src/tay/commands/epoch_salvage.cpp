@@ -61,7 +61,7 @@ Result<EpochSurvey> survey_epoch(const Snapshot& snapshot, const SalvageRequest&
   examine_with.threads = request.threads;
   examine_with.budgets = options.budgets;
   examine_with.refused = [&](const Refusal& refusal) {
-    findings.add(to_finding(refusal));
+    findings.add(salvage_finding(snapshot, refusal));
     out.has_unknown = out.has_unknown || (refusal.verdict == Verdict::unknown &&
                                           refusal.kind != RefusalKind::discovery);
     out.rebuild = out.rebuild || is_below_tail(snapshot, refusal);
@@ -140,7 +140,8 @@ class EpochSalvage {
     report_.format = "tay";
     // The format cannot judge a store without CURRENT, but its epoch was found and understood.
     const bool lost_current = snapshot_.marker(k_current_name) == nullptr && !survey_.has_unknown;
-    report_.verdict = worse(lost_current ? Verdict::damaged : found_.verdict(), side_files);
+    report_.verdict =
+        worse(lost_current ? Verdict::damaged : salvage_verdict(snapshot_, found_), side_files);
     report_.absent_unknown = lacks_segment_bytes(snapshot_, found_);
     report_.unknown_records = found_.totals.unknown;
     if (survey_.rebuild) {
@@ -448,6 +449,18 @@ class EpochSalvage {
 };
 
 }  // namespace
+
+Finding salvage_finding(const Snapshot& snapshot, const Refusal& refusal) {
+  Finding finding = to_finding(refusal);
+  if (explain_damaged_version(snapshot, refusal, finding)) {
+    finding.verdict = Verdict::damaged;
+  }
+  return finding;
+}
+
+Verdict salvage_verdict(const Snapshot& snapshot, const Examination& found) {
+  return found.first ? salvage_finding(snapshot, *found.first).verdict : found.verdict();
+}
 
 bool lacks_segment_bytes(const Snapshot& snapshot, const Examination& found) {
   const auto has_problem = [&](std::string_view words) {

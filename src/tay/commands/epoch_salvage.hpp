@@ -22,6 +22,10 @@ Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snaps
                                     const SalvageRequest& request, const LogWriterOptions& options,
                                     Verdict side_files, FindingSink& findings);
 
+// The finding and the verdict of a salvage, for which a damaged version is damage like any other.
+Finding salvage_finding(const Snapshot& snapshot, const Refusal& refusal);
+Verdict salvage_verdict(const Snapshot& snapshot, const Examination& found);
+
 // Whether segments, or the end of one that is not the last, are gone with their records.
 bool lacks_segment_bytes(const Snapshot& snapshot, const Examination& found);
 

@@ -192,14 +192,14 @@ void SalvageImpact::find_holes() {
   is_end_lost_ = is_end_lost_ || has_foreign_end || lost_index;
 }
 
-void SalvageImpact::see(const RecordHeader& header, ByteSpan payload, bool kept) {
+void SalvageImpact::see(const RecordHeader& header, ByteSpan payload, bool kept, bool bridged) {
   // A copy of a segment repeats records, and the snapshots precede all changes.
   if (seen_.has(header.sequence) || header.sequence < first_change_) {
     return;
   }
   seen_.add(header.sequence, header.sequence + 1);
   const bool follows_holes = header.sequence >= after_last_hole_;
-  if (kept && traces_.empty() && (after_last_hole_ == 0 || !follows_holes)) {
+  if (kept && !bridged && traces_.empty() && (after_last_hole_ == 0 || !follows_holes)) {
     return;
   }
   const auto event = event_of_record(header, payload, snapshot_.v2 != nullptr, budget_);
@@ -212,7 +212,8 @@ void SalvageImpact::see(const RecordHeader& header, ByteSpan payload, bool kept)
   } else if (is_zero(event->job_id)) {
     has_left_out_schedules_ = has_left_out_schedules_ || !kept;
   } else if (kept) {
-    traces_[event->job_id] = {follows_holes};
+    Trace& trace = traces_[event->job_id];
+    trace = {.is_current = follows_holes, .is_bridged = bridged || trace.is_bridged};
   } else {
     Trace& trace = traces_[event->job_id];
     trace.is_current = false;
@@ -248,8 +249,8 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
       if (job.state == JobState::discarded && trace.left_out) {  // it had been retried
         affected.add_vanishing(item(), *trace.left_out);
       }
-    } else if (!is_on_hold(holds, job) &&
-               (doubts_all || trace.left_out || (after_last_hole_ != 0 && !trace.is_current))) {
+    } else if (!is_on_hold(holds, job) && (doubts_all || trace.left_out || trace.is_bridged ||
+                                           (after_last_hole_ != 0 && !trace.is_current))) {
       (trace.has_run ? affected.again : affected.perhaps_again).push_back(item());
       if (holds_jobs_) {
         holds[job.id] = job.inserted_at;
@@ -373,7 +374,9 @@ void tell_restore_impact(io::FileSystem& files, const std::string& backup,
   for (std::size_t i = 0; i < newer.size(); ++i) {
     const Job& job = newer.jobs()[i];
     const Job* const earlier = restored.find(job.id);
-    if (earlier == nullptr || (is_terminal(earlier->state) && !is_terminal(job.state))) {
+    if (earlier == nullptr ||
+        (is_terminal(earlier->state) &&
+         (earlier->state != job.state || earlier->attempted_at != job.attempted_at))) {
       affected.add_vanishing(affected_job(job.id, job.state, newer.text(job.worker)), job.state);
     }
   }

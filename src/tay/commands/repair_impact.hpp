@@ -4,7 +4,8 @@
 //
 //   the intact records of the job                      the job
 //   one that is left out shows a run or its end        will run again
-//   another is left out, or none follows the last hole may run again
+//   another is left out or lost                        may run again
+//   none follows the last hole                         may run again
 //   otherwise                                          is as it was
 //
 // The option `hold` puts the first two kinds on hold (queue/hold_file.hpp). A job that only records
@@ -27,8 +28,9 @@ class SalvageImpact {
   SalvageImpact(const Snapshot& snapshot, const Examination& found, const SalvageRequest& request,
                 const EventBudget& budget);
 
-  // Takes the intact records of the store's current log, in order.
-  void see(const RecordHeader& header, ByteSpan payload, bool kept);
+  // Takes the intact records of the store's current log, in order. `bridged`: the record is kept
+  // although an earlier one of its job is not.
+  void see(const RecordHeader& header, ByteSpan payload, bool kept, bool bridged = false);
   // Adds the consequences and the other ways to a report that has all its ranges, and returns the
   // holds of the new store. `jobs` are those of the new store.
   Result<Holds> finish(const JobTable& jobs, bool is_renumbered, SalvageReport& report) const;
@@ -40,6 +42,9 @@ class SalvageImpact {
     bool has_run = false;     // a record that is left out shows a run or a cancellation
     std::optional<JobState> left_out = std::nullopt;  // its state after the last such record
     std::string worker = {};
+    // The job's state is right, but its last start may be an earlier one than the real one. The
+    // server would then take a run that was cut off for one that asked to be repeated.
+    bool is_bridged = false;
   };
   void find_holes();
 

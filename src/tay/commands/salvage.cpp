@@ -133,7 +133,7 @@ class Salvage {
     store_id_ = owner_of(found.segments, snapshot.store_id);
     report_.path = snapshot.path;
     report_.format = "tay";
-    report_.verdict = found.verdict();
+    report_.verdict = salvage_verdict(snapshot, found);
     report_.absent_unknown = lacks_segment_bytes(snapshot, found);
     report_.unknown_records = found.totals.unknown;
   }
@@ -318,9 +318,10 @@ class Salvage {
 
   Result<void> take_record(const Segment& segment, const RecordHeader& header, std::uint64_t offset,
                            ByteSpan payload, bool foreign, LogCollector& aside) {
+    const std::uint64_t bridged = chooser_.bridged();
     const SalvageChoice choice = chooser_.choose(header, offset, payload, foreign);
     if (!foreign) {
-      impact_.see(header, payload, choice.taken);
+      impact_.see(header, payload, choice.taken, chooser_.bridged() != bridged);
     }
     SalvageRange range = object(segment, "records", offset, header.frame_bytes());
     range.records = 1;
@@ -428,7 +429,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   examine_with.budgets = options.budgets;
   examine_with.refused = [&](const Refusal& refusal) {
     reasons.add(refusal);
-    findings.add(to_finding(refusal));
+    findings.add(salvage_finding(snapshot, refusal));
   };
   tell_surroundings(snapshot, true, findings);
   VARVE_ASSIGN(const Examination found, examine(snapshot, examine_with));

@@ -76,7 +76,9 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
   examine_with.policy = request.quick ? Policy::quick : Policy::report;
   examine_with.replay = !request.quick;
   examine_with.refused = [&](const Refusal& refusal) {
-    findings.add(finding_of(refusal, memory_limited));
+    Finding finding = finding_of(refusal, memory_limited);
+    explain_damaged_version(snapshot_, refusal, finding);
+    findings.add(std::move(finding));
   };
   examine_with.warned = [&](const Finding& finding) { findings.add(finding); };
   examine_with.progress = model::VerifyProgress(request, snapshot_.segment_bytes());

@@ -3,6 +3,8 @@
 
 #include <utility>
 
+#include "base/checksum.hpp"
+#include "engine/tree_walk.hpp"
 #include "model/beyond_salvage.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/read/checkpoint.hpp"
@@ -137,6 +139,35 @@ Result<Examination> examine_before(const Snapshot& snapshot, const std::vector<S
   out.segments.resize(std::min<std::size_t>(walked.size(), std::size_t{end.segment} + 1));
   VARVE_TRY(replay_by_itself(snapshot, request, [](const Refusal&) {}, out, end));
   return out;
+}
+
+bool explain_damaged_version(const Snapshot& snapshot, const Refusal& refusal, Finding& finding) {
+  if (refusal.kind != RefusalKind::unsupported_physical) {
+    return false;
+  }
+  Bytes unit;
+  if (const Snapshot::Marker* const marker = snapshot.marker(refusal.file)) {
+    unit = marker->bytes;
+  } else if (const auto file =
+                 model::open_file_below(*snapshot.root, refusal.file, io::OpenMode::read)) {
+    unit.resize(refusal.unit == "record"   ? k_record_header_bytes
+                : refusal.unit == "header" ? k_header_bytes
+                                           : k_footer_bytes);
+    unit.resize((*file)->read_at(unit, refusal.offset.value_or(0)).value_or(0));
+  }
+  constexpr std::size_t k_crc_bytes = 4;
+  if (unit.size() <= k_version_at + k_crc_bytes ||
+      std::exchange(unit[k_version_at], std::byte{k_version}) == std::byte{k_version}) {
+    return false;
+  }
+  const ByteSpan covered = ByteSpan(unit).first(unit.size() - k_crc_bytes);
+  if (base::crc32c(covered) != base::u32be(covered.data() + covered.size())) {
+    return false;
+  }
+  finding.message =
+      "the version is damaged, since the checksum matches with version 1; `varve salvage` repairs "
+      "this";
+  return true;
 }
 
 bool lacks_last_segment(const Snapshot& snapshot) {

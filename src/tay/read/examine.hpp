@@ -52,6 +52,10 @@ Result<Examination> examine(const Snapshot& snapshot, const ExamineRequest& requ
 Result<Examination> examine_before(const Snapshot& snapshot, const std::vector<Segment>& walked,
                                    SegmentPlace end, const ExamineRequest& request);
 
+// The format reads a unit's version before its checksum, so it takes a flipped bit there for a
+// later version. Returns true, and says so in the message, if the checksum matches with version 1.
+bool explain_damaged_version(const Snapshot& snapshot, const Refusal& refusal, Finding& finding);
+
 // Whether the segment that a writer would append to is known to be gone, or to have lost even its
 // header, which no crash does. Nothing shows how many records it had.
 bool lacks_last_segment(const Snapshot& snapshot);

@@ -1,0 +1,499 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The life of a job queue (queue_life.hpp) through crashes, a full disk, damage and repairs.
+//
+// The format cannot show two losses, so the rules make an exception for them:
+//   - The last segment is shortened, or missing after a sealed one, as a crash may leave it.
+//   - The file of policies or of holds is missing, as in a store that has none.
+#include "tests/life/queue_life.hpp"
+
+#include <gtest/gtest.h>
+
+#include "tay/codec/record.hpp"
+#include "tay/read/examine.hpp"
+
+namespace varve::test {
+namespace {
+
+// What a repair said about the jobs.
+struct Announcement {
+  explicit Announcement(const Json& consequences) : text(consequences.text()) {
+    for (const Json& one : consequences.is_null() ? Json::Array() : *consequences.as_array()) {
+      const std::string code = text_at(one, "code");
+      count[code] = text_at(one, "bound") == "at_least" ? UINT64_MAX : *number_at(one, "count");
+      if (const Json::Array* const items = json_at(one, "items").as_array()) {
+        for (const Json& item : *items) {
+          code_of[text_at(item, "job_id")] = code;
+        }
+      }
+    }
+  }
+  // Counts a job against a bound.
+  bool allows(const std::string& code) { return count[code]-- != 0; }
+
+  std::string text;
+  std::map<std::string, std::uint64_t> count;
+  std::map<std::string, std::string> code_of;  // by job
+};
+
+class QueueLife final : public WorkingQueue {
+ public:
+  explicit QueueLife(std::uint64_t seed) : WorkingQueue(seed) {}
+
+  std::vector<Step> steps() override {
+    const auto served = [this](std::function<void()> step) {
+      return [this, step] {
+        if (server_ || start_server()) {
+          step();
+        }
+      };
+    };
+    return {{"enqueue", 18, served([this] { enqueue(); })},
+            {"end a run", 26, served([this] { end_run(); })},
+            {"cancel", 3, served([this] { cancel_or_retry(true); })},
+            {"retry", 5, served([this] { cancel_or_retry(false); })},
+            {"policy", 2, served([this] { change_policy(); })},
+            {"release held jobs", 3, served([this] { release(one_in(2)); })},
+            {"time passes", 7, served([this] { pass(below(4 * k_minute_ms)), commit(); })},
+            {"hours pass", 1, served([this] { outlast_timeouts(); })},
+            {"worker dies", 2, served([this] { kill_worker(); })},
+            {"compact", 2, served([this] { compact(); })},
+            {"rotate", 2, served([this] { rotate(); })},
+            {"stop", 2, [this] { stop_server(); }},
+            {"crash", 4, served([this] { crash_server(); })},
+            {"disk", 3, [this] { during("full disk") || one_in(2) ? free_disk() : fill_disk(); }},
+            {"backup", 5, [this] { back_up(); }},
+            {"harm", 9, [this] { harm(); }},
+            {"operator", 11, [this] { operate(); }}};
+  }
+
+  void check() override {
+    if (server_) {
+      if (std::exchange(has_unsure_policies_, false)) {
+        stop_server();  // the file decides
+        has_unsure_policies_ = true;
+        return;
+      }
+      has_unsure_holds_ ? stop_server() : check_jobs();
+    }
+    set_situation("a hold", std::ranges::any_of(jobs_, [](const auto& job) {
+                    return job.second.is_held && job.second.is_live();
+                  }));
+  }
+
+  // Every job that the store still has comes to an end.
+  void finish() override {
+    free_disk();
+    operate();
+    stop_server();
+    VARVE_RULE(repair_works, start_server(), "the server does not start");
+    set_policy("a", {});
+    set_policy("b", {});
+    release(true);
+    for (std::size_t rounds = 4 * jobs_.size() + 4; has_live_jobs() && rounds != 0; --rounds) {
+      pass(runs_.empty() ? 60 * k_minute_ms : 0);
+      end_run(true);
+      check_jobs();
+    }
+    VARVE_RULE(model, !has_live_jobs(), "a job never ends");
+  }
+
+  std::string state() override { return varve({"verify", k_store}).text(); }
+
+ private:
+  static constexpr const char* k_backups = "/backups";
+
+  bool has_live_jobs() const {
+    return std::ranges::any_of(jobs_, [](const auto& job) { return job.second.is_live(); });
+  }
+
+  void rotate() {
+    std::ignore = server_->engine.rotate();  // an empty segment is refused
+    commit();
+  }
+
+  // Starts the server without a round, and settles what the model left open.
+  bool open_store() {
+    auto started = QueueServer::start(disk, k_store, environment);
+    if (!started) {
+      tell("no start: " + started.error().reason);
+      VARVE_RULE(model, may_fail() || may_have_garbage_, started.error().text());
+      return false;
+    }
+    server_ = *std::move(started);
+    may_have_garbage_ = false;
+    if (std::exchange(has_unsure_policies_, false)) {
+      policies_ = server_->engine.policies();
+    }
+    for (auto& [id, job] : jobs_) {
+      const tay::Job* const stored = server_->engine.jobs().find(job.id);
+      // Only a request or a missing file can end a hold.
+      if (has_unsure_holds_ && job.is_held && job.is_live() && stored != nullptr) {
+        job.is_held = is_on_hold(server_->engine.holds(), *stored);
+      }
+    }
+    has_unsure_holds_ = false;
+    return true;
+  }
+
+  bool start_server() {
+    if (!open_store()) {
+      return false;
+    }
+    if (std::exchange(is_end_cut_, false)) {
+      accept_any_change();
+    }
+    check_jobs();
+    has_unseen_starts_ = false;
+    note("restart");
+    return commit();
+  }
+
+  void accept_any_change() {
+    for (auto& [id, job] : jobs_) {
+      const tay::Job* const stored = server_->engine.jobs().find(job.id);
+      job.may_work = job.may_work || is_taken_back(job, stored);
+      take_over(job, stored);
+    }
+  }
+
+  void take_over(ModelJob& job, const tay::Job* stored) {
+    adopt(job, stored);
+    job.is_held = stored != nullptr && server_->engine.holds().contains(job.id);
+  }
+
+  // Whether the job is to run because the store has forgotten a run or a cancellation.
+  static bool is_taken_back(const ModelJob& job, const tay::Job* stored) {
+    const auto time = [](std::uint64_t at) { return at == tay::k_nil ? 0 : at; };
+    return stored != nullptr && !tay::is_terminal(stored->state) &&
+           (!job.is_live() || time(stored->attempted_at) < time(job.attempted_at));
+  }
+
+  void crash_server() {
+    const bool power_fails = one_in(2);
+    const std::vector<std::function<void()>> works = {
+        [this] { enqueue(); },       [this] { end_run(); },
+        [this] { end_run(); },       [this] { cancel_or_retry(one_in(2)); },
+        [this] { change_policy(); }, [this] { release(true); },
+        [this] { rotate(); },        [this] { compact(); }};
+    const std::uint64_t work = below(works.size());
+    const auto run = [&] {
+      works[work]();
+      if (server_ && !disk.died() && !has_unsure_policies_ && !has_unsure_holds_) {
+        check_jobs();
+      }
+    };
+    crash(power_fails, work + 1 == works.size() ? 30 : 6, run, [this] { stop_server(); });
+    if (power_fails) {
+      may_have_garbage_ = true;
+      forget_chosen_retries();
+    }
+  }
+
+  // They are in the file of errors, which is not synced and which nothing depends on.
+  void forget_chosen_retries() {
+    for (auto& [id, job] : jobs_) {
+      job.not_before_ms = job.executions == 0 ? job.not_before_ms : 0;
+    }
+  }
+
+  void harm() {
+    if (damages_.size() == 2 || (!damages_.empty() && !one_in(4))) {
+      return;
+    }
+    std::vector<std::string> files = files_below(k_store);
+    std::vector<std::string> segments = files;
+    std::erase_if(segments, [](const std::string& path) { return !path.ends_with(".tay"); });
+    const std::string path = one_of(segments.empty() || one_in(3) ? files : segments);
+    const auto before = disk.get(path);
+    std::vector<DamageKind> kinds = k_all_damage;
+    std::erase(kinds, DamageKind::unreadable_sector);
+    const auto done = before ? damage(path, kinds) : std::nullopt;
+    if (!done) {
+      return;
+    }
+    damages_.push_back(*done);
+    const bool is_missing = done->kind == DamageKind::missing_file;
+    has_unsure_policies_ = has_unsure_policies_ || (is_missing && path.ends_with("policies"));
+    has_unsure_holds_ = has_unsure_holds_ || (is_missing && path.ends_with("held"));
+    if (path.ends_with("errors")) {
+      forget_chosen_retries();
+    }
+    if (path.ends_with(".tay") && !path.contains(".tmp/")) {
+      const auto next = std::ranges::find(segments, path) + 1;
+      const bool is_last =
+          next == segments.end() || io::split_path(*next).parent != io::split_path(path).parent;
+      is_end_cut_ =
+          is_end_cut_ || (is_last && (is_missing || (done->kind == DamageKind::shortened_file &&
+                                                     done->begin >= tay::k_header_bytes)));
+    }
+    touch_jobs(*done, *before);
+  }
+
+  void touch_jobs(const Damage& done, base::ByteSpan before) {
+    const auto touch = [this](const auto& is_touched) {
+      for (auto& [id, job] : jobs_) {
+        job.is_touched = job.is_touched || is_touched(job);
+      }
+    };
+    if (done.path.ends_with("held")) {
+      touch([](const ModelJob& job) { return job.is_held; });
+    }
+    for (std::size_t at = tay::k_header_bytes; done.path.ends_with(".tay") && at < before.size();) {
+      const tay::DecodedRecord record = tay::decode_record(before.subspan(at));
+      if (record.status != tay::RecordStatus::record) {  // the footer, or earlier damage
+        touch([&](const ModelJob&) { return before.size() - at != tay::k_footer_bytes; });
+        break;
+      }
+      if (done.touches(at, record.header.frame_bytes())) {
+        touch([&](const ModelJob& job) {
+          return !std::ranges::search(record.payload, job.id).empty();
+        });
+      }
+      at += record.header.frame_bytes();
+    }
+  }
+
+  std::vector<std::string> backups() {
+    std::vector<std::string> out;
+    if (const auto home = disk.open_directory(k_backups)) {
+      for (const io::DirectoryEntry& entry : must((*home)->list())) {
+        if (entry.name.ends_with('Z')) {
+          out.push_back(std::string(k_backups) + '/' + entry.name);
+        }
+      }
+    }
+    std::ranges::sort(out);
+    return out;
+  }
+
+  void back_up() {
+    const std::vector<std::string> before = backups();
+    const Printed done = varve({"backup", k_store, "--into", k_backups, "--keep-last", "2"});
+    tell("exit code " + std::to_string(done.exit_code));
+    VARVE_RULE(model, done.exit_code == 0 || may_fail() || may_have_garbage_, done.text());
+    if (done.exit_code != 0) {
+      VARVE_RULE(copy_is_honest, backups() == before, done.text());
+      return;
+    }
+    note(std::ranges::includes(backups(), before) ? "good backup" : "pruning");
+    check_last_copies(before);
+    if (during("damage")) {
+      const Printed verdict = varve({"verify", k_store});
+      VARVE_RULE(copy_is_honest, verdict.exit_code <= 1, done.text() + '\n' + verdict.text());
+    }
+  }
+
+  // A job that the store has lost before it ended is still in a backup, if it was in one.
+  void check_last_copies(const std::vector<std::string>& before) {
+    const std::vector<std::string> after = backups();
+    const auto is_in = [this](const std::vector<std::string>& places, const std::string& id) {
+      return std::ranges::any_of(places, [&](const auto& one) { return saved_[one].contains(id); });
+    };
+    const auto snapshot =
+        must(tay::take_snapshot(disk, after.back() + "/jobs", tay::k_entry_limit));
+    const tay::Examination copy = must(tay::examine(snapshot, {}));
+    for (const auto& [id, job] : jobs_) {
+      if (copy.jobs.find(job.id) != nullptr) {
+        saved_[after.back()].insert(id);
+      } else if (!tay::is_terminal(job.state) && is_in(before, id)) {
+        VARVE_RULE(copy_is_honest, is_in(after, id), "the last copy of " + id + " was removed");
+        note("last copy kept");
+      }
+    }
+  }
+
+  // Stops the server, and repairs the store until `verify` is content.
+  void operate() {
+    if (!during("damage") && !may_have_garbage_ && (backups().empty() || !one_in(12))) {
+      return;
+    }
+    stop_server();
+    const bool was_clean = !during("damage") && !may_have_garbage_;
+    std::optional<Announcement> told;
+    bool keeps_untouched = true;
+    for (Printed verdict = varve({"verify", k_store});
+         verdict.exit_code != 0 || (was_clean && !told); verdict = varve({"verify", k_store})) {
+      if (verdict.says("damaged_policies") &&
+          disk.erase(std::string(k_store) + "/.varve-policies")) {
+        note("policies deleted");
+        policies_.clear();
+        continue;
+      }
+      VARVE_RULE(repair_works, !told, "after the repair: " + verdict.text());
+      if (!backups().empty() && (was_clean || one_in(8))) {
+        told = restore();
+        keeps_untouched = false;
+      } else {
+        VARVE_RULE(repair_works, verdict.advised("salvage") || verdict.says("salvage`"),
+                   verdict.text());
+        told = salvage(keeps_untouched);
+      }
+    }
+    free_disk();
+    for (const std::string& name : disk.paths("/srv")) {
+      if (name.starts_with("jobs.")) {
+        std::ignore = disk.erase("/srv/" + name);
+      }
+    }
+    // The loss of the file of errors, or of bytes that nothing reads, needs no repair.
+    set_situation("damage", false);
+    may_have_garbage_ = false;
+    damages_.clear();
+    VARVE_RULE(repair_works, open_store(), "the server does not start");
+    if (told && !is_end_cut_) {
+      judge(*told, keeps_untouched);
+    } else if (is_end_cut_) {
+      accept_any_change();
+    }
+    for (auto& [id, job] : jobs_) {
+      job.is_touched = false;
+    }
+    is_end_cut_ = false;
+    check_jobs();
+    has_unseen_starts_ = false;
+    commit();
+  }
+
+  // Runs a repair, which a full disk or a crash may make the operator repeat.
+  void run_repair(const Printed::Command& command, const std::string& announced) {
+    tell(fmt::format("{}", fmt::join(command, " ")));
+    if (one_in(8)) {
+      const auto work = [&] { varve(command); };
+      if (!crash(one_in(2), 60, work, [] {}) && !during("full disk")) {
+        return;
+      }
+      note("interrupted repair");
+      free_disk();
+      varve(command);
+      return;
+    }
+    Printed done = varve(command);
+    if (during("full disk") && done.exit_code == 74) {
+      note("repair on a full disk");
+      free_disk();
+      done = varve(command);
+    }
+    VARVE_RULE(repair_works, !text_at(done.json(), "detail.original").empty(), done.text());
+    VARVE_RULE(told_beforehand, json_at(done.json(), "detail.consequences").text() == announced,
+               "the dry run said " + announced + '\n' + done.text());
+  }
+
+  // `keeps_untouched`: whether this way keeps every job whose records are all intact.
+  Announcement salvage(bool& keeps_untouched) {
+    Printed::Command command = {"salvage", k_store, "--json"};
+    Printed plan = varve(command);
+    if (text_at(plan.json(), "schema") != "varve.salvage/1") {
+      VARVE_RULE(repair_works, plan.says("backup"), plan.text());
+      note("beyond salvage");
+      keeps_untouched = false;
+      return restore();
+    }
+    if (const Json ways = json_at(plan.json(), "detail.ways"); !ways.is_null()) {
+      const auto best = std::ranges::find_if(*ways.as_array(), [](const Json& way) {
+        return json_at(way, "recommended").text() == "true";
+      });
+      const Json& way = one_in(3) ? one_of(*ways.as_array()) : *best;
+      for (const auto& [option, value] : *json_at(way, "options").as_object()) {
+        command.push_back("--" + option);
+        note("salvage --" + option);
+      }
+      keeps_untouched = &way == &*best;
+      Announcement compared(json_at(way, "consequences"));
+      VARVE_RULE(repair_works,
+                 !keeps_untouched ||
+                     compared.count["jobs_run_again"] + compared.count["jobs_may_run_again"] == 0,
+                 "the recommended way repeats jobs: " + compared.text);
+      plan = varve(command);
+    }
+    Announcement told(json_at(plan.json(), "detail.consequences"));
+    command.emplace_back("--replace");
+    note("salvage");
+    run_repair(command, told.text);
+    return told;
+  }
+
+  Announcement restore() {
+    VARVE_RULE(repair_works, !backups().empty(), "only a backup can repair this");
+    Printed::Command command = {"restore",   one_of(backups()), "-o",       k_store,
+                                "--replace", "--json",          "--dry-run"};
+    const Printed plan = varve(command);
+    VARVE_RULE(repair_works, plan.exit_code == 0, plan.text());
+    command.pop_back();
+    Announcement told(json_at(plan.json(), "detail.consequences"));
+    run_repair(command, told.text);
+    note("restore");
+    has_unsure_policies_ = true;
+    is_end_cut_ = is_end_cut_ && told.count["jobs_may_vanish"] != UINT64_MAX;
+    forget_chosen_retries();
+    is_restored_ = true;
+    return told;
+  }
+
+  // Compares each job of the repaired store with the model and the announcement.
+  void judge(Announcement told, bool keeps_untouched) {
+    const bool is_restored = std::exchange(is_restored_, false);
+    for (auto& [id, job] : jobs_) {
+      const tay::Job* const stored = server_->engine.jobs().find(job.id);
+      const std::string code = told.code_of[id];
+      const bool is_held = stored != nullptr && is_on_hold(server_->engine.holds(), *stored);
+      const std::string how = job.is_unsure ? "" : difference(job, stored);
+      const bool runs_again = !job.is_unsure && is_taken_back(job, stored) &&
+                              // A retry of a discarded job forgets its last start.
+                              (!how.empty() || job.attempted_at != tay::k_nil);
+      const auto why = [&](const char* what) {
+        return fmt::format("job {} {} ({}); the repair said {}", id, what, how, told.text);
+      };
+      VARVE_RULE(repair_works, !keeps_untouched || job.is_touched || (how.empty() && !runs_again),
+                 why("changed although its records are intact"));
+      VARVE_RULE(told_beforehand,
+                 is_held == (code == "jobs_held") || (is_held && (job.is_held || is_restored)),
+                 why("is held, or is not"));
+      if (runs_again && !is_held) {
+        VARVE_RULE(told_beforehand,
+                   code == "jobs_run_again" || (code == "jobs_may_run_again" && told.allows(code)),
+                   why("runs again"));
+        note("job repeated by a repair");
+      } else if (job.is_held && job.is_live() && stored != nullptr &&
+                 !tay::is_terminal(stored->state) && !is_held) {
+        VARVE_RULE(told_beforehand, code.ends_with("run_again"), why("loses its hold"));
+      } else if (!how.empty() && (stored == nullptr || tay::is_terminal(stored->state)) &&
+                 !(job.is_gone && stored != nullptr)) {
+        VARVE_RULE(told_beforehand, code.ends_with("jobs_vanish") || told.allows("jobs_may_vanish"),
+                   why("is lost"));
+        note("job lost in a repair");
+      }
+      VARVE_RULE(told_beforehand,
+                 code != "jobs_run_again" || runs_again || !how.empty() || job.executions != 0 ||
+                     job.is_unsure || has_unseen_starts_ || is_restored,
+                 why("is as it was"));
+      job.may_work = job.may_work || runs_again || (job.is_unsure && !code.empty());
+      // A job that is named may also have lost a RetryLater, after which it had not started again.
+      if (!code.empty() || !how.empty() || runs_again || job.is_unsure || is_restored) {
+        take_over(job, stored);
+      }
+    }
+  }
+
+  std::map<std::string, std::set<std::string>> saved_;  // the jobs of each backup
+  std::vector<Damage> damages_;                         // since the last repair
+  bool may_have_garbage_ = false;  // a power failure can leave more than a torn tail
+  bool is_end_cut_ = false;        // the first exception
+  bool is_restored_ = false;
+};
+
+TEST(QueueLives, KeepTheRules) {
+  run_lives({.make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed); },
+             .seeds = 64,
+             .steps = 200,
+             .situations = {"damage", "full disk", "a hold"},
+             .events = {"first run", "later run", "RetryLater", "cancellation", "restart", "kill",
+                        "power failure", "backup", "compact", "salvage"},
+             .impossible = {},
+             .also = {"at_most_once refusal", "timeout", "manual retry", "release", "pruning",
+                      "restore", "salvage --hold", "salvage --renumber", "interrupted repair",
+                      "repair on a full disk", "job repeated by a repair", "job lost in a repair",
+                      "policies deleted"}});
+}
+
+}  // namespace
+}  // namespace varve::test

@@ -81,6 +81,27 @@ class Operate(Served):
         self.varve("verify", self.store, code=2)
         self.assertIn("delete this file", self.job("serve", "--socket", self.socket, code=2))
 
+    def test_a_salvage_holds_jobs_until_they_are_released_through_the_server(self):
+        ids = [self.job("add", "--worker", "w").strip() for _ in range(4)]
+        self.stop()
+        with next(pathlib.Path(self.store).glob("epochs/*/segments/*")).open("r+b") as segment:
+            segment.seek(-8, os.SEEK_END)
+            segment.write(b"damaged!")
+        self.varve("salvage", "--replace", "--hold", self.store, code=2)
+        listed = self.job("list", "--held", "--json")
+        self.assertEqual({json.loads(line)["job_id"] for line in listed.splitlines()}, set(ids[:3]))
+        self.server = self.serve()
+        self.await_log("a salvage has held 3 jobs")
+        self.assertEqual(self.job("list", "--held", "--json"), listed)
+        self.assertIn("by a salvage", self.job("show", ids[0]))
+        worker, later = Peer(self, 4, ["w"]), self.job("add", "--worker", "w").strip()
+        self.assertEqual(worker.receive()["job_id"], later)
+        self.assertIn("no held job", self.job("release", later, code=64))
+        self.assertEqual(self.job("release", "--held", "--dry-run"), "would release 3 jobs\n")
+        self.assertEqual(self.job("release", ids[1]), "released 1 job\n")
+        self.assertEqual(worker.receive()["job_id"], ids[1])
+        self.assertEqual(self.job("cancel", "--held"), "cancelled 2 jobs\n")
+
     def test_list_and_cancel_share_the_filters_with_and_without_a_server(self):
         client, worker = Peer(self), Peer(self, 1, ["w"])
         for number in range(600):  # more than a page

@@ -210,6 +210,12 @@ class Document {
   VARVE_NODISCARD Result<void> flush() { return with_store(&Store::flush); }
   VARVE_NODISCARD Result<void> compact() { return with_store(&Store::compact); }
   VARVE_NODISCARD Result<void> close() { return detail::close_heap(*heap_); }
+  // StoreStatus::lost_header shows whether opening found the newer header damaged, in which case
+  // the value may be an older one.
+  VARVE_NODISCARD Result<StoreStatus> status() {
+    VARVE_ASSIGN(Store * store, detail::idle_store(*heap_));
+    return store->status();
+  }
   // Replaces the file, atomically and durably, by one that has only the current value: no erased
   // key and no overwritten byte. References into maps that had erased keys become stale. Needs disk
   // space for both files; not allowed inside transact() or for_each().

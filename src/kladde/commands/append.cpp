@@ -8,6 +8,7 @@
 #include "kladde/payload/record_line.hpp"
 #include "kladde/read/lost_header.hpp"
 #include "kladde/write/store_core.hpp"
+#include "model/consequences.hpp"
 
 namespace varve::kladde {
 
@@ -184,6 +185,10 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
   VARVE_ASSIGN(const bool hides, may_hide_newer_state(*file, *world, journal));
   if (hides) {
     report.detail.set("newer_header", "corrupt: its changes are missing from this state");
+    model::add_consequence(report.detail,
+                           {"changes_undone", model::Harm::lost, model::Bound::at_least, 0,
+                            "an unknown number of the latest changes may be lost; `varve salvage` "
+                            "may recover them"});
   }
   if (journal.transactions == 0 && !journal.went_on) {
     return report;
@@ -202,6 +207,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
     VARVE_ASSIGN(const auto store, Store::open(files, path, options));
     VARVE_ASSIGN(const auto saved, saved_when_opened(files, *store));
     report.actions.insert(report.actions.begin(), saved.begin(), saved.end());
+    VARVE_TRY(store->flush());  // opening leaves that for later on a full disk
     VARVE_TRY(store->close());
   }
   return report;

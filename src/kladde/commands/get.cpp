@@ -9,6 +9,7 @@
 #include "kladde/commands/view.hpp"
 #include "kladde/payload/resolved_value.hpp"
 #include "kladde/read/contents.hpp"
+#include "kladde/read/lost_header.hpp"
 #include "kladde/read/owners.hpp"
 #include "kladde/read/reach.hpp"
 
@@ -181,6 +182,7 @@ Result<GetResult> View::get_once(const std::string& key, const RenderOptions& op
   VARVE_ASSIGN(const auto world, load(request, policy));
   State state(world->allocations, max_pieces());
   VARVE_ASSIGN(const Journal journal, replay_journal(*file_, *world, request, policy, state));
+  VARVE_TRY(note_hidden_state(*file_, *world, journal, findings));
   CheckedPages pages(*file_, *world, journal.sums);
   const Snapshot snapshot{*world, state, pages};
   if (options_.options.contains("root") || key.starts_with('/')) {

@@ -7,12 +7,13 @@
 #include "engine/other_reading.hpp"
 #include "engine/salvage_output.hpp"
 #include "kladde/codec/roots.hpp"
+#include "kladde/commands/salvage_consequences.hpp"
 #include "kladde/commands/salvage_pages.hpp"
 #include "kladde/commands/salvage_value.hpp"
 #include "kladde/format.hpp"
 #include "kladde/read/contents.hpp"
 #include "kladde/read/lost_header.hpp"
-#include "varve/kladde_store.hpp"
+#include "kladde/write/store_core.hpp"
 
 namespace varve::kladde {
 
@@ -66,7 +67,7 @@ class Salvage {
       }
     }
     VARVE_TRY(flush());
-    return store_->flush();
+    return StoreCore::of(*store_).flush_to_both_slots();
   }
 
   Result<void> copy_bytes(const State& state, Id id, std::uint32_t size) {
@@ -204,7 +205,8 @@ class Salvage {
       ++allocations;
       hurt += count != before ? 1 : 0;
     });
-    report_.absent_unknown = !source_.taken.table_whole;
+    VARVE_ASSIGN(const bool hides, may_hide_newer_state(*source_.file, world_, journal));
+    report_.absent_unknown = !source_.taken.table_whole || hides;
     Json mended = Json::array();
     for (unsigned slot = 0; slot < k_slot_count; ++slot) {
       if (const auto& mend = source_.mended[slot]) {
@@ -222,33 +224,37 @@ class Salvage {
         .set("hole_bytes", hole_bytes_)
         .set("holes", std::move(holes))
         .set("transactions", journal_.transactions);
-    return typed ? examine_value(state, journal, sink) : Result<void>();
+    const bool unproven = hides || journal.corrupt || journal.malformed > 0;
+    const bool cut = journal.went_on || (journal.transactions > 0 && !journal.tail_is_zero);
+    if (typed) {
+      VARVE_TRY(examine_value(state, journal, unnamed_loss(unproven), cut, sink));
+    }
+    return state_consequences(
+        source_, request_, {hurt, unproven || cut, damage_ ? &*damage_ : nullptr}, report_.detail);
   }
 
   // Why the value may differ from the last committed one in places that cannot be named, or
   // nullptr.
-  Result<const char*> unnamed_loss(const Journal& journal) const {
+  const char* unnamed_loss(bool is_end_unproven) const {
     if (!source_.taken.table_whole) {
       return "a part of its address table is lost, so any value may be out of date";
     }
-    VARVE_ASSIGN(const bool hides, may_hide_newer_state(*source_.file, world_, journal));
-    return hides || journal.corrupt || journal.malformed > 0 ||
+    return is_end_unproven ||
                    (source_.load.generation == Generation::older && !source_.older_is_complete)
                ? "the file cannot show that it has the latest changes"
                : nullptr;
   }
 
   // Names the damaged parts of a typed file's value, and drops them if that was asked for.
-  Result<void> examine_value(const State& state, const Journal& journal, FindingSink& sink) {
-    VARVE_ASSIGN(const char* const unnamed, unnamed_loss(journal));
-    const bool cut = journal.went_on || (journal.transactions > 0 && !journal.tail_is_zero);
+  Result<void> examine_value(const State& state, const Journal& journal, const char* unnamed,
+                             bool cut, FindingSink& sink) {
     if (unnamed == nullptr && !cut && report_.verdict != Verdict::damaged && hole_bytes_ == 0) {
       return {};
     }
     CheckedPages pages(*source_.file, world_, journal.sums);
     pages.add_repairs(journal.repairs);
     const bool drops = request_.options.contains("drop-damaged");
-    const auto damage = find_value_damage(pages, world_, state, request_.max_memory_bytes);
+    auto damage = find_value_damage(pages, world_, state, request_.max_memory_bytes);
     if (!damage) {
       if (drops || damage.error().code != ErrorCode::limit) {
         return std::unexpected(damage.error());
@@ -289,7 +295,15 @@ class Salvage {
     report_.detail.set("damaged_values", std::move(values))
         .set("damaged_value_count", std::uint64_t{damage->values.size()})
         .set("dropped", drops);
-    return drops && store_ ? store_->commit(damage->repair) : Result<void>();
+    damage_ = *std::move(damage);
+    if (!store_ || !drops) {
+      return {};
+    }
+    VARVE_TRY(store_->commit(damage_->repair));
+    // Otherwise the loss of a header or of the journal's end would bring the damage back.
+    return world_.bad_pages.empty() && damage_->values.empty()
+               ? Result<void>()
+               : StoreCore::of(*store_).flush_to_both_slots();
   }
 
   static std::string describe(const DamagedValue& value) {
@@ -375,6 +389,7 @@ class Salvage {
   std::uint64_t waiting_bytes_ = 0;
   SalvagedJournal journal_;
   std::uint64_t hole_bytes_ = 0;
+  std::optional<ValueDamage> damage_;
   base::Bytes page_;
   std::optional<std::uint64_t> page_number_;  // of page_
 };

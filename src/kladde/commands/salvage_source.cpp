@@ -89,7 +89,8 @@ Result<bool> mend(SalvageSource& source) {
 }
 
 // Whether the older world is intact and its journal has every record that was committed since.
-Result<bool> leads_to(const SalvageSource& source, const LookedAtWorld& older, const World& newer) {
+// Sets `undone_records`.
+Result<bool> leads_to(SalvageSource& source, const LookedAtWorld& older, const World& newer) {
   FindingList findings;
   const Policy policy = Policy::report(findings);
   VARVE_ASSIGN(const Journal folded,
@@ -98,10 +99,14 @@ Result<bool> leads_to(const SalvageSource& source, const LookedAtWorld& older, c
   const auto count_of = [](const World& world) {
     return decode_record_count(world.slots.slot[world.slot], world.slots.bytes[world.slot]);
   };
+  const std::uint64_t then = count_of(older.world).records + folded.records;
+  const std::uint64_t now = count_of(newer).records + latest.records;
+  if (count_of(older.world).since_epoch == count_of(newer).since_epoch && then < now) {
+    source.undone_records = now - then;
+  }
   return all_holds(older) && findings.errors() == 0 && latest.transactions == 0 &&
          !latest.went_on && roots_of(older.world.header) == roots_of(newer.header) &&
-         count_of(older.world).since_epoch == count_of(newer).since_epoch &&
-         count_of(older.world).records + folded.records == count_of(newer).records;
+         count_of(older.world).since_epoch == count_of(newer).since_epoch && then == now;
 }
 
 class CorrectedFile final : public io::ForwardingFile {

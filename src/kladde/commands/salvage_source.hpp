@@ -48,7 +48,8 @@ struct SalvageSource {
   std::unique_ptr<io::File> corrected_file;
   const io::File* stored = nullptr;  // without the corrections
   LookedAtWorld taken;
-  bool older_is_complete = false;  // it was taken, and its journal leads to the newest state
+  bool older_is_complete = false;    // it was taken, and its journal leads to the newest state
+  std::uint64_t undone_records = 0;  // that it lacks otherwise; 0 if the headers do not say
   // The other header's world, unless the newer one was taken, as it stands, and all of it holds:
   // then nothing is missing. What only this world has goes to lost+found.
   std::optional<LookedAtWorld> other;

@@ -311,9 +311,10 @@ class DamageWalk {
       const std::size_t queued = waiting_.size();
       const std::string path = path_below(vector.path, std::to_string(index));
       const Health health = check(element, vector.encoding, path);
+      const bool ends = health == Health::unreadable && vector.encoding == Encoding::packed;
+      out_.entries += ends ? 0 : 1;
       if (!keep_if_intact(health, element, vector.encoding, from, queued)) {
-        const bool ends = health == Health::unreadable && vector.encoding == Encoding::packed;
-        name({path, ends ? DamagedValue::Part::rest : DamagedValue::Part::value});
+        name({path, ends ? DamagedValue::Part::rest : DamagedValue::Part::value, 1, !ends});
       }
     }
   }
@@ -344,8 +345,9 @@ class DamageWalk {
       const Health health =
           named ? check(fields[2].type, Encoding::slotted, path) : Health::unreadable;
       if (!keep_if_intact(health, slot, Encoding::slotted, from, queued) && named) {
-        name({path});
+        name({path, DamagedValue::Part::value, 1, true});
       }
+      ++out_.entries;
       nameless += named ? 0 : 1;
     }
     if (nameless > 0) {

@@ -25,10 +25,12 @@ struct DamagedValue {
   std::string path;  // a JSON Pointer into the value as it was
   Part part = Part::value;
   std::uint64_t count = 1;
+  bool is_entry = false;  // exactly one entry or element, as opposed to a field or several
 };
 
 struct ValueDamage {
   std::vector<DamagedValue> values;
+  std::uint64_t entries = 0;  // of all maps and vectors that were reached, damaged ones included
   Transaction repair;
   bool lost_types = false;
   bool examined = false;               // the types are intact and understood

@@ -7,6 +7,7 @@
 #include "engine/tally.hpp"
 #include "engine/verdict_sink.hpp"
 #include "kladde/commands/view.hpp"
+#include "kladde/read/lost_header.hpp"
 #include "kladde/read/owners.hpp"
 
 namespace varve::kladde {
@@ -108,6 +109,7 @@ Result<StatsReport> View::stats_once(FindingSink& sink) {
                               }
                               return true;
                             }));
+  VARVE_TRY(note_hidden_state(*file_, *world, journal, findings));
   const PageOwners owners(*world, journal);
   model::CategoryTally uses;
   model::Tally data_coverage;

@@ -278,7 +278,7 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   report.counts.bytes = world->bytes_checked + journal.stream_bytes;
   report.intact_records = journal.records;
   report.lost_records = journal.malformed + (journal.corrupt ? 1 : 0);
-  report.unknown_records = journal.went_on ? 1 : 0;
+  report.unknown_records = journal.went_on || told ? 1 : 0;
   report.verdict = findings.verdict();
   const std::uint64_t data_bytes = world->data_uses.size() * k_page_bytes;
   if (proven != nullptr) {

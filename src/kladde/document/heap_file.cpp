@@ -190,6 +190,7 @@ Result<std::uint64_t> Heap::replace_file(const Images& images, const std::vector
     VARVE_TRY(filler.commit());
     store->set_roots(roots);
     VARVE_TRY(store->compact());
+    VARVE_TRY(StoreCore::of(*store).flush_to_both_slots());
     VARVE_TRY(store->close());
     epoch = store->status().epoch;
     return {};
@@ -328,6 +329,14 @@ Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
   VARVE_ASSIGN(auto file, files.open_file(path, io::OpenMode::read));
   VARVE_ASSIGN(const Slots slots, read_slots(*file));
   if (slots.governing) {
+    if (const Slot& other = slots.slot[1 - *slots.governing];
+        slots.slot[*slots.governing].header.root_allocation == 0 && other.has_magic &&
+        !other.valid()) {
+      return fail(ErrorCode::damaged, word::other_slot,
+                  "the header that names the root value is corrupt; `varve salvage` shows what can "
+                  "be recovered",
+                  path);
+    }
     VARVE_TRY(check_root_type(slots.slot[*slots.governing].header.root_fingerprint, wanted, path));
   }
   file.reset();

@@ -82,11 +82,16 @@ class PageOrderCopier {
 
 Result<void> Heap::load_all(std::span<const PointerUse> uses, std::vector<PointerUse>& found) {
   const auto invalid = [&](Id id, const char* reason, const char* what) {
-    return fail(ErrorCode::damaged, reason,
-                "allocation " + std::to_string(id) + " " + what +
-                    "; `varve get --root` shows what can be read, and `varve salvage "
-                    "--drop-damaged` keeps it",
-                path_);
+    // A salvage finds the intact values by the root and the stored types.
+    const bool is_walkable =
+        store_->exists(root_) && !stored_schema().value_or(TypeTable()).empty();
+    return fail(
+        ErrorCode::damaged, reason,
+        "allocation " + std::to_string(id) + " " + what +
+            (is_walkable ? "; `varve get --root` shows what can be read, and `varve salvage "
+                           "--drop-damaged` keeps it"
+                         : "; the root or the types are lost too, so restore a backup"),
+        path_);
   };
   StoreCore& core = StoreCore::of(*store_);
   PageOrderCopier copier(core.checked, uses.size());

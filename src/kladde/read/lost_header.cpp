@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
 
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
@@ -10,70 +11,15 @@
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
 #include "kladde/codec/codec.hpp"
+#include "kladde/codec/record_count.hpp"
 #include "kladde/codec/roots.hpp"
+#include "model/lost_records.hpp"
 
 namespace varve::kladde {
 
 namespace {
 
 constexpr std::uint64_t k_most_transaction_bytes = std::uint64_t{1} << 30;
-
-// The header that does not hold, as far as it can be told.
-struct LostHeader {
-  explicit LostHeader(const World& world)
-      : slot(1 - world.slot),
-        as_it_stands(world.slots.slot[slot]),
-        bytes(world.slots.bytes[slot]),
-        mended(mend_slot(slot, bytes)) {}
-
-  std::uint64_t epoch() const {
-    return mended ? mended->slot.header.epoch : base::u64le(bytes.data() + k_slot_epoch_offset);
-  }
-  // The segment that it named. Its epoch is in every checksum: nothing older passes.
-  JournalWalker journal(PageReader& pages, const World& world) const {
-    const PageNumber first = mended ? mended->slot.header.journal_pointer
-                                    : base::u32le(bytes.data() + k_journal_pointer_offset);
-    return {pages, world.header.epoch + 2, first, k_most_transaction_bytes};
-  }
-
-  bool has_roots_of(const Header& header) const {
-    return roots_of(mended ? mended->slot.header : as_it_stands.header) == roots_of(header);
-  }
-
-  unsigned slot;
-  const Slot& as_it_stands;
-  const base::Bytes& bytes;
-  std::optional<MendedSlot> mended;
-};
-
-// The slot that does not govern, if something was written there that does not hold.
-std::optional<LostHeader> lost_header(const World& world) {
-  const unsigned other = 1 - world.slot;
-  const base::Bytes& bytes = world.slots.bytes[other];
-  if (world.slots.slot[other].valid() || bytes.size() < k_page_bytes ||
-      std::ranges::all_of(bytes, [](std::byte b) { return b == std::byte{0}; })) {
-    return std::nullopt;
-  }
-  return LostHeader(world);
-}
-
-// See may_hide_newer_state().
-Result<bool> hides(const LostHeader& lost, const io::File& file, const World& world,
-                   const Journal& journal) {
-  if (lost.mended && lost.epoch() < world.header.epoch) {
-    return false;
-  }
-  PageReader pages(file, world.page_count);
-  JournalWalker walker = lost.journal(pages, world);
-  VARVE_ASSIGN(const auto transaction, walker.next());
-  if (transaction) {
-    return true;
-  }
-  // The epoch is believed last: it may be what was hurt. A journal that lost its end, as closing a
-  // store cuts it off, and roots, which no journal holds, were there in the newer header alone.
-  return lost.epoch() + 1 != world.header.epoch &&
-         (journal.transactions == 0 || journal.went_on || !lost.has_roots_of(world.header));
-}
 
 // A flush writes its pages anew, so that they bear its epoch; the others of its world are those of
 // the world before.
@@ -95,6 +41,151 @@ Result<PageSet> flushed_pages(PageReader& pages, const World& world, const Journ
     }
   }
   return out;
+}
+
+// The header that does not hold, as far as it can be told.
+struct LostHeader {
+  explicit LostHeader(const World& world)
+      : slot(1 - world.slot),
+        as_it_stands(world.slots.slot[slot]),
+        bytes(world.slots.bytes[slot].size() < k_page_bytes ? base::Bytes(k_page_bytes)
+                                                            : world.slots.bytes[slot]),
+        mended(mend_slot(slot, bytes)) {}
+
+  std::uint64_t epoch() const {
+    return mended ? mended->slot.header.epoch : base::u64le(bytes.data() + k_slot_epoch_offset);
+  }
+  PageNumber journal_pointer() const {
+    return mended ? mended->slot.header.journal_pointer
+                  : base::u32le(bytes.data() + k_journal_pointer_offset);
+  }
+  bool has_roots_of(const Header& header) const {
+    return roots_of(mended ? mended->slot.header : as_it_stands.header) == roots_of(header);
+  }
+  // Zeroed, overwritten or cut off. A torn write leaves the magic of the old header or the new one.
+  bool is_wiped() const { return !mended && (!as_it_stands.has_magic || is_blank()); }
+  bool is_blank() const {
+    return std::ranges::all_of(bytes, [](std::byte b) { return b == std::byte{0}; });
+  }
+
+  unsigned slot;
+  const Slot& as_it_stands;
+  base::Bytes bytes;
+  std::optional<MendedSlot> mended;
+};
+
+// Whether Varve's writer wrote the governing header. It never leaves the other slot blank then.
+bool is_counted(const Slots& slots, unsigned slot) {
+  return decode_record_count(slots.slot[slot], slots.bytes[slot]).since_epoch !=
+         slots.slot[slot].header.epoch;
+}
+
+JournalWalker journal_after_next(PageReader& pages, const World& world, PageNumber first) {
+  return {pages, world.header.epoch + 2, first, k_most_transaction_bytes};
+}
+
+// The first page of the segment that the lost header named, or 0 if it has no transaction. Its
+// epoch is in every checksum, so nothing older passes, and a wiped pointer can be searched for.
+Result<PageNumber> find_lost_journal(const LostHeader& lost, PageReader& pages, const World& world,
+                                     const Journal& journal) {
+  if (!lost.is_wiped()) {
+    JournalWalker walker = journal_after_next(pages, world, lost.journal_pointer());
+    VARVE_ASSIGN(const auto transaction, walker.next());
+    return transaction ? lost.journal_pointer() : 0;
+  }
+  const std::set<PageNumber> in_journal(journal.pages.begin(), journal.pages.end());
+  for (std::uint64_t number = k_first_free_page; number < world.page_count; ++number) {
+    VARVE_ASSIGN(number, next_data_page(pages.file(), number));
+    const auto page = static_cast<PageNumber>(number);
+    if (number < world.page_count && !world.uses(page) &&
+        (journal.transactions == 0 || !in_journal.contains(page))) {
+      JournalWalker walker = journal_after_next(pages, world, page);
+      VARVE_ASSIGN(const auto transaction, walker.next());
+      if (transaction || walker.went_on()) {
+        return page;
+      }
+    }
+  }
+  return 0;
+}
+
+// Whether the count in the lost header has survived, and exceeds what the file still shows. No
+// crash explains that, because a flush syncs the journal before it writes the header.
+Result<bool> counts_more_records(const LostHeader& lost, PageReader& pages, const World& world) {
+  RecordCount shown =
+      decode_record_count(world.slots.slot[world.slot], world.slots.bytes[world.slot]);
+  const RecordCount folded = lost.mended ? decode_record_count(lost.mended->slot, lost.mended->page)
+                                         : decode_record_count(lost.as_it_stands, lost.bytes);
+  if (lost.epoch() != world.header.epoch + 1 || folded.since_epoch != shown.since_epoch) {
+    return false;
+  }
+  JournalWalker walker(pages, world.header.epoch + 1, world.header.journal_pointer,
+                       k_most_transaction_bytes);
+  while (shown.records < folded.records) {
+    VARVE_ASSIGN(const auto transaction, walker.next());
+    if (!transaction) {
+      return true;
+    }
+    shown.records += count_records(transaction->records);
+  }
+  return false;
+}
+
+struct Hiding {
+  enum Kind : std::uint8_t {
+    nothing,
+    perhaps,
+    by_count,   // see counts_more_records()
+    certainly,  // no crash explains the slot, and the file has what only a later state can leave
+  };
+  Kind kind = nothing;
+  PageNumber journal = 0;  // see find_lost_journal()
+};
+
+// See may_hide_newer_state().
+Result<Hiding> find_hiding(const io::File& file, const World& world, const Journal& journal) {
+  if (world.slots.slot[1 - world.slot].valid()) {
+    return Hiding{};
+  }
+  const LostHeader lost(world);
+  if (lost.mended && lost.epoch() < world.header.epoch) {
+    return Hiding{};
+  }
+  // A new file has no second header yet, and one that the engine consolidated has none any more.
+  const bool is_first = world.header.epoch == 0;
+  if (lost.is_blank() && !is_first) {
+    VARVE_ASSIGN(const bool consolidated,
+                 is_consolidated(file, world.slots, world.header, world.page_count));
+    if (consolidated) {
+      return Hiding{};
+    }
+  }
+  PageReader pages(file, world.page_count);
+  VARVE_ASSIGN(const PageNumber behind, find_lost_journal(lost, pages, world, journal));
+  VARVE_ASSIGN(const bool counts_more, counts_more_records(lost, pages, world));
+  if (counts_more) {
+    return Hiding{Hiding::by_count, behind};
+  }
+  const bool is_fold_gone = journal.transactions == 0 || journal.went_on;
+  if (lost.is_wiped() && !is_first) {
+    VARVE_ASSIGN(const PageSet flushed, flushed_pages(pages, world, journal));
+    if (behind != 0 || (is_fold_gone && !flushed.empty())) {
+      return Hiding{Hiding::certainly, behind};
+    }
+    if (lost.is_blank()) {
+      return Hiding{is_fold_gone || !flushed.empty() ? Hiding::perhaps : Hiding::nothing};
+    }
+  }
+  // The epoch is believed last: it may be what was hurt. A journal that lost its end, as closing a
+  // store cuts it off, and roots, which no journal holds, were there in the newer header alone.
+  bool perhaps =
+      lost.epoch() + 1 != world.header.epoch && (is_fold_gone || !lost.has_roots_of(world.header));
+  if (lost.is_blank()) {
+    VARVE_ASSIGN(const PageSet flushed,
+                 is_fold_gone ? flushed_pages(pages, world, journal) : PageSet());
+    perhaps = !flushed.empty();
+  }
+  return Hiding{behind != 0 || perhaps ? Hiding::perhaps : Hiding::nothing, behind};
 }
 
 Result<void> copy_page(PageReader& pages, std::uint64_t page, io::File& to) {
@@ -135,7 +226,7 @@ std::uint64_t count_records(base::ByteSpan transaction) {
 
 Result<bool> is_consolidated(const io::File& file, const Slots& slots, const Header& header,
                              std::uint64_t page_count) {
-  if (header.journal_pointer < page_count ||
+  if (header.journal_pointer < page_count || !slots.slot[0].valid() || is_counted(slots, 0) ||
       std::ranges::any_of(slots.bytes[1], [](std::byte b) { return b != std::byte{0}; })) {
     return false;
   }
@@ -151,14 +242,14 @@ Result<bool> is_consolidated(const io::File& file, const Slots& slots, const Hea
 
 Result<bool> may_hide_newer_state(const io::File& file, const World& world,
                                   const Journal& journal) {
-  const auto lost = lost_header(world);
-  return lost ? hides(*lost, file, world, journal) : Result<bool>(false);
+  VARVE_ASSIGN(const Hiding hiding, find_hiding(file, world, journal));
+  return hiding.kind != Hiding::nothing;
 }
 
 Result<bool> note_hidden_state(const io::File& file, const World& world, const Journal& journal,
                                FindingSink& findings) {
-  VARVE_ASSIGN(const bool hides, may_hide_newer_state(file, world, journal));
-  if (!hides) {
+  VARVE_ASSIGN(const Hiding hiding, find_hiding(file, world, journal));
+  if (hiding.kind == Hiding::nothing) {
     return false;
   }
   const unsigned other = 1 - world.slot;
@@ -172,24 +263,33 @@ Result<bool> note_hidden_state(const io::File& file, const World& world, const J
                     to_text(world.slots.slot[other].status) +
                     ") and may have been the newer header; an older state may be shown, and `varve "
                     "salvage` may recover the newer one";
+  if (hiding.kind != Hiding::perhaps) {
+    finding.kind = model::k_lost_records_kind;
+  }
+  if (hiding.kind == Hiding::certainly) {
+    finding.severity = Severity::error;
+    finding.verdict = Verdict::damaged;
+    finding.length = k_page_bytes;
+    finding.message = "the newer header, in slot " + std::to_string(other) +
+                      ", is lost, so the file shows an older state without the latest changes; "
+                      "`varve salvage` shows what can be recovered";
+  }
   findings.add(std::move(finding));
   return true;
 }
 
 Result<std::optional<HiddenState>> find_hidden_state(const io::File& file, const World& world,
                                                      const Journal& journal) {
-  auto lost = lost_header(world);
-  if (!lost) {
-    return std::nullopt;
-  }
-  VARVE_ASSIGN(const bool hidden, hides(*lost, file, world, journal));
-  if (!hidden) {
+  VARVE_ASSIGN(const Hiding hiding, find_hiding(file, world, journal));
+  if (hiding.kind == Hiding::nothing) {
     return std::nullopt;
   }
   PageReader pages(file, world.page_count);
   HiddenState out;
   VARVE_ASSIGN(out.flushed, flushed_pages(pages, world, journal));
-  JournalWalker walker = lost->journal(pages, world);
+  LostHeader lost(world);
+  JournalWalker walker =
+      journal_after_next(pages, world, lost.is_wiped() ? hiding.journal : lost.journal_pointer());
   for (;;) {
     VARVE_ASSIGN(const auto transaction, walker.next());
     if (!transaction) {
@@ -203,7 +303,7 @@ Result<std::optional<HiddenState>> find_hidden_state(const io::File& file, const
       out.journal.insert(page);
     }
   }
-  out.mended = std::move(lost->mended);
+  out.mended = std::move(lost.mended);
   return out;
 }
 
@@ -214,7 +314,10 @@ Result<std::string> save_hidden_state(io::FileSystem& files, const std::string& 
   const base::Bytes& slot = world.slots.bytes[other];
   const io::SplitPath split = io::split_path(path);
   std::array<std::byte, 8> digest;
-  base::store_le(digest.data(), base::xxh3_64(slot));
+  // All zeroed headers look alike, so the governing one has to distinguish them.
+  const bool has_magic = world.slots.slot[other].has_magic;
+  base::store_le(digest.data(),
+                 base::xxh3_64(slot) ^ (has_magic ? 0 : world.slots.slot[world.slot].stored_crc));
   const std::string suffix = ".lost-header-" + base::to_hex(digest);
   VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
   if (directory->identity_of(split.name + suffix)) {

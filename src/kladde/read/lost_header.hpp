@@ -15,10 +15,12 @@ namespace varve::kladde {
 // Whether the world may be older than what was flushed last: the other slot is invalid and was the
 // newer one, as far as its bytes tell, and either the journal that its flush folded is not there,
 // or not to its end, or the header names other roots, or there is a journal behind it. After a
-// crash that tears a header the folded journal is there, unless the flush had none to fold.
+// crash that tears a header the folded journal is there, unless the flush had none to fold. A slot
+// of zeros tells nothing, so the file is searched for the pages and the journal of a later epoch.
 Result<bool> may_hide_newer_state(const io::File& file, const World& world, const Journal& journal);
 
-// Warns of it, if so. True if it did.
+// Reports it, if so: as damage if the slot is wiped and the loss certain, otherwise as a warning.
+// True if it did.
 Result<bool> note_hidden_state(const io::File& file, const World& world, const Journal& journal,
                                FindingSink& findings);
 

@@ -49,6 +49,7 @@ void Flush::commit() {
   store_.recovered_journal.clear();
   store_.first_flush = false;
   store_.must_flush = false;
+  store_.recovering = false;
 }
 
 void Flush::replace(Id id, FragmentList& fragments, std::uint64_t from, std::uint64_t to,

@@ -149,7 +149,7 @@ void StoreCore::load(const World& world) {
 }
 
 Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
-                                const LoadRequest& request) {
+                                const LoadRequest& request, bool defer_fold) {
   load(world);
   // An id that a recovered journal names is not handed out as fresh in this run.
   const auto see = [&](const Record& record) {
@@ -193,9 +193,8 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
   recovered_journal = found.pages;
   if (found.transactions > 0) {
     recovering = true;
-    VARVE_TRY(flush());
-    recovering = false;
-    return {};
+    must_flush = must_flush || defer_fold;
+    return defer_fold ? Result<void>() : flush();
   }
   if (found.went_on) {
     // Its first transaction was never finished: what is left of it would look torn for ever.
@@ -385,6 +384,11 @@ Result<void> StoreCore::flush_and_trim() {
   return {};
 }
 
+Result<void> StoreCore::flush_to_both_slots() {
+  VARVE_TRY(flush_and_trim());
+  return flush();
+}
+
 Result<void> Store::flush() {
   return core_->change([this] { return core_->flush_and_trim(); });
 }
@@ -412,6 +416,11 @@ Result<void> Store::close() {
     return {};
   }
   auto closed = core_->change([this]() -> Result<void> {
+    // A journal that opening could not fold is durable as it is.
+    if (core_->recovering && core_->roots == roots_of(core_->header)) {
+      core_->closed = true;
+      return {};
+    }
     VARVE_TRY(core_->flush_and_trim());
     VARVE_TRY(core_->sync());
     core_->closed = true;

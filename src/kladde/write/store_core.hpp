@@ -65,6 +65,7 @@ struct StoreCore {
     std::size_t cache_pages;
     bool stay_pinned;           // a snapshot keeps its pages from being reused until unpin()
     bool short_pauses = false;  // at the price of more flushes
+    bool defer_fold = false;    // of a recovered journal, until the first change
   };
   static Result<std::unique_ptr<Store>> open(io::FileSystem& files, const std::string& path,
                                              const StoreOptions& options, const Use& use);
@@ -101,7 +102,7 @@ struct StoreCore {
   Roots roots;         // what the next header will name
   PageSet unused_ids;  // that may be handed out
   bool first_flush = true;
-  bool recovering = false;  // the flush at hand folds a recovered journal
+  bool recovering = false;  // the next flush folds a recovered journal
   bool must_flush = false;  // before the first append (section 3.1)
   bool poisoned = false;
   bool closed = false;
@@ -122,7 +123,8 @@ struct StoreCore {
   // Brings the file to both of its header slots.
   Result<void> make_slots(World& world);
   void load(const World& world);
-  Result<void> recover(io::FileSystem& files, const World& world, const LoadRequest& request);
+  Result<void> recover(io::FileSystem& files, const World& world, const LoadRequest& request,
+                       bool defer_fold);
   Result<StoreStatus> load_read_only();
 
   Result<void> check_alive() const;
@@ -149,6 +151,8 @@ struct StoreCore {
   Result<void> commit(const TransactionBody& body);
   Result<void> flush();
   Result<void> flush_and_trim();
+  // Flushes twice, so that a new file has its state in both headers and can lose either.
+  Result<void> flush_to_both_slots();
   Result<void> compact();
   void begin_compaction();
   // Pauses after about so much work (consolidation.hpp). An error ends the compaction.

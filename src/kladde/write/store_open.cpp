@@ -7,6 +7,7 @@
 // Without that signal, a snapshot counts only if no flush intervened.
 #include <algorithm>
 
+#include "io/disk_reserve.hpp"
 #include "io/watched_file.hpp"
 #include "kladde/read/epoch_pin.hpp"
 #include "kladde/write/store_core.hpp"
@@ -34,7 +35,7 @@ Result<void> load_snapshot(StoreCore& core) {
   return changed_while_read(*core.file, 0);
 }
 
-Result<void> load_for_writing(io::FileSystem& files, StoreCore& core) {
+Result<void> load_for_writing(io::FileSystem& files, StoreCore& core, bool defer_fold) {
   core.signals.hold(k_writer_signal);
   core.space.watch_readers([&signals = core.signals](std::uint64_t epoch) {
     return signals.held_elsewhere(k_first_pin_signal, k_first_pin_signal + epoch);
@@ -49,7 +50,7 @@ Result<void> load_for_writing(io::FileSystem& files, StoreCore& core) {
   core.committed = std::move(world->allocations);
   world->allocations.clear();
   world->tree.statements = LargeVector<Statement>();  // resolved: nothing reads them any more
-  return core.recover(files, *world, request);
+  return core.recover(files, *world, request, defer_fold);
 }
 
 }  // namespace
@@ -74,7 +75,14 @@ Result<std::unique_ptr<Store>> StoreCore::open(io::FileSystem& files, const std:
   auto core = std::make_unique<StoreCore>(std::move(file), path, checked, use.cache_pages);
   core->signals = signals;
   core->short_pauses = use.short_pauses;
-  VARVE_TRY(options.read_only ? load_snapshot(*core) : load_for_writing(files, *core));
+  const auto loaded =
+      options.read_only ? load_snapshot(*core) : load_for_writing(files, *core, use.defer_fold);
+  if (!loaded && io::is_out_of_space(loaded.error()) && core->recovering) {
+    // The fold needs space, but reading does not. The failure may have poisoned the handle.
+    core.reset();
+    return open(files, path, options, {use.cache_pages, use.stay_pinned, use.short_pauses, true});
+  }
+  VARVE_TRY(loaded);
   if (!use.stay_pinned) {
     core->unpin();
   }

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "kladde/commands/salvage_consequences.hpp"
+
+#include "model/consequences.hpp"
+
+namespace varve::kladde {
+
+namespace {
+
+using model::Bound;
+using model::count_of;
+using model::Harm;
+
+std::string entries_text(std::uint64_t count) { return count_of(count, "entry", "entries"); }
+
+// The entries that the world which was not taken shows, damaged ones included; 0 if it shows none.
+Result<std::uint64_t> entries_of_other(const SalvageSource& source) {
+  if (!source.other) {
+    return 0;
+  }
+  const World& world = source.other->world;
+  LoadRequest load = source.load;
+  load.sum_journal_pages = true;
+  State state(world.allocations, pieces_within(load.max_memory_bytes));
+  FindingList ignored(0);
+  VARVE_ASSIGN(const Journal journal,
+               replay_journal(*source.file, world, load, Policy::report(ignored), state));
+  CheckedPages pages(*source.file, world, journal.sums);
+  pages.add_repairs(journal.repairs);
+  const auto damage = find_value_damage(pages, world, state, load.max_memory_bytes);
+  return damage ? damage->entries : 0;
+}
+
+Result<void> state_lost_entries(const SalvageSource& source, const ValueDamage& damage, bool drops,
+                                Json& detail) {
+  Json::Array named;
+  Json::Array reset;
+  std::uint64_t nameless = 0;
+  for (const DamagedValue& value : damage.values) {
+    if (value.part == DamagedValue::Part::unknown_keys) {
+      nameless += value.count;
+    } else {
+      (value.is_entry ? named : reset).emplace_back(value.path);
+    }
+  }
+  const std::uint64_t kept = damage.entries - named.size() - nameless;
+  const bool is_uncounted =
+      !damage.examined || !reset.empty() || !source.taken.table_whole ||
+      (source.load.generation == Generation::older && !source.older_is_complete);
+  VARVE_ASSIGN(const std::uint64_t other, is_uncounted ? entries_of_other(source) : 0);
+  const auto add = [&](const char* code, Harm harm, Bound bound, std::uint64_t count,
+                       std::string message, Json::Array items = {}) {
+    if (count != 0) {
+      model::add_consequence(detail,
+                             {code, harm, bound, count, std::move(message), std::move(items)});
+    }
+  };
+  if (damage.needs_backup != nullptr) {
+    add("document_unusable", Harm::wrong, Bound::at_least, 1,
+        std::string("the copy may not open, because ") + damage.needs_backup +
+            "; restore a backup if no other way helps");
+  } else if (!drops) {
+    add("damaged_values_kept", Harm::wrong, Bound::exact, damage.values.size(),
+        "the copy keeps the damage in " + count_of(damage.values.size(), "place") +
+            ", so it has wrong values or does not open");
+  }
+  add("entries_lost", Harm::lost, Bound::exact, named.size(),
+      "the document loses " + entries_text(named.size()), named);
+  add("unnamed_entries_lost", Harm::lost, Bound::at_most, nameless,
+      "the document loses up to " + entries_text(nameless) + " whose keys are lost too");
+  add("fields_lost", Harm::lost, Bound::at_least, reset.size(),
+      "the document loses the contents of " + count_of(reset.size(), "field") +
+          ", with an unknown number of entries",
+      reset);
+  const std::uint64_t more = other - std::min(other, damage.entries);
+  add("entries_of_other_state", Harm::lost, Bound::at_most, more,
+      "the document lacks " + entries_text(more) + " that the file's other state shows");
+  if (damage.examined) {
+    model::add_consequence(detail, {"entries_kept", Harm::none, Bound::exact, kept,
+                                    "the document keeps " + entries_text(kept)});
+  }
+  return {};
+}
+
+void offer_other_ways(const SalvageSource& source, const SalvageRequest& request, bool typed,
+                      Json& detail) {
+  model::WayOptions added;
+  if (typed && !request.options.contains("drop-damaged")) {
+    added.emplace("drop-damaged", "1");
+    model::offer_way(detail, added);
+  }
+  // Without types, only the pages show whether the other world is worth a look.
+  const auto may_be_better = [&](const LookedAtWorld& other) {
+    return typed || (other.table_whole &&
+                     other.world.bad_pages.count() < source.taken.world.bad_pages.count());
+  };
+  if (source.other && may_be_better(*source.other) && !request.options.contains("world")) {
+    added.emplace("world", source.load.generation == Generation::older ? "newer" : "older");
+    model::offer_way(detail, added);
+  }
+}
+
+}  // namespace
+
+Result<void> state_consequences(const SalvageSource& source, const SalvageRequest& request,
+                                const SalvageFindings& found, Json& detail) {
+  const auto add_unknown = [&](const char* code, const char* message) {
+    model::add_consequence(detail, {code, Harm::lost, Bound::at_least, 0, message});
+  };
+  if (found.damage != nullptr) {
+    VARVE_TRY(state_lost_entries(source, *found.damage, request.options.contains("drop-damaged"),
+                                 detail));
+  } else if (const std::uint64_t count = found.zeroed_allocations; count != 0) {
+    model::add_consequence(detail, {"allocations_zeroed", Harm::lost, Bound::exact, count,
+                                    "the copy has zeros in " + count_of(count, "allocation")});
+  }
+  if (!source.taken.table_whole) {
+    add_unknown("values_outdated",
+                "a part of the address table is lost, so any value may be missing or out of date");
+  }
+  if (source.load.generation == Generation::older && !source.older_is_complete) {
+    if (const std::uint64_t count = source.undone_records; count != 0) {
+      model::add_consequence(
+          detail, {"changes_undone", Harm::lost, Bound::at_most, count,
+                   "the older state lacks the latest changes, up to " + count_of(count, "write")});
+    } else {
+      add_unknown("changes_undone", "the older state may lack the latest changes");
+    }
+  } else if (found.may_lack_latest) {
+    add_unknown("changes_undone", "an unknown number of the latest changes may be lost");
+  }
+  if (!model::consequences_in(detail).empty()) {
+    offer_other_ways(source, request, found.damage != nullptr, detail);
+  }
+  return {};
+}
+
+}  // namespace varve::kladde

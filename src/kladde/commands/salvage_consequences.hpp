@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What a salvage means for a document or a store of allocations, and the other ways to salvage it.
+//
+// Everything that goes counts as lost, whether an entry is dropped or a change is undone, so that
+// the ways can be compared by size. Only a copy that keeps damaged values is worse than any loss.
+#pragma once
+
+#include "kladde/commands/salvage_source.hpp"
+#include "kladde/commands/salvage_value.hpp"
+
+namespace varve::kladde {
+
+struct SalvageFindings {
+  std::uint64_t zeroed_allocations = 0;
+  bool may_lack_latest = false;         // a header or the journal's end is lost
+  const ValueDamage* damage = nullptr;  // of a typed file whose value was examined
+};
+
+Result<void> state_consequences(const SalvageSource& source, const SalvageRequest& request,
+                                const SalvageFindings& found, Json& detail);
+
+}  // namespace varve::kladde

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Marks the findings that stand for lost records, although their verdict is torn or clean.
+#pragma once
+
+#include "varve/finding.hpp"
+
+namespace varve::model {
+
+inline constexpr const char* k_lost_records_kind = "lost-records";
+
+// Whether records are missing, or probably missing, that no crash explains.
+inline bool shows_lost_records(const Finding& finding) {
+  return finding.kind == k_lost_records_kind;
+}
+
+}  // namespace varve::model

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A document after a lost header, a lost page or a full disk, and what its repair says beforehand.
+#include "io/disk_reserve.hpp"
+#include "model/lost_records.hpp"
+#include "store/salvage.hpp"
+#include "tests/kladde/salvaging.hpp"
+#include "varve/kladde_document.hpp"
+
+namespace varve::kladde::test {
+namespace {
+
+using Stock = Document<std::map<std::string, std::string>>;
+
+class DocumentRepair : public ::testing::Test {
+ protected:
+  static std::string value_of(int number) { return std::string(100, 'v') + std::to_string(number); }
+  Stock add(int from, int to) {
+    Stock stock = must(Stock::open_or_create(files, "/d"));
+    for (int number = from; number < to; ++number) {
+      must(stock.root().put(std::to_string(number), value_of(number)));
+    }
+    return stock;
+  }
+  // The journal that the last flush folded is gone, so the older world has 300 entries only.
+  void add_in_two_runs() {
+    must(add(0, 300).close());
+    Stock stock = add(300, 350);
+    const PageNumber journal = world().header.journal_pointer;
+    must(stock.close());
+    zero(journal * k_page_bytes);  // as when it is reused or cut off
+  }
+  std::size_t entries(const std::string& path) {
+    return must(must(Stock::open(files, path, {.read_only = true})).root().size());
+  }
+  World world() { return must(open_strictly(files, "/d")).world; }
+  void zero(std::uint64_t offset, std::size_t bytes = k_page_bytes) {
+    must(files.rot("/d", offset, base::Bytes(bytes)));
+  }
+  // The page of the governing world that has this value.
+  std::uint64_t page_with(int number) {
+    const base::Bytes bytes = must(files.get("/d"));
+    for (const DataUse& use : world().data_uses) {
+      if (base::as_text(bytes)
+              .substr(use.page * k_page_bytes, k_page_bytes)
+              .contains(value_of(number))) {
+        return use.page * k_page_bytes;
+      }
+    }
+    throw std::logic_error("no page has the value");
+  }
+  VerifyReport verify() {
+    findings = FindingList();
+    return must(must(kladde().open(files, "/d", {}))->verify({}, findings));
+  }
+  store::Salvaged salvage(const model::WayOptions& options = {}, const std::string& target = {}) {
+    SalvageRequest request;
+    request.options = options;
+    request.target = target;
+    return must(store::salvage(kladde(), files, "/d", request, false, findings));
+  }
+  static std::map<std::string, std::uint64_t> counts(const std::vector<model::Consequence>& all) {
+    std::map<std::string, std::uint64_t> out;
+    for (const model::Consequence& one : all) {
+      out[one.code] = one.count;
+    }
+    return out;
+  }
+  static model::Way best_of(const store::Salvaged& plan) {
+    const auto best = std::ranges::find_if(plan.ways, &model::Way::recommended);
+    return best != plan.ways.end() ? *best : throw std::logic_error("no way is recommended");
+  }
+
+  io::SimulatedFileSystem files;
+  FindingList findings;
+};
+
+TEST_F(DocumentRepair, ALostNewerHeaderIsToldAndItsPagesAreSaved) {
+  add_in_two_runs();
+  const base::Bytes intact = must(files.get("/d"));
+  const std::uint64_t slot = world().slot * k_page_bytes;
+  // All of it, its first sector, and a part that only the count at its end gives away.
+  for (const auto& [offset, bytes] : {std::pair(0, 4096), {0, 512}, {60, 40}}) {
+    SCOPED_TRACE(bytes);
+    must(files.put("/d", intact));
+    zero(slot + offset, bytes);
+    ASSERT_LT(entries("/d"), 350U);
+    EXPECT_EQ(verify().verdict, offset == 0 ? Verdict::damaged : Verdict::clean);
+    EXPECT_EQ(verify().unknown_records, 1U);
+    EXPECT_TRUE(std::ranges::any_of(findings.findings(), model::shows_lost_records));
+    const SalvageReport report = salvage().report;
+    EXPECT_TRUE(report.absent_unknown);
+    EXPECT_GT(report.set_aside.bytes, 5000U);
+    EXPECT_TRUE(counts(model::consequences_in(report.detail)).contains("changes_undone"));
+    const std::string saved = must(must(Stock::open(files, "/d")).status()).lost_header;
+    EXPECT_TRUE(base::as_text(must(files.get(saved))).contains(value_of(349)));
+  }
+}
+
+TEST_F(DocumentRepair, TheJournalOfAZeroedHeaderIsFound) {
+  for (const int flushes : {0, 1}) {
+    std::ignore = files.erase("/d");
+    if (flushes != 0) {
+      must(add(0, 1).close());
+    }
+    must(add(1, 40).sync());
+    zero(world().slot * k_page_bytes);
+    // A crash can lose the very first header of a file, and keep what was appended after it.
+    EXPECT_EQ(verify().verdict, flushes == 0 ? Verdict::clean : Verdict::damaged);
+    EXPECT_EQ(verify().unknown_records, 1U);
+    EXPECT_GE(salvage().report.set_aside.records, 39U);
+  }
+}
+
+TEST_F(DocumentRepair, AZeroedOlderHeaderIsNoDamage) {
+  must(add(0, 300).close());
+  must(add(300, 301).sync());
+  zero((1 - world().slot) * k_page_bytes);
+  EXPECT_EQ(verify().verdict, Verdict::clean);
+  EXPECT_EQ(verify().unknown_records, 0U);
+  EXPECT_EQ(must(add(0, 0).status()).lost_header, "");
+}
+
+TEST_F(DocumentRepair, EachZeroedHeaderGetsAFileOfItsOwn) {
+  std::set<std::string> saved;
+  for (int round = 0; round < 2; ++round) {
+    must(add(0, 1).close());
+    must(add(1, 300).close());
+    zero(world().slot * k_page_bytes);
+    saved.insert(must(add(0, 0).status()).lost_header);
+  }
+  EXPECT_EQ(saved.size(), 2U);
+}
+
+TEST_F(DocumentRepair, TheWayThatKeepsMostIsRecommendedAndKeepsWhatItSaid) {
+  add_in_two_runs();
+  zero(page_with(150));
+  const store::Salvaged plan = salvage();
+  ASSERT_EQ(plan.ways.size(), 3U);
+  EXPECT_TRUE(counts(plan.ways[0].consequences).contains("damaged_values_kept"));
+  EXPECT_EQ(plan.ways[2].added.at("world"), "older");
+  EXPECT_EQ(counts(plan.ways[2].consequences).at("entries_of_other_state"),
+            350 - counts(plan.ways[2].consequences)["entries_kept"] -
+                counts(plan.ways[2].consequences)["entries_lost"]);
+  const model::Way best = best_of(plan);
+  EXPECT_EQ(best.added, (model::WayOptions{{"drop-damaged", "1"}}));
+  const SalvageReport done = salvage(best.added, "/new").report;
+  EXPECT_EQ(counts(best.consequences).at("entries_kept"), entries("/new"));
+  EXPECT_EQ(counts(best.consequences).at("entries_lost"), 350 - entries("/new"));
+  EXPECT_THAT(Json(model::consequences_in(done.detail).front().items).text(),
+              ::testing::HasSubstr(R"("/150")"));
+}
+
+TEST_F(DocumentRepair, NeitherHeaderOfARepairedOrPurgedFileIsNeeded) {
+  add_in_two_runs();
+  zero(page_with(150));
+  salvage({{"drop-damaged", "1"}}, "/new");
+  const std::size_t kept = entries("/new");
+  for (const bool purged : {false, true}) {
+    if (purged) {
+      must(must(Stock::open(files, "/new")).purge());
+    }
+    for (const unsigned slot : {0, 1}) {
+      must(files.put("/d", must(files.get("/new"))));
+      zero(slot * k_page_bytes);
+      EXPECT_EQ(entries("/d"), kept);
+    }
+  }
+}
+
+TEST_F(DocumentRepair, ASalvageIsNotAdvisedWhereItCannotHelp) {
+  must(add(0, 3).close());
+  {
+    const auto store = must(Store::open(files, "/d"));
+    Transaction transaction;
+    transaction.free(store->roots().root_allocation);
+    must(store->commit(transaction));
+  }
+  EXPECT_THAT(Stock::open(files, "/d").error().message, ::testing::EndsWith("restore a backup"));
+  EXPECT_TRUE(
+      counts(model::consequences_in(salvage().report.detail)).contains("document_unusable"));
+}
+
+TEST_F(DocumentRepair, ItOpensOnTheDiskThatItFilledAndContinuesOnceThereIsSpace) {
+  for (const io::Mount mount : {io::Mount::local, io::Mount::nfs}) {
+    io::SimulatedFileSystem disk({.mount = mount});
+    disk.limit_space(200'000);
+    int count = 0;
+    {
+      Stock stock = must(Stock::create(disk, "/d"));
+      while (stock.root().put(std::to_string(count), value_of(count))) {
+        ++count;
+      }
+    }
+    must(must(Stock::open(disk, "/d")).close());
+    EXPECT_TRUE(io::is_out_of_space(kladde().recover(disk, "/d", {}).error()));
+    Stock stock = must(Stock::open(disk, "/d"));
+    EXPECT_EQ(must(stock.root().size()), static_cast<std::size_t>(count));
+    EXPECT_TRUE(io::is_out_of_space(stock.root().put("one", "more").error()));
+    disk.limit_space(std::nullopt);
+    if (mount == io::Mount::local) {  // elsewhere a write has failed, which needs a new handle
+      must(stock.root().put("one", "more"));
+      must(stock.close());
+      EXPECT_EQ(must(must(Stock::open(disk, "/d")).root().size()), count + 1U);
+    }
+  }
+}
+
+}  // namespace
+}  // namespace varve::kladde::test

@@ -55,6 +55,7 @@ struct Shared {
   std::optional<std::uint64_t> last_seq = {};  // of the rows kept so far
   std::optional<Envelope> highest_aside = {};  // of the rows set aside: the highest number
   std::uint64_t emptied_blocks = 0;
+  bool is_last_member = true;
 };
 
 class MemberSalvage {
@@ -103,10 +104,12 @@ class MemberSalvage {
       return {};
     }
     // Only the header of a sealed segment can tell the next writer of numbers without rows. A file
-    // by itself stays active: sealed, nothing could be appended to it.
+    // by itself stays active: sealed, nothing could be appended to it. Servers and compactions
+    // ignore an active segment that is not the last.
     const std::vector<Envelope> taken = taken_bounds();
-    return sealed_ || (shared_.is_archive && !taken.empty()) ? out_->seal(taken)
-                                                             : out_->leave_active();
+    return sealed_ || !shared_.is_last_member || (shared_.is_archive && !taken.empty())
+               ? out_->seal(taken)
+               : out_->leave_active();
   }
 
  private:
@@ -305,10 +308,10 @@ class MemberSalvage {
         return {};
       }
       // Where not even the header's offsets hold, who knows what these bytes were.
-      const bool footer = segment_.trusted() || segment_.head.layout_holds;
-      shared_.report.unknown_records += footer ? 0 : 1;
-      return footer ? rebuild(end, size - end, "footer", segment_.trusted() ? "" : hurt_)
-                    : lose(end, size - end, "bytes", hurt_, 0);
+      if (segment_.trusted() || segment_.head.layout_holds) {
+        return rebuild(end, size - end, "footer", segment_.trusted() ? "" : hurt_);
+      }
+      return lose_rest(end, hurt_);
     }
     if (at_ == size) {
       return {};
@@ -329,7 +332,17 @@ class MemberSalvage {
       case TailState::unreadable:
         break;
     }
-    return lose(at_, size - at_, "bytes", k_corrupt_segment, 0);
+    return lose_rest(at_, k_corrupt_segment);
+  }
+
+  // Without the header, only the index of the frames shows that the rest of the file had no rows.
+  Result<void> lose_rest(std::uint64_t offset, std::string reason) {
+    FrameProver prover(file_, shared_.request.max_memory_bytes);
+    VARVE_ASSIGN(const bool is_footer,
+                 matches_footer(file_, walk_.frames, offset, file_.size(), prover));
+    shared_.report.unknown_records += is_footer ? 0 : 1;
+    return lose(offset, file_.size() - offset, is_footer ? "footer" : "bytes", std::move(reason),
+                0);
   }
 
   SalvageRange range_of(const FrameRef& frame, const IndexEntry& rows, const char* unit) const {
@@ -436,7 +449,7 @@ Result<void> count_emptied_segment(Archive& archive, std::size_t member, Salvage
     return {};
   }
   report.absent_unknown = true;
-  if (rows->first_seq_after != 0) {
+  if (member + 1 != archive.members().size()) {
     ++report.unknown_records;
     Finding finding;
     finding.severity = Severity::warning;
@@ -477,6 +490,7 @@ Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& reques
       ++report.unknown_records;
     }
     const bool single = !archive.is_directory();
+    shared.is_last_member = i + 1 == archive.members().size();
     // With nothing but files of an unknown version there would be no store to show for it.
     if (unreadable(segment->head) && ++unreadable_members == archive.members().size()) {
       return std::unexpected(to_error(*segment->head.fault));

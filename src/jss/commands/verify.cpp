@@ -221,7 +221,8 @@ class MemberVerifier {
       report_.counts.units += 1;
       progress_.add(bytes);
       // The frame that was being written held a row at least; how many, its bytes do not say.
-      report_.unknown_records += walk_.tail == TailState::torn ? 1 : 0;
+      report_.unknown_records +=
+          walk_.tail == TailState::torn || walk_.tail == TailState::unreadable ? 1 : 0;
     }
   }
 
@@ -287,6 +288,19 @@ Result<void> keep_in_receipt(const OpenSegment& segment, const Member& member, c
   part.numbers = {{"units", report.counts.units - before.units},
                   {"records", report.counts.records - before.records}};
   return receipt.keep(segment.file->file(), std::move(part));
+}
+
+// Whether a segment before the last has neither a header nor a row, although its neighbours leave
+// seqs for it.
+Result<bool> is_emptied_segment(Archive& log, std::size_t member) {
+  if (log.members()[member].head.state != SegmentState::refused ||
+      member + 1 == log.members().size()) {
+    return false;
+  }
+  VARVE_ASSIGN(const auto rows, find_row_gap(member + 1, log.members().size(), [&](std::size_t at) {
+                 return log.open_segment(at, {});
+               }));
+  return rows.has_value();
 }
 
 // How the segments of a directory follow each other (sections 1, 15 and 16).
@@ -364,6 +378,7 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
     for (std::size_t i = 0; i < log->members().size(); ++i) {
       model::VerdictSink of_member(&all);
       MemberSummary summary;
+      const std::uint64_t counted = report.counts.records + report.unknown_records;
       VARVE_ASSIGN(const bool taken, take_from_receipt(*log, i, receipt, report, summary));
       if (!taken) {
         VARVE_ASSIGN(const auto segment,
@@ -381,6 +396,11 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
         report.segments.push_back({log->members()[i].name, of_member.verdict()});
         VARVE_ASSIGN(const auto hole, hole_before(*log, i));
         succession.add(log->members()[i], summary, hole);
+        VARVE_ASSIGN(const bool is_emptied, is_emptied_segment(*log, i));
+        const bool is_uncounted = counted == report.counts.records + report.unknown_records;
+        // Seqs need not be dense, so the neighbours only bound the number of rows.
+        report.unknown_records += is_emptied && is_uncounted ? 1 : 0;
+        report.unknown_records += hole && !hole->gap.recorded ? 1 : 0;
       }
     }
   }

@@ -50,11 +50,15 @@ Result<void> PlannedEntries::next_page() {
   if (!tip_) {
     cursor_ = request_.after_seq.value_or(0);
   }
-  request_.after_seq = cursor_ == 0 ? std::nullopt : std::optional(cursor_);
-  if (tip_) {
-    request_.before_seq = tip_;
-  }
-  VARVE_ASSIGN(page_, ask());
+  Result<jss::SnapshotPlan> page;
+  do {
+    request_.after_seq = cursor_ == 0 ? std::nullopt : std::optional(cursor_);
+    if (tip_) {
+      request_.before_seq = cursor_ + std::min(*tip_ - cursor_, max_seqs_);
+    }
+    page = ask();
+  } while (!page && shorten(page.error()));
+  VARVE_ASSIGN(page_, std::move(page));
   position_ = 0;
   if (!tip_) {
     tip_ = page_.sealed_tip_seq;
@@ -64,6 +68,35 @@ Result<void> PlannedEntries::next_page() {
   }
   cursor_ = page_.planned_through_seq;
   return {};
+}
+
+// A gateway answers 502 or 504 if the planner takes too long, and that request can never succeed.
+// It does so in an outage too, but then the segments cannot be listed either.
+bool PlannedEntries::shorten(const Error& error) {
+  constexpr unsigned k_max_splits = 6;
+  constexpr std::uint64_t k_parts_per_split = 4;
+  const bool may_be_too_large = error.reason == "http-500" || error.reason == "http-502" ||
+                                error.reason == "http-504" || error.reason == "network";
+  if (!may_be_too_large || (request_.dids.empty() && request_.collections.empty()) ||
+      splits_ == k_max_splits) {
+    return false;
+  }
+  std::uint64_t first = UINT64_MAX;
+  std::uint64_t last = 0;
+  for (const RemoteSegment& segment : archive_.list().value_or(std::vector<RemoteSegment>())) {
+    first = segment.bounds.max_seq != 0 ? std::min(first, segment.bounds.min_seq) : first;
+    last = std::max(last, segment.bounds.max_seq);
+  }
+  last = std::min(last, request_.before_seq.value_or(last));
+  const std::uint64_t after = std::max(cursor_, std::max<std::uint64_t>(first, 1) - 1);
+  if (last <= after || last - after < k_parts_per_split) {
+    return false;
+  }
+  ++splits_;
+  tip_ = tip_.value_or(last);
+  cursor_ = after;
+  max_seqs_ = (last - after + k_parts_per_split - 1) / k_parts_per_split;
+  return true;
 }
 
 // A server may take fewer filters than there are, or none: it is asked without them then, which

@@ -38,7 +38,8 @@ class ListedEntries final : public RemoteEntries {
   std::size_t done_ = 0;
 };
 
-// The loop of section 17.5 over pages of planSnapshot. The tip is pinned by the first page.
+// The loop of section 17.5 over pages of planSnapshot. The tip is pinned by the first page. A plan
+// that is too much work for the server is requested in shorter ranges of seqs.
 class PlannedEntries final : public RemoteEntries {
  public:
   PlannedEntries(RemoteArchive& archive, jss::SnapshotRequest request)
@@ -50,11 +51,14 @@ class PlannedEntries final : public RemoteEntries {
  private:
   Result<void> next_page();
   Result<jss::SnapshotPlan> ask();
+  bool shorten(const Error& error);
 
   RemoteArchive& archive_;
   jss::SnapshotRequest request_;
   std::optional<std::uint64_t> tip_;
   std::uint64_t cursor_ = 0;
+  std::uint64_t max_seqs_ = UINT64_MAX;  // of one request
+  unsigned splits_ = 0;
   jss::SnapshotPlan page_;
   std::size_t position_ = 0;
 };

@@ -222,6 +222,7 @@ Result<void> FeedPosition::start_over() {
   note_.from_time_us.reset();
   note_.quiet_until_us = 0;
   note_.refetch = {jss::k_all_accounts};
+  note_.refetch_times.clear();
   overlap_.reset();
   suspended_.clear();
   ledger_.clear();

@@ -21,13 +21,37 @@ enum FoldedFact : std::uint8_t {
   k_account_first_rev,
   k_account_download_rev,
   k_account_newest_rev,
+  k_account_deletion_time,
+  k_account_sync_time,
+  k_account_survivor,
+  k_subject_time,
 };
+
+// A history keeps a row's first time as its display time.
+std::uint64_t folded_time(const jss::Event& row) {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(clamped_time(row.display_time()), 0));
+}
 
 }  // namespace
 
 std::uint64_t subject_hash(const jss::Event& row) {
   return jss::is_commit(row.kind) ? path_hash(row)
                                   : jss::combined_hash(account_hash(row), row.kind);
+}
+
+std::uint64_t survivor_hash(const jss::Event& row) {
+  return jss::combined_hash(account_hash(row), k_account_survivor);
+}
+
+bool FoldedLog::Subject::is_after(const Subject& other) const {
+  return lacks_rev || other.lacks_rev || rev == other.rev ? time_us > other.time_us
+                                                          : rev > other.rev;
+}
+
+bool FoldedLog::Account::ends(const Subject& record) const {
+  return deletion_us > record.time_us ||
+         (record.lacks_rev || sync_rev == Revision() ? sync_us > record.time_us
+                                                     : sync_rev > record.rev);
 }
 
 Result<void> FoldedLog::add(const jss::Event& row) {
@@ -53,10 +77,16 @@ Result<void> FoldedLog::add(const jss::Event& row) {
       VARVE_TRY(table_.raise(key(k_account_end), {row.seq, 0}));
       VARVE_TRY(is_sync(row.kind) ? table_.raise(key(k_account_sync_rev), rev)
                                   : table_.raise(key(k_account_deletion), {row.seq, value}));
+      VARVE_TRY(table_.raise(key(is_sync(row.kind) ? k_account_sync_time : k_account_deletion_time),
+                             {row.seq, folded_time(row)}));
     }
     rev = {1, static_cast<std::uint64_t>(std::max<std::int64_t>(row.display_time(), 0))};
   }
   VARVE_TRY(table_.raise(jss::combined_hash(subject, k_subject_rev), rev));
+  if (keeps_times_) {
+    VARVE_TRY(table_.raise(jss::combined_hash(subject, k_subject_time),
+                           {row.seq, 2 * folded_time(row) + (row.rev.empty() ? 1 : 0)}));
+  }
   return table_.raise(subject, {row.seq, value});
 }
 
@@ -71,6 +101,12 @@ Result<FoldedLog::Account> FoldedLog::account_of(const jss::Event& row) {
     VARVE_ASSIGN(account.sync_rev, get(k_account_sync_rev));
     VARVE_ASSIGN(account.download_rev, get(k_account_download_rev));
     VARVE_ASSIGN(account.newest_rev, get(k_account_newest_rev));
+    if (end.high != 0) {
+      VARVE_ASSIGN(const auto deleted, get(k_account_deletion_time));
+      VARVE_ASSIGN(const auto synced, get(k_account_sync_time));
+      account.deletion_us = static_cast<std::int64_t>(deleted.low);
+      account.sync_us = static_cast<std::int64_t>(synced.low);
+    }
     last_account_ = account;
     last_hash_ = hash;
   }
@@ -86,27 +122,44 @@ Result<FoldedLog::Subject> FoldedLog::subject_of(const jss::Event& row) {
   VARVE_ASSIGN(const Revision rev, table_.get(jss::combined_hash(subject, k_subject_rev)));
   VARVE_ASSIGN(const Account account, account_of(row));
   const bool is_ended = jss::is_commit(row.kind) && last.high < account.ended_seq;
-  return Subject{last.high, last.low != 0 && !is_ended, last.low, rev};
+  Subject found{last.high, last.low != 0 && !is_ended, last.low, rev};
+  if (keeps_times_) {
+    VARVE_ASSIGN(const auto time, table_.get(jss::combined_hash(subject, k_subject_time)));
+    found.time_us = static_cast<std::int64_t>(time.low / 2);
+    found.lacks_rev = time.low % 2 != 0;
+  }
+  return found;
 }
 
 Result<void> HistoryDiff::add_fetched(const jss::Event& row) {
   ++fetched;
   VARVE_TRY(fetched_.add(row));
-  return is_sync(row.kind) || is_kind(row.kind, jss::Kind::remove) ? Result<void>()
-                                                                   : fetched_rows_.add(row);
+  if (is_sync(row.kind) || (is_kind(row.kind, jss::Kind::remove) && !terms.adds_deletes)) {
+    return {};
+  }
+  return (jss::is_commit(row.kind) ? fetched_commits_ : fetched_markers_).add(row);
 }
 
 Result<void> HistoryDiff::compare_recorded(const jss::Event& row, const FetchedLog& log) {
+  if (!jss::is_materialization(row.kind)) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto account, fetched_.account_of(row));
+  const auto keep = [&] {
+    return account.deletion != 0 ? survivors_.raise(survivor_hash(row), {1, 0}) : Result<void>();
+  };
+  if (!terms.scope.includes(row)) {
+    return row.display_time() >= account.deletion_us ? keep() : Result<void>();
+  }
   VARVE_ASSIGN(const auto ours, recorded_.subject_of(row));
-  if (!jss::is_commit(row.kind) || !ours.is_live || ours.seq != row.seq) {
+  if (!ours.is_live || ours.seq != row.seq) {
     return {};
   }
   VARVE_ASSIGN(const auto theirs, fetched_.subject_of(row));
   if (theirs.is_live) {
-    return {};
+    return keep();
   }
   VARVE_ASSIGN(const auto our_account, recorded_.account_of(row));
-  VARVE_ASSIGN(const auto account, fetched_.account_of(row));
   const Revision rev = revision_of(row.rev);
   // A resync or a download lists all records that exist at its revision.
   const Revision listed =
@@ -114,9 +167,12 @@ Result<void> HistoryDiff::compare_recorded(const jss::Event& row, const FetchedL
   const bool is_deleted = theirs.seq != 0 && theirs.value == 0 && theirs.rev >= rev;
   const bool is_account_deleted =
       account.deletion != 0 && (account.deletion != our_account.deletion || our_account.is_deleted);
-  if (!is_deleted && listed <= rev && !is_account_deleted) {
-    ++unknown_records;
-    return {};
+  const bool is_gone = terms.is_partial
+                           ? (theirs.seq != 0 && !ours.is_after(theirs)) || account.ends(ours)
+                           : is_deleted || listed > rev || is_account_deleted;
+  if (!is_gone) {
+    unknown_records += terms.is_partial ? 0 : 1;
+    return keep();
   }
   const std::string evidence = revision_text(is_deleted ? theirs.rev : std::max(listed, rev));
   jss::Event removal = row;
@@ -127,19 +183,32 @@ Result<void> HistoryDiff::compare_recorded(const jss::Event& row, const FetchedL
   return changes.add(removal);
 }
 
+// At the archive's end, an old deletion of the account would also end the records that followed it.
+// It hides nothing, and the earlier records have their own deletes, so it is left out then.
+Result<void> HistoryDiff::compare_marker(const jss::Event& row) {
+  VARVE_ASSIGN(const auto survivor, survivors_.get(survivor_hash(row)));
+  return survivor.high != 0 && jss::ends_account(row.kind, row.payload) ? Result<void>()
+                                                                        : changes.add(row);
+}
+
 Result<void> HistoryDiff::compare_fetched(const jss::Event& row) {
   VARVE_ASSIGN(const auto theirs, fetched_.subject_of(row));
-  if (!theirs.is_live || theirs.seq != row.seq) {
+  if (theirs.seq != row.seq) {
     return {};
   }
   VARVE_ASSIGN(const auto ours, recorded_.subject_of(row));
+  if (!theirs.is_live) {
+    return theirs.value == 0 && ours.seq == 0 ? changes.add(row) : Result<void>();
+  }
   // A newer revision counts unless a sync has ended its row.
-  const bool is_newer = ours.rev > theirs.rev && (ours.is_live || ours.value == 0);
+  const bool is_newer = terms.is_partial
+                            ? ours.seq != 0 && ours.is_after(theirs)
+                            : ours.rev > theirs.rev && (ours.is_live || ours.value == 0);
   if (is_newer || (ours.is_live && ours.value == theirs.value)) {
     return {};
   }
   if (!jss::is_commit(row.kind)) {
-    return changes.add(row);
+    return compare_marker(row);
   }
   // The server may lag behind a recorded deletion or resync of the account. A filter on
   // collections hides its newest revision.
@@ -149,7 +218,7 @@ Result<void> HistoryDiff::compare_fetched(const jss::Event& row) {
       terms.scope.collections.is_all && account.newest_rev < our_account.sync_rev &&
       std::ranges::count(terms.incomplete, row.did, &jss::IncompleteAccount::did) == 0;
   const bool lacks_deletion = our_account.is_deleted && account.deletion == 0;
-  if (lacks_resync || lacks_deletion) {
+  if (terms.is_partial ? our_account.ends(theirs) : lacks_resync || lacks_deletion) {
     return {};
   }
   jss::Event record = row;
@@ -173,11 +242,19 @@ Result<void> HistoryDiff::compare(const FetchedLog& log, const std::function<boo
   recorded.seq_last = terms.last_seq;
   VARVE_TRY(
       archive_.read(recorded, each([&](const jss::Event& row) { return recorded_.add(row); })));
+  // The deletion of an account also concerns its other collections.
+  recorded = HistoryScope{terms.scope.accounts, {true}}.predicate();
+  recorded.seq_last = terms.last_seq;
   VARVE_TRY(archive_.read(recorded,
                           each([&](const jss::Event& row) { return compare_recorded(row, log); })));
-  for (bool more = true; more;) {
-    VARVE_ASSIGN(const auto rows, fetched_rows_.next());
-    VARVE_ASSIGN(more, each([&](const jss::Event& row) { return compare_fetched(row); })(rows));
+  for (RowSpool* const spool : {&fetched_markers_, &fetched_commits_}) {
+    for (bool more = true; more;) {
+      VARVE_ASSIGN(const auto rows, spool->next());
+      VARVE_ASSIGN(more, each([&](const jss::Event& row) { return compare_fetched(row); })(rows));
+    }
+  }
+  if (terms.is_partial) {
+    return {};
   }
   for (const jss::IncompleteAccount& one : terms.incomplete) {
     jss::Event row;

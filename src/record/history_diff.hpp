@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The rows that give an archive the state of a fetched history, computed in bounded memory:
 //
-// - a create_resync for each live record that the archive lacks, or has in an older version;
-// - a delete for each recorded record that the server shows to be gone;
-// - each account's last identity and status, if they are newer than the recorded ones.
+// 1. a delete for each recorded record that the server shows to be gone;
+// 2. each account's last identity and status, if they are newer than the recorded ones, so that an
+//    account is hidden before it has a record;
+// 3. a create_resync for each live record that the archive lacks, or has in an older version.
 //
-// There is no sync among them, so appending only a part destroys nothing, and the next difference
-// has the rest. A server that merely lacks a record is no evidence that it was deleted.
+// There is no sync among them, and no deletion of an account whose later records are recorded. So
+// appending only a part destroys nothing, and the next difference has the rest. A server that
+// merely lacks a record is no evidence that it was deleted.
+//
+// A partial history lacks the server's later rows. There, of a fetched and a recorded row, the one
+// with the higher revision counts, or else the later one.
 #pragma once
 
 #include "record/account_rule.hpp"
@@ -17,15 +22,21 @@ namespace varve::serve {
 
 // What a row is about: its record, or for a marker its account and kind.
 std::uint64_t subject_hash(const jss::Event& row);
+// A key for the fact that the row's account has a record which its deletion must not end.
+std::uint64_t survivor_hash(const jss::Event& row);
 
 // The last row about each subject in one log. Takes the rows in order.
 class FoldedLog {
  public:
   struct Subject {
-    std::uint64_t seq = 0;    // 0: it has no row
-    bool is_live = false;     // a record that exists, or a marker
-    std::uint64_t value = 0;  // a hash of the record or statement
-    Revision rev = {};        // the highest; for a marker, its time
+    std::uint64_t seq = 0;     // 0: it has no row
+    bool is_live = false;      // a record that exists, or a marker
+    std::uint64_t value = 0;   // a hash of the record or statement
+    Revision rev = {};         // the highest; for a marker, its time
+    std::int64_t time_us = 0;  // of its last row, if the log keeps times
+    bool lacks_rev = false;    // likewise
+
+    bool is_after(const Subject& other) const;
   };
   struct Account {
     std::uint64_t ended_seq = 0;  // by a sync or a deletion
@@ -34,9 +45,15 @@ class FoldedLog {
     Revision sync_rev = {};
     Revision download_rev = {};  // of its first commit, if that looks like a download
     Revision newest_rev = {};
+    std::int64_t deletion_us = 0;
+    std::int64_t sync_us = 0;
+
+    // Whether a sync or a deletion came after this version of a record from another log.
+    bool ends(const Subject& record) const;
   };
 
-  explicit FoldedLog(jss::MaxTable table) : table_(std::move(table)) {}
+  FoldedLog(jss::MaxTable table, bool with_times)
+      : table_(std::move(table)), keeps_times_(with_times) {}
   Result<void> add(const jss::Event& row);
   // These two only after the last row.
   Result<Subject> subject_of(const jss::Event& row);
@@ -44,6 +61,7 @@ class FoldedLog {
 
  private:
   jss::MaxTable table_;
+  bool keeps_times_;
   std::uint64_t last_hash_ = 0;  // an account's rows mostly come together
   Account last_account_;
 };
@@ -55,6 +73,9 @@ class HistoryDiff {
     HistoryScope scope;
     std::uint64_t last_seq = 0;  // later rows of the archive are not compared
     std::vector<jss::IncompleteAccount> incomplete;
+    bool is_partial = false;
+    // Also append the deletes of records that the archive lacks, which its readers may still have.
+    bool adds_deletes = false;
   };
 
   // `archive` outlives the object.
@@ -62,9 +83,11 @@ class HistoryDiff {
       : terms(std::move(compared)),
         changes(archive),
         archive_(archive),
-        fetched_rows_(archive),
-        fetched_(archive.make_table()),
-        recorded_(archive.make_table()) {}
+        fetched_markers_(archive),
+        fetched_commits_(archive),
+        fetched_(archive.make_table(), terms.is_partial),
+        recorded_(archive.make_table(), terms.is_partial),
+        survivors_(archive.make_table()) {}
 
   Result<void> add_fetched(const jss::Event& row);
   // Sets the results. It ends with an error once `stop` returns true.
@@ -78,12 +101,15 @@ class HistoryDiff {
 
  private:
   Result<void> compare_recorded(const jss::Event& row, const FetchedLog& log);
+  Result<void> compare_marker(const jss::Event& row);
   Result<void> compare_fetched(const jss::Event& row);
 
   RecordedArchive& archive_;
-  RowSpool fetched_rows_;
+  RowSpool fetched_markers_;
+  RowSpool fetched_commits_;
   FoldedLog fetched_;
   FoldedLog recorded_;
+  jss::MaxTable survivors_;
 };
 
 }  // namespace varve::serve

@@ -9,39 +9,70 @@
 #include "jss/payload/identifiers.hpp"
 #include "jss/state/tombstones.hpp"
 #include "record/history_diff.hpp"
+#include "record/recorder.hpp"
 
 namespace varve::serve {
 
 namespace {
 
 constexpr std::string_view k_incomplete_accounts = "incomplete";
+constexpr const char* k_recorded_gaps = "gaps";
 // In the note's list, so that any later run finishes what --history has begun.
 constexpr const char* k_added_scope = "added accounts or collections";
-// Of a run that ends by itself.
+// Of a run that ends by itself, and of a server that the stream has left.
 constexpr unsigned k_max_history_failures = 5;
 // The pause after a failure doubles, to about eight minutes.
 constexpr unsigned k_max_pause_doublings = 10;
 
+jss::RefetchTimes times_of(const jss::RecordNote& note, const std::string& name) {
+  const auto found = note.refetch_times.find(name);
+  return found != note.refetch_times.end() ? found->second : jss::RefetchTimes();
+}
+
+void set_refetch(jss::RecordNote& note, const std::string& name, const jss::RefetchTimes& times) {
+  note.refetch.insert(name);
+  note.refetch_times.erase(name);
+  if (times != jss::RefetchTimes()) {
+    note.refetch_times[name] = times;
+  }
+}
+
+std::string spans_text(const std::vector<TimeSpan>& spans) {
+  const TimeSpan all{spans.front().since_us, spans.back().until_us};
+  return (spans.size() > 1 ? fmt::format(", in {} periods", spans.size()) : "") +
+         (all.since_us != INT64_MIN ? ", since " + time_in_words(all.since_us) : "") +
+         (all.until_us != INT64_MAX ? ", until " + time_in_words(all.until_us) : "");
+}
+
 }  // namespace
 
-struct HistoryKeeper::Job {
-  enum class State : std::uint8_t { waiting, fetching, compared };
+// What one job fetches.
+struct HistoryKeeper::Work {
+  HistoryScope scope;               // what the filter has included ever since the job began
+  std::set<std::string> refetched;  // of the note's list
+  jss::RefetchTimes times = {};
+  bool adds = false;  // it is the history of what the filter has gained
+  bool widens_coverage = false;
+};
 
-  Job(RecordedArchive& archive, HistoryDiff::Terms terms)
-      : scope(terms.scope), changed(archive.make_table()), diff(archive, std::move(terms)) {}
+struct HistoryKeeper::Job : Work {
+  enum class State : std::uint8_t { waiting, fetching, compared, paused };
+
+  Job(RecordedArchive& archive, Work work, HistoryDiff::Terms terms)
+      : Work(std::move(work)), changed(archive.make_table()), diff(archive, std::move(terms)) {}
 
   std::string host;
-  HistoryScope scope;  // what the filter has included ever since the job began
-  std::set<std::string> refetched;
-  bool widens_coverage = true;
+  std::vector<TimeSpan> spans;
   bool has_all_collections = true;
-  jss::MaxTable changed;  // the subjects and the ended accounts of the stream's rows
+  jss::MaxTable changed;  // the subjects, ended accounts and survivors of the stream's rows
   Result<void> watched;
   std::uint64_t records = 0;
   std::uint64_t deletes = 0;
+  std::uint64_t failed_at_seq = 0;
 
-  // The task owns these until the state is `compared`.
+  // The task owns these while the state is `waiting` or `fetching`.
   std::optional<Subscriber> server;
+  std::optional<HistoryFetch> download;
   HistoryDiff diff;
   Result<FetchedLog> outcome;
 
@@ -49,15 +80,14 @@ struct HistoryKeeper::Job {
   std::atomic<bool> is_cancelled = false;
   std::shared_ptr<void> task;  // last, so that it ends first
 
-  void fetch(RecordWorld& world, const RecordOptions& options, std::uint64_t known_seq) {
-    if (state != State::waiting) {
+  void fetch() {
+    if (state != State::waiting || !server || !download) {
       return;
     }
     state = State::fetching;
     const base::Interruptible never(false);  // every step polls `is_cancelled`
     try {
-      outcome = fetch_history(world, *server, options, diff.terms.scope, known_seq,
-                              [this](const jss::Event& row) { return diff.add_fetched(row); });
+      outcome = download->run();
       if (const auto compared =
               outcome ? diff.compare(*outcome, server->remote().interrupted) : Result<void>();
           !compared) {
@@ -65,15 +95,22 @@ struct HistoryKeeper::Job {
       }
     } catch (const std::bad_alloc&) {
       outcome = fail_errno(ENOMEM, "record", host);
+      download.reset();
     }
     state = State::compared;
   }
 
   void watch(const jss::Event& row) {
-    if (watched && scope.includes(row)) {
-      watched = changed.raise(subject_hash(row), {1, 0});
-      if (watched && jss::ends_account(row.kind, row.payload)) {
-        watched = changed.raise(account_hash(row), {1, 0});
+    const auto note = [this](std::uint64_t key) {
+      watched = watched ? changed.raise(key, {1, 0}) : watched;
+    };
+    if (jss::is_materialization(row.kind) && scope.accounts.includes(row.did)) {
+      note(survivor_hash(row));
+    }
+    if (scope.includes(row)) {
+      note(subject_hash(row));
+      if (jss::ends_account(row.kind, row.payload)) {
+        note(account_hash(row));
       }
     }
   }
@@ -82,15 +119,25 @@ struct HistoryKeeper::Job {
 Result<void> check_refetch(const RecordOptions& options, const FeedFilter& filter) {
   const NameSet accounts = HistoryScope::of(filter.terms()).accounts;
   for (const std::string& name : options.refetch) {
-    if (name != jss::k_all_accounts && name != k_incomplete_accounts &&
+    if (name != jss::k_all_accounts && name != k_incomplete_accounts && name != k_recorded_gaps &&
         !(jss::is_did(name) && accounts.includes(name))) {
       return fail(ErrorCode::invalid_argument, "refetch",
                   fmt::format("--refetch '{}': expected all, incomplete, or the DID of an account "
-                              "that is being recorded",
+                              "that is being recorded; or gaps, for only the recorded gaps",
                               name));
     }
   }
-  return {};
+  const char* problem = nullptr;
+  if (options.since_us && options.refetch.empty() && !options.history) {
+    problem = "--since limits --history or --refetch; --from sets the start of a new archive";
+  } else if (options.until_us &&
+             (options.refetch.empty() ||
+              std::ranges::count(options.refetch, std::string(k_recorded_gaps)) != 0)) {
+    problem = "--until limits only --refetch all, or that of an account";
+  } else if (options.until_us && options.since_us >= options.until_us) {
+    problem = "--until must be later than --since";
+  }
+  return problem == nullptr ? Result<void>() : fail(ErrorCode::invalid_argument, "usage", problem);
 }
 
 HistoryKeeper::HistoryKeeper(RecordWorld& world, RecordedArchive& archive, FeedPosition& position,
@@ -133,7 +180,8 @@ Result<void> HistoryKeeper::load() {
   const HistoryScope everything = HistoryScope::of({});
   wanted_ = HistoryScope::of(filter_.terms());
   VARVE_ASSIGN(const auto stored, read_covered_scope(archive_, counters_.last_seq));
-  HistoryScope scope = covered_ = stored.value_or(everything);
+  HistoryScope scope = covered_ = stored ? stored->scope : everything;
+  covered_after_seq_ = stored ? stored->after_seq : 0;
   const jss::RecordNote& note = position_.note();
   if (counters_.last_seq == 0) {
     const bool begins_with_history = options_.history && options_.from.empty() && !note.from_seq;
@@ -147,14 +195,10 @@ Result<void> HistoryKeeper::load() {
     scope = {};  // an earlier release kept only a hash of its filter
   }
   if (!options_.refetch.empty()) {
-    VARVE_TRY(position_.change_note([this](jss::RecordNote& changed) {
-      for (const std::string& name : options_.refetch) {
-        changed.refetch.merge(name == k_incomplete_accounts ? incomplete_accounts(0)
-                                                            : std::set{name});
-      }
-    }));
+    VARVE_TRY(position_.change_note([this](jss::RecordNote& to) { request_refetch(to); }));
   }
-  if ((options_.history || !note.refetch.empty()) && !options_.keep.empty()) {
+  const bool only_gaps = note.refetch.size() == note.refetch.count(k_recorded_gaps);
+  if ((options_.history || !only_gaps) && !options_.keep.empty()) {
     options_.notify(
         "warning: --keep also removes fetched history, which is not fetched again; to keep all "
         "live records, use only --compact-every");
@@ -162,11 +206,33 @@ Result<void> HistoryKeeper::load() {
   return set_covered(std::move(scope));
 }
 
+void HistoryKeeper::request_refetch(jss::RecordNote& note) const {
+  const jss::RefetchTimes times{
+      options_.since_us, options_.until_us ? std::optional(*options_.until_us - 1) : std::nullopt};
+  // A recording that has started over needs all records. Otherwise a user who has stopped a long
+  // refetch in favour of a short one must not get the long one too.
+  const bool needs_all = note.refetches_all() && note.is_unplaced(1);
+  for (const std::string& name : options_.refetch) {
+    if (note.refetches_all() && !needs_all &&
+        (name == k_recorded_gaps || times != jss::RefetchTimes())) {
+      options_.notify("warning: this refetch replaces an unfinished --refetch all");
+      note.refetch.erase(jss::k_all_accounts);
+    }
+  }
+  for (const std::string& name : options_.refetch) {
+    for (const std::string& one :
+         name == k_incomplete_accounts ? incomplete_accounts(0) : std::set{name}) {
+      set_refetch(note, one, needs_all ? jss::RefetchTimes() : times);
+    }
+  }
+}
+
 Result<void> HistoryKeeper::set_covered(HistoryScope scope) {
   scope.narrow(wanted_);
   if (scope != covered_) {
     VARVE_TRY(write_covered_scope(archive_, scope, counters_.last_seq));
     covered_ = std::move(scope);
+    covered_after_seq_ = counters_.last_seq;
   }
   is_covered_ = wanted_.accounts.without(covered_.accounts).empty() &&
                 wanted_.collections.without(covered_.collections).empty();
@@ -182,36 +248,81 @@ Result<void> HistoryKeeper::follow_filter() {
   return set_covered(covered_);
 }
 
-Result<void> HistoryKeeper::begin(const RecordHost& host) {
-  std::set<std::string> refetched = position_.note().refetch;
-  const bool adds = (options_.history || refetched.contains(k_added_scope)) && !is_covered_;
-  const bool takes_all = refetched.contains(jss::k_all_accounts) || (adds && covered_.empty());
-  HistoryScope scope = wanted_;
-  if (!takes_all && adds) {
+HistoryKeeper::Work HistoryKeeper::choose_work() const {
+  const jss::RecordNote& note = position_.note();
+  Work work{wanted_, note.refetch};
+  work.adds = (options_.history || note.refetch.contains(k_added_scope)) && !is_covered_;
+  work.widens_coverage = work.adds || note.refetches_all();
+  if (work.adds && !note.refetches_all()) {
+    work.times =
+        options_.history ? jss::RefetchTimes{options_.since_us} : times_of(note, k_added_scope);
+  }
+  if (note.refetches_all() || (work.adds && covered_.empty() && !work.times.since_us)) {
+    return work;
+  }
+  if (work.adds) {
     // One side grows at a time, so that the covered scope stays a product of two sets.
     const NameSet collections = wanted_.collections.without(covered_.collections);
-    scope = collections.empty()
-                ? HistoryScope{wanted_.accounts.without(covered_.accounts), wanted_.collections}
-                : HistoryScope{covered_.accounts, collections};
-    refetched.clear();
-  } else if (!takes_all) {
-    refetched.merge(incomplete_accounts(options_.history ? repaired_seq_ : UINT64_MAX));
-    scope.accounts.narrow({false, {refetched.begin(), refetched.end()}});
+    if (!covered_.empty()) {
+      work.scope = collections.empty() ? HistoryScope{wanted_.accounts.without(covered_.accounts),
+                                                      wanted_.collections}
+                                       : HistoryScope{covered_.accounts, collections};
+    }
+    work.refetched.clear();
+  } else if (note.refetch.contains(k_recorded_gaps)) {
+    work.refetched = {k_recorded_gaps};
+    work.times = times_of(note, k_recorded_gaps);
+  } else {
+    work.times = note.refetch.empty() ? work.times : times_of(note, *note.refetch.begin());
+    std::erase_if(work.refetched,
+                  [&](const std::string& name) { return times_of(note, name) != work.times; });
+    const bool repairs = options_.history && work.times == jss::RefetchTimes();
+    work.refetched.merge(incomplete_accounts(repairs ? repaired_seq_ : UINT64_MAX));
+    work.scope.accounts.narrow({work.refetched.contains(jss::k_all_accounts),
+                                {work.refetched.begin(), work.refetched.end()}});
   }
-  std::erase_if(scope.accounts.names, std::not_fn(jss::is_did));
-  job_ = std::make_unique<Job>(
-      archive_, HistoryDiff::Terms{scope, counters_.last_seq, position_.note().incomplete});
+  return work;
+}
+
+void HistoryKeeper::announce(const Job& job, std::uint64_t bytes) const {
+  const bool is_partial = job.diff.terms.is_partial;
+  options_.notify(fmt::format(
+      "fetching the history of {} from {}{}{}", job.diff.terms.scope.text(), job.host,
+      spans_text(job.spans),
+      bytes == 0 ? "" : (is_partial ? ": up to " : ", whose archive has ") + size_in_words(bytes)));
+  if (options_.keep.bytes && job.diff.terms.last_seq != 0) {
+    if (const auto listed = archive_.list()) {
+      options_.notify(describe_displacement(**listed, *options_.keep.bytes, bytes));
+    }
+  }
+}
+
+Result<void> HistoryKeeper::begin(const RecordHost& host) {
+  Work work = choose_work();
+  std::erase_if(work.scope.accounts.names, std::not_fn(jss::is_did));
+  const bool is_covered = work.scope.accounts.without(covered_.accounts).empty() &&
+                          work.scope.collections.without(covered_.collections).empty();
+  const SpanRequest request{
+      work.times, !work.widens_coverage && work.refetched.contains(k_recorded_gaps),
+      is_covered ? std::optional(covered_after_seq_) : std::nullopt, host.name};
+  VARVE_ASSIGN(auto spans, plan_spans(archive_, position_.note(), options_, request));
+  const bool is_partial = spans.empty() || !spans.front().is_everything();
+  HistoryDiff::Terms terms{work.scope, counters_.last_seq, position_.note().incomplete, is_partial,
+                           is_partial && !work.adds};
+  job_ = std::make_unique<Job>(archive_, std::move(work), std::move(terms));
   Job& job = *job_;
   job.host = host.name;
-  job.refetched = std::move(refetched);
-  job.widens_coverage = takes_all || adds;
-  job.has_all_collections = scope.collections == wanted_.collections;
-  if (scope.empty()) {
-    return finish();  // those accounts are no longer recorded
+  job.spans = std::move(spans);
+  job.has_all_collections = job.scope.collections == wanted_.collections;
+  if (job.spans.empty()) {
+    options_.notify("the archive has no gap to fetch");
   }
-  if (adds) {
-    VARVE_TRY(
-        position_.change_note([](jss::RecordNote& note) { note.refetch.insert(k_added_scope); }));
+  if (job.spans.empty() || job.scope.empty()) {
+    return finish();  // an empty scope: those accounts are no longer recorded
+  }
+  if (job.adds) {
+    VARVE_TRY(position_.change_note(
+        [&](jss::RecordNote& note) { set_refetch(note, k_added_scope, job.times); }));
   }
   StreamAddress address = host.subscriber.address();
   address.legacy = false;  // that stream leaves out resyncs
@@ -221,10 +332,13 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
   remote.attempts = RemoteOptions().attempts;
   remote.max_wait = RemoteOptions().max_wait;
   job.server.emplace(world_, std::move(address), std::move(remote), options_);
+  job.download.emplace(
+      world_, *job.server, options_,
+      HistoryFetch::Terms{job.scope, job.spans, position_.seq().value_or(0),
+                          [this, &job](std::uint64_t bytes) { announce(job, bytes); },
+                          [&job](const jss::Event& row) { return job.diff.add_fetched(row); }});
   position_.watch([&job](const jss::Event& row) { job.watch(row); });
-  VARVE_ASSIGN(job.task, world_.repeat([this, &job, seq = position_.seq().value_or(0)] {
-    job.fetch(world_, options_, seq);
-  }));
+  VARVE_ASSIGN(job.task, world_.repeat([&job] { job.fetch(); }));
   return {};
 }
 
@@ -237,7 +351,7 @@ Result<void> HistoryKeeper::append_block() {
     options_.notify(fmt::format("fetched the history of {}: added {} record{} and deleted {}",
                                 job.diff.terms.scope.text(), job.records,
                                 job.records == 1 ? "" : "s", job.deletes));
-    if (job.diff.fetched == 0) {
+    if (job.diff.fetched == 0 && !job.diff.terms.is_partial) {
       options_.notify("warning: the server has no event of " + job.diff.terms.scope.text());
     }
     if (!job.outcome->is_complete) {
@@ -256,7 +370,10 @@ Result<void> HistoryKeeper::append_block() {
   for (const jss::Event& row : block) {
     VARVE_ASSIGN(const auto change, job.changed.get(subject_hash(row)));
     VARVE_ASSIGN(const auto end, job.changed.get(account_hash(row)));
-    if (change.high == 0 && (end.high == 0 || !jss::is_commit(row.kind)) &&
+    VARVE_ASSIGN(const auto survivor, jss::ends_account(row.kind, row.payload)
+                                          ? job.changed.get(survivor_hash(row))
+                                          : jss::MaxTable::Value());
+    if (change.high == 0 && survivor.high == 0 && (end.high == 0 || !jss::is_commit(row.kind)) &&
         job.scope.includes(row) && filter_.rows().wants_kind(row.kind)) {
       rows.push_back(row);
       job.records += jss::is_materialization(row.kind) ? 1U : 0U;
@@ -273,13 +390,15 @@ Result<void> HistoryKeeper::finish() {
     scope.accounts.add(job.scope.accounts);
     scope.collections.add(job.scope.collections);
     VARVE_TRY(set_covered(std::move(scope)));
-  } else if (options_.history) {
+  } else if (options_.history && !job.diff.terms.is_partial) {
     repaired_seq_ = job.diff.terms.last_seq;
   }
   VARVE_TRY(position_.change_note([&](jss::RecordNote& note) {
     std::erase_if(note.refetch, [&](const std::string& name) {
       return name == k_added_scope ? is_covered_ : job.refetched.contains(name);
     });
+    std::erase_if(note.refetch_times,
+                  [&](const auto& one) { return !note.refetch.contains(one.first); });
     std::erase_if(note.incomplete, [&](const jss::IncompleteAccount& one) {
       return job.has_all_collections && job.scope.accounts.includes(one.did) &&
              std::ranges::count(job.diff.repaired, one) != 0;
@@ -291,25 +410,38 @@ Result<void> HistoryKeeper::finish() {
 }
 
 Flow<> HistoryKeeper::advance(const RecordHost& host) {
-  if (job_ && job_->host != host.name) {
-    cancel();
+  const bool may_retry = world_.steady_us() >= not_before_us_;
+  if (job_ && job_->state == Job::State::paused && may_retry) {
+    job_->state = Job::State::waiting;
   }
-  const bool is_due = job_ ? job_->state == Job::State::compared
-                           : is_pending() && world_.steady_us() >= not_before_us_;
+  const bool is_due = job_ ? job_->state == Job::State::compared : is_pending() && may_retry;
   if (!is_due || position_.at_limit()) {
     return {};
   }
   counters_.history_pending = 1;
   Result<void> done = job_ ? append_block() : begin(host);
-  if (done) {
-    return {};
+  return done ? Flow<>() : retry(host, std::move(done).error());
+}
+
+Flow<> HistoryKeeper::retry(const RecordHost& host, Error error) {
+  const bool has_fetched = job_ && job_->state == Job::State::compared;
+  const bool has_appended = has_fetched && job_->outcome;
+  const bool has_moved = job_ && job_->host != host.name;
+  const std::uint64_t seq = has_fetched && !has_appended && job_->download &&
+                                    job_->download->can_resume() && is_transient(error)
+                                ? job_->download->read_seq()
+                                : 0;
+  failures_ = seq != 0 && std::exchange(job_->failed_at_seq, seq) < seq ? 1 : failures_ + 1;
+  const bool gives_up = failures_ >= k_max_history_failures || !is_transient(error);
+  const bool resumes = seq != 0 && !(gives_up && (has_moved || options_.ends_by_itself()));
+  if (resumes) {
+    job_->state = Job::State::paused;
+  } else {
+    cancel();
+    failures_ = has_moved ? 0 : failures_;
   }
-  const bool has_appended = job_->state == Job::State::compared && job_->outcome;
-  cancel();
-  Error& error = done.error();
   error.message = "the history cannot be fetched: " + error.message;
-  if ((++failures_ >= k_max_history_failures || !is_transient(error)) &&
-      options_.ends_by_itself()) {
+  if (gives_up && !has_moved && options_.ends_by_itself()) {
     return turn(Cause::fatal, std::move(error));
   }
   const std::int64_t pause_us = in_us(host.subscriber.remote().first_pause)
@@ -318,7 +450,8 @@ Flow<> HistoryKeeper::advance(const RecordHost& host) {
   if (has_appended) {
     return std::unexpected(std::move(error));  // a rewind in progress may have lost its index
   }
-  options_.notify(fmt::format("warning: {}; retrying in {} s", error.text(), pause_us / 1'000'000));
+  options_.notify(fmt::format("warning: {}; {} in {} s", error.text(),
+                              resumes ? "continuing" : "retrying", pause_us / 1'000'000));
   return {};
 }
 

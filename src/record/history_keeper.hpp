@@ -2,12 +2,14 @@
 // Gives accounts and collections their earlier records while the live stream is being recorded.
 //
 // 1. Work is pending while the filter exceeds the covered scope, or the note asks for a refetch.
-// 2. Once the stream has caught up, a background task fetches the rows from the same server, and
-//    compares them with the archive as it was then. The keeper notes what the stream changes since.
+// 2. Once the stream has caught up, a background task fetches the rows from the same server, in the
+//    times of history_spans.hpp, and compares them with the archive as it was then. The keeper
+//    notes what the stream changes since.
 // 3. Between two chunks of the stream, it appends a block of the difference, without those changes.
 // 4. Once the rows are durable, the work is noted as done.
 //
-// After a failure, a crash or a change of the server, it begins again at step 2.
+// After an outage the fetch continues where it was. After a crash, or once its server is given up,
+// it begins again at step 2.
 #pragma once
 
 #include "record/feed_position.hpp"
@@ -16,7 +18,8 @@
 
 namespace varve::serve {
 
-// A usage error unless each value of RecordOptions::refetch is a word, or a DID within the filter.
+// A usage error unless each value of RecordOptions::refetch is a word, or a DID within the filter,
+// and the limits of time apply to something.
 Result<void> check_refetch(const RecordOptions& options, const FeedFilter& filter);
 
 // Not thread-safe.
@@ -39,11 +42,16 @@ class HistoryKeeper {
   Flow<> advance(const RecordHost& host);
 
  private:
+  struct Work;
   struct Job;
 
   std::set<std::string> incomplete_accounts(std::uint64_t after_seq) const;
   Result<void> set_covered(HistoryScope scope);
+  void request_refetch(jss::RecordNote& note) const;
+  Work choose_work() const;
   Result<void> begin(const RecordHost& host);
+  void announce(const Job& job, std::uint64_t bytes) const;
+  Flow<> retry(const RecordHost& host, Error error);
   Result<void> append_block();
   Result<void> finish();
 
@@ -55,9 +63,10 @@ class HistoryKeeper {
   RecordCounters& counters_;
   HistoryScope wanted_;
   HistoryScope covered_;  // a part of it; as in the file
+  std::uint64_t covered_after_seq_ = 0;
   bool is_covered_ = true;
   std::uint64_t repaired_seq_ = 0;  // the resyncs up to this row have had their fetch in this run
-  unsigned failures_ = 0;           // in a row
+  unsigned failures_ = 0;           // in a row, without progress
   std::int64_t not_before_us_ = 0;
   std::unique_ptr<Job> job_;
 };

@@ -101,7 +101,7 @@ std::string HistoryScope::text() const {
   return names_text(accounts, "accounts") + " in " + names_text(collections, "collections");
 }
 
-Result<std::optional<HistoryScope>> read_covered_scope(RecordedArchive& archive,
+Result<std::optional<CoveredScope>> read_covered_scope(RecordedArchive& archive,
                                                        std::uint64_t last_seq) {
   VARVE_ASSIGN(const std::string text, archive.read_file(k_scope_file_name));
   if (text.empty()) {
@@ -111,9 +111,9 @@ Result<std::optional<HistoryScope>> read_covered_scope(RecordedArchive& archive,
   const auto json = reader.parse(text, k_scope_schema);
   const auto seq = json ? (*json)["after_seq"].number() : std::nullopt;
   if (!json || !seq || *seq > last_seq) {
-    return HistoryScope();
+    return CoveredScope();
   }
-  return HistoryScope{read_names((*json)["accounts"]), read_names((*json)["collections"])};
+  return CoveredScope{{read_names((*json)["accounts"]), read_names((*json)["collections"])}, *seq};
 }
 
 Result<void> write_covered_scope(RecordedArchive& archive, const HistoryScope& scope,

@@ -41,9 +41,14 @@ struct HistoryScope {
   friend bool operator==(const HistoryScope&, const HistoryScope&) = default;
 };
 
+struct CoveredScope {
+  HistoryScope scope;
+  std::uint64_t after_seq = 0;  // the archive's last row when the scope last changed
+};
+
 // Nullopt if there is no such file. One that is unreadable, or ahead of the rows as after a
 // restore, covers nothing. `last_seq` is the archive's.
-Result<std::optional<HistoryScope>> read_covered_scope(RecordedArchive& archive,
+Result<std::optional<CoveredScope>> read_covered_scope(RecordedArchive& archive,
                                                        std::uint64_t last_seq);
 Result<void> write_covered_scope(RecordedArchive& archive, const HistoryScope& scope,
                                  std::uint64_t last_seq);

@@ -138,7 +138,7 @@ Result<void> RecordedArchive::resume() {
     const std::lock_guard lock(mutex_);
     writer_.reset();
     failure_.reset();
-    failed_ = false;
+    failed_ = has_appended_ = false;
     unsynced_since_us_.reset();
     set_aside_keys_.reset();
     counters_.recorded = counters_.durable.load();
@@ -225,6 +225,9 @@ Result<void> RecordedArchive::append(std::span<const jss::Event> events) {
     return {};
   }
   return guarded([&]() -> Result<void> {
+    if (!std::exchange(has_appended_, true)) {
+      VARVE_TRY(forget_lost_end());
+    }
     const std::int64_t steady_us = world_.steady_us();
     unsynced_since_us_ = unsynced_since_us_.value_or(steady_us);
     active_since_us_ = active_since_us_.value_or(steady_us);
@@ -284,6 +287,10 @@ Result<void> RecordedArchive::record_gap(const model::Gap& gap) {
 Result<std::vector<model::Gap>> RecordedArchive::gaps() {
   const std::lock_guard lock(mutex_);
   return jss::read_gaps(*place_->directory);
+}
+
+Result<std::unique_ptr<jss::Archive>> RecordedArchive::list() const {
+  return jss::Archive::list(world_.files, place_, nullptr);
 }
 
 jss::MaxTable RecordedArchive::make_table() const {
@@ -402,14 +409,18 @@ Result<void> RecordedArchive::write_file(std::string_view name, std::string_view
   });
 }
 
+Result<std::unique_ptr<StoreView>> RecordedArchive::open_view() {
+  VARVE_TRY(guarded([this] { return sync(); }));
+  return jss::format().open(world_.files, path_, {});
+}
+
 Result<void> RecordedArchive::read(const Predicate& predicate, const jss::EventVisitor& visit) {
   ScanRequest request;
   request.predicate = predicate;
   request.threads = 1;
-  VARVE_TRY(guarded([this] { return sync(); }));
-  VARVE_ASSIGN(const auto view, jss::format().open(world_.files, path_, {}));
+  VARVE_ASSIGN(const auto rows, open_view());
   FindingList ignored(0);
-  return jss::scan_events(*view, std::move(request), ignored, visit);
+  return jss::scan_events(*rows, std::move(request), ignored, visit);
 }
 
 Result<void> RecordedArchive::scan(const Predicate& predicate, std::uint64_t limit, bool reverse,

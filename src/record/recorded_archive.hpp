@@ -46,6 +46,9 @@ class RecordedArchive {
   Result<void> set_aside(std::vector<jss::RejectedMessage>& messages, bool is_replay);
   Result<void> record_gap(const model::Gap& gap);
   Result<std::vector<model::Gap>> gaps();
+  // The segments as they are now, and a view of all rows that were appended.
+  Result<std::unique_ptr<jss::Archive>> list() const;
+  Result<std::unique_ptr<StoreView>> open_view();
   // Syncs, seals and removes whatever is due. Rows are durable within a second if this is called
   // several times per second.
   Result<void> maintain();
@@ -84,6 +87,7 @@ class RecordedArchive {
   Result<void> lock();
   Result<void> open_writer();
   Result<void> read_times();
+  Result<void> forget_lost_end();
   void announce_retention();
   Result<std::string> last_segment() const;
   Result<void> do_due_work();
@@ -115,6 +119,7 @@ class RecordedArchive {
   std::optional<Error> failure_;
   std::unique_ptr<jss::Writer> writer_;  // null before resume() and after close()
   std::size_t sealed_by_writer_ = 0;
+  bool has_appended_ = false;
   std::optional<std::int64_t> unsynced_since_us_;
   std::optional<std::int64_t> active_since_us_;  // when the active segment got its first row
   std::unique_ptr<jss::Archive> snapshot_;  // of the last retention; spares the next one its reads

@@ -9,6 +9,8 @@
 
 #include "base/interrupt.hpp"
 #include "jss/commands/set_aside.hpp"
+#include "jss/read/gap_notes.hpp"
+#include "jss/read/note_file.hpp"
 #include "jss/write/recovery.hpp"
 #include "record/recorded_archive.hpp"
 #include "record/resyncs.hpp"
@@ -21,6 +23,7 @@ namespace {
 constexpr std::int64_t k_retention_interval_us = 10'000'000;
 // About 200 MiB, or a day of the whole network. A pass with more tombstones takes several rounds.
 constexpr std::uint64_t k_max_recorder_tombstones = 2'097'152;
+constexpr std::size_t k_max_listed_gaps_bytes = std::size_t{64} << 20;
 // Longer than any known resync.
 constexpr std::int64_t k_max_postponement_us = in_us(std::chrono::hours(1));
 
@@ -52,10 +55,30 @@ void RecordedArchive::announce_retention() {
     return;
   }
   // If the archive cannot be listed, opening its writer reports why.
-  if (const auto listed = jss::Archive::list(world_.files, place_, nullptr)) {
+  if (const auto listed = list()) {
     options_.notify(describe_retention(*place_->directory, **listed, options_.keep,
                                        world_.environment.now_us()));
   }
+}
+
+// A salvage lists the lost end of a recording as a gap without an end. The recorder resumes before
+// it, so it either fetches those events again or has recorded a gap of its own.
+Result<void> RecordedArchive::forget_lost_end() {
+  io::Directory& directory = *place_->directory;
+  VARVE_ASSIGN(const std::string text,
+               jss::read_note_file(directory, jss::k_gaps_note_name, k_max_listed_gaps_bytes));
+  std::string kept;
+  for (std::size_t at = 0; at < text.size();) {
+    const std::string line = text.substr(at, std::min(text.find('\n', at), text.size()) + 1 - at);
+    const model::Gap gap = jss::parse_gap(line);
+    kept += gap.source.empty() && !gap.last && gap.first > counters_.last_seq.load() ? "" : line;
+    at += line.size();
+  }
+  if (kept == text) {
+    return {};
+  }
+  VARVE_ASSIGN(const std::string segment, last_segment());
+  return jss::write_note_file(directory, jss::k_gaps_note_name, kept, segment);
 }
 
 bool RecordedArchive::free_space() {

@@ -262,8 +262,8 @@ Flow<> Recorder::obey(RewindFacts facts, std::int64_t time_us) {
   const jss::RecordNote& note = position_.note();
   facts.is_same_log = !attempt_.is_other_log;
   facts.may_switch = options_.switch_source || !position_.has_rows();
-  facts.wants_all = note.from_seq.value_or(UINT64_MAX) <= 1 || note.is_unplaced(1) ||
-                    note.refetch.contains(jss::k_all_accounts);
+  facts.wants_all =
+      note.from_seq.value_or(UINT64_MAX) <= 1 || note.is_unplaced(1) || note.refetches_all();
   switch (judge_rewind(facts)) {
     case RewindRuling::rewind:
       return {};

@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "base/json_writer.hpp"
 #include "engine/safe_change.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
@@ -219,6 +220,33 @@ std::string describe_retention(io::Directory& directory, jss::Archive& archive,
                      2 * removed_bytes > all_bytes ? "warning: " : "", rule, removed,
                      archive.members().size(), size_in_words(removed_bytes),
                      size_in_words(all_bytes));
+}
+
+std::string describe_displacement(const jss::Archive& archive, std::uint64_t keep_bytes,
+                                  std::uint64_t added_bytes) {
+  std::uint64_t bytes = 0;
+  for (const jss::Member& segment : archive.members()) {
+    bytes += segment.identity.size_bytes;
+  }
+  const std::string free = size_in_words(keep_bytes - std::min(bytes, keep_bytes));
+  std::string rows;
+  for (auto segment = archive.members().begin();
+       segment != archive.members().end() && bytes + added_bytes > keep_bytes; ++segment) {
+    bytes -= segment->identity.size_bytes;
+    rows = "all recorded rows, including the newest";
+    if (bytes > jss::k_header_bytes) {
+      rows = fmt::format("the recorded rows up to seq {}, of ", segment->head.header.max_seq);
+      base::append_rfc3339(rows, segment->head.header.max_witnessed_at);
+    }
+  }
+  if (rows.empty()) {
+    return fmt::format("if this fetch adds more than {}, --keep removes the oldest recorded rows",
+                       free);
+  }
+  return fmt::format(
+      "warning: this fetch reads up to {}, and --keep has {} free, so it may remove {}; to keep "
+      "them, stop now, and repeat the command with a larger --keep or a later --since",
+      size_in_words(added_bytes), free, rows);
 }
 
 Result<void> remove_saved_tails(io::Directory& directory, const std::string& segment) {

@@ -90,6 +90,18 @@ std::uint64_t SourceArchive::size_bytes(std::uint64_t first, std::uint64_t last,
   return bytes;
 }
 
+std::uint64_t SourceArchive::size_between(std::uint64_t first, std::int64_t since_us,
+                                          std::int64_t until_us) const {
+  std::uint64_t bytes = 0;
+  for (const RemoteSegment& one : listed_) {
+    if (one.bounds.max_seq >= first && one.bounds.max_witnessed_at >= since_us &&
+        one.bounds.min_witnessed_at <= until_us) {
+      bytes += one.size_bytes;
+    }
+  }
+  return bytes;
+}
+
 Result<void> SourceArchive::sample(std::uint64_t seq,
                                    const std::function<bool(const jss::Event&)>& visit) {
   Predicate rows;

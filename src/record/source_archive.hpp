@@ -34,6 +34,9 @@ class SourceArchive {
   // The size of the segments that have rows in this range, and none from `until_us` on.
   std::uint64_t size_bytes(std::uint64_t first, std::uint64_t last,
                            std::int64_t until_us = INT64_MAX) const;
+  // The size of the segments that have rows from this seq on, and in these inclusive times.
+  std::uint64_t size_between(std::uint64_t first, std::int64_t since_us,
+                             std::int64_t until_us) const;
   // Visits the readable rows from this seq on, while `visit` returns true.
   Result<void> sample(std::uint64_t seq, const std::function<bool(const jss::Event&)>& visit);
 

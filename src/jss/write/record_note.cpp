@@ -106,6 +106,10 @@ Result<RecordNote> read_record_note(const io::Directory& directory) {
       note.refetch.emplace(*name);
     }
   }
+  for (const NoteValue& one : json["refetch_times"].items()) {
+    note.refetch_times[one["name"].text()] = {bounded_number(one["since_us"]),
+                                              bounded_number(one["until_us"])};
+  }
   for (const NoteValue& one : json["incomplete_accounts"].items()) {
     note.incomplete.push_back({one["did"].text(), one["sync_seq"].number().value_or(0)});
   }
@@ -160,6 +164,16 @@ Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
       .set("unplaced", std::move(unplaced))
       .set("ranges", std::move(ranges));
   add_incomplete_accounts(note, json);
+  Json limited = Json::array();
+  for (const auto& [name, times] : note.refetch_times) {
+    limited.push(Json::object()
+                     .set("name", name)
+                     .set("since_us", note_value(times.since_us))
+                     .set("until_us", note_value(times.until_us)));
+  }
+  if (!note.refetch_times.empty()) {
+    json.set("refetch_times", std::move(limited));
+  }
   return write_note_file(directory, k_record_note_name, json.text() + "\n", segment);
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -36,6 +37,13 @@ struct SeqRange {
   friend bool operator==(const SeqRange&, const SeqRange&) = default;
 };
 
+// The limits of a fetch; both are inclusive.
+struct RefetchTimes {
+  std::optional<std::int64_t> since_us = {};
+  std::optional<std::int64_t> until_us = {};
+  friend bool operator==(const RefetchTimes&, const RefetchTimes&) = default;
+};
+
 inline constexpr const char* k_all_accounts = "all";
 
 struct RecordNote {
@@ -61,6 +69,7 @@ struct RecordNote {
   std::vector<IncompleteAccount> incomplete;  // each until its next sync or deletion
   // The accounts whose records are yet to be fetched again: DIDs, or k_all_accounts.
   std::set<std::string> refetch;
+  std::map<std::string, RefetchTimes> refetch_times;  // of those that are limited
   // During a backfill, the last seq of the source's archive.
   std::optional<std::uint64_t> backfill_to_seq;
 
@@ -70,6 +79,10 @@ struct RecordNote {
   // before the recording started over.
   std::vector<SeqRange> unplaced;
 
+  // Whether all earlier records are yet to be fetched, without a limit.
+  bool refetches_all() const {
+    return refetch.contains(k_all_accounts) && !refetch_times.contains(k_all_accounts);
+  }
   bool is_unplaced(std::uint64_t seq) const;
   // The seq of the last other row, given the archive's last seq; 0 if there is none.
   std::uint64_t last_placed(std::uint64_t last_seq) const;

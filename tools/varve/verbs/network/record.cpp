@@ -85,6 +85,16 @@ Result<serve::RecordOptions> record_options(const Session& session) {
   if (session.has("from")) {
     VARVE_ASSIGN(options.from, parse_record_start(session));
   }
+  for (const auto& [name, time_us] :
+       {std::pair("since", &options.since_us), std::pair("until", &options.until_us)}) {
+    if (const std::string text = arguments.value(name); session.has(name)) {
+      VARVE_ASSIGN(const base::TypedTime time, parse_time(name, text, session.started_us()));
+      if (!time.warning.empty()) {
+        session.warn_once(fmt::format("--{} '{}': {}", name, text, time.warning));
+      }
+      *time_us = time.microseconds;
+    }
+  }
   if (session.has("seal-size")) {
     VARVE_ASSIGN(options.seal_bytes, parse_size("seal-size", arguments.value("seal-size")));
   }
@@ -242,8 +252,13 @@ const Registration k_record({
           "commit create update delete identity account sync"},
          {"history", "",
           "also fetch the earlier records of each account or collection that is added"},
-         {"refetch", "DID|incomplete|all",
-          "fetch the records of these accounts again, and repair the archive", 0, true},
+         {"refetch", "gaps|DID|incomplete|all",
+          "fetch the recorded gaps, or the records of these accounts, again, and repair the "
+          "archive",
+          0, true},
+         {"since", "TIME", "--history, --refetch: fetch only the events from this time on"},
+         {"until", "TIME",
+          "--refetch: leave out the events from this time on that the archive has"},
          {"keep", "DURATION|SIZE",
           "remove the oldest segments beyond this age (7d) or total size (20G); default: keep all",
           0, true},

@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""What `verify` counts and `salvage` lists when an archive loses its end or a whole segment."""
+
+import json
+import pathlib
+import time
+import unittest
+from collections.abc import Callable
+from typing import Any
+
+from recording import RecordTest, append, last_seq, rows, segments, varve
+
+
+def overwrite(file: pathlib.Path, offset: int, data: bytes) -> None:
+    with file.open("r+b") as opened:
+        opened.seek(offset, 0 if offset >= 0 else 2)
+        opened.write(data)
+
+
+def gaps(archive: pathlib.Path) -> list[tuple[int, int | None]]:
+    file = archive / "varve-gaps.jsonl"
+    listed = map(json.loads, file.read_text().splitlines() if file.exists() else [])
+    return [(gap["first"], gap["last"]) for gap in listed]
+
+
+class Salvaged(RecordTest):
+    def make(self, active: int) -> list[pathlib.Path]:
+        """Three sealed segments of ten rows, and an active one with this many blocks of ten."""
+        self.setUp()
+        for part in range(3 + active):
+            append(self.copy, 10 * part + 1, 10 * part + 10)
+            if part < 3:
+                varve("seal", self.copy)
+        return segments(self.copy)
+
+    def salvage(self) -> dict[str, Any]:
+        """The consequences by their codes. The dry run must have announced them."""
+        said = [json.loads(varve("salvage", "--json", self.copy, *how, code=2).stdout)
+                for how in ([], ["--replace"])]
+        found = [one["detail"].get("consequences", []) for one in said]
+        self.assertEqual(found[0], found[1])
+        self.assertNotIn("active-not-last", varve("verify", self.copy).stdout)
+        return {one["code"]: one for one in found[0]}
+
+    def test_no_loss_is_counted_as_none(self) -> None:
+        damages: list[tuple[Callable[[list[pathlib.Path]], object], int]] = [
+            (lambda files: files[1].unlink(), 11),
+            (lambda files: files[1].write_bytes(b""), 11),
+            (lambda files: files[1].write_bytes(bytes(files[1].stat().st_size)), 11),
+            (lambda files: files[0].write_bytes(b""), 1),
+            (lambda files: overwrite(files[3], -20, b"rot"), 41),
+            (lambda files: [overwrite(files[3], at, b"rot") for at in (300, -20)], 31),
+        ]
+        for number, (damage, first) in enumerate(damages):
+            with self.subTest(number):
+                damage(self.make(2))
+                said = varve("verify", self.copy, code=2).stdout
+                self.assertRegex(said, r"[1-9]\d* lost|unknown")
+                consequences = self.salvage()
+                self.assertIn("records_lost", consequences)
+                self.assertEqual(consequences["gaps"]["count"], 1)
+                ((begin, end),) = gaps(self.copy)
+                self.assertEqual(begin, first)
+                self.assertGreaterEqual(end, first + 9)
+
+    def test_a_lost_end_stops_readers_and_keeps_its_numbers(self) -> None:
+        def emptied_before_an_empty_segment(files: list[pathlib.Path]) -> None:
+            files[3].write_bytes(files[3].read_bytes()[:256])
+            files[2].write_bytes(b"")
+
+        for damage, last, highest in (
+            (lambda files: overwrite(files[3], -20, b"rot"), 40, 50),
+            (emptied_before_an_empty_segment, 20, 30),
+        ):
+            damage(self.make(2))
+            self.salvage()
+            varve("append", self.copy, text='{"kind":"identity","did":"did:plc:a"}\n')
+            self.assertGreater(last_seq(self.copy), highest)
+            said = varve("follow", self.copy, "--from", last, "--idle-exit", 0, code=2).stderr
+            self.assertIn(f"records {last + 1} to", said)
+
+    def test_a_lost_header_is_no_gap_and_leaves_a_sealed_segment(self) -> None:
+        for at in (1, 2):
+            for filling in (b"\0", b"Z"):
+                with self.subTest(at=at, filling=filling):
+                    file = self.make(0)[at]
+                    before = rows(self.copy)
+                    overwrite(file, 0, filling * 256)
+                    self.assertEqual(self.salvage(), {})
+                    self.assertEqual((rows(self.copy), gaps(self.copy)), (before, []))
+
+    def test_a_torn_tail_is_no_gap(self) -> None:
+        file = self.make(2)[3]
+        file.write_bytes(file.read_bytes()[:-20])
+        varve("salvage", self.copy, "-o", self.source, code=1)
+        self.assertEqual(gaps(self.source), [])
+
+    def test_a_recorder_fetches_its_lost_end_again(self) -> None:
+        append(self.source, 1, 30, start_us=int(time.time() - 60) * 10**6)
+        varve("seal", self.source)
+        url = self.serve(self.source).url
+        for _ in range(2):
+            self.record(url, "--from", 1, "--limit", 10)
+        overwrite(segments(self.copy)[-1], -20, b"rot")
+        self.assertIn("varve record", self.salvage()["end_lost"]["message"])
+        self.assertEqual(gaps(self.copy), [(last_seq(self.copy) + 1, None)])
+        self.record(url, "--limit", 30 - last_seq(self.copy))
+        self.assertEqual((rows(self.copy), gaps(self.copy)), (rows(self.source), []))
+
+
+if __name__ == "__main__":
+    unittest.main()

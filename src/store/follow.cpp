@@ -203,39 +203,44 @@ class Follower {
     return {};
   }
 
-  Result<void> render(StoreView& view, const Batch& batch, std::string& text) {
-    if (!request_.convert) {
-      view.render(Face::log, batch, request_.render, text);
+  Result<void> render(StoreView& view, const Batch& batch, FollowLines& lines) {
+    if (!request_.convert && !request_.expand) {
+      view.render(Face::log, batch, request_.render, lines.text);
       return {};
     }
-    Result<void> converted = request_.convert(batch, text, findings_);
+    Result<void> converted = request_.expand ? request_.expand(batch, lines, findings_)
+                                             : request_.convert(batch, lines.text, findings_);
     broken_ = !converted.has_value();  // the cursor has passed the batch
     return converted;
   }
 
   Result<bool> print(StoreView& view, const Batch& batch) {
-    std::string text;
+    FollowLines lines;
+    bool more = true;
+    lines.spill = [&]() -> Result<bool> {
+      const std::string_view text = lines.text;
+      for (std::size_t at = 0; at < text.size() && more; left_ -= left_ != 0 && more ? 1 : 0) {
+        const std::size_t end = std::min(text.find('\n', at), text.size() - 1) + 1;
+        VARVE_ASSIGN(more, output_.write(text.substr(at, end - at)));
+        at = end;
+      }
+      lines.text.clear();
+      return more;
+    };
     model::Cursor cursor = scan_->cursor();
-    if (left_ >= batch.rows) {
-      VARVE_TRY(render(view, batch, text));
-    } else {
-      // The limit counts lines, and a form such as `--as v1` prints none for some rows.
-      std::size_t row = 0;
-      for (std::uint64_t lines = 0; row < batch.rows && lines < left_; ++row) {
-        const std::size_t before = text.size();
-        VARVE_TRY(render(view, model::slice_batch(batch, row, 1), text));
-        lines += text.size() != before ? 1 : 0;
-      }
-      cursor = cursor_within(batch, row - 1);
+    // The limit counts lines, and a form such as `--as v1` prints none for some rows.
+    const bool is_whole = left_ >= batch.rows;
+    std::size_t row = 0;
+    for (; row < batch.rows && left_ != 0 && more; row += is_whole ? batch.rows : 1) {
+      VARVE_TRY(render(view, is_whole ? batch : model::slice_batch(batch, row, 1), lines));
+      VARVE_TRY(lines.spill());
     }
-    for (std::size_t at = 0; at < text.size(); left_ -= left_ != 0 ? 1 : 0) {
-      const std::size_t end = std::min(text.find('\n', at), text.size() - 1) + 1;
-      VARVE_ASSIGN(const bool more, output_.write(std::string_view(text).substr(at, end - at)));
-      if (!more) {
-        stopped_ = true;
-        return false;
-      }
-      at = end;
+    if (!more) {
+      stopped_ = true;
+      return false;
+    }
+    if (!is_whole) {
+      cursor = cursor_within(batch, row - 1);
     }
     VARVE_TRY(report(cursor));
     stopped_ = left_ == 0;

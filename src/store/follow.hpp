@@ -16,6 +16,13 @@
 
 namespace varve::store {
 
+// The lines of a batch that have not been written yet.
+struct FollowLines {
+  std::string text;
+  // Writes and clears them. False if the output takes no more.
+  std::function<Result<bool>()> spill;
+};
+
 struct FollowRequest {
   std::string path;
   OpenOptions open;
@@ -32,6 +39,8 @@ struct FollowRequest {
   // If set, it appends the lines of each batch in place of the view. An error ends the run. The
   // limit never separates the lines of one record.
   std::function<Result<void>(const Batch&, std::string& lines, FindingSink&)> convert = {};
+  // The same, for records that can have more lines than fit in memory.
+  std::function<Result<void>(const Batch&, FollowLines& lines, FindingSink&)> expand = {};
 };
 
 class FollowOutput {

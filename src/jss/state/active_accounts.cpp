@@ -82,13 +82,10 @@ Result<HiddenAccounts> HiddenAccounts::find(StoreView& view, const ScanRequest& 
   FindingList met;
   VARVE_TRY(scan_batches(view, log, met, [&](const Batch& batch) {
     for (const std::size_t row : rows_by_seq(batch)) {
-      const std::string did(batch.columns[k_log_did].bytes(row));
       const auto body = MarkerBody::read(base::as_bytes(batch.columns[k_log_payload].bytes(row)));
-      if (body.is_hidden()) {
-        hidden.dids_.insert(did);
-      } else if (body.active) {
-        hidden.dids_.erase(did);
-      }
+      hidden.accounts_.apply({.did = batch.columns[k_log_did].bytes(row),
+                              .active = body.active,
+                              .hidden = body.is_hidden()});
     }
     return true;
   }));

@@ -3,9 +3,8 @@
 #pragma once
 
 #include <optional>
-#include <set>
-#include <string>
 
+#include "model/hidden_accounts.hpp"
 #include "model/table_options.hpp"
 #include "varve/store.hpp"
 
@@ -18,12 +17,12 @@ class HiddenAccounts {
   // hides nobody unless the request has the option.
   static Result<HiddenAccounts> find(StoreView& view, const ScanRequest& request);
 
-  bool contains(std::string_view did) const { return !dids_.empty() && dids_.contains(did); }
+  bool contains(std::string_view did) const { return accounts_.contains(did); }
   // Reports damage that may have held an account row, unless the caller's scan met damage itself.
   void report_damage(FindingSink& findings, ScanSummary& summary) const;
 
  private:
-  std::set<std::string, std::less<>> dids_;
+  model::HiddenSet accounts_;
   std::optional<Finding> damage_;
 };
 

@@ -149,6 +149,13 @@ Result<void> LoadHistory::pass(const model::Continuity& how) {
 }
 
 Result<void> LoadHistory::advance(const model::Cursor& cursor) {
+  if (exists_) {
+    VARVE_ASSIGN(const auto listed, source_gaps(job_, request_.predicate, last().value_or(0),
+                                                cursor.last.value_or(0)));
+    for (const model::Gap& gap : listed) {
+      VARVE_TRY(insert(gap.text()));
+    }
+  }
   if (!cursor_ || cursor.last >= cursor_->last) {
     cursor_ = cursor;
   }

@@ -3,6 +3,8 @@
 
 #include <numeric>
 #include <utility>
+#include "model/descriptor.hpp"
+#include "model/gap_list.hpp"
 
 namespace varve::exports {
 
@@ -20,6 +22,24 @@ Result<void> pass_gap(const ExportJob& job, const model::Continuity& how) {
   job.report.gaps.push_back(how.gap);
   job.report.gaps.back().source = job.source;
   return {};
+}
+
+Result<std::vector<model::Gap>> source_gaps(const ExportJob& job, const Predicate& rows,
+                                            std::uint64_t from, std::uint64_t to) {
+  std::vector<model::Gap> found;
+  if (!job.format.descriptor().log.sparse) {
+    return found;
+  }
+  VARVE_ASSIGN(const auto gaps, model::list_gaps(job.view));
+  for (const model::LogGap& gap : gaps) {
+    if (gap.origin == model::GapOrigin::source && gap.may_hold(rows)) {
+      VARVE_ASSIGN(const model::GapPlace place, model::place_gap(gap, job.format, job.view));
+      if (place.after >= from && place.after < to) {
+        found.push_back(gap);
+      }
+    }
+  }
+  return found;
 }
 
 Result<std::vector<std::size_t>> named_columns(std::string_view option, const std::string& list,

@@ -71,6 +71,10 @@ std::unexpected<Error> usage_error(std::string message);
 // What an export does at missing records: with --allow-gap it warns and adds them to the report,
 // and otherwise it fails.
 Result<void> pass_gap(const ExportJob& job, const model::Continuity& how);
+// The gaps that a recorder accepted between the records `from` and `to`, if they may have had some
+// of these rows. They stop no export, and its scan warns of them.
+Result<std::vector<model::Gap>> source_gaps(const ExportJob& job, const Predicate& rows,
+                                            std::uint64_t from, std::uint64_t to);
 
 // The indexes of the columns in a list with commas, the value of that option.
 Result<std::vector<std::size_t>> named_columns(std::string_view option, const std::string& list,

@@ -34,7 +34,7 @@ def fetch(url):
         return answer.status, answer.read().decode()
 
 
-class AnyDatabase:
+class Exporting:
     def words(self, *more):
         return ["export", self.feed, "--follow", "--table", "posts", *self.db.target, *more]
 
@@ -74,6 +74,8 @@ class AnyDatabase:
         query = "select did, handle, active, status, seq from accounts"
         self.assertCountEqual(self.db.rows(query), sql(self.feed, "sqlite", query))
 
+
+class AnyDatabase(Exporting):
     def test_tables_survive_kills_outages_compactions_and_retention(self):
         for seed in SEEDS:
             self.setUp()
@@ -324,7 +326,7 @@ class AnyDatabase:
         self.expect_model()
 
 
-class Sqlite(AnyDatabase, ChangingArchive):
+class OnSqlite:
     zero = "\0"
     refuse = "select raise(rollback, 'no') where new.text = 'bad'"
     first_times = "select created_at / 1000000, witnessed_at / 1000000 from posts where seq = 1"
@@ -336,6 +338,8 @@ class Sqlite(AnyDatabase, ChangingArchive):
     def trigger(self, when, body):
         return f"create trigger own {when} on posts begin {body}; end;"
 
+
+class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
     def test_a_restart_reads_no_earlier_segment(self):
         chance, costs = random.Random(1), []
         for count in (2, 60):
@@ -390,7 +394,7 @@ class Sqlite(AnyDatabase, ChangingArchive):
                 child.kill()
 
 
-class Postgres(AnyDatabase, ChangingArchive):
+class OnPostgres:
     zero = "\ufffd"
     refuse = "if new.text = 'bad' then raise 'no'; end if"
     first_times = """select extract(epoch from created_at) a, extract(epoch from witnessed_at) b
@@ -413,6 +417,8 @@ class Postgres(AnyDatabase, ChangingArchive):
                    as $$ begin {body}; return new; end $$;
                    create trigger own {when} on posts for each row execute function own();"""
 
+
+class Postgres(AnyDatabase, OnPostgres, ChangingArchive):
     def test_a_first_load_leaves_out_only_what_cannot_be_stored(self):
         long = "did:web:" + random.Random(1).randbytes(4000).hex()
         self.append(commit(0, 0), commit(0, 1) | {"did": long}, commit(0, 2))

@@ -14,11 +14,21 @@
 
 namespace varve::exports {
 
-// The reason of an error that some row caused, by its value or through a constraint or trigger. If
-// the database has also ended the transaction, Error::offset is the index of that row or key.
+// Reasons of errors.
 inline constexpr const char* k_rejected_row = "rejected-row";
-// The reason of the error that another exporter keeps the same tables.
+inline constexpr const char* k_lost_transaction = "lost-transaction";
 inline constexpr const char* k_second_exporter = "second-exporter";
+inline constexpr const char* k_database_full = "database-full";
+
+enum class Failure : std::uint8_t {
+  lasting,      // such as another exporter, a missing privilege or a wrong schema
+  unavailable,  // a new connection may succeed later
+  // Some row caused it, by its value or through a constraint or trigger. If the database has also
+  // ended the transaction, Error::offset is the index of that row or key.
+  bad_row,
+  lost_transaction,  // by a row that the next attempt leaves out
+};
+Failure failure_of(const Error& error);
 
 enum class SqlType : std::uint8_t { key, text, integer, boolean, time, list, json };
 
@@ -40,6 +50,17 @@ struct SqlTable {
 struct SqlRow {
   const Batch* batch = nullptr;
   std::size_t row = 0;
+
+  std::string key() const;    // the stored form of its first column
+  std::uint64_t seq() const;  // only of a record
+};
+
+// What an insert does with a key that exists. The table is `t`, and the new row is `excluded`.
+// Without a clause, the insert is a bulk load whose failure the next run() may report.
+struct SqlConflict {
+  std::string clause = {};
+  // If given, a row for which this condition is false is not even locked, which would be a write.
+  std::string differs = {};
 };
 
 struct SqlDialect {
@@ -49,16 +70,19 @@ struct SqlDialect {
   std::string_view create_view;             // so that it has the table's current columns
   std::string_view any_length;              // before the column of an index of long texts
   // Formats and statements that take the name of a table or view.
-  std::string_view add_key;     // {0}: the table, {1}: the index
-  std::string_view columns_of;  // $1; no rows if it does not exist
-  std::string_view indexes_of;  // $1
-  std::string_view time_of;     // {0}: microseconds since 1970
+  std::string_view add_key;           // {0}: the table, {1}: the index
+  std::string_view columns_of;        // $1; no rows if it does not exist
+  std::string_view indexes_of;        // $1
+  std::string_view time_of;           // {0}: microseconds since 1970
+  std::string_view schemas_with;      // the other schemas that have the index $1
+  std::string_view lacks_identity;    // a row if a publication would forbid deleting from $1
+  bool changes_lock_readers = false;  // `alter table` does, until the commit
 
   std::string_view type(SqlType of) const { return types[static_cast<std::size_t>(of)]; }
 };
 
-// For one thread. Long calls are interruption points. ErrorCode::locked means that a new connection
-// may succeed later. Destroying the object rolls its transaction back.
+// For one thread. Long calls are interruption points, and failure_of() classifies their errors.
+// Destroying the object rolls its transaction back.
 class Database {
  public:
   using Texts = std::vector<std::string>;
@@ -71,10 +95,8 @@ class Database {
   // The same for a statement with SqlDialect::is_key. It may run once for each key.
   virtual Result<Texts> for_keys(const std::string& statement,
                                  std::span<const std::string> keys) = 0;
-  // `on_conflict` is an upsert clause, in which the table is `t`. Without one, this is a bulk load
-  // whose failure the next run() may report.
   virtual Result<void> insert(const SqlTable& table, std::span<const SqlRow> rows,
-                              const std::string& on_conflict) = 0;
+                              const SqlConflict& conflict) = 0;
   // The number of values since the last call in which U+0000 became U+FFFD.
   virtual std::uint64_t take_replaced() { return 0; }
 };

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <string>
 
+#include "exports/database/gaps.hpp"
 #include "exports/export.hpp"
 #include "store/change_feed.hpp"
 
@@ -20,7 +21,8 @@ struct DatabaseOptions {
   std::string prefix;
   std::vector<std::string> containing;
   bool reconcile = false;
-  bool trust_archive = false;
+  bool dry_run = false;  // of the reconcile, after which the run ends
+  Trust trust = Trust::neither;
   std::chrono::milliseconds resync_wait = std::chrono::minutes(5);
 };
 
@@ -29,12 +31,26 @@ struct DatabaseCounters {
   using Count = std::atomic<std::int64_t>;
   Count loaded, changes, transactions, rejected, replaced, retries, gaps;
   Count connected, loading, open_resyncs, last_seq, last_time_us;
+
+  enum class Health : std::uint8_t { waiting, writing, rejecting };
+  std::atomic<Health> health;
+  // When the transaction of the current changes began; the clock's epoch if there is none.
+  std::atomic<std::chrono::steady_clock::time_point> writing_since;
+  // Why the database is not being kept current; empty if it is.
+  const char* trouble() const;
+};
+
+class DatabaseObserver : public ExportObserver {
+ public:
+  virtual void say(const std::string& text) = 0;
+  // A dry run calls it for each row that the reconcile would remove.
+  virtual void would_remove(const std::string& table, const std::string& uri) = 0;
 };
 
 // Runs until `source.idle_exit`, an error that waiting cannot remove, or base::Interrupted, and
 // returns the worst verdict of what it skipped. The database is consistent however it ends.
 Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
-                              const DatabaseOptions& options, ExportObserver& observer,
+                              const DatabaseOptions& options, DatabaseObserver& observer,
                               DatabaseCounters& counters);
 
 }  // namespace varve::exports

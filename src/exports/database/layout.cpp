@@ -65,6 +65,9 @@ std::string column_entry(const DatabaseLayout::Table& table, const SqlColumn& co
                          : k_types.at(static_cast<std::size_t>(column.type)));
 }
 
+// The further entry of a column that has only nulls. Release 0.4 skips it, since it has no name.
+std::string unfilled_entry(const std::string& column) { return " unfilled " + column; }
+
 std::string column_definitions(const Database& database, std::span<const SqlColumn> columns) {
   std::string text;
   for (const SqlColumn& column : columns) {
@@ -130,6 +133,24 @@ std::string SqlTable::column_list() const {
   return text;
 }
 
+std::string SqlRow::key() const {
+  std::string scratch;
+  return std::string(stored_key(batch->columns.front().bytes(row), scratch));
+}
+
+std::uint64_t SqlRow::seq() const {
+  return batch->columns[store::k_feed_seq].value<std::uint64_t>(row);
+}
+
+Failure failure_of(const Error& error) {
+  const bool passes = error.reason == k_database_full ||
+                      (error.code == ErrorCode::locked && error.reason != k_second_exporter);
+  return error.reason == k_rejected_row       ? Failure::bad_row
+         : error.reason == k_lost_transaction ? Failure::lost_transaction
+         : passes                             ? Failure::unavailable
+                                              : Failure::lasting;
+}
+
 std::string_view stored_key(std::string_view key, std::string& scratch) {
   if (!key.contains('\0')) {
     return output::as_valid_utf8(key, scratch);
@@ -163,6 +184,8 @@ DatabaseLayout::DatabaseLayout(const store::ChangeFeed& feed, std::string prefix
                       sql_name(prefix_ + "active_" + name),
                       source.decoder->collection(),
                       sql_name(source.decoder->cid_column())});
+    tables.back().cid_field =
+        sql_column(source.decoder->schema(), source.decoder->cid_column()).field;
     for (const std::string& column : source.columns) {
       tables.back().columns.push_back(sql_column(source.decoder->schema(), column));
     }
@@ -174,6 +197,11 @@ bool DatabaseLayout::Table::keeps(const SqlRow& row) const {
   return searches.empty() || std::ranges::any_of(searches, [&](const query::TextSearch& search) {
            return !text.is_null(row.row) && search.found_in(text.bytes(row.row));
          });
+}
+
+std::string_view DatabaseLayout::Table::cid_of(const SqlRow& row) const {
+  const Column& cids = row.batch->columns[cid_field];
+  return cids.is_null(row.row) ? "" : cids.bytes(row.row);
 }
 
 Result<void> DatabaseLayout::select_texts(const std::vector<std::string>& needles) {
@@ -207,6 +235,7 @@ Result<bool> DatabaseLayout::prepare(Database& database) const {
       {"varve_rejected", "table_name text, uri text, action text, reason text",
        fmt::format("{} (uri)", database.dialect().any_length)},
       {"varve_gaps", "noted_at text, description text primary key", "(noted_at)"},
+      {"varve_gap_bounds", "bounds text primary key, state text not null", "(state)"},
       {"accounts", column_definitions(database, accounts.columns) + ", primary key (did)",
        "(did) where hidden"}};
   bool last_is_new = false;
@@ -215,6 +244,12 @@ Result<bool> DatabaseLayout::prepare(Database& database) const {
     if (last_is_new) {
       VARVE_TRY(mark_table(database, sql_name(prefix_ + name), index));
     }
+  }
+  // It has no key, because a rejected one may be too long for an index.
+  VARVE_ASSIGN(const auto keyless, database.run(std::string(database.dialect().lacks_identity),
+                                                {sql_name(prefix_ + "varve_rejected")}));
+  if (!keyless.empty()) {
+    VARVE_TRY(database.run("alter table " + own("varve_rejected") + " replica identity full"));
   }
   VARVE_ASSIGN(const auto kept,
                database.run("select distinct table_name from " + own("varve_columns")));
@@ -236,6 +271,15 @@ Result<bool> DatabaseLayout::prepare(Database& database) const {
   return last_is_new;
 }
 
+Result<Database::Texts> DatabaseLayout::other_schemas(Database& database) const {
+  return database.run(std::string(database.dialect().schemas_with),
+                      {marking_index(sql_name(prefix_ + "varve_place"))});
+}
+
+Result<bool> DatabaseLayout::has(Database& database, const Table& table) {
+  return is_marked(database, table.name);
+}
+
 Result<DatabaseLayout::Need> DatabaseLayout::prepare(Database& database, const Table& table) const {
   const std::string of_table = own("varve_columns") + " where table_name = $1";
   VARVE_ASSIGN(const auto entries,
@@ -249,10 +293,18 @@ Result<DatabaseLayout::Need> DatabaseLayout::prepare(Database& database, const T
   VARVE_ASSIGN(const bool is_new,
                create_own_table(database, table.name, column_definitions(database, table.columns)));
   VARVE_ASSIGN(const auto stored, stored_columns(database, table.name));
+  const auto is_unfilled = [&](const std::string& name) {
+    return !is_new && std::ranges::count(entries, unfilled_entry(name)) != 0;
+  };
+  Database::Texts renewed;
   for (const std::string& entry : entries) {
     const std::string name = entry.substr(0, entry.find(' '));
     const auto wanted = std::ranges::find(table.columns, name, &SqlColumn::name);
     if (is_new || std::ranges::count(stored, name) == 0) {
+      continue;
+    }
+    if (wanted == table.columns.end() && is_unfilled(name)) {
+      renewed.insert(renewed.end(), {entry, unfilled_entry(name)});  // nulls cannot go stale
       continue;
     }
     if (wanted == table.columns.end()) {
@@ -268,21 +320,37 @@ Result<DatabaseLayout::Need> DatabaseLayout::prepare(Database& database, const T
     }
   }
   Need need = is_new ? Need::first_load : Need::nothing;
-  VARVE_TRY(database.run("delete from " + of_table, {table.name}));
   for (const SqlColumn& column : table.columns) {
-    const std::string entry = column_entry(table, column);
-    if (std::ranges::count(stored, column.name) == 0) {
-      need = Need::new_columns;
+    renewed.push_back(column_entry(table, column));
+    const bool is_absent = std::ranges::count(stored, column.name) == 0;
+    if (is_absent) {
       VARVE_TRY(
           database.run(fmt::format("alter table {} add column {}", base::in_quotes(table.name),
                                    column_definitions(database, {&column, 1}))));
-    } else if (!is_new && std::ranges::count(entries, entry) == 0) {
+    } else if (!is_new && std::ranges::count(entries, renewed.back()) == 0) {
       return not_varves(fmt::format("a column {}.{}", table.name, column.name), "");
     }
+    if (is_absent || is_unfilled(column.name)) {
+      need = Need::new_columns;
+      renewed.push_back(unfilled_entry(column.name));
+    }
+  }
+  VARVE_TRY(database.run("delete from " + of_table, {table.name}));
+  for (const std::string& entry : renewed) {
     VARVE_TRY(database.run(fmt::format("insert into {} values ($1, $2)", own("varve_columns")),
                            {table.name, entry}));
   }
+  VARVE_TRY(add_view(database, table, need != Need::nothing));
   return need;
+}
+
+Result<void> DatabaseLayout::mark_filled(Database& database, const Table& table) const {
+  for (const SqlColumn& column : table.columns) {
+    VARVE_TRY(database.run(
+        "delete from " + own("varve_columns") + " where table_name = $1 and definition = $2",
+        {table.name, unfilled_entry(column.name)}));
+  }
+  return {};
 }
 
 Result<void> DatabaseLayout::add_indexes(Database& database, const Table& table) {

@@ -8,6 +8,7 @@
 //   varve_unconfirmed rows that a resync has not sent again yet
 //   varve_rejected    changes that the database refused
 //   varve_gaps        what the archive could not supply
+//   varve_gap_bounds  the ranges of those gaps, and whether the database had read them
 //
 // A table is Varve's if it has Varve's index, which goes with the table if that is dropped.
 #pragma once
@@ -39,8 +40,10 @@ class DatabaseLayout {
     std::string cid;  // the name of that column
     std::vector<query::TextSearch> searches = {};
     std::size_t text_field = 0;
+    std::size_t cid_field = 0;
 
     bool keeps(const SqlRow& row) const;
+    std::string_view cid_of(const SqlRow& row) const;
   };
 
   DatabaseLayout(const store::ChangeFeed& feed, std::string prefix);
@@ -56,16 +59,22 @@ class DatabaseLayout {
 
   // Creates the fixed tables that are missing. True if `accounts` was one of them.
   Result<bool> prepare(Database& database) const;
-  // Creates the table, without its indexes, or adds the columns that it lacks.
+  // The other schemas in which an exporter with this prefix has tables.
+  Result<Database::Texts> other_schemas(Database& database) const;
+  static Result<bool> has(Database& database, const Table& table);
+  // Creates the table, without its indexes, or adds the columns that it lacks; and its view. The
+  // answer stays `new_columns` until mark_filled().
   Result<Need> prepare(Database& database, const Table& table) const;
+  Result<void> mark_filled(Database& database, const Table& table) const;
   static Result<void> add_indexes(Database& database, const Table& table);
-  // Creates the view if it is missing, or if `renew` is set.
-  Result<void> add_view(Database& database, const Table& table, bool renew) const;
 
   std::vector<Table> tables;  // as in the feed
   SqlTable accounts;
 
  private:
+  // Creates the view if it is missing, or if `renew` is set.
+  Result<void> add_view(Database& database, const Table& table, bool renew) const;
+
   std::string prefix_;
 };
 

@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "base/in_quotes.hpp"
 #include "engine/function_sink.hpp"
 
 namespace varve::exports {
@@ -12,103 +13,119 @@ namespace varve::exports {
 namespace {
 
 Result<void> read_live_rows(DatabaseLoad& load, std::size_t table, bool only_kept,
-                            const std::function<Result<void>(std::span<const SqlRow>)>& take) {
+                            const std::function<Result<void>(DatabaseLoad::Rows)>& take) {
+  DatabaseRun& run = load.session.run;
   model::FunctionSink sink([&](const Batch& batch) -> Result<bool> {
     std::vector<SqlRow> rows;
     for (std::size_t row = 0; row < batch.rows; ++row) {
-      if (!only_kept || load.layout.tables[table].keeps({&batch, row})) {
+      if (!only_kept || run.layout.tables[table].keeps({&batch, row})) {
         rows.push_back({&batch, row});
       }
     }
+    VARVE_TRY(Result<void>(load.damage));
     VARVE_TRY(rows.empty() ? Result<void>() : take(rows));
-    load.counters.loaded += std::ssize(rows);
+    run.counters.loaded += std::ssize(rows);
     return true;
   });
-  return load.feed.scan_live(load.snapshot, load.feed.tables()[table], load.rows, sink,
-                             load.findings);
-}
-
-// An SQL condition for the rows whose event the store must have. Either bound alone could be wrong:
-// another store has other seqs, and a time can lie.
-Result<std::string> within_store(DatabaseLoad& load) {
-  VARVE_ASSIGN(const auto log, load.feed.view(load.snapshot));
-  std::string condition = "1 = 0";
-  model::FunctionSink sink([&](const Batch& batch) {
-    const model::Change first = load.feed.tables().front().decoder->changes(batch).front();
-    condition =
-        fmt::format("seq >= {} and witnessed_at >= {}", first.seq,
-                    fmt::format(fmt::runtime(load.database.dialect().time_of), first.witnessed_at));
-    return false;
-  });
-  VARVE_TRY(log->scan({}, sink, load.findings));
-  VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*log));
-  std::string in_holes = "1 = 0";
-  for (const model::Gap& hole : extent.holes) {
-    in_holes += fmt::format(", seq between {} and {}", hole.first.value_or(0),
-                            hole.last.value_or(INT64_MAX));
-  }
-  return fmt::format("{} and (1 = 1) not in ({})", condition, in_holes);
+  return run.feed.scan_live(load.snapshot, run.feed.tables()[table], load.rows, sink,
+                            load.findings);
 }
 
 }  // namespace
 
 Result<void> DatabaseLoad::fill(std::size_t table) {
-  const DatabaseLayout::Table& target = layout.tables[table];
-  const std::int64_t before = counters.loaded;
+  Database& database = session.database;
+  const DatabaseLayout::Table& target = session.run.layout.tables[table];
+  const std::int64_t before = session.run.counters.loaded;
   VARVE_TRY(database.run("savepoint varve_load"));
   auto done = read_live_rows(*this, table, true,
-                             [&](auto some) { return database.insert(target, some, ""); });
+                             [&](Rows some) { return database.insert(target, some, {}); });
   if (done) {
     done = DatabaseLayout::add_indexes(database, target);
   }
   // Only the slower way can leave out a row.
-  if (!done && done.error().reason == k_rejected_row) {
-    counters.loaded = before;
+  if (!done && failure_of(done.error()) == Failure::bad_row) {
+    session.run.counters.loaded = before;
     database.take_replaced();
     VARVE_TRY(database.run("rollback to varve_load"));
     VARVE_TRY(DatabaseLayout::add_indexes(database, target));
-    done = refresh(table);
+    done = read_live_rows(*this, table, true,
+                          [&](Rows some) { return session.writer.put(target, some); });
   }
   VARVE_TRY(done);
   VARVE_TRY(database.run("release varve_load"));
-  return {};
+  if (!guarded_seq) {
+    return {};
+  }
+  // Of the deletions in the gap, the database remembers only those of accounts.
+  VARVE_ASSIGN(const auto ended,
+               database.run(fmt::format("select t.uri from {} t join {} a on a.did = t.did "
+                                        "where a.status = 'deleted' and t.seq <= {}",
+                                        base::in_quotes(target.name),
+                                        session.run.layout.own("accounts"), *guarded_seq)));
+  session.run.observer.warn(
+      fmt::format("the new table {} lacks the changes in the archive's gaps, including deletions",
+                  target.name));
+  return session.writer.remove(target, ended);
 }
 
-Result<void> DatabaseLoad::refresh(std::size_t table) {
-  return read_live_rows(*this, table, false,
-                        [&](auto some) { return writer.put(layout.tables[table], some); });
+Result<void> DatabaseLoad::fill_accounts() {
+  return replay(rows, false, [&](const PendingChanges& changes) {
+    return session.writer.put_accounts(session.run.layout.accounts, changes);
+  });
 }
 
-Result<void> DatabaseLoad::replay(bool with_ends) {
-  Predicate wanted = rows;
+Result<void> DatabaseLoad::refresh(std::size_t table, const std::function<Result<void>(Rows)>& seen,
+                                   Difference* difference) {
+  const DatabaseLayout::Table& target = session.run.layout.tables[table];
+  return read_live_rows(*this, table, false, [&](Rows some) -> Result<void> {
+    std::unordered_map<std::string, std::string> cids;
+    if (guarded_seq || difference != nullptr) {
+      VARVE_ASSIGN(cids, session.writer.stored_cids(target, some));
+    }
+    std::vector<SqlRow> decided;  // the archive's version is the latest
+    std::vector<SqlRow> put;
+    std::vector<SqlRow> completed;
+    Difference ignored;
+    Difference& counts = difference != nullptr ? *difference : ignored;
+    for (const SqlRow& one : some) {
+      const auto stored = cids.empty() ? cids.end() : cids.find(one.key());
+      const bool is_same = stored != cids.end() && stored->second == target.cid_of(one);
+      const bool keeps = target.keeps(one);
+      if (one.seq() <= guarded_seq && !is_same) {
+        counts.guarded += keeps ? 1 : 0;
+      } else if (one.seq() <= guarded_seq && keeps) {
+        completed.push_back(one);
+      } else {
+        decided.push_back(one);
+        if (keeps || !seen) {
+          put.push_back(one);
+        }
+        (stored == cids.end() ? counts.added : counts.changed) += keeps && !is_same ? 1 : 0;
+      }
+    }
+    VARVE_TRY(seen ? seen(decided) : Result<void>());
+    if (session.run.options.dry_run) {
+      return {};
+    }
+    VARVE_TRY(session.writer.put(target, completed, DatabaseWriter::Put::complete));
+    return session.writer.put(target, put, DatabaseWriter::Put::restate);
+  });
+}
+
+Result<void> DatabaseLoad::replay(Predicate wanted, bool with_ends,
+                                  const std::function<Result<void>(const PendingChanges&)>& write) {
   wanted.terms.insert(wanted.terms.end(), {{"kind", "identity"}, {"kind", "account"}});
   if (with_ends) {
     wanted.terms.insert(wanted.terms.end(), {{"kind", "delete"}, {"kind", "sync"}});
   }
   PendingChanges pending;
-  const auto write = [&] {
-    if (!with_ends) {
-      pending.cuts.clear();
-    }
-    return writer.doubt(std::exchange(pending, {}));
-  };
   const auto add = [&](const model::Change& change, const store::FeedRow& row) {
     pending.add(change, row);
-    return pending.is_full() ? write() : Result<void>();
+    return pending.is_full() ? write(std::exchange(pending, {})) : Result<void>();
   };
-  VARVE_TRY(feed.replay(snapshot, wanted, add, findings));
-  return write();
-}
-
-Result<void> DatabaseLoad::reconcile() {
-  VARVE_ASSIGN(const std::string records, within_store(*this));
-  VARVE_TRY(replay(true));
-  for (std::size_t table = 0; table < layout.tables.size(); ++table) {
-    VARVE_TRY(writer.doubt(layout.tables[table], records));
-    VARVE_TRY(refresh(table));
-  }
-  VARVE_ASSIGN(const auto dids, writer.unconfirmed_accounts());
-  return writer.sweep(dids);
+  VARVE_TRY(session.run.feed.replay(snapshot, std::move(wanted), add, findings));
+  return write(pending);
 }
 
 }  // namespace varve::exports

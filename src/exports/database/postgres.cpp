@@ -38,13 +38,21 @@ constexpr SqlDialect k_postgres_dialect{
     .indexes_of =
         "select indexname from pg_indexes where schemaname = current_schema and "
         "tablename = $1",
-    .time_of = "timestamptz 'epoch' + interval '1 microsecond' * {0}"};
+    .time_of = "timestamptz 'epoch' + interval '1 microsecond' * {0}",
+    .schemas_with =
+        "select schemaname from pg_indexes where schemaname <> current_schema and indexname = $1",
+    .lacks_identity =
+        "select 1 from pg_class where relreplident = 'd' and pg_has_role(relowner, 'usage') and "
+        "oid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
+    .changes_lock_readers = true};
 
 // SQLSTATEs and their classes. The first are about connections, locks and resources, and the second
 // about the schema or the server. Any other is blamed on a row, since a trigger can invent its own.
 constexpr std::string_view k_passing_states = "08 25 40 53 55P03 57 58";
 constexpr std::string_view k_lasting_states = "0A 28 2B 3B 3D 3F 42 55 F0 XX";
 constexpr std::string_view k_no_privilege_state = "42501";
+constexpr std::string_view k_disk_full_state = "53100";
+constexpr std::string_view k_setting_exceeded_state = "53400";  // such as temp_file_limit
 
 class PostgresDatabase final : public Database {
  public:
@@ -56,15 +64,28 @@ class PostgresDatabase final : public Database {
     // keepalives end the session of an exporter that has vanished, and with it the advisory lock.
     for (const char* const setting :
          {"client_min_messages = error", "lock_timeout = '3s'", "statement_timeout = 0",
-          "idle_in_transaction_session_timeout = 0", "tcp_keepalives_idle = 30"}) {
+          "idle_in_transaction_session_timeout = 0", "tcp_keepalives_idle = 30",
+          "tcp_keepalives_interval = 10", "tcp_keepalives_count = 3"}) {
       VARVE_TRY(run(std::string("set ") + setting, {}));
     }
+    // Only PostgreSQL 17 and later have it. A first load would exceed it again and again.
+    VARVE_TRY(
+        run("select set_config('transaction_timeout', '0', false) "
+            "where current_setting('transaction_timeout', true) is not null",
+            {}));
     const auto locked =
         run("select pg_advisory_lock(hashtext('varve'), hashtext(current_schema || '.' || $1))",
             {prefix});
     if (!locked && locked.error().reason == "55P03") {
+      // A pooler invents the process id that the client sees.
+      VARVE_ASSIGN(const Texts pid, run("select pg_backend_pid()", {}));
+      const bool is_pooled = pid != Texts{std::to_string(pq_.backend_pid(connection_.get()))};
       return fail(ErrorCode::locked, k_second_exporter,
-                  "another `varve export --follow` keeps this database", k_shown_as);
+                  std::string("another `varve export --follow` keeps this database") +
+                      (is_pooled ? ", or the connection pooler has kept the lock of an earlier "
+                                   "one; connect directly, or use the pooler's session mode"
+                                 : ""),
+                  k_shown_as);
     }
     VARVE_TRY(locked);
     return {};
@@ -105,8 +126,8 @@ class PostgresDatabase final : public Database {
   }
 
   Result<void> insert(const SqlTable& table, std::span<const SqlRow> rows,
-                      const std::string& on_conflict) override {
-    if (on_conflict.empty()) {
+                      const SqlConflict& conflict) override {
+    if (conflict.clause.empty()) {
       return copy(base::in_quotes(table.name), table, rows);
     }
     const std::string staging =
@@ -119,11 +140,17 @@ class PostgresDatabase final : public Database {
     VARVE_TRY(
         run(fmt::format("create temporary table if not exists {} ({})", staging, columns), {}));
     VARVE_TRY(copy(staging, table, rows));
-    VARVE_TRY(
-        run(fmt::format("with staged as (delete from {} returning *) "
-                        "insert into {} as t ({}) select * from staged {}",
-                        staging, base::in_quotes(table.name), table.column_list(), on_conflict),
-            {}));
+    // A scalar subquery always uses the key's index. A join might scan the table for each batch.
+    const std::string filter =
+        conflict.differs.empty()
+            ? ""
+            : fmt::format("where (select {0} from {1} t where t.{2} = excluded.{2}) is not false",
+                          conflict.differs, base::in_quotes(table.name), table.columns[0].name);
+    VARVE_TRY(run(fmt::format("with staged as (delete from {} returning *) "
+                              "insert into {} as t ({}) select * from staged excluded {} {}",
+                              staging, base::in_quotes(table.name), table.column_list(), filter,
+                              conflict.clause),
+                  {}));
     // Nothing vacuums a temporary table, and truncating it each time would bloat the catalogue.
     constexpr std::size_t k_max_dead_rows = 10'000;
     if (std::size_t& dead = dead_rows_[staging]; (dead += rows.size()) > k_max_dead_rows) {
@@ -140,15 +167,20 @@ class PostgresDatabase final : public Database {
   Result<void> connect(const std::string& url) {
     // The address overrides the settings before it. An empty value leaves one to libpq.
     const char* const timeout_s = std::getenv("PGCONNECT_TIMEOUT") == nullptr ? "10" : "";
-    const std::array<const char*, 7> names{"fallback_application_name",
+    // A vanished host is noticed after 30 s: by keepalives while waiting for an answer, and while
+    // sending by a setting that libpq has had since version 12.
+    const char* const unacknowledged_ms = pq_.version() >= 120'000 ? "30000" : "";
+    const std::array<const char*, 9> names{"fallback_application_name",
                                            "connect_timeout",
                                            "keepalives_idle",
                                            "keepalives_interval",
+                                           "keepalives_count",
+                                           "tcp_user_timeout",
                                            "dbname",
                                            "client_encoding",
                                            nullptr};
-    const std::array<const char*, 7> values{"varve",     timeout_s, "30",   "10",
-                                            url.c_str(), "UTF8",    nullptr};
+    const std::array<const char*, 9> values{"varve",           timeout_s,   "15",   "5",    "3",
+                                            unacknowledged_ms, url.c_str(), "UTF8", nullptr};
     // A server that is up and still refuses has a reason that waiting does not remove. It may have
     // started just after the first attempt.
     for (int attempt = 0; attempt < 2; ++attempt) {
@@ -232,6 +264,14 @@ class PostgresDatabase final : public Database {
     const auto is_among = [code = std::string_view(state)](std::string_view states) {
       return base::lists_word(states, code) || base::lists_word(states, code.substr(0, 2));
     };
+    if (state == k_disk_full_state) {
+      return fail(ErrorCode::io, k_database_full, message, k_shown_as);
+    }
+    if (state == k_setting_exceeded_state) {
+      return fail(ErrorCode::io, state,
+                  std::string(message) + "; raise that setting for the exporter's role",
+                  k_shown_as);
+    }
     const bool passes = is_among(k_passing_states);
     auto failure =
         fail(passes ? ErrorCode::locked : ErrorCode::io,

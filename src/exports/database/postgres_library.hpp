@@ -40,6 +40,8 @@ struct PostgresLibrary {
   int (*ping)(Words, Words, int) = Symbol{library, "PQpingParams"};
   void (*finish)(Handle) = Symbol{library, "PQfinish"};
   int (*status)(Handle) = Symbol{library, "PQstatus"};
+  int (*version)() = Symbol{library, "PQlibVersion"};
+  int (*backend_pid)(Handle) = Symbol{library, "PQbackendPID"};
   int (*socket)(Handle) = Symbol{library, "PQsocket"};
   char* (*error_message)(Handle) = Symbol{library, "PQerrorMessage"};
   int (*send)(Handle, const char*, int, const unsigned*, Words, const int*, const int*,

@@ -26,7 +26,9 @@ constexpr SqlDialect k_sqlite_dialect{
     .add_key = "create unique index {1} on {0} (uri)",
     .columns_of = "select lower(name) from pragma_table_xinfo($1)",
     .indexes_of = "select name from pragma_index_list($1)",
-    .time_of = "{0}"};
+    .time_of = "{0}",
+    .schemas_with = "select $1 where 0",
+    .lacks_identity = "select $1 where 0"};
 
 class SqliteDatabase final : public Database {
  public:
@@ -93,7 +95,7 @@ class SqliteDatabase final : public Database {
   }
 
   Result<void> insert(const SqlTable& table, std::span<const SqlRow> rows,
-                      const std::string& on_conflict) override {
+                      const SqlConflict& conflict) override {
     std::string text = fmt::format("insert into {} as t ({}) values (?",
                                    base::in_quotes(table.name), table.column_list());
     for (std::size_t i = 1; i < table.columns.size(); ++i) {
@@ -113,7 +115,7 @@ class SqliteDatabase final : public Database {
       }
       return failed;
     };
-    VARVE_TRY(repeat(text + ") " + on_conflict, rows.size(), bind_row));
+    VARVE_TRY(repeat(text + ") " + conflict.clause, rows.size(), bind_row));
     return {};
   }
 
@@ -171,8 +173,9 @@ class SqliteDatabase final : public Database {
   std::unexpected<Error> error() const {
     base::interruption_point();
     const int code = sqlite3_errcode(connection_.get());
-    const bool passes = code == SQLITE_BUSY || code == SQLITE_PROTOCOL || code == SQLITE_FULL;
-    auto failure = fail(passes ? ErrorCode::locked : ErrorCode::io, "sqlite",
+    const bool passes = code == SQLITE_BUSY || code == SQLITE_PROTOCOL;
+    auto failure = fail(passes ? ErrorCode::locked : ErrorCode::io,
+                        code == SQLITE_FULL ? k_database_full : "sqlite",
                         sqlite3_errmsg(connection_.get()), path_);
     failure.error().system_errno = code == SQLITE_READONLY                            ? EACCES
                                    : code == SQLITE_NOTADB || code == SQLITE_CANTOPEN ? EEXIST

@@ -17,8 +17,19 @@ namespace {
 constexpr std::size_t k_max_pending_changes = 10'000;
 constexpr std::size_t k_max_pending_bytes = std::size_t{32} << 20;
 
-std::uint64_t seq_of_row(const SqlRow& one) {
-  return one.batch->columns[store::k_feed_seq].value<std::uint64_t>(one.row);
+// One or two rejections may be the fault of their records.
+constexpr std::uint64_t k_max_rejections_in_a_row = 2;
+
+// An event states a handle or a status, and leaves the other as it is.
+std::string account_conflict() {
+  std::string clause =
+      "on conflict (did) do update set handle = coalesce(excluded.handle, t.handle), "
+      "seq = excluded.seq, witnessed_at = excluded.witnessed_at";
+  for (const char* const name : {"active", "status", "hidden"}) {
+    clause += fmt::format(
+        ", {0} = case when excluded.active is null then t.{0} else excluded.{0} end", name);
+  }
+  return clause;
 }
 
 }  // namespace
@@ -43,11 +54,11 @@ void PendingChanges::add(const model::Change& change, const store::FeedRow& row)
     return;
   }
   if (change.kind == Kind::reset) {
-    cuts[key] = change.seq;
+    cuts[key] = {change.seq, change.witnessed_at};
     return;
   }
   if (change.kind == Kind::end) {
-    cuts[key] = change.seq;
+    cuts[key] = {change.seq};
     ends.push_back(key);
   }
   Account& account = accounts[key];
@@ -64,6 +75,11 @@ bool PendingChanges::is_full() const {
   return count >= k_max_pending_changes || bytes >= k_max_pending_bytes;
 }
 
+bool Rejections::blocks_a_table() const {
+  return std::ranges::any_of(
+      in_a_row, [](const auto& table) { return table.second > k_max_rejections_in_a_row; });
+}
+
 // The end of a statement about the entries of a list that have the keys in `column`.
 std::string DatabaseWriter::listed(std::string_view list, const SqlTable& table,
                                    std::string_view column) const {
@@ -71,14 +87,18 @@ std::string DatabaseWriter::listed(std::string_view list, const SqlTable& table,
                      base::in_quotes(table.name, '\''), column, database_.dialect().is_key);
 }
 
-Result<void> DatabaseWriter::start() {
-  for (const Table& table : layout_.tables) {
-    VARVE_ASSIGN(
-        const auto uris,
-        database_.run(fmt::format("select uri from {} where table_name = $1 and action = 'delete'",
-                                  layout_.own("varve_rejected")),
-                      {table.name}));
-    VARVE_TRY(remove(table, uris));
+Result<void> DatabaseWriter::start(const Table& table) {
+  VARVE_ASSIGN(
+      const auto uris,
+      database_.run(fmt::format("select uri from {} where table_name = $1 and action = 'delete'",
+                                layout_.own("varve_rejected")),
+                    {table.name}));
+  return remove(table, uris);
+}
+
+Result<void> DatabaseWriter::unlist(const SqlTable& table, std::span<const std::string> keys) {
+  for (const char* const list : {"varve_unconfirmed", "varve_rejected"}) {
+    VARVE_TRY(database_.for_keys("delete" + listed(list, table, "uri"), keys));
   }
   return {};
 }
@@ -89,9 +109,7 @@ Result<void> DatabaseWriter::attempt(const SqlTable& table, const std::string& a
   if (keys.empty()) {
     return {};
   }
-  for (const char* const list : {"varve_unconfirmed", "varve_rejected"}) {
-    VARVE_TRY(database_.for_keys("delete" + listed(list, table, "uri"), keys));
-  }
+  VARVE_TRY(unlist(table, keys));
   return isolate(table, action, keys, 0, step);
 }
 
@@ -100,23 +118,25 @@ Result<void> DatabaseWriter::isolate(const SqlTable& table, const std::string& a
                                      std::span<const std::string> keys, std::size_t first,
                                      const Step& step) {
   const auto known = std::ranges::find_if(keys, [&](const std::string& key) {
-    return !fatal_.empty() && fatal_.contains({table.name, action, key});
+    return !rejections_.fatal.empty() && rejections_.fatal.contains({table.name, action, key});
   });
   std::string reason;
   if (known != keys.end()) {
-    reason = fatal_[{table.name, action, *known}];
+    reason = rejections_.fatal[{table.name, action, *known}];
   } else {
     VARVE_TRY(database_.run("savepoint varve"));
     Result<void> done = step(first, keys.size());
-    if (!done && done.error().reason != k_rejected_row) {
+    if (!done && failure_of(done.error()) != Failure::bad_row) {
       return done;
     }
     if (const auto undone = done ? Database::Texts() : database_.run("rollback to varve");
         !undone) {
-      if (undone.error().code != ErrorCode::locked) {  // SQLite's RAISE(ROLLBACK) does this
-        fatal_[{table.name, action, keys[done.error().offset]}] = done.error().message;
+      if (failure_of(undone.error()) == Failure::unavailable) {
+        return std::unexpected(undone.error());
       }
-      return fail(ErrorCode::locked, k_rejected_row, done.error().message);
+      // SQLite's RAISE(ROLLBACK) does this.
+      rejections_.fatal[{table.name, action, keys[done.error().offset]}] = done.error().message;
+      return fail(ErrorCode::io, k_lost_transaction, done.error().message);
     }
     VARVE_TRY(database_.run("release varve"));
     if (done) {
@@ -137,28 +157,27 @@ Result<void> DatabaseWriter::isolate(const SqlTable& table, const std::string& a
 }
 
 Result<void> DatabaseWriter::upsert(const SqlTable& table, std::span<const SqlRow> rows,
-                                    const std::string& on_conflict) {
+                                    const SqlConflict& conflict, Put how) {
   Database::Texts keys;
-  std::string scratch;
   for (const SqlRow& one : rows) {
-    keys.emplace_back(stored_key(one.batch->columns.front().bytes(one.row), scratch));
+    keys.push_back(one.key());
   }
-  return attempt(table, "put", keys, [&](std::size_t first, std::size_t count) {
-    return database_.insert(table, rows.subspan(first, count), on_conflict);
-  });
+  const Step step = [&](std::size_t first, std::size_t count) {
+    return database_.insert(table, rows.subspan(first, count), conflict);
+  };
+  return how == Put::complete && !keys.empty() ? isolate(table, "put", keys, 0, step)
+                                               : attempt(table, "put", keys, step);
 }
 
 // An unchanged record keeps its seq and time. Its other columns can still differ, if they are new.
-Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> rows) {
+Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> rows, Put how) {
   std::vector<SqlRow> kept;
   Database::Texts others;
-  std::string scratch;
   for (const SqlRow& one : rows) {
     if (table.keeps(one)) {
       kept.push_back(one);
     } else {
-      others.emplace_back(
-          stored_key(one.batch->columns[store::k_feed_uri].bytes(one.row), scratch));
+      others.push_back(one.key());
     }
   }
   VARVE_TRY(remove(table, others));
@@ -177,9 +196,35 @@ Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> row
     }
   }
   // A long chain of `or` is too deep for SQLite, in which `true` can also name a column.
-  return upsert(table, kept,
-                fmt::format("on conflict (uri) do update set {} where (1 = 1) in ({})",
-                            fmt::join(assignments, ", "), fmt::join(differences, ", ")));
+  const std::string differs = fmt::format("(1 = 1) in ({})", fmt::join(differences, ", "));
+  const std::uint64_t before = rejected;
+  VARVE_TRY(upsert(table, kept,
+                   {fmt::format("on conflict (uri) do update set {} where {}",
+                                fmt::join(assignments, ", "), differs),
+                    how == Put::change ? "" : differs},
+                   how));
+  std::uint64_t& in_a_row = rejections_.in_a_row[table.name];
+  in_a_row = rejected - before < kept.size() ? 0 : in_a_row + kept.size();
+  return {};
+}
+
+Result<std::unordered_map<std::string, std::string>> DatabaseWriter::stored_cids(
+    const Table& table, std::span<const SqlRow> rows) {
+  Database::Texts uris;
+  for (const SqlRow& one : rows) {
+    uris.push_back(one.key());
+  }
+  VARVE_ASSIGN(
+      const auto found,
+      database_.for_keys(fmt::format("select coalesce({}, '') || ' ' || uri from {} where uri {}",
+                                     base::in_quotes(table.cid), base::in_quotes(table.name),
+                                     database_.dialect().is_key),
+                         uris));
+  std::unordered_map<std::string, std::string> cids;
+  for (const std::string& one : found) {
+    cids[one.substr(one.find(' ') + 1)] = one.substr(0, one.find(' '));
+  }
+  return cids;
 }
 
 Result<void> DatabaseWriter::remove(const Table& table, std::span<const std::string> uris) {
@@ -193,22 +238,11 @@ Result<void> DatabaseWriter::remove(const Table& table, std::span<const std::str
   });
 }
 
-std::string DatabaseWriter::doubting(const Table& table, std::string_view condition) const {
+std::string DatabaseWriter::doubting(std::string_view list, const Table& table,
+                                     std::string_view condition) {
   return fmt::format("insert into {} select {}, uri, did from {} where {} on conflict do nothing",
-                     layout_.own("varve_unconfirmed"), base::in_quotes(table.name, '\''),
-                     base::in_quotes(table.name), condition);
-}
-
-Result<void> DatabaseWriter::doubt(const Table& table, const std::string& condition) {
-  VARVE_TRY(database_.run(doubting(table, condition)));
-  return {};
-}
-
-Result<void> DatabaseWriter::doubt_keys(const Table& table, std::string_view column,
-                                        std::span<const std::string> keys) {
-  VARVE_TRY(database_.for_keys(
-      doubting(table, fmt::format("{} {}", column, database_.dialect().is_key)), keys));
-  return {};
+                     list, base::in_quotes(table.name, '\''), base::in_quotes(table.name),
+                     condition);
 }
 
 Result<void> DatabaseWriter::sweep(std::span<const std::string> dids) {
@@ -231,16 +265,7 @@ Result<Database::Texts> DatabaseWriter::unconfirmed_accounts() {
   return database_.run("select distinct did from " + layout_.own("varve_unconfirmed"));
 }
 
-// Stores handles and statuses, and lists the rows of the accounts that were reset or ended.
-Result<void> DatabaseWriter::apply_to_accounts(const PendingChanges& changes,
-                                               std::string_view condition) {
-  Database::Texts cut;
-  for (const auto& [did, seq] : changes.cuts) {
-    cut.push_back(did);
-  }
-  for (const Table& table : layout_.tables) {
-    VARVE_TRY(doubt_keys(table, "did", cut));
-  }
+Result<void> DatabaseWriter::put_accounts(const SqlTable& table, const PendingChanges& changes) {
   BatchBuilder builder(database_account_schema());
   Batch batch;
   std::vector<SqlRow> rows;
@@ -262,31 +287,45 @@ Result<void> DatabaseWriter::apply_to_accounts(const PendingChanges& changes,
     rows.push_back({&batch, rows.size()});
   }
   batch = builder.finish();
-  std::string on_conflict =
-      "on conflict (did) do update set handle = coalesce(excluded.handle, t.handle), "
-      "seq = excluded.seq, witnessed_at = excluded.witnessed_at";
-  for (const char* const name : {"active", "status", "hidden"}) {
-    on_conflict += fmt::format(
-        ", {0} = case when excluded.active is null then t.{0} else excluded.{0} end", name);
-  }
-  return upsert(layout_.accounts, rows, on_conflict.append(condition));
+  return upsert(table, rows, {account_conflict()}, Put::change);
 }
 
-Result<void> DatabaseWriter::doubt(const PendingChanges& changes) {
-  for (const auto& [table, own] : changes.tables) {
-    VARVE_TRY(doubt_keys(layout_.tables[table], "uri", own.removals));
-    VARVE_TRY(database_.for_keys("delete" + listed("varve_rejected", layout_.tables[table], "uri"),
-                                 own.removals));
-  }
+Result<void> DatabaseWriter::merge_accounts(const SqlTable& from, bool only_absent) {
+  const SqlTable& accounts = layout_.accounts;
   // A restored store may lack a takedown, which stands until there is a newer status.
-  return apply_to_accounts(
-      changes,
-      " where not (t.hidden and t.seq > excluded.seq and t.witnessed_at > excluded.witnessed_at)");
+  const std::string replaces = fmt::format(
+      "not (t.hidden and t.seq > excluded.seq and t.witnessed_at > excluded.witnessed_at) and "
+      "(t.seq <> excluded.seq or t.witnessed_at <> excluded.witnessed_at or "
+      "coalesce(excluded.handle, t.handle) {0} t.handle or (excluded.active is not null and "
+      "(t.active, t.status, t.hidden) {0} (excluded.active, excluded.status, excluded.hidden)))",
+      database_.dialect().differs);
+  VARVE_ASSIGN(const auto dids,
+               database_.run(fmt::format(
+                   "select did from {} excluded where "
+                   "coalesce((select {} from {} t where t.did = excluded.did), 1 = 1)",
+                   from.name, only_absent ? "1 = 0" : replaces, base::in_quotes(accounts.name))));
+  const std::string statement =
+      fmt::format("insert into {0} as t ({1}) select {1} from {2} where did {3} {4}",
+                  base::in_quotes(accounts.name), accounts.column_list(), from.name,
+                  database_.dialect().is_key, account_conflict());
+  return attempt(accounts, "put", dids, [&](std::size_t first, std::size_t count) -> Result<void> {
+    VARVE_TRY(database_.for_keys(statement, std::span(dids).subspan(first, count)));
+    return {};
+  });
 }
 
 // Whatever ends rows comes first, because the puts that remain are newer.
 Result<void> DatabaseWriter::apply(const PendingChanges& changes) {
-  VARVE_TRY(apply_to_accounts(changes));
+  Database::Texts cut_dids;
+  for (const auto& [did, last] : changes.cuts) {
+    cut_dids.push_back(did);
+  }
+  for (const Table& table : layout_.tables) {
+    VARVE_TRY(database_.for_keys(doubting(layout_.own("varve_unconfirmed"), table,
+                                          fmt::format("did {}", database_.dialect().is_key)),
+                                 cut_dids));
+  }
+  VARVE_TRY(put_accounts(layout_.accounts, changes));
   VARVE_TRY(sweep(changes.ends));
   std::string scratch;
   for (const auto& [table, own] : changes.tables) {
@@ -296,11 +335,11 @@ Result<void> DatabaseWriter::apply(const PendingChanges& changes) {
       const SqlRow one{found.batch.get(), found.row};
       const auto cut = changes.cuts.find(
           stored_key(one.batch->columns[store::k_feed_did].bytes(one.row), scratch));
-      if (cut == changes.cuts.end() || cut->second < seq_of_row(one)) {
+      if (cut == changes.cuts.end() || cut->second.seq < one.seq()) {
         rows.push_back(one);
       }
     }
-    std::ranges::sort(rows, {}, seq_of_row);
+    std::ranges::sort(rows, {}, &SqlRow::seq);
     VARVE_TRY(put(layout_.tables[table], rows));
   }
   return {};

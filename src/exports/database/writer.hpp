@@ -29,20 +29,31 @@ struct PendingChanges {
     std::int64_t witnessed_at = 0;
   };
 
+  struct Cut {
+    std::uint64_t seq = 0;
+    std::optional<std::int64_t> reset_us = {};  // absent for the end of an account
+  };
+
   void add(const model::Change& change, const store::FeedRow& row);
   bool is_full() const;
 
   std::map<std::size_t, OfTable> tables;
   std::map<std::string, Account> accounts;
-  std::map<std::string, std::uint64_t, std::less<>> cuts;  // an account's last reset or end
+  std::map<std::string, Cut, std::less<>> cuts;  // an account's last reset or end
   Database::Texts ends;
   std::size_t count = 0;
   std::size_t bytes = 0;
 };
 
-// The reasons of the changes that ended a whole transaction, by table, action and key. The next
-// attempt leaves them out.
-using FatalChanges = std::map<std::array<std::string, 3>, std::string>;
+// What a writer leaves to the next connection.
+struct Rejections {
+  // The reasons of the changes that ended a whole transaction, by table, action and key. The next
+  // attempt leaves them out.
+  std::map<std::array<std::string, 3>, std::string> fatal;
+  std::map<std::string, std::uint64_t> in_a_row;  // records, by table
+
+  bool blocks_a_table() const;
+};
 
 // A change that the database refuses is left out and listed in varve_rejected. All arguments of the
 // constructor outlive the object.
@@ -50,18 +61,33 @@ class DatabaseWriter {
  public:
   using Table = DatabaseLayout::Table;
 
-  DatabaseWriter(Database& database, const DatabaseLayout& layout, FatalChanges& fatal)
-      : database_(database), layout_(layout), fatal_(fatal) {}
+  enum class Put : std::uint8_t {
+    change,
+    restate,   // most of the rows are unchanged
+    complete,  // likewise, and they are no news, so the lists keep what they say about them
+  };
 
-  // Call it first. It tries the rejected deletions again.
-  Result<void> start();
+  DatabaseWriter(Database& database, const DatabaseLayout& layout, Rejections& rejections)
+      : database_(database), layout_(layout), rejections_(rejections) {}
+
+  // Call it first for a table that exists. It tries the rejected deletions again.
+  Result<void> start(const Table& table);
   Result<void> apply(const PendingChanges& changes);
-  // The same, but rows are only listed as unconfirmed where apply() would delete them.
-  Result<void> doubt(const PendingChanges& changes);
-  // Lists the rows that meet an SQL condition.
-  Result<void> doubt(const Table& table, const std::string& condition);
   // A row that the table does not keep deletes its earlier version.
-  Result<void> put(const Table& table, std::span<const SqlRow> rows);
+  Result<void> put(const Table& table, std::span<const SqlRow> rows, Put how = Put::change);
+  Result<void> remove(const Table& table, std::span<const std::string> uris);
+  // Takes these keys off varve_unconfirmed and varve_rejected.
+  Result<void> unlist(const SqlTable& table, std::span<const std::string> keys);
+  // The CIDs that the table has for the URIs of these rows.
+  Result<std::unordered_map<std::string, std::string>> stored_cids(const Table& table,
+                                                                   std::span<const SqlRow> rows);
+  // Stores handles and statuses in a table like `accounts`.
+  Result<void> put_accounts(const SqlTable& table, const PendingChanges& changes);
+  // Copies the rows of such a table that differ into `accounts`, or only those that it lacks.
+  Result<void> merge_accounts(const SqlTable& from, bool only_absent);
+  // The statement that adds the rows that meet a condition to a list like varve_unconfirmed.
+  static std::string doubting(std::string_view list, const Table& table,
+                              std::string_view condition);
   // Deletes the unconfirmed rows of these accounts.
   Result<void> sweep(std::span<const std::string> dids);
   Result<Database::Texts> unconfirmed_accounts();
@@ -80,17 +106,12 @@ class DatabaseWriter {
   Result<void> isolate(const SqlTable& table, const std::string& action,
                        std::span<const std::string> keys, std::size_t first, const Step& step);
   Result<void> upsert(const SqlTable& table, std::span<const SqlRow> rows,
-                      const std::string& on_conflict);
-  Result<void> remove(const Table& table, std::span<const std::string> uris);
-  Result<void> doubt_keys(const Table& table, std::string_view column,
-                          std::span<const std::string> keys);
-  Result<void> apply_to_accounts(const PendingChanges& changes, std::string_view condition = "");
-  std::string doubting(const Table& table, std::string_view condition) const;
+                      const SqlConflict& conflict, Put how);
   std::string listed(std::string_view list, const SqlTable& table, std::string_view column) const;
 
   Database& database_;
   const DatabaseLayout& layout_;
-  FatalChanges& fatal_;
+  Rejections& rejections_;
 };
 
 }  // namespace varve::exports

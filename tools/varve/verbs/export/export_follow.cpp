@@ -28,7 +28,8 @@ using exports::DatabaseCounters;
 
 constexpr std::string_view k_database_options =
     "follow to output url table columns lexicon prefix did partition idle-exit reconcile allow-gap "
-    "containing trust-archive resync-wait metrics format threads max-memory scratch-dir "
+    "containing trust-archive trust-database dry-run resync-wait metrics format threads max-memory "
+    "scratch-dir "
     "max-findings progress json color";
 
 struct DatabaseMetric {
@@ -46,19 +47,21 @@ constexpr DatabaseMetric k_database_metrics[] = {
     {"gaps_total", "Places where changes may be missing.", &DatabaseCounters::gaps},
     {"loading", "1 while a snapshot is being loaded.", &DatabaseCounters::loading},
     {"open_resyncs", "Accounts whose resync may be unfinished.", &DatabaseCounters::open_resyncs},
-    {"last_seq", "The seq that the database has reached.", &DatabaseCounters::last_seq},
-    {"healthy", "1 while /healthz answers 200.", &DatabaseCounters::connected}};
+    {"last_seq", "The seq that the database has reached.", &DatabaseCounters::last_seq}};
 
-class DatabaseService final : public exports::ExportObserver {
+class DatabaseService final : public exports::DatabaseObserver {
  public:
   DatabaseService(Session& session, const std::string& path, std::size_t max_findings)
       : session_(session), findings_(session, path, max_findings) {}
 
   void add(Finding finding) override { findings_.add(std::move(finding)); }
   void warn(const std::string& text) override { say("warning: " + text); }
-  void say(const std::string& text) {
+  void say(const std::string& text) override {
     session_.message(text);
     session_.err().flush();
+  }
+  void would_remove(const std::string& table, const std::string& uri) override {
+    session_.out().write(Json::object().set("table", table).set("uri", uri).text() + '\n');
   }
 
   Result<void> serve_metrics() {
@@ -69,15 +72,16 @@ class DatabaseService final : public exports::ExportObserver {
                     [this, metric] { return static_cast<double>(counters.*metric.count); },
                     std::string_view(metric.name).ends_with("_total")});
     }
+    metrics_.add({"varve_export_healthy", "1 while /healthz answers 200.",
+                  [this] { return *counters.trouble() == '\0' ? 1.0 : 0.0; }});
     metrics_.add(
         {"varve_export_lag_seconds", "The age of the last committed event; 0 without one.", [this] {
            const auto last_us = static_cast<double>(counters.last_time_us);
            const auto now_us = static_cast<double>(session_.context().environment.now_us());
            return last_us == 0 ? 0 : std::max(0.0, (now_us - last_us) / 1e6);
          }});
-    VARVE_ASSIGN(server_, serve::start_monitor(std::move(listen), metrics_, [this] {
-                   return counters.connected != 0 ? "" : "waiting for the archive or the database";
-                 }));
+    VARVE_ASSIGN(server_, serve::start_monitor(std::move(listen), metrics_,
+                                               [this] { return counters.trouble(); }));
     say("metrics at " + server_->url() + "metrics");
     return {};
   }
@@ -138,7 +142,16 @@ Result<exports::DatabaseOptions> database_options(const Arguments& arguments) {
   options.postgres_url = arguments.value("url");
   options.prefix = arguments.value("prefix");
   options.reconcile = arguments.has("reconcile");
-  options.trust_archive = arguments.has("trust-archive");
+  options.dry_run = arguments.has("dry-run");
+  options.trust = arguments.has("trust-archive")    ? exports::Trust::archive
+                  : arguments.has("trust-database") ? exports::Trust::database
+                                                    : exports::Trust::neither;
+  if (arguments.has("trust-archive") && arguments.has("trust-database")) {
+    return exports::usage_error("pass either --trust-archive or --trust-database");
+  }
+  if (options.dry_run && !options.reconcile) {
+    return exports::usage_error("--dry-run needs --reconcile");
+  }
   options.containing = arguments.values("containing");
   options.source.allow_gap = arguments.has("allow-gap");
   const bool is_postgres = arguments.value("to") == "postgres" && !arguments.has("output");
@@ -166,7 +179,8 @@ Result<Target> await_archive(Session& session, const std::string& path, Database
   constexpr int k_not_found = 66;
   for (;; base::interruption_point()) {
     auto target = locate_target(session, path);
-    if (target || exit_code(target.error()) != k_not_found || session.has("idle-exit")) {
+    if (target || exit_code(target.error()) != k_not_found || session.has("idle-exit") ||
+        session.has("dry-run")) {
       return target;
     }
     if (!std::exchange(service.awaits_archive, true)) {
@@ -200,6 +214,10 @@ Result<int> follow_into_database(Session& session, const std::string& path) {
     VARVE_ASSIGN(const Verdict verdict,
                  exports::keep_database(*target.format, session.context().files, options, service,
                                         service.counters));
+    if (options.dry_run) {
+      service.say("this was a dry run; nothing was changed");
+      return exit_code(verdict);
+    }
     service.say(fmt::format(
         "loaded {} and applied {}{}; the database is at seq {}",
         DatabaseService::count(counters.loaded, "row"),

@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A reconcile does its bookkeeping in temporary tables, so it writes only what differs:
+//
+// 1. Fold the handles and statuses, and merge those that differ.
+// 2. Doubt each row that the log ends somewhere, or that it would have to contain.
+// 3. Put the live records, which clears their doubt.
+// 4. Say what remains in doubt, and then remove it.
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "base/in_quotes.hpp"
+#include "exports/database/load.hpp"
+
+namespace varve::exports {
+
+namespace {
+
+class Reconcile {
+ public:
+  Reconcile(DatabaseLoad& load, std::span<const DatabaseLayout::Need> needs) : load_(load) {
+    for (std::size_t at = 0; at < needs.size(); ++at) {
+      if (needs[at] != DatabaseLayout::Need::first_load) {
+        tables_.push_back(at);
+      }
+    }
+  }
+
+  Result<void> run() {
+    VARVE_TRY(
+        database_.run("create temporary table varve_doubted (table_name text, uri text, did text, "
+                      "primary key (uri, table_name))"));
+    Predicate later = load_.rows;
+    if (load_.guarded_seq) {
+      Predicate earlier = load_.rows;
+      earlier.seq_last = load_.guarded_seq;
+      VARVE_TRY(replay(earlier, true));
+      later.seq_first = *load_.guarded_seq + 1;
+    }
+    VARVE_TRY(replay(later, false));
+    VARVE_ASSIGN(const std::string absent, within_store());
+    for (const std::size_t at : tables_) {
+      VARVE_TRY(database_.run(doubting(layout_.tables[at], absent)));
+      VARVE_TRY(settle(at));
+    }
+    VARVE_TRY(database_.run("drop table varve_doubted"));
+    return {};
+  }
+
+ private:
+  using Table = DatabaseLayout::Table;
+
+  static std::string doubting(const Table& table, const std::string& condition) {
+    return DatabaseWriter::doubting("varve_doubted", table, condition);
+  }
+  static std::string doubted(const Table& table) {
+    return " from varve_doubted where table_name = " + base::in_quotes(table.name, '\'');
+  }
+
+  // Before a guarded gap, the archive only supplies the accounts that the database lacks.
+  Result<void> replay(const Predicate& rows, bool is_guarded) {
+    const SqlTable folded{"varve_folded", layout_.accounts.columns};
+    const bool folds = !run_.options.dry_run;
+    if (folds) {
+      VARVE_TRY(database_.run(
+          fmt::format("create temporary table varve_folded as select {} from {} where 1 = 0",
+                      folded.column_list(), layout_.own("accounts"))));
+      VARVE_TRY(database_.run("create unique index varve_folded_did on varve_folded (did)"));
+    }
+    VARVE_TRY(load_.replay(rows, !is_guarded, [&](const PendingChanges& changes) -> Result<void> {
+      VARVE_TRY(is_guarded ? Result<void>() : doubt(changes));
+      return folds ? writer_.put_accounts(folded, changes) : Result<void>();
+    }));
+    if (folds) {
+      VARVE_TRY(writer_.merge_accounts(folded, is_guarded));
+      VARVE_TRY(database_.run("drop table varve_folded"));
+    }
+    return {};
+  }
+
+  Result<void> doubt(const PendingChanges& changes) {
+    Database::Texts cut;
+    for (const auto& [did, last] : changes.cuts) {
+      cut.push_back(did);
+      if (last.reset_us > recent_us_) {
+        resyncing_.push_back(did);
+      }
+    }
+    for (const std::size_t at : tables_) {
+      const Table& table = layout_.tables[at];
+      VARVE_TRY(database_.for_keys(doubting(table, "did " + is_key_), cut));
+      if (const auto own = changes.tables.find(at); own != changes.tables.end()) {
+        VARVE_TRY(database_.for_keys(doubting(table, "uri " + is_key_), own->second.removals));
+        VARVE_TRY(run_.options.dry_run ? Result<void>()
+                                       : writer_.unlist(table, own->second.removals));
+      }
+    }
+    return {};
+  }
+
+  // An SQL condition for the rows whose event the store must have. Either bound alone could be
+  // wrong: another store has other seqs, and a time can lie.
+  Result<std::string> within_store() {
+    VARVE_ASSIGN(const auto log, run_.feed.view(load_.snapshot));
+    VARVE_ASSIGN(const auto first, model::cursor_of_first({}, run_.format, *log));
+    if (!first || load_.guarded_seq || !load_.removes_absent_rows) {
+      return "1 = 0";
+    }
+    VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*log));
+    std::string in_holes = "1 = 0";
+    for (const model::Gap& hole : extent.holes) {
+      in_holes += fmt::format(", seq between {} and {}", hole.first.value_or(0),
+                              hole.last.value_or(INT64_MAX));
+    }
+    return fmt::format(
+        "seq >= {} and witnessed_at >= {} and (1 = 1) not in ({})", first->last.value_or(0),
+        fmt::format(fmt::runtime(database_.dialect().time_of), first->time_us.value_or(0)),
+        in_holes);
+  }
+
+  Result<void> settle(std::size_t at) {
+    const Table& table = layout_.tables[at];
+    const auto seen = [&](DatabaseLoad::Rows rows) -> Result<void> {
+      Database::Texts kept;
+      Database::Texts others;
+      for (const SqlRow& one : rows) {
+        (table.keeps(one) ? kept : others).push_back(one.key());
+      }
+      VARVE_TRY(database_.for_keys("delete" + doubted(table) + " and uri " + is_key_, kept));
+      VARVE_TRY(database_.for_keys(doubting(table, "uri " + is_key_), others));
+      return {};
+    };
+    DatabaseLoad::Difference difference;
+    VARVE_TRY(load_.refresh(at, seen, &difference));
+    VARVE_TRY(Result<void>(load_.damage));
+    // A recent resync may continue, so its rows wait as they do in the feed.
+    const std::string open = doubted(table) + " and did " + is_key_;
+    if (!run_.options.dry_run) {
+      VARVE_TRY(database_.for_keys(fmt::format("insert into {} select *{} on conflict do nothing",
+                                               layout_.own("varve_unconfirmed"), open),
+                                   resyncing_));
+    }
+    VARVE_ASSIGN(const auto count, database_.run("select count(*)" + doubted(table)));
+    announce(table, count.front(), difference);
+    if (!run_.options.dry_run) {
+      VARVE_TRY(database_.for_keys("delete" + open, resyncing_));
+    }
+    return remove_doubted(table);
+  }
+
+  void announce(const Table& table, const std::string& removed,
+                const DatabaseLoad::Difference& difference) {
+    run_.observer.say(fmt::format("--reconcile {} remove {} row(s) from {}, add {} and change {}",
+                                  run_.options.dry_run ? "would" : "will", removed, table.name,
+                                  difference.added, difference.changed));
+    if (load_.guarded_seq) {
+      run_.observer.warn(fmt::format(
+          "the database may have read what the archive lacks after seq {}, so {} keeps its earlier "
+          "rows, and ignores {} of the archive's; --trust-archive would take those",
+          *load_.guarded_seq, table.name, difference.guarded));
+    }
+  }
+
+  Result<void> remove_doubted(const Table& table) {
+    constexpr std::size_t k_max_rows = 10'000;
+    const std::string next =
+        fmt::format("select uri{} and uri > $1 order by uri limit {}", doubted(table), k_max_rows);
+    for (std::string after;;) {
+      VARVE_ASSIGN(const auto uris, database_.run(next, {after}));
+      if (uris.empty()) {
+        return {};
+      }
+      after = uris.back();
+      if (!run_.options.dry_run) {
+        VARVE_TRY(writer_.remove(table, uris));
+        continue;
+      }
+      for (const std::string& uri : uris) {
+        run_.observer.would_remove(table.name, uri);
+      }
+    }
+  }
+
+  DatabaseLoad& load_;
+  DatabaseRun& run_ = load_.session.run;
+  Database& database_ = load_.session.database;
+  DatabaseWriter& writer_ = load_.session.writer;
+  const DatabaseLayout& layout_ = run_.layout;
+  const std::string is_key_{database_.dialect().is_key};
+  const std::int64_t recent_us_ = io::system_environment().now_us() -
+                                  std::chrono::microseconds(run_.options.resync_wait).count();
+  std::vector<std::size_t> tables_;
+  Database::Texts resyncing_;
+};
+
+}  // namespace
+
+Result<void> DatabaseLoad::reconcile(std::span<const DatabaseLayout::Need> needs) {
+  return Reconcile(*this, needs).run();
+}
+
+}  // namespace varve::exports

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "exports/database/session.hpp"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+namespace varve::exports {
+
+void DatabaseSession::warn_of_gap(const std::string& text, std::string_view remedy) {
+  if (gaps.list(text)) {
+    run.observer.warn(fmt::format(
+        "{}; rows from before that may have missed a deletion or a takedown{}", text, remedy));
+  }
+}
+
+Result<void> DatabaseSession::pass(const model::Continuity& how) {
+  using enum model::Continuity::Kind;
+  if ((how.kind == missing || how.kind == hole) && run.options.source.allow_gap) {
+    const model::LogGap gap{how.gap, model::GapOrigin::own_loss};
+    if (gaps.state_of(gap) == GapState::unknown) {
+      gaps.note(gap, GapState::missed);
+    }
+    warn_of_gap(how.text());
+    return {};
+  }
+  Error error = how.error(run.options.source.path);
+  error.message +=
+      how.kind == hole && !how.gap.recorded
+          ? "; restore the segment, or pass --allow-gap to continue without it"
+      : how.kind == hole
+          ? "; pass --allow-gap to continue, and `varve record --refetch gaps` can then repair "
+            "the rows"
+          : "; let the recorder catch up, then run this command once with --reconcile "
+            "--trust-database; --reconcile alone undoes the changes that the archive lacks";
+  return std::unexpected(std::move(error));
+}
+
+Result<void> DatabaseSession::pass(Finding finding, bool may_skip_damage) {
+  if (finding.verdict == Verdict::torn ||
+      !reported.insert(fmt::format("{} {} {}", finding.file, finding.offset, finding.message))
+           .second) {
+    return {};  // the end of a growing log, or what another pass of a load has met
+  }
+  Result<void> passed;
+  if (finding.severity == Severity::error && run.options.source.allow_gap && may_skip_damage) {
+    run.verdict = worse(run.verdict, finding.verdict);
+    warn_of_gap(fmt::format("{} is unreadable at offset {}", finding.file, finding.offset));
+  } else if (finding.severity == Severity::error) {
+    passed = fail(error_code(finding.verdict), finding.code,
+                  std::string("the export stopped before the damage; repair the archive") +
+                      (may_skip_damage ? ", or pass --allow-gap to skip the damaged rows" : ""),
+                  run.options.source.path);
+  }
+  run.observer.add(std::move(finding));
+  return passed;
+}
+
+Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
+  VARVE_ASSIGN(const std::int64_t new_gaps, gaps.write());
+  VARVE_TRY(database.run("commit"));
+  DatabaseCounters& counters = run.counters;
+  if (writer.rejected != 0) {
+    run.observer.warn(
+        fmt::format("the database rejected {} change(s), which {} lists; the last was {}",
+                    writer.rejected, run.layout.own("varve_rejected"), writer.last_rejection));
+  }
+  const auto replaced = static_cast<std::int64_t>(database.take_replaced());
+  if (counters.replaced.fetch_add(replaced) == 0 && replaced != 0) {
+    run.observer.warn("PostgreSQL cannot store U+0000, so text has U+FFFD in its place");
+  }
+  ++counters.transactions;
+  counters.rejected += static_cast<std::int64_t>(std::exchange(writer.rejected, 0));
+  counters.gaps += new_gaps;
+  counters.last_seq = static_cast<std::int64_t>(cursor.last.value_or(0));
+  counters.last_time_us = cursor.time_us.value_or(0);
+  return {};
+}
+
+}  // namespace varve::exports

@@ -1,0 +1,281 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The start of a session:
+//
+// 1. Check the existing tables against the command, and add the columns that they lack.
+// 2. If anything is to be loaded, judge each gap of the archive (gaps.hpp).
+// 3. Where a change of a table locks its readers out, commit. The new columns stay marked unfilled.
+// 4. In one transaction, create and load the new tables, fill the new columns, and reconcile.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/json_writer.hpp"
+#include "exports/database/load.hpp"
+#include "exports/export_target.hpp"
+
+namespace varve::exports {
+
+namespace {
+
+class DatabaseSetUp final : private FindingSink {
+ public:
+  explicit DatabaseSetUp(DatabaseSession& session) : session_(session) {}
+
+  Result<model::Cursor> run() {
+    VARVE_TRY(database_.begin());
+    run_.counters.connected = 1;
+    VARVE_ASSIGN(lacks_accounts_, layout_.prepare(database_));
+    VARVE_TRY(read_place());
+    VARVE_TRY(session_.gaps.read());
+    VARVE_TRY(prepare_existing_tables());
+    const bool loads = lacks_accounts_ || run_.must_reconcile ||
+                       std::ranges::count(needs_, Need::nothing) != std::ssize(needs_);
+    if (loads) {
+      run_.counters.loading = 1;
+      VARVE_TRY(plan_load());
+    }
+    if (options_.dry_run) {
+      VARVE_TRY(database_.run("rollback"));
+      VARVE_TRY(database_.run("begin"));  // it writes only temporary tables
+      VARVE_TRY(load_.reconcile(needs_));
+      VARVE_TRY(Result<void>(damage_));
+      return reached_;
+    }
+    if (loads && place_ && !lacks_accounts_ && database_.dialect().changes_lock_readers) {
+      VARVE_TRY(database_.run("commit"));
+      VARVE_TRY(database_.begin());
+    }
+    for (std::size_t at = 0; at < needs_.size(); ++at) {
+      VARVE_TRY(needs_[at] == Need::first_load ? Result<void>()
+                                               : session_.writer.start(layout_.tables[at]));
+    }
+    VARVE_TRY(loads ? load() : Result<void>());
+    VARVE_TRY(database_.run("delete from " + place_table_));
+    VARVE_TRY(database_.run("insert into " + place_table_ + " values ($1, $2, 1)",
+                            {reached_.text(), filters()}));
+    VARVE_TRY(session_.commit(reached_));
+    if (run_.must_reconcile && session_.writer.deleted != 0) {
+      run_.observer.warn(fmt::format("--reconcile deleted {} row(s)", session_.writer.deleted));
+    }
+    run_.counters.loading = 0;
+    run_.must_reconcile = false;
+    return reached_;
+  }
+
+ private:
+  using Need = DatabaseLayout::Need;
+  using Answer = model::Continuity::Kind;
+
+  std::string filters() const {
+    std::set<std::string> terms;
+    for (const FilterTerm& term : options_.source.scan.predicate.terms) {
+      terms.insert(fmt::format("--{} {}", term.name, term.value));
+    }
+    for (const std::string& text : options_.containing) {
+      terms.insert("--containing " + text);
+    }
+    return fmt::to_string(fmt::join(terms, " "));
+  }
+
+  Result<void> read_place() {
+    VARVE_ASSIGN(const auto cursors,
+                 database_.run("select case layout when 1 then cursor end from " + place_table_));
+    VARVE_ASSIGN(const auto earlier, database_.run("select filters from " + place_table_));
+    if (cursors.empty()) {
+      VARVE_ASSIGN(const auto schemas, layout_.other_schemas(database_));
+      if (!schemas.empty()) {
+        run_.observer.warn(fmt::format(
+            "creating new tables, although the schema {} has such tables; to continue those, put "
+            "it first in search_path",
+            schemas.front()));
+      }
+      return {};
+    }
+    place_ = model::Cursor::parse(cursors.front());
+    if (!place_) {
+      return fail(
+          ErrorCode::unsupported, "cursor",
+          "the table " + place_table_ + " was changed, or written by a later release of Varve");
+    }
+    has_other_filters_ = earlier.front() != filters();
+    if (has_other_filters_ && !run_.must_reconcile) {
+      return usage_error(
+          fmt::format("the tables were filled with other filters ({:.200}); repeat "
+                      "those, or run this command once with --reconcile",
+                      earlier.front().empty() ? "none" : earlier.front()));
+    }
+    reached_ = *place_;
+    return {};
+  }
+
+  Result<void> prepare_existing_tables() {
+    for (const DatabaseLayout::Table& table : layout_.tables) {
+      VARVE_ASSIGN(const bool exists, DatabaseLayout::has(database_, table));
+      needs_.push_back(Need::first_load);
+      if (exists && !place_ && !run_.must_reconcile) {
+        return usage_error(
+            "the database has lost its cursor; run this command once with --reconcile");
+      }
+      if (exists) {
+        VARVE_ASSIGN(needs_.back(), layout_.prepare(database_, table));
+      }
+    }
+    return {};
+  }
+
+  // Decides what the load reads, and where the feed continues.
+  Result<void> plan_load() {
+    VARVE_ASSIGN(const auto log, run_.feed.view(load_.snapshot));
+    VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*log));
+    VARVE_ASSIGN(const model::Continuity how,
+                 model::check_cursor(reached_, extent, run_.format, *log));
+    const bool is_restored = how.kind == Answer::went_back || how.kind == Answer::another_store;
+    const bool takes_all = !place_ || run_.must_reconcile;
+    if (takes_all) {
+      VARVE_ASSIGN(const auto end, model::cursor_up_to(UINT64_MAX, extent, run_.format, *log));
+      reached_ = end.value_or(model::cursor_before(0, extent));
+    } else {
+      load_.rows.seq_last = reached_.last.value_or(0);  // the feed brings the later rows
+    }
+    std::optional<std::int64_t> end_us = reached_.time_us;
+    VARVE_ASSIGN(const auto gaps, model::list_gaps(*log));
+    std::vector<std::pair<model::LogGap, GapState>> passed;
+    for (const model::LogGap& gap : gaps) {
+      VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, run_.format, *log));
+      VARVE_ASSIGN(const GapState state, judge(gap, at, how.kind));
+      end_us = std::max(end_us, at.until_us);
+      if (takes_all || at.after < reached_.last || gap.origin == model::GapOrigin::source) {
+        passed.emplace_back(gap, state);
+      }
+      if (takes_all && gap.origin == model::GapOrigin::own_loss && gap.last > reached_.last) {
+        reached_ = model::cursor_before(gap.last.value_or(0) + 1, extent);
+      }
+    }
+    if (run_.must_reconcile && is_restored && place_ && end_us < place_->time_us) {
+      VARVE_TRY(meet_earlier_end(how, place_->time_us.value_or(0)));
+    }
+    note_gaps(passed);
+    if (how.kind != Answer::continues && takes_all) {
+      session_.warn_of_gap(how.text());
+    } else if (how.kind != Answer::continues) {
+      return session_.pass(how);
+    }
+    return {};
+  }
+
+  // Applies the gap's rule to the load, and returns the gap's state after it.
+  Result<GapState> judge(const model::LogGap& gap, const model::GapPlace& at, Answer cursor) {
+    // A database without a cursor may have read anything. After a restore, numbers can be reused.
+    bool is_behind = std::ranges::count(needs_, Need::first_load) != std::ssize(needs_);
+    const bool has_bounds = gap.first || gap.since_us || gap.until_us;
+    if (place_ && has_bounds) {
+      is_behind = cursor != Answer::continues && at.since_us && place_->time_us
+                      ? at.since_us < place_->time_us ||
+                            (at.since_us == place_->time_us && at.after < place_->last)
+                      : at.after < place_->last;
+    }
+    const GapState known = session_.gaps.state_of(gap);
+    const GapRule rule = judge_gap({gap.origin, known, is_behind, cursor, options_.trust});
+    if (rule == GapRule::refuse) {
+      Error error = model::Continuity{Answer::missing, gap}.error(options_.source.path);
+      error.message +=
+          "; the database has read them, so loading from this archive could undo edits and "
+          "deletions. Restore the archive, or pass --trust-database to keep the rows from before "
+          "the gap as they are; `varve record --refetch gaps` repairs the archive. The exporter's "
+          "earlier command needs neither";
+      return std::unexpected(std::move(error));
+    }
+    if (rule == GapRule::guard) {
+      const bool is_read = place_ && cursor == Answer::continues;
+      const std::uint64_t after = std::min(at.after, is_read ? place_->last.value_or(0) : at.after);
+      load_.guarded_seq = std::max(load_.guarded_seq.value_or(0), after);
+    }
+    // A compaction may have dropped a row because of a later version, which the gap then took.
+    if (gap.origin == model::GapOrigin::own_loss && !has_other_filters_ &&
+        options_.trust != Trust::archive) {
+      load_.removes_absent_rows = false;
+    }
+    const bool stays_ahead = is_behind && known != GapState::missed &&
+                             options_.trust == Trust::archive && !run_.must_reconcile;
+    return rule == GapRule::guard || stays_ahead ? GapState::kept : GapState::missed;
+  }
+
+  void note_gaps(const std::vector<std::pair<model::LogGap, GapState>>& passed) {
+    GapLedger& ledger = session_.gaps;
+    for (const auto& [gap, state] : passed) {
+      if (gap.recorded && ledger.state_of(gap) == GapState::unknown) {
+        ledger.list(model::recorded_gap_finding(gap, "").message);
+      }
+    }
+    ledger.forget_states();
+    for (const auto& [gap, state] : passed) {
+      ledger.note(gap, state);
+    }
+  }
+
+  // A restored archive may only be waiting for its recorder.
+  Result<void> meet_earlier_end(const model::Continuity& how, std::int64_t place_us) {
+    std::string text = "the archive ends before the database's last event, which is from ";
+    base::append_rfc3339(text, place_us);
+    if (options_.trust == Trust::database) {
+      Error error = how.error(options_.source.path);
+      error.message =
+          text + "; nothing was changed. Let the recorder catch up, and repeat this command";
+      return std::unexpected(std::move(error));
+    }
+    run_.observer.warn(text +
+                       ", so --reconcile undoes the later changes; --trust-database would wait "
+                       "for a recorder to catch up");
+    return {};
+  }
+
+  Result<void> load() {
+    // Rewriting rows would undo the changes that the damage hides.
+    may_skip_damage_ = !run_.must_reconcile && std::ranges::count(needs_, Need::new_columns) == 0;
+    for (std::size_t at = 0; at < needs_.size() && damage_; ++at) {
+      if (needs_[at] == Need::first_load) {
+        VARVE_TRY(layout_.prepare(database_, layout_.tables[at]));
+        VARVE_TRY(load_.fill(at));
+        needs_[at] = Need::nothing;
+      } else if (needs_[at] == Need::new_columns) {
+        VARVE_TRY(run_.must_reconcile ? Result<void>() : load_.refresh(at));
+        VARVE_TRY(layout_.mark_filled(database_, layout_.tables[at]));
+      }
+    }
+    if (damage_ && run_.must_reconcile) {
+      VARVE_TRY(load_.reconcile(needs_));
+    } else if (damage_ && lacks_accounts_) {
+      VARVE_TRY(load_.fill_accounts());
+    }
+    return damage_;
+  }
+
+  void add(Finding finding) override {
+    if (auto passed = session_.pass(std::move(finding), may_skip_damage_); damage_) {
+      damage_ = std::move(passed);
+    }
+  }
+
+  DatabaseSession& session_;
+  DatabaseRun& run_ = session_.run;
+  Database& database_ = session_.database;
+  const DatabaseOptions& options_ = run_.options;
+  const DatabaseLayout& layout_ = run_.layout;
+  const std::string place_table_ = layout_.own("varve_place");
+  Result<void> damage_;  // the first that the load may not skip
+  DatabaseLoad load_{session_, *this, damage_};
+  std::optional<model::Cursor> place_;  // absent in a new database
+  model::Cursor reached_;
+  std::vector<Need> needs_;  // by table
+  bool lacks_accounts_ = false;
+  bool has_other_filters_ = false;
+  bool may_skip_damage_ = false;
+};
+
+}  // namespace
+
+Result<model::Cursor> set_up(DatabaseSession& session) { return DatabaseSetUp(session).run(); }
+
+}  // namespace varve::exports

@@ -1,0 +1,233 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""`export --follow` through its archive's gaps and repairs, and as a guest in PostgreSQL."""
+
+import json
+import os
+import re
+import shutil
+import signal
+import time
+import unittest
+
+import database_test
+from changing import ChangingArchive, status, wait_for
+from database_test import LIKES, fetch
+from query_support import LIKE, SMALL, START, commit, did, marker, run, uri
+
+SAFELY = ["--reconcile", "--trust-database"]
+
+
+class AnyRepair(database_test.Exporting):
+    def accept_gap(self, count, *, numbered=True):
+        """Lists the next events as missing, as `record --allow-gap` does."""
+        gap = {"since_us": START + self.seq * 10**9, "source": "http://a.example.org"}
+        if numbered:
+            gap |= {"first": self.seq + 1, "last": self.seq + count}
+        self.seq += count
+        with (self.feed / "varve-gaps.jsonl").open("a") as gaps:
+            print(json.dumps(gap | {"until_us": START + (self.seq + 1) * 10**9}), file=gaps)
+
+    def back_up(self):
+        self.backup = shutil.copytree(self.feed, self.home / "backup"), self.seq
+
+    def restore(self):
+        self.feed, self.seq = self.backup
+
+    def lose_what_the_database_has_read(self, *, numbered):
+        self.append(*(commit(0, key, text="old") for key in range(3)), status(1, "deactivated"))
+        self.append(commit(2, 0, LIKE), seal=True)
+        self.back_up()
+        lost = [commit(0, 0, kind="delete"), commit(0, 1, text="new"), commit(1, 0), status(1)]
+        self.append(*lost, status(2, "deleted"))
+        self.append(marker(1, "identity", handle="a.test"))
+        self.export()
+        self.restore()
+        self.accept_gap(5, numbered=numbered)
+        self.append(marker(1, "identity", handle="a.test"), commit(0, 3), commit(0, 2, kind="delete"))
+
+    def test_a_recorders_gap_is_passed_but_reported_at_once(self):
+        self.append(commit(0, 0))
+        with self.service("--metrics", "127.0.0.1:0"):
+            self.said("following")
+            address = re.search(r"http://[\d.:]+", self.log.read_text())[0]
+            for count, numbered in (1, True), (2, False):
+                self.accept_gap(3, numbered=numbered)
+                total = f"varve_export_gaps_total {count}\n"
+                wait_for(lambda total=total: total in fetch(f"{address}/metrics")[1])
+                self.append(commit(0, count))
+                wait_for(lambda: self.posts() == self.model())
+        self.assertEqual(self.log.read_text().count("--refetch gaps"), 2)
+        self.assertNotIn("missing", self.export())
+        self.assertEqual(len(self.db.rows("select * from varve_gaps")), 2)
+        # The database knows no more than the archive, so a reconcile is not held back.
+        self.db.run("delete from posts")
+        self.export("--reconcile")
+        self.expect_model()
+
+    def test_other_readers_keep_a_recorders_gap(self):
+        self.append(commit(0, 0))
+        for key in 1, 2:
+            self.accept_gap(3)
+            self.append(commit(0, key))
+        said = run("follow", self.feed, "--table", "posts", "--idle-exit", 0).stderr
+        self.assertEqual(said.count("recorded-gap"), 2)
+        run("export", self.feed, "--resume", "-o", self.home / "log.jsonl")
+        gaps = json.loads((self.home / "log.jsonl.gaps.json").read_text())
+        self.assertEqual([(gap["first"], gap["last"]) for gap in gaps], [(2, 4), (6, 8)])
+
+    def test_no_load_undoes_what_only_the_database_has(self):
+        for numbered in True, False:
+            self.setUp()
+            self.lose_what_the_database_has_read(numbered=numbered)
+            wider = ["--columns", "*,posts.record"]
+            for load in ["--reconcile"], ["--reconcile"], wider, [*wider, *LIKES]:
+                with self.subTest(numbered=numbered, load=load):
+                    self.export(*load)
+                    self.expect_model()
+            self.assertEqual(self.db.rows("select * from likes"), [])  # their account is deleted
+            filled = self.db.rows("select uri from posts where record is not null")
+            self.assertEqual(filled, [(uri(0, 3),)])
+            self.export(*wider, *LIKES, "--reconcile", "--trust-archive")
+            self.assertIn((uri(0, 0), "old"), self.posts())
+
+    def test_a_reconcile_says_what_it_removes_and_can_wait_for_the_recorder(self):
+        self.append(commit(0, 0), commit(0, 1, text="old"))
+        self.back_up()
+        self.append(commit(0, 2), commit(0, 1, text="new"), commit(0, 0, kind="delete"))
+        self.export()
+        self.restore()
+        self.assertIn("catch up", self.export(*SAFELY, code=66))
+        dry = run(*self.words("--reconcile", "--dry-run", "--columns", "*,record", *LIKES))
+        self.assertEqual(json.loads(dry.stdout), {"table": "posts", "uri": uri(0, 2)})
+        self.assertIn("would remove 1 row(s) from posts, add 1 and change 1", dry.stderr)
+        self.expect_model()
+        self.export(code=66)
+        said = self.export("--reconcile")
+        self.assertRegex(said, "(?s)undoes the later changes.*will remove 1 row.*deleted 1 row")
+        self.export("--dry-run", code=64)
+        self.export(*SAFELY, "--trust-archive", code=64)
+
+    def test_a_salvages_gap_is_judged_by_its_bounds(self):
+        for key in range(3):
+            self.append(commit(0, key), commit(0, key - 1, kind="delete"), seal=True)
+            self.export(*(["--prefix", "behind_"] if key == 0 else []))
+        (self.feed / "seg_0000000001.jss").unlink()
+        run("salvage", self.feed, "--replace", code=None)
+        self.export("--reconcile", code=66)
+        for load in SAFELY, ["--reconcile"]:
+            self.assertIn("ignores 1 of the archive's", self.export(*load))
+            self.expect_model()
+        self.export("--prefix", "behind_", "--allow-gap")
+        self.db.run("drop table behind_varve_gap_bounds")  # as release 0.4 left it
+        self.assertNotIn("ignores", self.export("--prefix", "behind_", "--reconcile"))
+        self.db.run("delete from behind_varve_gaps")
+        self.assertNotIn("ignores", self.export("--prefix", "behind_", "--reconcile"))
+
+    def test_a_reconcile_leaves_a_recent_resync_open(self):
+        self.append(commit(0, 0))
+        self.export()
+        self.append(marker(0, "sync") | {"witnessed_at": time.time_ns() // 1000})
+        self.assertIn("may continue", self.export("--reconcile"))
+        self.assertEqual(len(self.posts()), 1)
+        self.export("--resync-wait", 0)
+        self.assertEqual(self.posts(), [])
+
+    def test_a_reconcile_writes_only_what_differs(self):
+        costs = []
+        for count in 10, 600:
+            self.append(*(commit(n, count) for n in range(count)))
+            self.append(*(status(n, name) for name in ("throttled", None) for n in range(count)))
+            self.export()
+            costs.append(self.bytes_written_by(lambda: self.export("--reconcile")))
+        self.assertLess(costs[1] - costs[0], 20_000)
+        self.db.run(f"""update posts set text = 'wrong' where did = '{did(7)}';
+                        update accounts set status = 'wrong' where did = '{did(7)}'""")
+        self.export("--reconcile")
+        self.expect_model()
+        self.assertEqual(self.db.rows("select did from accounts where status is not null"), [])
+
+    def test_it_is_unhealthy_while_every_record_is_rejected(self):
+        self.export()
+        self.db.run(self.trigger("before insert", self.refuse))
+        with self.service("--metrics", "127.0.0.1:0"):
+            self.said("following")
+            health = re.search(r"http://[\d.:]+", self.log.read_text())[0] + "/healthz"
+            self.append(*(commit(0, key, text="bad") for key in range(3)))
+            wait_for(lambda: "rejects" in fetch(health)[1])
+            self.append(commit(0, 3))
+            wait_for(lambda: fetch(health)[0] == 200)
+
+
+class Sqlite(AnyRepair, database_test.OnSqlite, ChangingArchive):
+    def bytes_written_by(self, work):
+        with self.db.connect() as holder:  # the last connection would remove the log
+            holder.execute("pragma wal_checkpoint(truncate)")
+            work()
+            return self.db.path.with_name("app.db-wal").stat().st_size
+
+    def test_a_dry_run_creates_no_database(self):
+        self.export("--reconcile", "--dry-run", code=66)
+        self.assertFalse(self.db.path.exists())
+
+
+class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
+    def bytes_written_by(self, work):
+        place = "select pg_current_wal_insert_lsn() - '0/0'"
+        ((before,),) = self.db.rows(place)
+        work()
+        return self.db.rows(place)[0][0] - before
+
+    def test_a_database_of_an_earlier_release_can_be_published(self):
+        self.append(commit(0, 0), commit(0, 1))
+        self.export()
+        self.db.run("""alter table varve_rejected replica identity default;
+                       drop table varve_gap_bounds; create publication p for all tables""")
+        self.append(commit(0, 0, kind="delete"), marker(1, "sync"), status(1))
+        self.accept_gap(1)
+        for more in [], ["--reconcile", "--columns", "*,record", *LIKES]:
+            self.export(*more)
+            self.expect_model()
+
+    def test_readers_do_not_wait_for_a_column_and_a_killed_fill_is_repeated(self):
+        self.append(commit(0, 0))
+        self.export()
+        self.db.run(self.trigger("before update", "perform pg_sleep(600)"))
+        sleeping = "from pg_stat_activity where wait_event = 'PgSleep'"
+        with self.service("--columns", "*,record"):
+            wait_for(lambda: self.db.rows(f"select 1 {sleeping}"))
+            self.db.run("set lock_timeout = '1s'; select * from active_posts")
+        self.db.run(f"select pg_terminate_backend(pid) {sleeping}; drop trigger own on posts")
+        self.export()
+        self.export("--columns", "*,record")
+        self.assertEqual(self.db.rows("select seq from active_posts where record > '{}'"), [(1,)])
+        self.export(code=64)
+
+    @unittest.skipIf(SMALL, "it waits for 30 seconds")
+    def test_it_is_unhealthy_while_the_server_hangs(self):
+        with self.service("--metrics", "127.0.0.1:0"):
+            self.said("following")
+            health = re.search(r"http://[\d.:]+", self.log.read_text())[0] + "/healthz"
+            ((pid,),) = self.db.rows(
+                "select pid from pg_stat_activity "
+                "where application_name = 'varve' and datname = current_database()"
+            )
+            os.kill(pid, signal.SIGSTOP)
+            try:
+                wait_for(lambda: fetch(health)[0] == 503)
+            finally:
+                os.kill(pid, signal.SIGCONT)
+            wait_for(lambda: fetch(health)[0] == 200)
+
+    def test_settings_of_the_server_are_named(self):
+        self.append(commit(0, 0))
+        self.export()
+        self.db.run("create schema other")
+        self.db.target[-1] += "&options=-csearch_path%3Dother"
+        self.assertIn("schema public", self.export())
+        self.db.target[-1] += "%20-ctemp_file_limit%3D0%20-cwork_mem%3D64%20-cmaintenance_work_mem%3D1024"
+        self.append(*(commit(0, 0) | {"rkey": f"{'k' * 240}{key}"} for key in range(5000)))
+        self.assertIn("temp_file_limit", self.export("--prefix", "new_", code=74))
+
+
+if __name__ == "__main__":
+    unittest.main()

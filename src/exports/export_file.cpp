@@ -133,6 +133,10 @@ class FileExport {
     if (!scan_ && request_.face == Face::log && summary->verdict == Verdict::damaged) {
       note_holes();
     }
+    if (job_.options.resume || job_.options.allow_gap) {
+      VARVE_ASSIGN(const auto listed, source_gaps(job_, request_.predicate, 0, UINT64_MAX));
+      report.gaps.insert(report.gaps.end(), listed.begin(), listed.end());
+    }
     exporter_.scanned({report.rows, report.verdict});
     return exporter_.finish();
   }

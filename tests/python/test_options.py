@@ -74,7 +74,8 @@ SHAPING = {
     "url": "unused",
 }
 FOLLOWING = dict.fromkeys(
-    "follow containing idle-exit metrics prefix reconcile resync-wait trust-archive".split()
+    """follow containing dry-run idle-exit metrics prefix reconcile resync-wait trust-archive
+    trust-database""".split()
 )
 VALUES = SELECTING | SHAPING | FOLLOWING | dict(collections.ChainMap(*FORMAT_OPTIONS.values()))
 # These choose the reader, the table, resources or the order of a state, or matter only for damage.

@@ -132,6 +132,13 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_ASSIGN(const model::Continuity how,
                  model::check_cursor(reached_, extent, run_.format, *log));
     const bool is_restored = how.kind == Answer::went_back || how.kind == Answer::another_store;
+    read_seq_ = place_ && !is_restored ? place_->last.value_or(0) : UINT64_MAX;
+    if (is_restored && reached_.time_us < INT64_MAX && reached_.time_us) {
+      Predicate later;
+      later.since_us = *reached_.time_us + 1;
+      VARVE_ASSIGN(const auto unread, model::cursor_of_first(later, run_.format, *log));
+      read_seq_ = unread.value_or(model::Cursor()).last.value_or(UINT64_MAX) - 1;
+    }
     const bool takes_all = !place_ || run_.must_reconcile;
     if (takes_all) {
       VARVE_ASSIGN(const auto end, model::cursor_up_to(UINT64_MAX, extent, run_.format, *log));
@@ -188,9 +195,7 @@ class DatabaseSetUp final : private FindingSink {
       return std::unexpected(std::move(error));
     }
     if (rule == GapRule::guard) {
-      const bool is_read = place_ && cursor == Answer::continues;
-      const std::uint64_t after = std::min(at.after, is_read ? place_->last.value_or(0) : at.after);
-      load_.guarded_seq = std::max(load_.guarded_seq.value_or(0), after);
+      load_.guarded_seq = std::max(load_.guarded_seq.value_or(0), std::min(at.after, read_seq_));
     }
     // A compaction may have dropped a row because of a later version, which the gap then took.
     if (gap.origin == model::GapOrigin::own_loss && !has_other_filters_ &&
@@ -268,6 +273,7 @@ class DatabaseSetUp final : private FindingSink {
   DatabaseLoad load_{session_, *this, damage_};
   std::optional<model::Cursor> place_;  // absent in a new database
   model::Cursor reached_;
+  std::uint64_t read_seq_ = 0;  // the database has not read the archive's later rows
   std::vector<Need> needs_;  // by table
   bool lacks_accounts_ = false;
   bool has_other_filters_ = false;

@@ -116,7 +116,8 @@ int conclude_export(Session& session, const exports::ExportOptions& options,
 
 Result<void> refuse_follow_options(const Arguments& arguments) {
   for (const std::string& name :
-       split_words("containing idle-exit metrics prefix reconcile resync-wait trust-archive")) {
+       split_words("containing dry-run idle-exit metrics prefix reconcile resync-wait "
+                   "trust-archive trust-database")) {
     if (arguments.has(name)) {
       if (lists_word("idle-exit resync-wait", name)) {
         VARVE_TRY(parse_duration(name, arguments.value(name)));
@@ -307,6 +308,9 @@ const Registration k_export({
          {"reconcile", "", "--follow: first make the tables agree with the archive"},
          {"trust-archive", "",
           "--follow: load even if the archive lost changes that the database has"},
+         {"trust-database", "",
+          "--follow: when loading, keep the changes that the archive has lost"},
+         {"dry-run", "", "--reconcile: list the rows that it would remove, and change nothing"},
          {"containing", "TEXT", "--follow: keep only rows whose text has this, ignoring case", 0,
           true},
          {"prefix", "TEXT", "--follow: put this before the name of every table and view"},

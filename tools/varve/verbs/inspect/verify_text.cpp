@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 #include "cli/store_entries.hpp"
 #include "encoders/report_json.hpp"
@@ -67,6 +68,33 @@ std::string findings_text(const Session& session, const FindingList& findings) {
   return out;
 }
 
+// The summary counts places as "unknown", which is easily read as records.
+std::string unknown_ranges_text(const VerifyReport& report, const FindingList& findings) {
+  if (report.unknown_records == 0 || report.verdict == Verdict::torn ||
+      report.verdict == Verdict::unknown) {
+    return {};
+  }
+  std::map<std::pair<std::string, std::uint64_t>, std::uint64_t> lengths;  // by file and offset
+  for (const Finding& finding : findings.findings()) {
+    if (finding.severity == Severity::error) {
+      std::uint64_t& length = lengths[{finding.file, finding.offset}];
+      length = std::max(length, finding.length);
+    }
+  }
+  std::uint64_t bytes = 0;
+  for (const auto& [place, length] : lengths) {
+    bytes += length;
+  }
+  const bool is_one = report.unknown_records == 1;
+  const std::string size = bytes == 0 || findings.truncated() ? ""
+                           : is_one && lengths.size() == 1
+                               ? " of " + counted(bytes, "byte")
+                               : " among " + counted(bytes, "damaged byte");
+  return fmt::format("\"{} unknown\" means {}{}, which may have held any number of records.\n",
+                     grouped(report.unknown_records),
+                     is_one ? "a range" : counted(report.unknown_records, "range"), size);
+}
+
 std::string counts_text(const VerifyReport& report, bool quick, double elapsed_s) {
   const Counts& counts = report.counts;
   std::string out =
@@ -80,7 +108,7 @@ std::string counts_text(const VerifyReport& report, bool quick, double elapsed_s
   }
   out += fmt::format("; {}, {}/s\n", terminal::human_seconds(elapsed_s),
                      terminal::human_bytes(static_cast<double>(counts.bytes) / elapsed_s));
-  return out + unknown_records_note(report.verdict, report.unknown_records);
+  return out;
 }
 
 std::string segments_text(const Session& session, const VerifyReport& report) {
@@ -337,6 +365,7 @@ std::string verify_text(const Session& session, const Format& format, const Veri
   }
   out += segments_text(session, report);
   out += counts_text(report, session.has("quick"), elapsed_s);
+  out += unknown_ranges_text(report, findings);
   if (!unchecked.empty()) {
     out += "not checked: " + entries_text(unchecked) + '\n';
   }

@@ -146,26 +146,8 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
   }
   std::string out = fmt::format("{} {}  # repair it here; the original is kept\n", command,
                                 shell_word(report.path));
-  if (count_in_detail(report, "damaged_value_count") != 0 && !session.has("drop-damaged")) {
-    out = fmt::format(
-        "{} --drop-damaged {}  # repair it here, without the damaged values; the original is "
-        "kept\n",
-        command, shell_word(report.path));
-  }
   request.target.clear();
   request.max_loss = {};
-  if (SalvageRequest older = request;
-      zeroed_allocations(report) != 0 && older.options.emplace("world", "older").second) {
-    FindingList ignored(0);
-    const auto other = salvaged.source->salvage(older, ignored);
-    if (other && !other->absent_unknown &&
-        zeroed_allocations(*other) < zeroed_allocations(report)) {
-      out += fmt::format(
-          "{} --world older {}  # the same from the older state, with zeros in {}\n    That state "
-          "may lack the latest changes; `varve state --world older` shows it.\n",
-          command, shell_word(report.path), counted(zeroed_allocations(*other), "allocation"));
-    }
-  }
   for (const OptionSpec& flag : format.options()) {
     SalvageRequest other = request;
     if (report.set_aside.records == 0 || !flag.value_name.empty() ||

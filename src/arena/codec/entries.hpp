@@ -15,7 +15,6 @@ inline constexpr model::EntryRule k_entries[] = {
     {"committed_end", model::EntryKind::metadata},
     {"first_record", model::EntryKind::metadata},
     {"varve-standalone", model::EntryKind::metadata},
-    {"consumers", model::EntryKind::metadata},
     {"format.json", model::EntryKind::metadata},
     {"format.json.crc32", model::EntryKind::metadata},
     {"store.json", model::EntryKind::metadata},
@@ -30,6 +29,7 @@ inline constexpr model::EntryRule k_entries[] = {
     {".varve-stale-*", model::EntryKind::temporary},
     {".varve-reserve", model::EntryKind::saved},
     {".varve-counts", model::EntryKind::saved},
+    {"consumers", model::EntryKind::saved},  // too common a name to identify a store
     {"lost+found", model::EntryKind::saved},
     {"*.before-*", model::EntryKind::saved, model::EntryRule::unchecked},
 

@@ -42,20 +42,26 @@ std::uint64_t usable_bytes(const io::Directory& home, const JournalOptions& opti
 Result<void> use_reserve(io::Directory& home, std::uint64_t record_bytes,
                          const std::function<Result<void>()>& step) {
   const std::uint64_t held = reserved_bytes(home);
+  // A copy that ran into the end of the disk would take the headroom for a moment.
+  const bool is_released =
+      record_bytes != 0 &&
+      io::max_free_bytes(home).value_or(UINT64_MAX) < record_bytes + k_headroom_bytes &&
+      io::release_reserve(home);
   int runs = 0;
   auto done = io::with_reserve(home, record_bytes + k_generation_overhead_bytes, [&] {
     ++runs;
     return step();
   });
-  if (runs > 1) {
+  if (is_released || runs > 1) {
     hold_largest_reserve(home, held);
   }
   return done;
 }
 
-bool may_fit(const io::Directory& home, std::uint64_t bytes) {
+bool may_fit(const io::Directory& home, std::uint64_t bytes, bool is_outbox) {
   const auto free = io::max_free_bytes(home);
-  return !free || bytes <= *free || bytes <= *free + reserved_bytes(home);
+  return !free || bytes == 0 ||
+         bytes + (is_outbox ? k_headroom_bytes : 0) <= *free + reserved_bytes(home);
 }
 
 void Journal::Impl::grow_reserve(std::uint64_t log_bytes) {

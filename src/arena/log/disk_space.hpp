@@ -14,7 +14,8 @@ namespace varve::arena {
 Result<void> use_reserve(io::Directory& home, std::uint64_t record_bytes,
                          const std::function<Result<void>()>& step);
 
-// False if so many bytes are known not to fit, even with the reserve.
-bool may_fit(const io::Directory& home, std::uint64_t bytes);
+// False if so many bytes are known not to fit, even with the reserve. A log that drops lazily
+// `is_outbox`, and leaves some space to its consumer.
+bool may_fit(const io::Directory& home, std::uint64_t bytes, bool is_outbox);
 
 }  // namespace varve::arena

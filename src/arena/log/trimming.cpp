@@ -185,7 +185,8 @@ Result<void> replace_generation(Journal::Impl& journal, const FrozenLog& log, co
   // If this fails, the copy may still find enough space.
   std::ignore = remove_unpublished(*journal.map.arena, log.generation());
   const std::uint64_t bytes = log.bytes_of(trim);
-  if (!trim.to && journal.map.store_is_arena && !may_fit(*journal.map.store, bytes)) {
+  if (!trim.to && journal.map.store_is_arena &&
+      !may_fit(*journal.map.store, bytes, journal.options.lazy_drop)) {
     return fail_errno(ENOSPC, "write", journal.path);
   }
   // Appends must not take the reserve back while the copy needs its space.

@@ -58,27 +58,17 @@ std::array<std::size_t, 3> side_faults(const FillSurvey& survey) {
 }
 
 // Whether the store's own checks show that the offered bytes are not those that it lost.
-bool is_refuted(const Offer& offer, const FillSurvey& before, const FillSurvey& after,
-                std::string_view covering_checks) {
-  const auto overlaps = [&](const auto& place) {
-    return place.offset < offer.patch.offset + offer.patch.length &&
-           offer.patch.offset < place.offset + place.length;
+bool is_refuted(const Offer& offer, const FillSurvey& after, std::string_view covering_checks) {
+  const auto is_still_lost = [&](const SalvageRange& range) {
+    return range.file == offer.file && range.fate == Fate::lost &&
+           range.offset < offer.patch.offset + offer.patch.length &&
+           offer.patch.offset < range.offset + range.length;
   };
-  bool has_loss = false;
-  for (const SalvageRange& range : after.report->ranges) {
-    if (range.file == offer.file && range.fate == Fate::lost) {
-      has_loss = true;
-      if (overlaps(range)) {
-        return true;
-      }
-    }
-  }
-  return !has_loss && std::ranges::any_of(after.faults, [&](const Finding& fault) {
-    return fault.file == offer.file && base::lists_word(covering_checks, fault.code) &&
-           std::ranges::none_of(before.faults, [&](const Finding& old) {
-             return old.file == fault.file && old.code == fault.code;
-           });
-  });
+  const auto covers_it = [&](const Finding& fault) {
+    return fault.file == offer.file && base::lists_word(covering_checks, fault.code);
+  };
+  return std::ranges::any_of(after.report->ranges, is_still_lost) ||
+         std::ranges::any_of(after.faults, covers_it);
 }
 
 // 0, 1, or 2 for more; a missing byte counts as two.
@@ -114,7 +104,8 @@ Finding unreadable_finding(const std::string& path, const UnreadableRange& range
   finding.offset = range.offset;
   finding.length = range.length;
   finding.unit = "sector";
-  finding.message = "the disk cannot read " + count_of(range.length, "byte") + " here; check it first";
+  finding.message =
+      "the disk cannot read " + count_of(range.length, "byte") + " here; check it first";
   return finding;
 }
 
@@ -179,10 +170,7 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
   }
   store_.admit_no_more_unreadable();
   for (const UnreadableRange& range : store_.unreadable()) {
-    const std::string file = relative_to_store(path_, range.path);
-    const bool is_harmless =
-        exact_ && std::ranges::count(survey_.report->ranges, file, &SalvageRange::file) != 0;
-    if (!is_harmless && !is_filled(file, range.offset, range.length)) {
+    if (!is_made_good(range)) {
       auto error = fail_errno(EIO, "read", range.path);
       error.error().offset = range.offset;
       error.error().length = range.length;
@@ -335,9 +323,8 @@ Result<bool> SalvageSource::try_offers(std::vector<Offer> offers, bool of_log) {
     std::set<std::string> refuted;
     for (const Offer& offer : offers) {
       const bool holds =
-          of_log
-              ? after.report && intact(after) >= intact(survey_) &&
-                    !is_refuted(offer, survey_, after, format_.descriptor().fill->covering_checks)
+          of_log ? after.report && intact(after) >= intact(survey_) &&
+                       !is_refuted(offer, after, format_.descriptor().fill->covering_checks)
           : was_missing
               ? side_faults(after) <= side_faults(survey_) && !after.damaged.contains(offer.file)
               : side_faults(after) < side_faults(survey_);
@@ -381,6 +368,12 @@ bool SalvageSource::is_filled(const std::string& file, std::uint64_t offset,
            (patch.replaces_file ||
             (patch.offset <= offset && offset + length <= patch.offset + patch.length));
   });
+}
+
+bool SalvageSource::is_made_good(const UnreadableRange& range) const {
+  const std::string file = relative_to_store(path_, range.path);
+  // The sector with a segment's last records also has padding, which no copy is asked for.
+  return is_filled(file, range.offset, exact_ && !file.empty() ? 1 : range.length);
 }
 
 bool SalvageSource::alters(const std::string& file) const {
@@ -462,9 +455,12 @@ void SalvageSource::describe(SalvageReport& report) const {
          count_of(unproven_bytes, "unproven byte") +
              " may be of another history, and later records may be missing after them"});
   }
+  const bool complete = exact_ && !taken_.empty() && unproven_bytes == 0 &&
+                        survey_.damaged.empty() &&
+                        std::ranges::all_of(store_.unreadable(),
+                                            [this](const auto& one) { return is_made_good(one); });
   report.detail.set("fill", Json::object()
-                                .set("complete", exact_ && !taken_.empty() && unproven_bytes == 0 &&
-                                                     survey_.damaged.empty())
+                                .set("complete", complete)
                                 .set("filled", std::move(filled))
                                 .set("unfilled", std::move(unfilled)));
 }

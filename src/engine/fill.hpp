@@ -54,6 +54,7 @@ class SalvageSource {
   Result<bool> try_offers(std::vector<Offer> offers, bool of_log);
   void decline(Offer offer);
   bool is_filled(const std::string& file, std::uint64_t offset, std::uint64_t length) const;
+  bool is_made_good(const UnreadableRange& range) const;
   void describe(SalvageReport& report) const;
 
   const Format& format_;

@@ -3,12 +3,12 @@
 
 #include <algorithm>
 #include <functional>
-#include <set>
+#include <map>
 
+#include "base/reasons.hpp"
 #include "engine/catalogue_check.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "engine/fill_rules.hpp"
-#include "engine/inner_swap.hpp"
 #include "engine/piece.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/hard_link.hpp"
@@ -43,17 +43,23 @@ Result<void> copy_log_files(const Format& format, io::FileSystem& files, const s
                             const SalvageRequest& request, const SalvageReport& report,
                             const std::string& target) {
   std::map<std::string, std::vector<std::string>> folders = {{"", {}}};  // files in log order
-  std::set<std::string_view> seen;
+  std::map<std::string, std::uint64_t> lengths;
   for (const SalvageRange& range : report.ranges) {
-    if (seen.insert(range.file).second) {
+    if (!lengths.contains(range.file)) {
       folders[range.file.substr(0, range.file.rfind('/') + 1)].push_back(range.file);
     }
+    lengths[range.file] += range.length;
   }
   for (const auto& [folder, members] : folders) {
     VARVE_ASSIGN(const auto from, files.open_directory(path_in(path, folder)));
     VARVE_ASSIGN(const auto to, files.make_directories(path_in(target, folder)));
     for (const std::string& file : members) {
       const std::string name = file.substr(folder.size());
+      if (from->identity_of(name).value_or(io::FileIdentity()).size_bytes != lengths[file]) {
+        return fail(ErrorCode::locked, reasons::k_changed,
+                    "the store changed while it was being filled; stop its writer and try again",
+                    path);
+      }
       const bool is_final = file != members.back() && !format.descriptor().owns_directory;
       if (!is_final || !may_share(request, file) || !io::hard_link(*from, name, *to, name)) {
         VARVE_TRY(copy_sparsely(files, io::join(path, file), io::join(target, file)));
@@ -88,17 +94,22 @@ Result<std::vector<std::string>> find_copies(const Format& format, io::FileSyste
       places.push_back(io::join(copy, entry.name));
     }
   }
+  const std::string origin = absolute_origin(files, store);
   std::map<std::string, std::vector<std::string>> by_origin;
   for (const std::string& place : places) {
     const auto catalogue = read_catalogue(files, place);
-    const std::string saved = catalogue ? io::join(place, catalogue->store) : "";
-    if (const auto found = files.identity_of(saved);
-        catalogue && found && found->type == own.type &&
-        (!catalogue->valid || catalogue->format == format.name())) {
-      by_origin[catalogue->origin].push_back(saved);
+    if (!catalogue || (catalogue->valid && catalogue->format != format.name())) {
+      continue;
+    }
+    // A tenant is salvaged by itself, but backed up with its data directory.
+    const bool is_inside =
+        !catalogue->origin.empty() && origin.starts_with(catalogue->origin + '/');
+    const std::string saved = io::join(place, catalogue->store) +
+                              (is_inside ? origin.substr(catalogue->origin.size()) : "");
+    if (const auto found = files.identity_of(saved); found && found->type == own.type) {
+      by_origin[is_inside ? origin : catalogue->origin].push_back(saved);
     }
   }
-  const std::string origin = absolute_origin(files, store);
   if (by_origin.size() > 1 && !by_origin.contains(origin)) {  // the store may have moved
     std::erase_if(by_origin, [&](const auto& one) {
       return io::split_path(one.second.front()).name != copy_name(origin);
@@ -108,7 +119,7 @@ Result<std::vector<std::string>> find_copies(const Format& format, io::FileSyste
     return by_origin.size() == 1 ? by_origin.begin()->second : by_origin[origin];
   }
   return fail(ErrorCode::not_a_store, "fill-from",
-              "this is no copy of the " + std::string(format.name()) +
+              "this is not a copy of the " + std::string(format.name()) +
                   " store; name one backup, a directory of this store's backups, a mirror or a "
                   "plain copy",
               copy);
@@ -120,9 +131,6 @@ Result<SalvageReport> salvage_by_copying(const Format& format, io::FileSystem& f
   const auto rule = [&](const TreeEntry& entry) -> Treatment {
     if (entry.name == io::k_reserve_name) {
       return {Treatment::handled};  // a copy would have its length, but not its space
-    }
-    if (is_inner_original(entry.name)) {
-      return {Treatment::leave, "kept-original"};
     }
     return kind_of(format.descriptor().entries, entry.path) == EntryKind::temporary
                ? Treatment{Treatment::leave, "temporary"}

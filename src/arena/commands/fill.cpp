@@ -144,7 +144,9 @@ Result<std::vector<model::LogFile>> paired_segments(const model::FillWork& work)
   const std::uint64_t first = first_record_number(own.live_name);
   const std::uint64_t copy_first = first_record_number(copy.live_name);
   const std::uint64_t cut = first_truncated(own.live_name, copy.live_name);
-  const bool overlaps = copy_first <= first && first < cut;
+  const bool overlaps =
+      first < cut &&
+      (first == copy_first || (first > copy_first && keeps_record_numbers(own.live_name)));
   VARVE_ASSIGN(const RecordMark start, overlaps&& first != copy_first
                                            ? seek_in_copy(copy, first - copy_first)
                                            : RecordMark());

@@ -95,14 +95,20 @@ Result<std::vector<model::LogFile>> archive_files(const model::FillWork& work) {
   VARVE_ASSIGN(auto logs, work.pair_by_name(own.prefix, copy.prefix, [](std::string_view name) {
     return segment_number(name).has_value();
   }));
-  // Retention has removed those before the store's first.
-  logs.erase(logs.begin(), std::ranges::find_if(logs, [&](const model::LogFile& log) {
-               return work.files.identity_of(io::join(work.store, log.file)).has_value();
-             }));
+  // Those before the store's first have most likely expired. They are offered only if retention has
+  // not noted that, and nothing else is wrong.
+  VARVE_ASSIGN(const auto removed, read_removed_segment(*own.directory));
+  logs.erase(
+      logs.begin(), std::ranges::find_if(logs, [&](const model::LogFile& log) {
+        return work.files.identity_of(io::join(work.store, log.file)) ||
+               (work.survey.damaged.empty() &&
+                (!removed || segment_number(io::split_path(log.file).name) > removed->number));
+      }));
   return logs;
 }
 
-using RowHashes = std::map<std::uint64_t, std::uint64_t>;  // by seq
+using RowHash = std::pair<std::uint64_t, std::uint64_t>;  // with its seq first
+using RowHashes = std::vector<RowHash>;
 
 // Adds the rows of the blocks in [at, end). False if one of them is damaged.
 Result<bool> hash_rows(FileWindow& file, std::uint64_t at, std::uint64_t end, RowHashes& out) {
@@ -120,7 +126,7 @@ Result<bool> hash_rows(FileWindow& file, std::uint64_t at, std::uint64_t end, Ro
       for (const StringColumn& column : {in.collection, in.did, in.rkey, in.rev, in.payload}) {
         row.append(1, '\0').append(column.at(i));
       }
-      out[in.seq[i]] = base::xxh3_64(base::as_bytes(row));
+      out.emplace_back(in.seq[i], base::xxh3_64(base::as_bytes(row)));
     }
     at += unit->length;
   }
@@ -164,10 +170,10 @@ Result<SegmentVersions> compare_versions(const model::FillWork& work, const mode
       VARVE_TRY(hash_rows(own, range.offset, range.offset + range.length, ours));
     }
   }
-  for (const auto& [seq, hash] : ours) {
-    const auto their = theirs.lower_bound(seq);
+  for (const RowHash& row : ours) {
+    const auto their = std::ranges::lower_bound(theirs, row.first, {}, &RowHash::first);
     if (their != theirs.end() || out.copy_is_intact) {
-      const bool same = their != theirs.end() && their->first == seq && their->second == hash;
+      const bool same = their != theirs.end() && *their == row;
       out.rows_agree = out.rows_agree && same;
       out.shares_a_row = out.shares_a_row || same;
       out.shares_its_last_row = same && std::next(their) == theirs.end();
@@ -272,6 +278,10 @@ Result<void> take_older_segments(model::FillWork& work) {
     } else if (may_be_compacted && (loses_later || std::ranges::any_of(gaps, is_later))) {
       offer.doubt = "later events are lost, so this older segment could revive deleted records";
     }
+    if (offer.doubt.empty() && !work.files.identity_of(model::path_in(work.store, logs[0].file)) &&
+        work.survey.damaged.empty()) {
+      offer.doubt = "an archive's oldest segments may have been removed on purpose";
+    }
     if (may_be_compacted) {
       offer.note = "an older segment may bring back superseded rows; `varve compact` removes them";
     }
@@ -291,7 +301,7 @@ const model::FillRules& fill_rules() {
                                       .unit_at = archive_unit_at,
                                       .prove_more = take_older_segments,
                                       .later_files_prove = false,
-                                      .covering_checks = "ChecksumMismatch VerifyMismatch"};
+                                      .covering_checks = k_verify_mismatch};
   return rules;
 }
 

@@ -103,7 +103,7 @@ const model::FillRules& fill_rules() {
   static const model::FillRules rules{.log_files = segments_to_fill,
                                       .unit_at = segment_unit_at,
                                       .side_files = queue_side_files,
-                                      .covering_checks = "segment_crc id_or_store_mismatch"};
+                                      .covering_checks = "mismatch_segment_crc store_id"};
   return rules;
 }
 

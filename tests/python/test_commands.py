@@ -128,6 +128,17 @@ class Salvage(CommandTest):
         self.assertEqual(len(list(store.log())), EVENTS - 128)
         self.assertNotIn("original", store.salvage(replace=True)["detail"])
 
+    def test_a_copy_fills_the_damage(self) -> None:
+        path = self.damaged()
+        for copies in (ARCHIVE, [pathlib.Path(ARCHIVE), ARCHIVE]):
+            report = varve.salvage(path, fill_from=copies, skip_unreadable=True)
+            self.assertEqual([one["records"] for one in report["detail"]["fill"]["filled"]], [128])
+        self.assertRaisesRegex(varve.Error, "fill-from", varve.salvage, path, fill_unproven=True)
+        store = varve.open(path)
+        report = store.salvage(replace=True, fill_from=ARCHIVE, max_loss=0)
+        self.assertTrue(report["detail"]["fill"]["complete"])
+        self.assertEqual(list(store.log()), list(STORE.log()))
+
     def test_a_refusal_or_a_dry_run_writes_nothing(self) -> None:
         path, new = self.damaged(), self.scratch / "new"
         before = contents(self.scratch)

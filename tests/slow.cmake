@@ -7,7 +7,7 @@ string(JOIN "|" varve_slow_tests
   "AddressSpaceLimit" "WriterWithoutMemory" "/Interleaving" "/LiveStore" "BusyStores" "EveryBit"
   "EveryFailingCall" "FlushInterruption" "ManySmallAllocations" "EqualWordsAreLinear"
   "ArenaCompaction(Live|Memory|.AChain)" "JssNextWriter" "ShowsAsCurrent" "RecordMonth"
-  "RemoteEconomy" "UnknownEntries/arena" "PushdownNever")
+  "RandomFill" "RemoteEconomy" "UnknownEntries/arena" "PushdownNever")
 
 # Gives the tests that follow the labels `folders`, and the slow ones also the label `slow`.
 function(varve_label folders)

@@ -85,7 +85,8 @@ Result<std::vector<model::SideFile>> queue_side_files(const model::FillWork& wor
   // Every segment has the store's id, and CURRENT has the manifest's digest.
   std::vector<SideFile> out = {
       {std::string(epochs.empty() ? k_store_name : k_store_v2_name), SideFile::identity},
-      {std::string(k_policies_name), SideFile::changing}};
+      {std::string(k_policies_name), SideFile::changing},
+      {std::string(k_holds_name), SideFile::changing}};
   // An epoch that lies next to others may be one that was superseded.
   if (epochs.size() == 1) {
     out.push_back({std::string(k_current_name), SideFile::checked});

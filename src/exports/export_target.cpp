@@ -34,7 +34,7 @@ Result<std::vector<model::Gap>> source_gaps(const ExportJob& job, const Predicat
   for (const model::LogGap& gap : gaps) {
     if (gap.origin == model::GapOrigin::source && gap.may_hold(rows)) {
       VARVE_ASSIGN(const model::GapPlace place, model::place_gap(gap, job.format, job.view));
-      if (place.after >= from && place.after < to) {
+      if (place.after >= from && place.after < to && !model::awaits_recorder(gap, place)) {
         found.push_back(gap);
       }
     }

@@ -38,6 +38,12 @@ struct GapPlace {
 // Reads about two blocks. Only for a log with sequence numbers.
 Result<GapPlace> place_gap(const Gap& gap, const Format& format, StoreView& view);
 
+// The end of a recording that a salvage lost, and that no record follows yet. Its recorder fetches
+// those events again and takes the gap off the list, so a reader does not keep it.
+inline bool awaits_recorder(const Gap& gap, const GapPlace& place) {
+  return gap.source.empty() && gap.first && !gap.last && !place.until_us;
+}
+
 // The warning `recorded-gap`.
 Finding recorded_gap_finding(const Gap& gap, const std::string& file);
 

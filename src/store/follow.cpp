@@ -331,6 +331,12 @@ class Follower {
       if (gap.origin != model::GapOrigin::source || listed_.contains(gap.json().text())) {
         continue;
       }
+      if (!gap.last) {
+        VARVE_ASSIGN(const model::GapPlace place, model::place_gap(gap, format_, view));
+        if (model::awaits_recorder(gap, place)) {
+          continue;
+        }
+      }
       VARVE_TRY(output_.listed(gap, view));
       listed_.insert(gap.json().text());
       if (has_looked_) {

@@ -153,7 +153,8 @@ class DatabaseSetUp final : private FindingSink {
       VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, run_.format, *log));
       VARVE_ASSIGN(const GapState state, judge(gap, at, how.kind));
       end_us = std::max(end_us, at.until_us);
-      if (takes_all || at.after < reached_.last || gap.origin == model::GapOrigin::source) {
+      if (gap.origin == model::GapOrigin::source ? !model::awaits_recorder(gap, at)
+                                                 : takes_all || at.after < reached_.last) {
         passed.emplace_back(gap, state);
       }
       if (takes_all && gap.origin == model::GapOrigin::own_loss && gap.last > reached_.last) {
@@ -274,7 +275,7 @@ class DatabaseSetUp final : private FindingSink {
   std::optional<model::Cursor> place_;  // absent in a new database
   model::Cursor reached_;
   std::uint64_t read_seq_ = 0;  // the database has not read the archive's later rows
-  std::vector<Need> needs_;  // by table
+  std::vector<Need> needs_;     // by table
   bool lacks_accounts_ = false;
   bool has_other_filters_ = false;
   bool may_skip_damage_ = false;

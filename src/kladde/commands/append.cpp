@@ -19,11 +19,13 @@ WriteReport::Action action(std::string what, std::uint64_t offset, std::uint64_t
 }
 
 // What opening saved of a newer header, if there was one that does not hold.
-Result<std::vector<WriteReport::Action>> saved_when_opened(io::FileSystem& files,
-                                                           const Store& store) {
+Result<std::vector<WriteReport::Action>> saved_when_opened(io::FileSystem& files, Store& store) {
   const std::string path = store.status().lost_header;
   if (path.empty()) {
     return std::vector<WriteReport::Action>();
+  }
+  if (const auto& save = StoreCore::of(store).save_lost_header) {
+    VARVE_TRY(save());  // opening found no space, and a command has nothing to do without
   }
   VARVE_ASSIGN(const io::FileIdentity saved, files.identity_of(path));
   return std::vector<WriteReport::Action>{

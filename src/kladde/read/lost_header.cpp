@@ -307,21 +307,25 @@ Result<std::optional<HiddenState>> find_hidden_state(const io::File& file, const
   return out;
 }
 
-Result<std::string> save_hidden_state(io::FileSystem& files, const std::string& path,
-                                      const io::File& file, const World& world,
-                                      const HiddenState& hidden) {
+std::string hidden_state_suffix(const World& world) {
   const unsigned other = 1 - world.slot;
-  const base::Bytes& slot = world.slots.bytes[other];
-  const io::SplitPath split = io::split_path(path);
   std::array<std::byte, 8> digest;
   // All zeroed headers look alike, so the governing one has to distinguish them.
   const bool has_magic = world.slots.slot[other].has_magic;
-  base::store_le(digest.data(),
-                 base::xxh3_64(slot) ^ (has_magic ? 0 : world.slots.slot[world.slot].stored_crc));
-  const std::string suffix = ".lost-header-" + base::to_hex(digest);
+  base::store_le(digest.data(), base::xxh3_64(world.slots.bytes[other]) ^
+                                    (has_magic ? 0 : world.slots.slot[world.slot].stored_crc));
+  return ".lost-header-" + base::to_hex(digest);
+}
+
+Result<void> save_hidden_state(io::FileSystem& files, const std::string& path, const io::File& file,
+                               const World& world, const HiddenState& hidden) {
+  const unsigned other = 1 - world.slot;
+  const base::Bytes& slot = world.slots.bytes[other];
+  const io::SplitPath split = io::split_path(path);
+  const std::string suffix = hidden_state_suffix(world);
   VARVE_ASSIGN(const auto directory, files.open_directory(split.parent));
   if (directory->identity_of(split.name + suffix)) {
-    return path + suffix;
+    return {};
   }
   VARVE_ASSIGN(auto staged,
                io::StagedFile::take_up(*directory, "." + split.name + suffix + ".tmp"));
@@ -336,8 +340,7 @@ Result<std::string> save_hidden_state(io::FileSystem& files, const std::string& 
   }
   VARVE_TRY(
       staged.file().write_at(hidden.mended ? hidden.mended->page : slot, other * k_page_bytes));
-  VARVE_TRY(staged.publish(split.name + suffix, io::Replace::yes));
-  return path + suffix;
+  return staged.publish(split.name + suffix, io::Replace::yes);
 }
 
 }  // namespace varve::kladde

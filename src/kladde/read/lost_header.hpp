@@ -38,12 +38,13 @@ struct HiddenState {
 Result<std::optional<HiddenState>> find_hidden_state(const io::File& file, const World& world,
                                                      const Journal& journal);
 
+// What save_hidden_state() appends to the store's path.
+std::string hidden_state_suffix(const World& world);
 // Saves it beside the store: all pages and the header as it was if that can be mended, which is a
 // store of its own, else the header as it is and the pages above at the offsets that they had.
-// Gives the new file's path; saving again changes nothing.
-Result<std::string> save_hidden_state(io::FileSystem& files, const std::string& path,
-                                      const io::File& file, const World& world,
-                                      const HiddenState& hidden);
+// Saving again changes nothing. Of `world` it uses the slots and the page count.
+Result<void> save_hidden_state(io::FileSystem& files, const std::string& path, const io::File& file,
+                               const World& world, const HiddenState& hidden);
 
 // Whether the file was written again in one piece when it was closed: slot 1 is blank, every page
 // has the epoch of `header` in slot 0, and the journal lies past the end.

@@ -68,6 +68,10 @@ Result<void> StoreCore::write_page(PageNumber page, base::ByteSpan bytes) {
 }
 
 Result<void> StoreCore::flush() {
+  if (save_lost_header) {
+    VARVE_TRY(save_lost_header());
+    save_lost_header = nullptr;
+  }
   if (waits_for_followers && journal_records > 0) {
     wait_for_followers(*this);
   }

@@ -167,7 +167,17 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
   }
   VARVE_ASSIGN(const auto hidden, find_hidden_state(*file, world, found));
   if (hidden) {
-    VARVE_ASSIGN(lost_header, save_hidden_state(files, path, *file, world, *hidden));
+    lost_header = path + hidden_state_suffix(world);
+    auto slots = std::make_shared<World>();
+    slots->slots = world.slots;
+    slots->slot = world.slot;
+    slots->page_count = world.page_count;
+    save_lost_header = [this, &home = files.anchored(), slots, pages = *hidden] {
+      return save_hidden_state(home, path, *file, *slots, pages);
+    };
+    if (!defer_fold) {
+      VARVE_TRY(std::exchange(save_lost_header, nullptr)());
+    }
   }
   state.set_max_pieces(SIZE_MAX);  // a commit that would go far beyond it flushes first
   state.set_max_noted(k_most_noted);
@@ -416,8 +426,8 @@ Result<void> Store::close() {
     return {};
   }
   auto closed = core_->change([this]() -> Result<void> {
-    // A journal that opening could not fold is durable as it is.
-    if (core_->recovering && core_->roots == roots_of(core_->header)) {
+    // A file that opening has left as it was, for lack of space, is durable.
+    if ((core_->recovering || core_->save_lost_header) && core_->roots == roots_of(core_->header)) {
       core_->closed = true;
       return {};
     }

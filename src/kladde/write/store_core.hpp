@@ -65,7 +65,7 @@ struct StoreCore {
     std::size_t cache_pages;
     bool stay_pinned;           // a snapshot keeps its pages from being reused until unpin()
     bool short_pauses = false;  // at the price of more flushes
-    bool defer_fold = false;    // of a recovered journal, until the first change
+    bool defer_fold = false;    // and all else that needs space, until the first change
   };
   static Result<std::unique_ptr<Store>> open(io::FileSystem& files, const std::string& path,
                                              const StoreOptions& options, const Use& use);
@@ -110,15 +110,16 @@ struct StoreCore {
   std::uint64_t lifetimes = 0;        // about how many allocations the journal creates or frees
   std::uint64_t compacted_epoch = 0;  // see make_room()
   std::uint64_t bytes_written = 0;
-  std::uint64_t bytes_moved = 0;      // by consolidation
-  std::uint64_t damaged_pages = 0;    // that consolidation came across
-  std::uint64_t next_crumbs = 1;      // the id that a full consolidation looks at next
-  std::string lost_header;            // see StoreStatus
-  StoreStatus snapshot_status;        // of a read-only store
-  JournalTail tail;                   // the same
-  bool waits_for_followers = false;   // before a flush; see follower_signal.hpp
-  std::uint64_t journal_records = 0;  // appended since the last flush
-  std::vector<Extent> appended;       // where the last transaction's records are
+  std::uint64_t bytes_moved = 0;                   // by consolidation
+  std::uint64_t damaged_pages = 0;                 // that consolidation came across
+  std::uint64_t next_crumbs = 1;                   // the id that a full consolidation looks at next
+  std::string lost_header;                         // see StoreStatus
+  std::function<Result<void>()> save_lost_header;  // set while that is still to be done
+  StoreStatus snapshot_status;                     // of a read-only store
+  JournalTail tail;                                // the same
+  bool waits_for_followers = false;                // before a flush; see follower_signal.hpp
+  std::uint64_t journal_records = 0;               // appended since the last flush
+  std::vector<Extent> appended;                    // where the last transaction's records are
 
   // Brings the file to both of its header slots.
   Result<void> make_slots(World& world);

@@ -77,7 +77,7 @@ Result<std::unique_ptr<Store>> StoreCore::open(io::FileSystem& files, const std:
   core->short_pauses = use.short_pauses;
   const auto loaded =
       options.read_only ? load_snapshot(*core) : load_for_writing(files, *core, use.defer_fold);
-  if (!loaded && io::is_out_of_space(loaded.error()) && core->recovering) {
+  if (!loaded && io::is_out_of_space(loaded.error()) && !use.defer_fold) {
     // The fold needs space, but reading does not. The failure may have poisoned the handle.
     core.reset();
     return open(files, path, options, {use.cache_pages, use.stay_pinned, use.short_pauses, true});

@@ -180,6 +180,21 @@ TEST_F(DocumentRepair, ASalvageIsNotAdvisedWhereItCannotHelp) {
       counts(model::consequences_in(salvage().report.detail)).contains("document_unusable"));
 }
 
+TEST_F(DocumentRepair, OnAFullDiskALostHeaderIsSavedBeforeTheFirstChange) {
+  add_in_two_runs();
+  zero(world().slot * k_page_bytes);
+  const base::Bytes damaged = must(files.get("/d"));
+  files.limit_space(0);
+  must(add(0, 0).close());
+  Stock stock = add(0, 0);
+  const std::string saved = must(stock.status()).lost_header;
+  EXPECT_TRUE(io::is_out_of_space(stock.root().put("one", "more").error()));
+  EXPECT_EQ(must(files.get("/d")), damaged);
+  files.limit_space(std::nullopt);
+  must(stock.root().put("one", "more"));
+  EXPECT_TRUE(base::as_text(must(files.get(saved))).contains(value_of(349)));
+}
+
 TEST_F(DocumentRepair, ItOpensOnTheDiskThatItFilledAndContinuesOnceThereIsSpace) {
   for (const io::Mount mount : {io::Mount::local, io::Mount::nfs}) {
     io::SimulatedFileSystem disk({.mount = mount});

@@ -320,14 +320,16 @@ Result<bool> SalvageSource::try_offers(std::vector<Offer> offers, bool of_log) {
     const auto intact = [](const FillSurvey& one) {
       return one.report ? one.report->kept.records + one.report->set_aside.records : 0;
     };
+    // A file that is put back may have warnings of its own.
+    auto tolerated = side_faults(survey_);
+    tolerated.back() = SIZE_MAX;
     std::set<std::string> refuted;
     for (const Offer& offer : offers) {
       const bool holds =
           of_log ? after.report && intact(after) >= intact(survey_) &&
                        !is_refuted(offer, after, format_.descriptor().fill->covering_checks)
-          : was_missing
-              ? side_faults(after) <= side_faults(survey_) && !after.damaged.contains(offer.file)
-              : side_faults(after) < side_faults(survey_);
+          : was_missing ? side_faults(after) <= tolerated && !after.damaged.contains(offer.file)
+                        : side_faults(after) < side_faults(survey_);
       if (!holds) {
         refuted.insert(offer.file);
       }

@@ -237,6 +237,17 @@ TEST(Fill, PutsBackSideFiles) {
   }
 }
 
+TEST(Fill, AManifestProvesABaseSegmentThatNoRecordFollows) {
+  FillStore store("tay2");
+  store.append(5);
+  done(store.format.compact(store.disk, store.k_path, store.writing()));
+  const std::string copy = store.back_up();
+  const auto before = store.files_of();
+  done(store.disk.erase(store.segment(0)));
+  EXPECT_TRUE(is_filled_completely(store.fill(copy)));
+  EXPECT_EQ(store.files_of(), before);
+}
+
 TEST(Fill, TakesNothingFromAQueueOfAnotherId) {
   FillStore store("tay");
   store.append(9);

@@ -138,6 +138,7 @@ struct SegmentVersions {
   SegmentHead own, copied;
   model::FileBytes copy;
   bool copy_is_intact = false;  // and sealed
+  bool own_is_intact = false;   // likewise; the finding about it concerns the archive
   bool rows_agree = true;       // the copy has each intact row of the store, as far as it goes
   bool shares_a_row = false;
   bool shares_its_last_row = false;
@@ -180,6 +181,11 @@ Result<SegmentVersions> compare_versions(const model::FillWork& work, const mode
     }
   }
   VARVE_ASSIGN(const bool own_bounds_hold, is_sealed_intact(own, out.own));
+  out.own_is_intact =
+      own_bounds_hold &&
+      std::ranges::none_of(work.survey.report->ranges, [&](const SalvageRange& range) {
+        return range.file == log.file && range.fate == Fate::lost;
+      });
   out.rows_agree =
       out.rows_agree &&
       (!own_bounds_hold || !sealed ||
@@ -258,7 +264,7 @@ Result<void> take_older_segments(model::FillWork& work) {
       continue;
     }
     VARVE_ASSIGN(const SegmentVersions versions, compare_versions(work, log));
-    if (!versions.copy_is_intact) {
+    if (!versions.copy_is_intact || versions.own_is_intact) {
       continue;
     }
     const Header& header = versions.copied.header;

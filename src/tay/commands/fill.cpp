@@ -52,15 +52,28 @@ Result<std::vector<std::string>> epoch_folders(const model::FillWork& work) {
   return out;
 }
 
+// The folder of the epoch that CURRENT names; empty if that is damaged.
+Result<std::string> current_folder(Result<model::FileWindow> pointer) {
+  VARVE_TRY(pointer);
+  VARVE_ASSIGN(const ByteSpan bytes, pointer->at(0, k_current_bytes));
+  Current current;
+  return decode_current(bytes, current) ? "" : epoch_path(current.epoch_id) + '/';
+}
+
+// Empty if it is missing or damaged.
+Result<Manifest> manifest_in(const model::FillWork& work, const std::string& epoch) {
+  VARVE_ASSIGN(model::FileWindow file, work.in_store(epoch + std::string(k_manifest_name)));
+  VARVE_ASSIGN(const ByteSpan bytes, file.at(0, k_max_manifest_bytes));
+  Manifest manifest;
+  return decode_manifest(bytes, manifest) ? Manifest() : manifest;
+}
+
 Result<std::vector<model::LogFile>> segments_to_fill(const model::FillWork& work) {
   VARVE_ASSIGN(std::vector<std::string> folders, epoch_folders(work));
   // The current epoch comes last, as the end of the log.
-  VARVE_ASSIGN(model::FileWindow pointer, work.in_store(std::string(k_current_name)));
-  VARVE_ASSIGN(const ByteSpan bytes, pointer.at(0, k_current_bytes));
-  if (Current current; !decode_current(bytes, current)) {
-    std::ranges::partition(
-        folders, [&](const std::string& one) { return one != epoch_path(current.epoch_id) + '/'; });
-  }
+  VARVE_ASSIGN(const std::string current,
+               current_folder(work.in_store(std::string(k_current_name))));
+  std::ranges::partition(folders, [&](const std::string& one) { return one != current; });
   if (folders.empty()) {
     folders.emplace_back();  // a Store v1
   }
@@ -87,9 +100,16 @@ Result<std::vector<model::SideFile>> queue_side_files(const model::FillWork& wor
       {std::string(epochs.empty() ? k_store_name : k_store_v2_name), SideFile::identity},
       {std::string(k_policies_name), SideFile::changing},
       {std::string(k_holds_name), SideFile::changing}};
-  // An epoch that lies next to others may be one that was superseded.
-  if (epochs.size() == 1) {
+  // The copy's CURRENT must not lead back to an epoch that was superseded since.
+  std::vector<std::string> latest = epochs;
+  for (const std::string& epoch : epochs) {
+    VARVE_ASSIGN(const Manifest manifest, manifest_in(work, epoch));
+    std::erase(latest, epoch_path(manifest.source_epoch_id.value_or(Id{})) + '/');
+  }
+  VARVE_ASSIGN(const std::string copied, current_folder(work.in_copy(std::string(k_current_name))));
+  if (latest == std::vector{copied}) {
     out.push_back({std::string(k_current_name), SideFile::checked});
+    out.push_back({std::string(k_store_name), SideFile::constant});  // of an adopted Store v1
   }
   for (const std::string& epoch : epochs) {
     out.push_back({epoch + std::string(k_manifest_name), SideFile::checked});
@@ -98,12 +118,27 @@ Result<std::vector<model::SideFile>> queue_side_files(const model::FillWork& wor
   return out;
 }
 
+// The manifest has the digest of each base segment, so that needs no witness.
+Result<void> prove_base_segments(model::FillWork& work) {
+  VARVE_ASSIGN(const std::string epoch, current_folder(work.in_store(std::string(k_current_name))));
+  VARVE_ASSIGN(const Manifest manifest, manifest_in(work, epoch));
+  for (model::Offer& offer : work.offers) {
+    if (offer.doubt == model::k_no_witness && offer.file.starts_with(epoch) &&
+        segment_id_of(io::split_path(offer.file).name).value_or(k_u64_max) <
+            manifest.tail_segment_id) {
+      offer.doubt.clear();
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 const model::FillRules& fill_rules() {
   static const model::FillRules rules{.log_files = segments_to_fill,
                                       .unit_at = segment_unit_at,
                                       .side_files = queue_side_files,
+                                      .prove_more = prove_base_segments,
                                       .covering_checks = "mismatch_segment_crc store_id"};
   return rules;
 }

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <cerrno>
+#include <cstring>
 
 #include "engine/other_reading.hpp"
 #include "engine/overlay.hpp"
@@ -78,7 +79,11 @@ std::string next_step(const Session& session, const Error& error, const std::str
   const Command& verb = session.command();
   const bool broken = error.code == ErrorCode::damaged || error.code == ErrorCode::torn;
   if (model::is_unreadable(error) && error.path.starts_with(store)) {
-    return unreadable_advice(session, store);
+    return fmt::format(
+        "check the disk first (dmesg, smartctl), and if it is failing, copy it with ddrescue; then "
+        "{} treats unreadable sectors as lost, and with --fill-from COPY takes them from a backup",
+        command_on(session, "salvage", store)
+            .insert(std::strlen("`varve salvage"), " --skip-unreadable"));
   }
   if (broken && lists_word("state export sql", verb.name) && !session.has("partial") &&
       !session.has("strict") && !session.has("partition-by") && !session.has("resume") &&

@@ -247,8 +247,15 @@ std::string next_steps(const Session& session, const Format& format, const Verif
   }
   std::string out = session.style().bold("next") + '\n';
   if (std::ranges::count(findings.findings(), model::k_unreadable_code, &Finding::code) != 0) {
-    return out + "  " +
-           terminal::wrap_words(unreadable_advice(session, report.path), session.width(), 2) + '\n';
+    steps.clear();
+    suggest("salvage --skip-unreadable", "", "dry run: treat the unreadable sectors as lost");
+    advice.clear();
+    out += "  " +
+           terminal::wrap_words(
+               "Check the disk first (dmesg, smartctl). If it is failing, copy it "
+               "with ddrescue, and repair the copy.",
+               session.width(), 2) +
+           '\n';
   }
   if (report.verdict == Verdict::damaged && may_salvage_help(findings) &&
       !serve::is_remote(report.path)) {
@@ -283,14 +290,6 @@ std::string fill_advice(const Session& session) {
              "newer.",
              session.width(), 2) +
          '\n';
-}
-
-std::string unreadable_advice(const Session& session, const std::string& store) {
-  return fmt::format(
-      "check the disk first (dmesg, smartctl), and if it is failing, copy it with ddrescue; then "
-      "`varve salvage{} --skip-unreadable {}` treats unreadable sectors as lost, and with "
-      "--fill-from COPY takes their bytes from a backup",
-      carried_options(session, *find_command("salvage")), shell_word(store));
 }
 
 std::string shell_word(const std::string& text) {

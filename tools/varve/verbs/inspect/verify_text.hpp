@@ -33,7 +33,5 @@ std::string unknown_records_note(Verdict verdict, std::uint64_t unknown_records)
 
 // The first lines under "next" for a damaged store.
 std::string fill_advice(const Session& session);
-// What to do about sectors of `store` that the disk cannot read.
-std::string unreadable_advice(const Session& session, const std::string& store);
 
 }  // namespace varve::cli

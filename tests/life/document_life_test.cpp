@@ -1,0 +1,384 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The life of a document: a writer, a reader that refreshes, nightly backups, and an operator who
+// knows only what the commands print.
+//
+// The format cannot keep two of the rules everywhere (docs/safety/verify.md):
+// - Damage to the journal can look like its end, so the changes after it may go without a word.
+// - If the writer then overtakes the last backup before the next one is made, pruning cannot know.
+//   Nor can it if a repair's original is deleted and the document is purged before that backup.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "base/bytes.hpp"
+#include "store/backup_series.hpp"
+#include "tests/life/document_users.hpp"
+
+namespace varve::test {
+namespace {
+
+// The counts of a report's consequences, by their codes.
+using Announced = std::map<std::string, std::uint64_t>;
+Announced announced_in(const Json& consequences) {
+  Announced out;
+  for (const Json& one : consequences.as_array() ? *consequences.as_array() : Json::Array()) {
+    out[text_at(one, "code")] = number_at(one, "count").value_or(0);
+  }
+  return out;
+}
+
+class DocumentLife final : public DocumentUsers {
+ public:
+  explicit DocumentLife(std::uint64_t seed) : DocumentUsers(seed) {
+    keep_last_ = 1 + below(3);
+    open_writer();
+    for (std::uint64_t rounds = below(3); rounds > 0; --rounds) {
+      change(40);
+    }
+  }
+
+  std::vector<Step> steps() override {
+    return {
+        {"change", 26, [this] { change(1); }},
+        {"transaction", 6, [this] { change(2 + below(20)); }},
+        {"sync", 4, [this] { upkeep(&ShopDocument::sync); }},
+        {"flush", 5, [this] { upkeep(&ShopDocument::flush); }},
+        {"compact", 1, [this] { upkeep(&ShopDocument::compact); }},
+        {"purge", 1, [this] { upkeep(&ShopDocument::purge); }},
+        {"close", 6, [this] { close_writer(); }},
+        {"crash", 6, [this] { crash_writer(); }},
+        {"refresh", 10, [this] { refresh(); }},
+        {"disk", 4, [this] { during("full disk") || one_in(2) ? free_disk() : fill_disk(); }},
+        {"harm", 7, [this] { harm(); }},
+        {"inspect", 5, [this] { inspect(k_shop); }},
+        {"backup", 7, [this] { back_up(); }},
+        {"review", 1, [this] { review_backups(); }},
+        {"repair", 10, [this] { repair(); }},
+    };
+  }
+
+  void check() override {
+    VARVE_RULE(one_meaning, !writer_ || must(writer_->root().get()) == possible_.back(),
+               "the writer's value is not the model's");
+  }
+
+  void finish() override {
+    free_disk();
+    repair();
+    open_writer();
+    change(3);
+    close_writer();
+    VARVE_RULE(repair_works, inspect(k_shop), "the document is not clean at the end");
+  }
+
+ private:
+  // Reads the store or a backup with the commands. Returns whether `verify` has nothing to say.
+  bool inspect(const std::string& path) {
+    const Printed verified = varve({"verify", "--json", path});
+    const bool is_told = verified.exit_code != 0 || verified.says("other-slot-invalid");
+    VARVE_RULE(model, verified.exit_code <= 1 || is_damaged() || !disk.identity_of(path),
+               "an intact document is called damaged: " + verified.text());
+    const auto value = value_at(path);
+    VARVE_RULE(loss_is_told, value || is_told,
+               "verify accepts a document that does not open: " + value.error().text());
+    if (value && !is_among(*value, possible_)) {
+      VARVE_RULE(one_meaning, is_among(*value, past_), "the file has a value that never was");
+      VARVE_RULE(loss_is_told, is_told || journal_hit_, "verify misses a loss: " + verified.text());
+      if (!journal_hit_) {
+        VARVE_RULE(loss_is_told, !verified.says(R"("unknown":0)"),
+                   "verify counts no loss: " + verified.text());
+        const Printed read = varve(one_of(std::array<Printed::Command, 4>{
+            {{"get", "--root", path}, {"cat", path}, {"state", path}, {"stats", path}}}));
+        VARVE_RULE(loss_is_told, read.exit_code != 0 || read.says("other-slot-invalid"),
+                   "a command shows an older value without a word: " + read.text());
+      }
+    }
+    return !is_told;
+  }
+
+  // Damage.
+
+  void harm() {
+    const bool is_cut = one_in(5);
+    if (is_cut) {
+      writer_.reset();
+    }
+    const Json pages = json_at(varve({"info", "--json", k_shop}).json(), "detail.journal_pages");
+    const base::Bytes before = disk.get(k_shop).value_or(base::Bytes());
+    using enum DamageKind;
+    const auto done =
+        damage(k_shop,
+               is_cut ? std::vector{shortened_file, shortened_file, emptied_file, missing_file}
+                      : std::vector{flipped_bit, zeroed_sector, overwritten_sector, flipped_bit,
+                                    zeroed_sector, unreadable_sector},
+               one_in(6) ? 2 * k_page : 0);
+    if (!done) {
+      return;
+    }
+    // A whole page is lost now and then, as on a disk with sectors of that size.
+    if (done->kind == zeroed_sector && one_in(2)) {
+      must(disk.rot(k_shop, done->begin / k_page * k_page,
+                    base::Bytes(std::min(k_page, before.size() - done->begin / k_page * k_page))));
+    }
+    undurable_ = possible_;
+    is_quiet_ = false;
+    // Earlier damage may hide the journal from `info`.
+    journal_hit_ = journal_hit_ || !damages_.empty();
+    for (const Json& page : pages.as_array() ? *pages.as_array() : Json::Array()) {
+      journal_hit_ = journal_hit_ || done->touches(*page.as_uint64() * k_page, k_page);
+    }
+    damages_.push_back(*done);
+    touched_ += base::as_text(before).substr(done->begin / k_page * k_page,
+                                             is_cut ? std::string::npos : k_page);
+  }
+
+  // Backups.
+
+  bool is_in_a_backup(const std::string& payload) const {
+    return std::ranges::any_of(backups_,
+                               [&](const auto& one) { return one.second.contains(payload); });
+  }
+  std::vector<store::SeriesEntry> list_backups() {
+    auto listed = store::list_series(disk, k_nightly).value_or(std::vector<store::SeriesEntry>());
+    std::erase_if(backups_, [&](const auto& one) {
+      return std::ranges::count(listed, one.first, &store::SeriesEntry::name) == 0;
+    });
+    return listed;
+  }
+
+  void back_up() {
+    const auto held_before = std::ranges::count(list_backups(), true, &store::SeriesEntry::held);
+    const Printed night = varve({"backup", k_shop, "--into", k_nightly, "--keep-last",
+                                 std::to_string(keep_last_), "--json"});
+    const auto listed = list_backups();
+    if (!listed.empty() && listed.front().verified && !backups_.contains(listed.front().name)) {
+      const std::string copy = k_nightly + ('/' + listed.front().name) + k_shop;
+      inspect(copy);
+      backups_[listed.front().name] = must(value_at(copy)).payloads();
+    }
+    VARVE_RULE(
+        model,
+        night.exit_code == 0 || is_damaged() || during("full disk") || !disk.identity_of(k_shop),
+        "the backup failed: " + night.text());
+    if (night.exit_code == 0) {
+      owed_.merge(unless_overtaken_);
+      owed_.merge(unless_purged_);
+      const auto held = std::ranges::count(listed, true, &store::SeriesEntry::held);
+      const auto ordinary = std::ranges::count_if(
+          listed, [](const store::SeriesEntry& one) { return one.verified && !one.held; });
+      VARVE_RULE(model, !is_quiet_ || unquiet_nights_ > 0 || held <= held_before,
+                 "an ordinary night keeps a backup: " + night.text());
+      VARVE_RULE(model, static_cast<std::uint64_t>(ordinary) <= keep_last_,
+                 "too many backups remain: " + night.text());
+      VARVE_RULE(copy_is_honest, held == 0 || night.says(" is kept: "),
+                 "a backup is kept without a word");
+      note(held > held_before ? "backup held" : "backup verified");
+      is_quiet_ = !is_damaged();
+      unquiet_nights_ -= unquiet_nights_ > 0 ? 1 : 0;
+    }
+    for (const std::string& one : owed_) {
+      VARVE_RULE(copy_is_honest, is_in_a_backup(one),
+                 "the last copy of " + one.substr(0, k_tag_bytes) + " was pruned: " + night.text());
+    }
+  }
+
+  // The operator deletes the backups that pruning has kept.
+  void review_backups() {
+    for (const store::SeriesEntry& entry : list_backups()) {
+      if (entry.held) {
+        must(disk.erase(k_nightly + ('/' + entry.name)));
+        unquiet_nights_ = keep_last_;  // the one before it is the last copy now
+      }
+    }
+    disk.settle();
+    undurable_ = possible_;
+    list_backups();
+    for (auto* set : {&owed_, &unless_overtaken_, &unless_purged_}) {
+      std::erase_if(*set, [&](const std::string& one) { return !is_in_a_backup(one); });
+    }
+  }
+
+  // The operator.
+
+  void repair() {
+    if (!is_damaged()) {
+      return;
+    }
+    one_in(2) ? close_writer() : writer_.reset();
+    const bool is_clean = inspect(k_shop);
+    if (during("full disk")) {
+      const auto before = disk.get(k_shop).value_or(base::Bytes());
+      if (!is_clean &&
+          !varve({"salvage", "--replace", "--drop-damaged", k_shop}).says("replaced:")) {
+        VARVE_RULE(repair_works, before == disk.get(k_shop).value_or(base::Bytes()),
+                   "a repair that failed has changed the store");
+      } else if (!is_clean) {
+        return repaired_unchecked();
+      }
+      free_disk();
+    }
+    if (is_clean) {
+      become(must(value_at(k_shop)), false);
+    } else if (!(one_in(4) && restore()) && !salvage() && !restore()) {
+      note("given up");
+      std::ignore = disk.erase(k_shop);
+      open_writer();
+    }
+    end_damage();
+  }
+
+  // A salvage without the comparison of ways may leave a document that only a backup replaces.
+  void repaired_unchecked() {
+    free_disk();
+    if (const auto value = value_at(k_shop); value && varve({"verify", k_shop}).exit_code == 0) {
+      become(*value, true);
+    } else if (!restore()) {
+      must(disk.erase(k_shop));
+      open_writer();
+    }
+    end_damage();
+  }
+
+  void end_damage() {
+    for (const std::string& name : disk.paths("/")) {
+      if (name.starts_with("shop.") &&
+          std::ranges::count(name, '/') == (name.ends_with('/') ? 1 : 0)) {
+        must(disk.erase('/' + name.substr(0, name.find('/'))));  // originals and saved pages
+      }
+    }
+    if (!inspect(k_shop)) {
+      open_writer();  // which writes a lost header again
+    }
+    disk.settle();
+    set_situation("damage", false);
+    damages_.clear();
+    touched_.clear();
+    journal_hit_ = false;
+    const Printed verified = varve({"verify", k_shop});
+    VARVE_RULE(repair_works, verified.exit_code == 0, "after the repair: " + verified.text());
+  }
+
+  bool restore() {
+    const auto listed = list_backups();
+    const auto newest = std::ranges::find(listed, true, &store::SeriesEntry::verified);
+    const Printed done = varve({"restore", k_nightly, "--latest", "-o", k_shop, "--replace"});
+    VARVE_RULE(repair_works, (done.exit_code == 0) == (newest != listed.end()), done.text());
+    if (done.exit_code != 0) {
+      return false;
+    }
+    const Shop value = must(value_at(k_shop));
+    VARVE_RULE(repair_works, value.payloads() == backups_.at(newest->name),
+               "restore --latest took another backup");
+    note("restored");
+    become(value, true);
+    return true;
+  }
+
+  // Takes the way that the dry run recommends. Returns false if there is none that works.
+  bool salvage() {
+    Printed::Command command{"salvage", "--json", k_shop};
+    if (disk.identity_of(k_nightly) && one_in(2)) {
+      command.insert(command.end(), {"--fill-from", k_nightly});
+    }
+    Printed dry_run = varve(command);
+    if (dry_run.advised("salvage", {"--skip-unreadable"})) {
+      note("advised --skip-unreadable");
+      command.push_back("--skip-unreadable");
+      dry_run = varve(command);
+    }
+    const Json plan = dry_run.json();
+    command.push_back("--replace");
+    Announced said = announced_in(json_at(plan, "detail.consequences"));
+    const Json& ways = json_at(plan, "detail.ways");
+    for (const Json& way : ways.as_array() ? *ways.as_array() : Json::Array()) {
+      if (json_at(way, "recommended").text() == "true") {
+        said = announced_in(json_at(way, "consequences"));
+        for (const auto& [name, value] : *json_at(way, "options").as_object()) {
+          command.push_back("--" + name + (*value.as_text() == "1" ? "" : '=' + *value.as_text()));
+          note("advised --" + name);
+        }
+      }
+    }
+    if (json_at(plan, "verdict").is_null() || said.contains("document_unusable")) {
+      VARVE_RULE(repair_works,
+                 damages_.size() > 1 || damages_[0].kind != DamageKind::flipped_bit || journal_hit_,
+                 "one flipped bit ends the document: " + dry_run.text());
+      return false;
+    }
+    const Printed done = varve(command);
+    const auto value = value_at(k_shop);
+    VARVE_RULE(repair_works,
+               value && done.exit_code <= 2 && !json_at(done.json(), "verdict").is_null(),
+               "the advised salvage fails: " + done.text() + (value ? "" : value.error().text()));
+    VARVE_RULE(told_beforehand, said == announced_in(json_at(done.json(), "detail.consequences")),
+               "the salvage did not do what its dry run said: " + done.text());
+    note("salvaged");
+    if (json_at(done.json(), "detail.fill.complete").text() == "true") {
+      note("filled");
+      VARVE_RULE(repair_works, is_among(*value, possible_) || journal_hit_,
+                 "a complete fill has lost something: " + done.text());
+    }
+    check_salvage(*value, said, done);
+    become(*value, !json_at(done.json(), "detail.original").is_null());
+    return true;
+  }
+
+  void check_salvage(const Shop& value, Announced said, const Printed& done) {
+    VARVE_RULE(told_beforehand,
+               !said.contains("entries_kept") || said["entries_kept"] == value.entries(),
+               "the document has " + std::to_string(value.entries()) + " entries: " + done.text());
+    if (is_among(value, possible_) || journal_hit_) {
+      return;
+    }
+    note("salvaged with a loss");
+    VARVE_RULE(repair_works, damages_[0].kind != DamageKind::flipped_bit,
+               "one flipped bit has cost something: " + done.text());
+    if (said.contains("changes_undone") || said.contains("values_outdated") ||
+        possible_.size() > 1) {
+      return;
+    }
+    const Shop& before = possible_.back();
+    std::uint64_t untouched = 0;
+    for (const auto& [key, text] : before.stock) {
+      untouched += !value.stock.contains(key) && !touched_.contains(text.substr(0, k_tag_bytes));
+    }
+    VARVE_RULE(told_beforehand,
+               std::ranges::includes(before.stock, value.stock) &&
+                   std::ranges::includes(before.payloads(), value.payloads()),
+               "an entry has changed or returned: " + done.text());
+    const std::uint64_t lost = before.entries() - value.entries();
+    VARVE_RULE(told_beforehand,
+               lost >= said["entries_lost"] &&
+                   (said.contains("fields_lost") ||
+                    lost <= said["entries_lost"] + said["unnamed_entries_lost"]),
+               std::to_string(lost) + " entries are lost: " + done.text());
+    // A value at either end of a page may have less than its tag there.
+    VARVE_RULE(repair_works,
+               untouched <= 2 + said["unnamed_entries_lost"] || said.contains("fields_lost") ||
+                   damages_[0].end == UINT64_MAX,
+               "entries are lost that the damage did not touch: " + done.text());
+  }
+
+  std::uint64_t keep_last_ = 1;
+  std::uint64_t unquiet_nights_ = 0;
+  std::vector<Damage> damages_;  // since the last repair
+  std::string touched_;          // the pages that they hit, as they were
+};
+
+LifePlan document_plan() {
+  return {.make = [](std::uint64_t seed) { return std::make_unique<DocumentLife>(seed); },
+          .seeds = 160,
+          .steps = 150,
+          .situations = {"damage", "full disk"},
+          .events = {"change", "flush", "purge", "refresh", "kill", "power failure", "opened",
+                     "backup", "inspect", "damage"},
+          .impossible = {},
+          .also = {"went back", "created", "restored", "salvaged with a loss", "backup held",
+                   "advised --drop-damaged", "advised --world", "advised --skip-unreadable",
+                   "filled", "repair during full disk"}};
+}
+
+TEST(LifeOfADocument, KeepsTheFiveRules) { run_lives(document_plan()); }
+
+}  // namespace
+}  // namespace varve::test

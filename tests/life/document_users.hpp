@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The writer and the reader in the life of a document, and the model that judges them.
+#pragma once
+
+#include <algorithm>
+#include <array>
+
+#include "io/disk_reserve.hpp"
+#include "tests/life/product_life.hpp"
+#include "varve/kladde_document.hpp"
+
+namespace varve::test {
+
+struct Shop {
+  std::map<std::string, std::string> stock;
+  std::vector<std::string> orders;
+  VARVE_KLADDE_STRUCT(Shop, stock, orders)
+  bool operator==(const Shop&) const = default;
+
+  std::uint64_t entries() const { return stock.size() + orders.size(); }
+  std::set<std::string> payloads() const {
+    std::set<std::string> out(orders.begin(), orders.end());
+    for (const auto& [key, value] : stock) {
+      out.insert(value);
+    }
+    return out;
+  }
+};
+using ShopDocument = kladde::Document<Shop>;
+
+inline constexpr const char* k_shop = "/shop";
+inline constexpr const char* k_nightly = "/nightly";
+inline constexpr std::uint64_t k_page = 4096;
+inline constexpr std::size_t k_tag_bytes = 7;
+
+inline bool is_among(const Shop& shop, const std::vector<Shop>& states) {
+  return std::ranges::find(states, shop) != states.end();
+}
+
+class DocumentUsers : public ProductLife {
+ protected:
+  explicit DocumentUsers(std::uint64_t seed) : ProductLife(seed) {
+    options_.journal_budget_pages = one_of(std::array{1U, 3U, 64U});
+    options_.inline_bytes = one_of(std::array{0U, 64U, 64U});
+    options_.punch_holes = one_in(4);
+    options_.threads = 1;
+  }
+
+  // The writer.
+
+  bool is_damaged() const { return during("damage"); }
+  void expect_reason_for(const Error& error) {
+    tell("fails: " + error.message);
+    VARVE_RULE(model,
+               is_damaged() || disk.died() || (during("full disk") && io::is_out_of_space(error)),
+               "the writer failed without a reason: " + error.text());
+  }
+
+  void open_writer() {
+    if (writer_) {
+      return;
+    }
+    const bool existed = disk.identity_of(k_shop).has_value();
+    auto opened = ShopDocument::open_or_create(disk, k_shop, {}, options_);
+    if (!existed && disk.identity_of(k_shop)) {
+      note("created");
+      become({}, true);
+    }
+    if (!opened) {
+      VARVE_RULE(model, is_damaged() || disk.died() || !existed,
+                 "the document does not open: " + opened.error().text());
+      return expect_reason_for(opened.error());
+    }
+    note("opened");
+    writer_ = *std::move(opened);
+    const Shop value = must(writer_->root().get());
+    if (!is_among(value, possible_)) {
+      VARVE_RULE(one_meaning, is_among(value, past_), "the writer has a value that never was");
+      VARVE_RULE(loss_is_told, journal_hit_ || !must(writer_->status()).lost_header.empty(),
+                 "the writer went back to an older value without a word");
+      note("went back");
+    }
+    become(value, false);
+  }
+
+  // Each payload repeats a tag of its own, so that any page that has a part of it shows that.
+  std::string payload() {
+    const std::string tag = '<' + std::to_string(100'000 + ++payloads_).substr(1) + '>';
+    std::string out = tag;
+    for (std::uint64_t repeats = one_in(3) ? below(one_in(20) ? 900 : 60) : below(5); repeats > 0;
+         --repeats) {
+      out += tag;
+    }
+    return out;
+  }
+
+  Result<void> edit(Shop& model) {
+    const auto stock = writer_->root().field(&Shop::stock);
+    const auto orders = writer_->root().field(&Shop::orders);
+    const std::string key = "key " + std::to_string(below(90));
+    switch (below(8)) {
+      case 0:
+        model.stock.erase(key);
+        VARVE_TRY(stock.erase(key));
+        return {};
+      case 1:
+        return orders.push_back(model.orders.emplace_back(payload()));
+      case 2:
+        if (!model.orders.empty()) {
+          model.orders.erase(model.orders.begin());
+          return orders.erase(0);
+        }
+        [[fallthrough]];
+      default:
+        VARVE_TRY(stock.put(key, model.stock[key] = payload()));
+        return {};
+    }
+  }
+
+  void change(std::uint64_t edits) {
+    open_writer();
+    if (!writer_) {
+      return;
+    }
+    Shop next = possible_.back();
+    const auto done = writer_->transact([&]() -> Result<void> {
+      for (std::uint64_t i = 0; i < edits; ++i) {
+        VARVE_TRY(edit(next));
+      }
+      return {};
+    });
+    if (!done) {
+      expect_reason_for(done.error());
+      if (!is_damaged() && !disk.died()) {
+        return;  // a full disk leaves the document unchanged, and usable
+      }
+      writer_.reset();
+    } else {
+      possible_.clear();
+    }
+    past_.push_back(next);
+    possible_.push_back(next);
+    undurable_.push_back(std::move(next));
+    unless_overtaken_.clear();
+  }
+
+  void upkeep(Result<void> (ShopDocument::*call)()) {
+    open_writer();
+    if (!writer_) {
+      return;
+    }
+    if (const auto done = (*writer_.*call)(); !done) {
+      expect_reason_for(done.error());
+      writer_.reset();
+    } else if (call != &ShopDocument::compact) {
+      undurable_ = possible_;
+    }
+    unless_overtaken_.clear();
+    if (call == &ShopDocument::purge) {
+      unless_purged_.clear();
+    }
+  }
+
+  void close_writer() {
+    if (writer_) {
+      upkeep(&ShopDocument::close);
+    }
+    writer_.reset();
+  }
+
+  void crash_writer() {
+    const bool power_fails = one_in(2);
+    const auto work = [&] {
+      change(1 + below(30));
+      if (one_in(2)) {
+        upkeep(one_of(std::array{&ShopDocument::flush, &ShopDocument::close, &ShopDocument::purge,
+                                 &ShopDocument::compact}));
+      }
+    };
+    const bool existed = disk.identity_of(k_shop).has_value();
+    crash(power_fails, 8, work, [&] {
+      writer_.reset();
+      if (power_fails) {
+        reader_.reset();
+      }
+    });
+    if (power_fails) {
+      possible_ = undurable_;
+      is_quiet_ = false;
+    }
+    if (!existed && disk.identity_of(k_shop) && !is_among({}, possible_)) {
+      become({}, true);
+    }
+    if (!is_damaged() && disk.identity_of(k_shop)) {
+      const Shop value = must(value_at(k_shop));
+      VARVE_RULE(model, is_among(value, possible_), "the crash lost an acknowledged change");
+      possible_ = {value};
+      if (power_fails) {
+        undurable_ = possible_;
+      }
+    }
+  }
+
+  // The store now has this value. What it has lost by that, the backups owe it.
+  void become(const Shop& value, bool is_replaced) {
+    std::set<std::string> lost = possible_.back().payloads();
+    for (const Shop& other : possible_) {
+      std::erase_if(lost, [has = other.payloads()](const auto& one) { return !has.contains(one); });
+    }
+    for (const std::string& one : lost) {
+      // One that only older backups have was erased, and has returned by a power failure.
+      if (!backups_.empty() && backups_.rbegin()->second.contains(one)) {
+        (is_replaced ? unless_purged_ : unless_overtaken_).insert(one);
+      }
+    }
+    for (const std::string& one : value.payloads()) {
+      owed_.erase(one);
+      unless_overtaken_.erase(one);
+      unless_purged_.erase(one);
+    }
+    is_quiet_ = is_quiet_ && !is_replaced && is_among(value, possible_);
+    possible_ = undurable_ = {value};
+    if (!is_among(value, past_)) {
+      past_.push_back(value);
+    }
+  }
+
+  // Readers.
+
+  Result<ShopDocument> open_reader(const std::string& path) {
+    kladde::StoreOptions options = options_;
+    options.read_only = true;
+    return ShopDocument::open(disk, path, options);
+  }
+  Result<Shop> value_at(const std::string& path) {
+    VARVE_ASSIGN(auto document, open_reader(path));
+    return document.root().get();
+  }
+
+  void refresh() {
+    const auto update = [&]() -> Result<void> {
+      if (reader_) {
+        VARVE_TRY(reader_->refresh());
+      } else {
+        VARVE_ASSIGN(reader_, open_reader(k_shop));
+      }
+      return {};
+    };
+    const auto done = update();
+    VARVE_RULE(model, done || is_damaged() || !disk.identity_of(k_shop),
+               "the reader failed: " + done.error().text());
+    if (reader_) {
+      const Shop value = must(reader_->root().get());
+      VARVE_RULE(one_meaning, is_among(value, done && !is_damaged() ? possible_ : past_),
+                 "the reader has another value than the writer");
+    }
+  }
+
+  kladde::StoreOptions options_;
+  std::uint64_t payloads_ = 0;
+  std::optional<ShopDocument> writer_;
+  std::optional<ShopDocument> reader_;
+
+  std::vector<Shop> possible_{Shop()};   // the current value; several after a change that failed
+  std::vector<Shop> undurable_{Shop()};  // what a power failure may leave
+  std::vector<Shop> past_{Shop()};       // every value that the file may have had
+
+  bool journal_hit_ = false;
+
+  std::map<std::string, std::set<std::string>> backups_;  // the payloads of the verified ones
+  std::set<std::string> owed_;              // lost by the store, and so never to be pruned
+  std::set<std::string> unless_overtaken_;  // likewise, if a backup comes before the next write
+  std::set<std::string> unless_purged_;     // or before the next purge
+  bool is_quiet_ = true;                    // nothing was lost since the last verified backup
+};
+
+}  // namespace varve::test

@@ -39,6 +39,12 @@ std::uint64_t usable_bytes(const io::Directory& home, const JournalOptions& opti
 
 }  // namespace
 
+bool lacks_only_space(const io::Directory& home, const Error& error) {
+  return io::is_out_of_space(error) &&
+         (error.reason != "sync" ||
+          (error.path != home.path() && !home.open_directory(io::split_path(error.path).name)));
+}
+
 Result<void> use_reserve(io::Directory& home, std::uint64_t record_bytes,
                          const std::function<Result<void>()>& step) {
   const std::uint64_t held = reserved_bytes(home);
@@ -48,9 +54,12 @@ Result<void> use_reserve(io::Directory& home, std::uint64_t record_bytes,
       io::max_free_bytes(home).value_or(UINT64_MAX) < record_bytes + k_headroom_bytes &&
       io::release_reserve(home);
   int runs = 0;
+  Result<void> last;
   auto done = io::with_reserve(home, record_bytes + k_generation_overhead_bytes, [&] {
-    ++runs;
-    return step();
+    if (runs++ == 0 || lacks_only_space(home, last.error())) {
+      last = step();
+    }
+    return last;
   });
   if (is_released || runs > 1) {
     hold_largest_reserve(home, held);

@@ -9,6 +9,10 @@
 
 namespace varve::arena {
 
+// Whether a step in `home` that ended with this error may be followed by another. After a failed
+// sync of a directory, a second sync could succeed although the new names are lost.
+bool lacks_only_space(const io::Directory& home, const Error& error);
+
 // As io::with_reserve(), for a step that writes `record_bytes` and a few small files. It takes back
 // as much of the reserve as still fits.
 Result<void> use_reserve(io::Directory& home, std::uint64_t record_bytes,

@@ -227,7 +227,8 @@ Result<void> note_drop(Journal::Impl& journal, const RecordMark& start, Durabili
 Result<void> drop_records(Journal::Impl& journal, const FrozenLog& log, const Trim& drop,
                           Durability durability) {
   const auto is_final = [&](const Result<void>& outcome) {
-    return outcome || !io::is_out_of_space(outcome.error()) || !journal.map.store_is_arena;
+    return outcome || !lacks_only_space(*journal.map.store, outcome.error()) ||
+           !journal.map.store_is_arena;
   };
   const RecordMark start{drop.first_number - log.base_number(), drop.from};
   if (!journal.options.lazy_drop || (journal.must_copy && start.place.segment == 0)) {

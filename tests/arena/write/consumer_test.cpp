@@ -339,9 +339,12 @@ TEST_F(ArenaPlace, ContinuesInABackupOfABusyOutbox) {
 }
 
 // Runs `change` on the log of the fixture. Afterwards the consumer must be at one of `places`; once
-// the change has acknowledged N steps, at one from the Nth on. "stuck" stands for its error.
+// the change has acknowledged N steps, at one from the Nth on. If it `writes_a_fence`, a write
+// that fails halfway may also leave the consumer in need of a rewind.
 void expect_places(const std::string& operation, const io::SimulatedFileSystem& before,
-                   const auto& change, const std::vector<std::string>& places) {
+                   const auto& change, const std::vector<std::string>& places,
+                   bool writes_a_fence = false) {
+  bool may_tear = false;
   const auto check = [&](io::SimulatedFileSystem& files, const Claim& claim) -> std::string {
     const auto journal = open_standalone(files);
     if (!journal || !append_twins(**journal, 6) || !(*journal)->drop_consumed()) {
@@ -352,6 +355,9 @@ void expect_places(const std::string& operation, const io::SimulatedFileSystem& 
         consumer ? std::to_string((*consumer)->place()) +
                        (claim.owed() == 0 && (*journal)->numbers()->end == 16 ? " of all" : "")
                  : consumer.error().reason;
+    if (may_tear && !consumer) {
+      return rewind_mailer(files) && Consumer::open(files, "/log", "mailer") ? "" : found;
+    }
     const bool is_allowed = std::ranges::count(std::span(places).subspan(claim.owed()), found) != 0;
     return is_allowed ? (consumer ? verify(files, "/log").words(Severity::warning) : "") : found;
   };
@@ -359,6 +365,7 @@ void expect_places(const std::string& operation, const io::SimulatedFileSystem& 
   const CrashOutcome crashes = every_crash(before.image(), change, check, crash_options());
   EXPECT_EQ(crashes.problems, 0U) << crashes.first_problem;
   EXPECT_GT(crashes.report.states, 3U);
+  may_tear = writes_a_fence;
   CallOptions failing = call_options();
   failing.calls = io::k_changing_calls;
   const CallOutcome calls = every_call(before.image(), change, check, failing);
@@ -393,7 +400,7 @@ TEST_F(ArenaPlaceCrashes, WhileTheLogIsTruncatedBelowIt) {
       std::ignore = Consumer::open(files, "/log", "mailer");
     }
   };
-  expect_places("truncate below a place", files_, change, {"6 of all", "4"});
+  expect_places("truncate below a place", files_, change, {"6 of all", "4"}, true);
 }
 
 TEST_F(ArenaPlaceCrashes, WhileARecoveryCutsTheLogBelowIt) {
@@ -402,7 +409,7 @@ TEST_F(ArenaPlaceCrashes, WhileARecoveryCutsTheLogBelowIt) {
   const auto change = [](io::SimulatedFileSystem& files, Promises&) {
     std::ignore = open_standalone(files);
   };
-  expect_places("recover below a place", files_, change, {"4"});
+  expect_places("recover below a place", files_, change, {"4"}, true);
 }
 
 TEST_F(ArenaPlaceCrashes, WhileItIsRewound) {

@@ -38,8 +38,10 @@ struct Append {
         texts.push_back(crash_payload(number + i));
       }
       const std::vector<base::ByteSpan> payloads = spans_of(texts);
-      if (!(*journal)->append_all(payloads, way != Way::unsynced)) {
-        EXPECT_EQ(append(**journal, "late").error().code, ErrorCode::poisoned);
+      if (const auto done = (*journal)->append_all(payloads, way != Way::unsynced); !done) {
+        if (done.error().reason != "reserve") {  // which refuses before anything is written
+          EXPECT_EQ(append(**journal, "late").error().code, ErrorCode::poisoned);
+        }
         return;
       }
       number += batch;

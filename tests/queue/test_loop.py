@@ -105,7 +105,7 @@ class Loop(Application):
         worker = self.worker("--async-jobs", "3")
         other, cancelled = self.shop.wait.enqueue_many([("other",), ("cancelled",)])
         self.assertIn("timeout", self.failure(self.shop.brief.enqueue("brief")).error)
-        until(lambda: self.notes()["cancelled"])
+        until(lambda: self.notes()["cancelled"] and self.notes()["brief failed"])
         self.assertTrue(cancelled.cancel())
         until(lambda: self.notes()["cancelled left"])
         for how in "exit", "interrupt", "cancel":

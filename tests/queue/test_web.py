@@ -80,6 +80,7 @@ class Prices(http.server.BaseHTTPRequestHandler):
 class FastAPI(Web):
     def test_the_application_of_the_guide(self):
         service = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Prices))
+        service.socket.listen(1024)  # with a short backlog, requests wait minutes for TCP's retries
         service.handle_error = lambda *_: None  # a worker is killed during a request
         threading.Thread(target=service.serve_forever, args=[0.05], daemon=True).start()
         self.addCleanup(service.shutdown)

@@ -49,17 +49,19 @@ class Health:
         self._connection: Connection | None = None
         self._check_at = 0.0
         self._answered_at = time.monotonic()
-        self._absence = self._status = ""
+        self._absence = self._status = self._sent_status = ""
         self._unclaimed_since: dict[str, float] = {}
         self._problems: list[str] = []
 
-    def notify(self, message: str) -> None:
-        """As sd_notify(3)."""
+    def notify(self, message: str) -> bool:
+        """As sd_notify(3). Returns whether the message was sent."""
         if address := os.environ.get("NOTIFY_SOCKET"):
             address = "\0" + address[1:] if address[0] == "@" else address
             with contextlib.suppress(OSError), socket.socket(*_DATAGRAMS) as manager:
                 manager.sendto(message[:_MAX_STATUS_LENGTH].encode(errors="replace"),
                                socket.MSG_DONTWAIT, address)
+                return True
+        return False
 
     def _ask_server(self) -> list[str]:
         path, now = self._app._path, time.monotonic()
@@ -103,8 +105,8 @@ class Health:
         if self._problems and not problems and not stopping:
             log.warning("no problem keeps jobs from running any more")
         self._problems = problems
-        if status != self._status:
-            self._status = status
-            self.notify("STATUS=" + status.replace("\n", " "))
+        self._status = status
+        if status != self._sent_status and self.notify("STATUS=" + status.replace("\n", " ")):
+            self._sent_status = status
         if not hangs and "WATCHDOG_USEC" in os.environ:  # a restart cures only a hang
             self.notify("WATCHDOG=1")

@@ -33,8 +33,11 @@ std::string export_rows(const exports::ExportSource& source, ScanRequest request
   if (report->earlier_damage) {
     notes.warn("an earlier run skipped damaged data, so the export may lack rows");
   }
-  return Json::object()
-      .set("to", report->form)
+  Json json = Json::object();
+  if (!report->hidden_dir.empty()) {
+    json.set("hidden_dir", report->hidden_dir);
+  }
+  return json.set("to", report->form)
       .set("rows", report->rows)
       .set("deleted_rows", report->deleted_rows)
       .set("verdict", to_text(report->verdict))
@@ -59,6 +62,7 @@ void define_export_options(py::module_& module) {
       .def_readwrite("partition_by", &Options::partition_by)
       .def_readwrite("apply_deletes", &Options::apply_deletes)
       .def_readwrite("null_partitions", &Options::null_partitions)
+      .def_readwrite("hidden_dir", &Options::hidden_dir)
       .def_readwrite("installation", &Options::installation)
       .def_readwrite("url", &Options::url)
       .def_readwrite("table", &Options::table)

@@ -92,6 +92,9 @@ Result<std::string> export_form(const ExportOptions& options) {
   if (scheme != std::string::npos && options.output.find('/') == scheme + 1) {
     return usage_error("-o takes a local path, not a URL; export there and then upload it");
   }
+  if (!options.hidden_dir.empty() && !options.partition_by) {
+    return usage_error("--hidden-dir applies only with --partition-by");
+  }
   if (options.partition_by && form != "parquet") {
     return usage_error("--partition-by applies only to --to parquet");
   }

@@ -37,6 +37,7 @@ struct ExportOptions {
   std::optional<std::string> partition_by = {};
   bool apply_deletes = false;
   bool null_partitions = false;
+  std::string hidden_dir = {};    // for the rows of hidden accounts; empty: OUTPUT.hidden
   std::string installation = {};  // has lib/varve/libduckdb.so; empty: that of the running program
   // ClickHouse; `batch` also applies to a dataset.
   std::string url = {};
@@ -67,6 +68,7 @@ struct ExportReport {
   std::uint64_t rewritten_files = 0;
   std::uint64_t hidden_rows = 0;  // of earlier runs, which `active-only` has moved
   std::uint64_t returned_rows = 0;
+  std::string hidden_dir = {};  // where it keeps the rows of hidden accounts, if it does
   Verdict verdict = Verdict::clean;
   bool complete = true;               // false: stopped on request
   bool earlier_damage = false;        // an earlier run skipped damaged data

@@ -9,7 +9,7 @@ import subprocess
 import unittest
 
 import varve
-from changing import SEEDS, ChangingArchive, status
+from changing import SEEDS, ChangingArchive, bytes_read, status
 from query_support import ENGINES, LIKE, commit, marker, printed, run, sql, uri
 
 
@@ -50,6 +50,36 @@ class Feed(ChangingArchive):
         self.append(status(0, "takendown"), commit(0, 0), commit(0, 1), status(0))
         rows = self.follow("--active-only", "--limit", 3) + self.follow("--active-only")
         self.assertEqual([row["uri"] for row in rows if "uri" in row], [uri(0, 0), uri(0, 1)])
+
+    def test_many_returns_cost_no_more_reads_than_few(self):
+        passes = []
+        for returns in (2, 60):
+            self.setUp()
+            chance = random.Random(1)
+            for account in range(60):
+                texts = (chance.randbytes(2000).hex() for _ in range(10))
+                posts = [commit(account, n) | {"record": {"text": t}} for n, t in enumerate(texts)]
+                turns = [status(account, "deactivated"), status(account)] * (account < returns)
+                self.append(*posts, *turns)
+            before = bytes_read()
+            rows = self.follow("--active-only", "--columns", "langs")
+            passes.append(bytes_read() - before)
+            self.assertEqual([row["kind"] for row in rows].count("create_resync"), 10 * returns)
+        self.assertLess(passes[1], 1.5 * passes[0])
+
+    def test_returns_are_the_same_when_their_records_exceed_the_memory(self):
+        sizes = {0: 2, 1: 300, 2: 3, 3: 40, 4: 40}
+        text = {"record": {"text": "x" * 8000}}
+        self.append(*(status(account, "takendown") for account in sizes))
+        for account, size in sizes.items():
+            for first in range(0, size, 50):
+                self.append(*(commit(account, n) | text for n in range(first, size)[:50]))
+        self.append(*map(status, sizes), status(2, "takendown"), commit(2, 3), status(2))
+        options = "follow", self.feed, "--table", "posts", "--active-only", "--idle-exit", 0
+        rows = printed(*options, "--max-memory", "4MiB", "--threads", 1)
+        wanted = [uri(a, n) for a, size in [*sizes.items(), (2, 4)] for n in range(size)]
+        self.assertEqual([row["uri"] for row in rows if "uri" in row], wanted)
+        self.assertEqual(rows, printed(*options))
 
     def test_a_cursor_stays_valid_when_columns_are_named(self):
         store = varve.open(self.feed)
@@ -154,6 +184,37 @@ class Dataset(ChangingArchive):
         self.assertEqual(len(list(self.home.glob("lake.hidden/*/*/*.parquet"))), 1)
         shutil.rmtree(self.home / "lake.hidden")
         self.assertIn("put it back", self.export("--active-only", code=66))
+
+    def test_the_place_of_hidden_rows_is_named_and_can_be_chosen(self):
+        self.append(commit(0, 0), commit(1, 0), status(0, "takendown"))
+        self.assertIn(f"{self.home}/lake.hidden", self.export("--active-only"))
+        elsewhere = "--active-only", "--hidden-dir", self.home / "private"
+        self.assertIn("--hidden-dir", self.export(*elsewhere, code=66))
+        (self.home / "lake.hidden").rename(self.home / "private")
+        self.append(status(0))
+        self.assertIn(f"{self.home}/private", self.export(*elsewhere))
+        self.assertEqual(self.rows(), self.model(active_only=True))
+        self.assertFalse((self.home / "lake.hidden").exists())
+        self.export("--active-only", "--hidden-dir", self.home / "lake/inside", code=64)
+        self.export("--hidden-dir", self.home / "private", code=64)
+
+    def test_a_run_that_skips_the_deletions_says_so_and_so_does_their_expiry(self):
+        self.append(commit(0, 0), seal=True)
+        self.assertNotIn("warning", self.export(table="log"))
+        self.append(commit(0, 0, kind="delete"), seal=True)
+        self.append(commit(0, 1))
+        options = "--table", "log", "--partition-by", "day", "-o", self.home / "lake"
+        self.assertIn("had --apply-deletes", run("export", self.feed, *options).stderr)
+        self.expire()
+        self.expire()
+        self.assertIn("from seq 2 to 2 were removed", self.export(table="log"))
+        self.assertNotIn("warning", self.export(table="log"))
+
+    def test_a_recorders_gap_may_hide_deletions(self):
+        self.append(commit(0, 0), commit(0, 1) | {"seq": 9})
+        (self.feed / "varve-gaps.jsonl").write_text('{"first":2,"last":8,"source":"x"}\n')
+        for _ in range(2):
+            self.assertIn("may still contain deleted records", self.export())
 
     def test_it_gains_the_new_property_of_a_lexicon(self):
         def export(names, code=0):

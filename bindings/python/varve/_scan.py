@@ -240,7 +240,8 @@ class Scan:
         The other keywords are that command's options: force, resume, allow_gap, spreadsheet, bom,
         row_group, batch, apply_deletes, null_partitions, url, table, create and ca_file. Returns a
         dict with `to`, `rows`, `deleted_rows`, `verdict` and `gaps`. Rows that were removed since
-        the last run raise varve.Error, unless `allow_gap` is true."""
+        the last run raise varve.Error, unless `allow_gap` is true. A dataset that keeps the records
+        of hidden accounts also takes `hidden_dir`, and returns their directory under that key."""
         if self._arguments.empty_filters:
             raise ValueError("an export cannot have a filter without values")
         native = _varve.ExportOptions()
@@ -255,7 +256,8 @@ class Scan:
             **options,
         ).items():
             try:
-                setattr(native, name, os.fsencode(value) if name == "ca_file" else value)
+                is_path = name in ("ca_file", "hidden_dir")
+                setattr(native, name, os.fsencode(value) if is_path else value)
             except (AttributeError, TypeError):
                 raise TypeError(f"invalid argument {name}={value!r}") from None
         self._findings = _varve.Findings()

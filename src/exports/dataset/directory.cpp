@@ -345,7 +345,8 @@ Result<void> DatasetDirectory::publish(const DatasetFile& file, std::string_view
                                        bool replaces) {
   VARVE_ASSIGN(const auto directory,
                files_->make_directories(root_of(file) + "/" + file.partition));
-  if (outside_ != nullptr) {
+  // The dataset's parent may be public, and nobody reads the hidden files.
+  if (outside_ != nullptr && !file.hidden) {
     if (auto staged = io::StagedFile::create(*outside_, outside_name_)) {
       auto done = staged->file().write_at(base::as_bytes(content), 0);
       if (done) {

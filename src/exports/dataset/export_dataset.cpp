@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `export --partition-by`: a Hive-style Parquet dataset that later runs extend.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -17,6 +19,7 @@
 #include "exports/export_resume.hpp"
 #include "exports/export_typed.hpp"
 #include "exports/output_file.hpp"
+#include "model/gap_list.hpp"
 #include "model/table_options.hpp"
 
 namespace varve::exports {
@@ -107,7 +110,7 @@ Result<std::string> hidden_rows_id(const ExportJob& job, const std::string& plac
     id.error().message += "; to follow takedowns and returns, a dataset needs the directory " +
                           HiddenRows::path_of(job, "");
   }
-  if (!id && !has_rows) {
+  if (!id && !has_rows && job.options.hidden_dir.empty()) {
     job.observer.warn(id.error().text());
     return "";
   }
@@ -175,9 +178,33 @@ struct DatasetPlan {
   bool had_gaps = false;
 };
 
+// Retention can remove a deletion before a run has applied it, if runs in between lack the option.
+Result<void> warn_of_skipped_deletes(const ExportJob& job,
+                                     const output::DatasetDirectory& directory) {
+  const output::DeletesPlace applied = directory.deletes_place();
+  if (applied.commits == 0) {
+    return {};
+  }
+  if (!job.options.apply_deletes) {
+    job.observer.warn(
+        "earlier runs had --apply-deletes, but this one keeps deleted records; pass the option "
+        "again before retention removes their deletions from the store");
+    return {};
+  }
+  VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(job.view));
+  if (applied.commits != directory.state().commits && extent.first > applied.seq + 1) {
+    job.observer.warn(fmt::format(
+        "the deletions from seq {} to {} were removed from the store before a run applied them, "
+        "so the dataset may keep deleted records",
+        applied.seq + 1, extent.first - 1));
+  }
+  return {};
+}
+
 Result<void> extend_dataset(const ExportJob& job, ScanRequest request, const DatasetPlan& plan,
                             const std::string& hidden_id, output::DatasetDirectory& directory) {
   VARVE_TRY(directory.change_options(plan.options, plan.wanted.until_us));
+  VARVE_TRY(warn_of_skipped_deletes(job, directory));
   std::optional<HiddenRows> hidden;
   if (!hidden_id.empty()) {
     request.options.erase(model::k_active_only_option);
@@ -196,7 +223,11 @@ Result<void> extend_dataset(const ExportJob& job, ScanRequest request, const Dat
     VARVE_TRY(widen_dataset(job, request, plan.layout, directory));
   }
   if (job.options.apply_deletes) {
-    if (!job.report.gaps.empty() || plan.had_gaps) {
+    VARVE_ASSIGN(const auto listed, model::list_gaps(job.view));
+    const auto is_passed = [&](const model::LogGap& gap) {
+      return gap.origin == model::GapOrigin::source && gap.may_hold(request.predicate);
+    };
+    if (!job.report.gaps.empty() || plan.had_gaps || std::ranges::any_of(listed, is_passed)) {
       job.observer.warn(
           "the deletions in the dataset's gaps are unknown, so it may still contain deleted "
           "records; `varve info` lists the gaps");
@@ -227,6 +258,7 @@ std::expected<void, output::OutputError> write_dataset(const ExportJob& job, Sca
   const bool extends = existing && !job.options.force;
   DatasetSettings wanted{job.options.null_partitions, request.predicate.until_us,
                          request.options.contains(model::k_active_only_option), request.columns};
+  VARVE_TRY(HiddenRows::check_place(job, wanted.active_only));
   const bool can_change = deletable && (job.face == Face::log || job.options.apply_deletes);
   DatasetSettings earlier =
       extends ? existing_settings(job, request, *existing, wanted, can_change) : wanted;
@@ -292,7 +324,10 @@ std::expected<void, output::OutputError> write_dataset(const ExportJob& job, Sca
 std::expected<void, output::OutputError> export_dataset(const ExportJob& job, ScanRequest request) {
   auto done = write_dataset(job, std::move(request));
   // Whoever is advised to rebuild must know the price.
-  if ((done ? job.report.earlier_damage : done.error().error.message.contains(" --force ")) &&
+  const auto advises_rebuild = [&](const Error& error) {
+    return error.reason == k_changed || error.reason == "resume";
+  };
+  if ((done ? job.report.earlier_damage : advises_rebuild(done.error().error)) &&
       load_parquet_writer(job.options)) {
     const std::string lost =
         rows_beyond_store(job, !done && done.error().error.reason == k_changed);

@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "exports/dataset/deletes.hpp"
+#include "exports/dataset/rebuild.hpp"
 #include "exports/export_resume.hpp"
 #include "store/continued_scan.hpp"
 
@@ -57,10 +58,12 @@ class DatasetExport final : public BatchSink, public FindingSink {
     VARVE_ASSIGN(const ScanSummary summary, job_.view.scan(request, *this, *this));
     may_commit_ = true;
     if (summary.verdict > Verdict::torn) {
+      const std::string lost = rows_beyond_store(job_);
       return fail(
           error_code(summary.verdict), "incomplete",
           "the store could not be read in full, so --until was not moved; repair the store, "
-          "or pass --force to rebuild the dataset",
+          "or pass --force to rebuild the dataset" +
+              (lost.empty() ? "" : "; " + lost + ", which --force would lose"),
           job_.options.output);
     }
     // Deletions that were applied before may concern these rows.

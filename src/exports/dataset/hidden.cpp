@@ -30,6 +30,12 @@ std::string_view did_in_uri(std::string_view uri) {
   return uri.substr(0, uri.find('/'));
 }
 
+// Absolute, and without a slash at its end.
+std::string normal_directory(const std::string& path) {
+  std::error_code ignored;
+  return (std::filesystem::absolute(path, ignored) / "").lexically_normal().parent_path().string();
+}
+
 std::string with_hash_line(std::string_view text) {
   return fmt::format("{}\n{}", base::xxh3_64(base::as_bytes(text)), text);
 }
@@ -46,9 +52,28 @@ std::string HiddenRows::id_of(const std::optional<output::DatasetSummary>& datas
 }
 
 std::string HiddenRows::path_of(const ExportJob& job, const std::string& id) {
-  std::error_code ignored;
-  const auto inside = std::filesystem::absolute(job.options.output, ignored) / "";
-  return inside.lexically_normal().parent_path().string() + ".hidden/" + id;
+  const std::string& chosen = job.options.hidden_dir;
+  return (chosen.empty() ? normal_directory(job.options.output) + ".hidden"
+                         : normal_directory(chosen)) +
+         "/" + id;
+}
+
+Result<void> HiddenRows::check_place(const ExportJob& job, bool active_only) {
+  if (job.options.hidden_dir.empty()) {
+    return {};
+  }
+  if (!active_only) {
+    return usage_error("--hidden-dir applies only with --active-only");
+  }
+  const auto resolved = [](const std::string& path) {
+    std::error_code ignored;
+    return normal_directory(std::filesystem::weakly_canonical(normal_directory(path), ignored)) +
+           "/";
+  };
+  if (resolved(job.options.hidden_dir).starts_with(resolved(job.options.output))) {
+    return usage_error("--hidden-dir must be outside the dataset, or its readers find the rows");
+  }
+  return {};
 }
 
 Result<std::string> HiddenRows::create(const ExportJob& job) {
@@ -79,7 +104,7 @@ Result<void> HiddenRows::read_accounts(const std::string& id) {
   }
   lines >> seq_;
   for (std::string did; lines >> std::quoted(did);) {
-    dids_.insert(did);
+    accounts_.apply({.did = did, .active = false, .hidden = true});
   }
   return {};
 }
@@ -87,7 +112,7 @@ Result<void> HiddenRows::read_accounts(const std::string& id) {
 Result<void> HiddenRows::write_accounts() {
   std::ostringstream lines;
   lines << std::to_string(seq_) << '\n';
-  for (const std::string& did : dids_) {
+  for (const std::string& did : accounts_.dids()) {
     lines << std::quoted(did) << '\n';
   }
   VARVE_ASSIGN(const auto root, job_.files.open_directory(path_));
@@ -103,11 +128,13 @@ Result<void> HiddenRows::open(const std::string& id, ScanRequest request) {
   if (auto read = read_accounts(known); !read) {
     read.error().message += fmt::format(
         "; this directory has the rows of the dataset's hidden accounts, so put it back, or remove "
-        "the dataset's file _varve.{}{} to continue without them",
+        "the dataset's file _varve.{}{} to continue without them; if it was moved, name its parent "
+        "with --hidden-dir",
         k_hidden_note, known);
     return read;
   }
   VARVE_TRY(directory_.attach_hidden(path_));
+  job_.report.hidden_dir = path_of(job_, "");
   VARVE_TRY(directory_.set_note(std::string(k_hidden_note) + id, true));
   const bool has_rows = directory_.state().commits != 0;
   if (!has_rows) {  // such a dataset may have had other filters
@@ -123,9 +150,8 @@ Result<void> HiddenRows::open(const std::string& id, ScanRequest request) {
   request.predicate.seq_first = seq_ + 1;
   request.options[model::k_statuses_option] = "1";
   const auto note = [&](std::string_view key, std::uint64_t) {
-    const std::string did(did_in_uri(key));
-    const bool turns =
-        key.starts_with(model::k_hidden_key) ? dids_.insert(did).second : dids_.erase(did) != 0;
+    const bool hides = key.starts_with(model::k_hidden_key);
+    const bool turns = accounts_.apply({.did = did_in_uri(key), .active = !hides, .hidden = hides});
     must_move_ = must_move_ || (turns && has_rows);
     return Result<void>();
   };
@@ -142,7 +168,7 @@ bool HiddenRows::hides(const Batch& batch, std::size_t row) const {
     return at < 0 ? std::string_view("create")
                   : batch.columns[static_cast<std::size_t>(at)].bytes(row);
   };
-  return dids_.contains(text("did")) &&
+  return accounts_.contains(text("did")) &&
          base::lists_word("create update create_resync", text("kind"));
 }
 
@@ -153,7 +179,7 @@ Result<void> HiddenRows::move_rows(output::DuckdbDatabase& database,
   const auto moves = [&](std::string_view uri, std::uint64_t seq, bool is_delete) {
     const bool is_version = !is_delete && !uri.ends_with('/');
     const bool is_misplaced =
-        dids_.contains(did_in_uri(uri)) ? is_version && !from.hidden : from.hidden;
+        accounts_.contains(did_in_uri(uri)) ? is_version && !from.hidden : from.hidden;
     if (is_misplaced) {
       seqs.push_back(seq);
     }

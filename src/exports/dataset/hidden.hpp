@@ -6,14 +6,15 @@
 //   lake.hidden/ID/day=.../part-N.parquet     the hidden rows of the dataset's file of that name
 //   lake.hidden/ID/accounts                   who is hidden, as of which seq
 //
+// The option `hidden_dir` replaces lake.hidden. Several datasets can share it.
+//
 // A row moves by being added to one file and then dropped from the other. `accounts` is written
 // last, so an interrupted run meets the same statuses again and completes the moves.
 #pragma once
 
-#include <set>
-
 #include "exports/dataset/part.hpp"
 #include "exports/export_target.hpp"
+#include "model/hidden_accounts.hpp"
 
 namespace varve::exports {
 
@@ -22,6 +23,8 @@ class HiddenRows {
   // Empty if the dataset has none.
   static std::string id_of(const std::optional<output::DatasetSummary>& dataset);
   static std::string path_of(const ExportJob& job, const std::string& id);
+  // A usage error unless the option `hidden_dir` is absent or can be applied.
+  static Result<void> check_place(const ExportJob& job, bool active_only);
   // Makes an empty directory, and returns its ID.
   static Result<std::string> create(const ExportJob& job);
   // Best effort.
@@ -47,7 +50,7 @@ class HiddenRows {
   const ExportJob& job_;
   output::DatasetDirectory& directory_;
   std::string path_;
-  std::set<std::string, std::less<>> dids_;
+  model::HiddenSet accounts_;
   std::uint64_t seq_ = 0;
   bool must_move_ = false;
   bool is_complete_ = true;  // no status was lost to damage

@@ -64,6 +64,7 @@ Result<exports::ExportOptions> export_options(const Session& session) {
                                  .partition_by = given("partition-by"),
                                  .apply_deletes = session.has("apply-deletes"),
                                  .null_partitions = session.has("null-partitions"),
+                                 .hidden_dir = arguments.value("hidden-dir"),
                                  .url = arguments.value("url"),
                                  .table = arguments.value("table"),
                                  .ca_file = arguments.value("ca-file"),
@@ -99,6 +100,12 @@ int conclude_export(Session& session, const exports::ExportOptions& options,
       session.message(fmt::format("hid {} and brought back {}",
                                   terminal::counted(report.hidden_rows, "row"),
                                   terminal::counted(report.returned_rows, "row")));
+    }
+    if (!report.hidden_dir.empty()) {
+      session.message(fmt::format(
+          "the records of hidden accounts are kept in {}; back it up, but do not publish it{}",
+          report.hidden_dir,
+          options.hidden_dir.empty() ? " (--hidden-dir names another place)" : ""));
     }
   } else if (report.form == "clickhouse") {
     session.message(fmt::format("sent {} rows to {} (requests: {})", report.rows, options.table,
@@ -296,6 +303,10 @@ const Registration k_export({
          {"apply-deletes", "",
           "jss dataset: remove the rows of deleted records and accounts; keep a live table "
           "current"},
+         {"hidden-dir", "DIR",
+          "dataset with --apply-deletes --active-only: keep the records of hidden accounts here "
+          "(default: the dataset's path plus .hidden)",
+          0, false, "", false, true},
          {"null-partitions", "",
           "new dataset: an empty partition value is null, not _none; pandas cannot read that"},
          {"url", "URL", "clickhouse: http://HOST:PORT of the server; postgres: as for psql"},

@@ -245,7 +245,8 @@ std::string describe_displacement(const jss::Archive& archive, std::uint64_t kee
   }
   return fmt::format(
       "warning: this fetch reads up to {}, and --keep has {} free, so it may remove {}; to keep "
-      "them, stop now, and repeat the command with a larger --keep or a later --since",
+      "them, stop now, and repeat the command with a larger --keep, a later --since, or "
+      "--refetch gaps",
       size_in_words(added_bytes), free, rows);
 }
 

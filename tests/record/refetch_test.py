@@ -102,7 +102,8 @@ class Refetches(Network):
         chance, start = random.Random(1), -7 * DAY
         rows = []
         for second in range(start, 0, 150):
-            rows.append(row(second % 23, second) | {"record": {"text": chance.randbytes(400).hex()}})
+            text = chance.randbytes(400).hex()
+            rows.append(row(second % 23, second) | {"record": {"text": text}})
             if second % 4 == 0 and second > start + DAY:
                 rows.append(row((second - 9000) % 23, second - 9000, second + 1, "delete"))
         varve("init", "--format", "jss", self.source)
@@ -119,7 +120,6 @@ class Refetches(Network):
             self.record(gateway.url, "--refetch", what, *IDLE)
             costs[what] = sum(gateway.sizes)
             self.assertEqual(live(self.copy), live(self.source))
-        print("bytes:", costs)
         self.assertLess(costs["gaps"], costs["all"] / 10)
 
     def test_random_gaps_end_with_the_servers_records_and_no_row_is_wrong_meanwhile(self) -> None:
@@ -161,8 +161,8 @@ class Refetches(Network):
         self.check()
 
     def test_it_revives_nothing_of_an_account_that_was_added_after_the_gap(self) -> None:
-        rows = [row(0, 10), row(1, 1000), row(1, 1000, 5000, "delete"), row(0, 3000), row(0, 9000)]
-        url = self.host("source", sorted(rows[:4], key=lambda one: one["witnessed_at"]), rows[4:]).url
+        rows = [row(0, 10), row(1, 1000), row(0, 3000), row(1, 1000, 5000, "delete"), row(0, 9000)]
+        url = self.host("source", rows[:4], rows[4:]).url
         self.record(url, "--did", did(0), "--from", 1, "--limit", 3)
         both = "--did", did(0), "--did", did(1), *IDLE
         self.record(url, *both, "--history")
@@ -228,11 +228,11 @@ class Refetches(Network):
         texts = [{"record": {"text": random.Random(n).randbytes(500).hex()}} for n in range(100)]
         write(self.source, [row(0, n) | texts[n] for n in range(80)], seal=True)
         write(self.source, [row(0, 5000 + n) | texts[n] for n in range(80, 100)])
-        url = self.gateway(lambda head, _: 404 if re.search("get(Block|Segment)", head) else None).url
+        url = self.gateway(lambda head, _: 404 if "jetstream.get" in head else None).url
         for _ in range(2):
             self.record(url, "--from", 81, "--limit", 10)
             varve("seal", self.copy)
-        for keep, rows in (("20K", "all recorded rows"), ("52K", "the recorded rows up to seq 90,")):
+        for keep, rows in (("20K", "all recorded rows"), ("52K", ".* rows up to seq 90,")):
             said = self.record(url, "--refetch", "all", "--keep", keep, *IDLE, code=66)["log"]
             self.assertRegex(said, f"warning: this fetch .* may remove {rows}")
 

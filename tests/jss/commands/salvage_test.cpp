@@ -2,6 +2,7 @@
 // `salvage` of segments and archives: rows that come twice, blocks without rows, every kind of end,
 // bytes that nobody refers to.
 #include "jss/codec/encode.hpp"
+#include "jss/read/archive.hpp"
 #include "tests/damage/salvage_checks.hpp"
 #include "tests/jss/crash_support.hpp"
 #include "tests/jss/frames.hpp"
@@ -290,6 +291,21 @@ TEST_F(Salvage, AHurtBlockOfUncountedRowsIsNotCalledNoLoss) {
     EXPECT_EQ(salvage().report.unknown_records, 1U) << from;
     ASSERT_TRUE(files.erase("/new"));
   }
+}
+
+TEST_F(Salvage, ALostEndIsAGapAndALostHeaderIsNone) {
+  make_archive(40);
+  put(segment_path(1), get(segment_path(1)).replace(0, k_header_bytes, k_header_bytes, '\0'));
+  std::string last = get(segment_path(segments - 1));
+  last[last.size() - 20] ^= 1;
+  put(segment_path(segments - 1), last);
+  const Salvaged salvaged = salvage();
+  EXPECT_EQ(salvaged.report.unknown_records, 1U);
+  const auto archive = Archive::open(files, "/new").value();
+  EXPECT_EQ(archive->members()[1].head.state, SegmentState::sealed);
+  ASSERT_EQ(archive->gaps().size(), 1U);
+  EXPECT_EQ(archive->gaps().front().first, salvaged.report.kept.records + 1);
+  EXPECT_GE(archive->gaps().front().last, 40U);
 }
 
 TEST_F(Salvage, ASegmentOfAnUnknownVersionIsKeptAsItsBytes) {

@@ -73,12 +73,13 @@ Result<std::vector<model::Removal>> GenerationChange::check() {
 
 // The old segments that are copied will be removed, with what stands behind their ends.
 Result<void> GenerationChange::look_behind_ends(LogPlace first, std::size_t last) {
-  const bool replaced = report_.old_generation != journal_.map.live_name;
+  base::MutexLock held(journal_.tail_mutex);
+  const bool replaced = journal_.generation != journal_.map.live_name;
   if (replaced && journal_.segment_limit() != 0) {  // it may have linked another writer's segments
-    const base::MutexLock held(journal_.tail_mutex);
     VARVE_ASSIGN(remapped_, map_store(journal_.files, journal_.path,
                                       {journal_.generation, journal_.geometry}));
   }
+  held.unlock();
   if (!replaced || remapped_) {
     VARVE_ASSIGN(remains_, find_earlier_remains(old_map(), first.segment, last, first.offset));
   }

@@ -2,6 +2,7 @@
 #include "engine/fill.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <ranges>
 #include <utility>

@@ -5,6 +5,8 @@
 #include "jss/commands/fill.hpp"
 
 #include <algorithm>
+#include <tuple>
+#include <utility>
 
 #include "base/checksum.hpp"
 #include "engine/fill_rules.hpp"

@@ -3,6 +3,8 @@
 // epoch of another name. So only files of the same path are compared.
 #include "tay/commands/fill.hpp"
 
+#include <algorithm>
+
 #include "engine/fill_rules.hpp"
 #include "io/join.hpp"
 #include "tay/codec/objects.hpp"

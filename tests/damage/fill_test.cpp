@@ -184,6 +184,20 @@ TEST(Fill, FindsALogsRecordsAfterADropHasMovedThem) {
   }
 }
 
+TEST(Fill, FindsTheRecordsOfALogThatWasSalvagedOnce) {
+  FillStore store("log");
+  store.append(60);
+  store.zero(store.segment(0), 400, 400);
+  done(store.fill(store.disk, {}));
+  const std::string copy = store.back_up();
+  const std::uint64_t first = done(store.journal()->numbers()).first;
+  done(store.journal()->drop_before_number(first + 24));
+  const auto before = store.files_of();
+  store.zero(store.segment(0), 0, 300);
+  EXPECT_TRUE(is_filled_completely(store.fill(copy)));
+  EXPECT_EQ(store.files_of(), before);
+}
+
 TEST(Fill, TakesNothingFromPastATruncationEvenIfLaterRecordsAreRepeated) {
   FillStore store("log");
   store.append(6);

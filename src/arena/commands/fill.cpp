@@ -65,7 +65,11 @@ Result<RecordMark> seek_in_copy(const StoreMap& copy, std::uint64_t ordinal) {
   std::optional<std::uint32_t> first_seq;
   base::Buffer data;
   base::Buffer room;
-  for (std::uint32_t i = 0; i < copy.segments.size() && copy.segments[i].number == i; ++i) {
+  // A salvage leaves a jump in the seqs where it has lost records, and renumbers from above this.
+  constexpr std::uint64_t k_min_renumbered = std::uint64_t{1} << 36;
+  const std::size_t usable =
+      first_record_number(copy.live_name) < k_min_renumbered ? copy.segments.size() : 0;
+  for (std::uint32_t i = 0; i < usable && copy.segments[i].number == i; ++i) {
     VARVE_ASSIGN(const auto image, copy.open_segment(i));
     VARVE_ASSIGN(const UnitCheck first, check_at(*image, 0, data, room));
     first_seq = first_seq.value_or(first.header.seq);
@@ -77,9 +81,9 @@ Result<RecordMark> seek_in_copy(const StoreMap& copy, std::uint64_t ordinal) {
   }
   std::optional<std::uint32_t> next_seq;
   const auto count = [&](const StoredFrame& frame) -> Result<void> {
-    // A writer that finds its last segment empty starts again at seq 0.
-    const bool follows = frame.header.seq == next_seq.value_or(frame.header.seq) ||
-                         (frame.header.seq == 0 && frame.place.offset == 0);
+    // Only the end of a segment can be missing unseen. A writer may start the next at seq 0.
+    const bool follows = frame.place.offset != 0 || frame.header.seq == 0 ||
+                         frame.header.seq == next_seq.value_or(frame.header.seq);
     mark.place = follows ? frame.place : mark.place;
     if (!follows || mark.ordinal == ordinal) {
       return fail(ErrorCode::limit, "counted", "");  // ends the walk

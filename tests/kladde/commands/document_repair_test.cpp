@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A document after a lost header, a lost page or a full disk, and what its repair says beforehand.
+#include <gmock/gmock.h>
+
 #include "io/disk_reserve.hpp"
 #include "model/lost_records.hpp"
 #include "store/salvage.hpp"

@@ -132,7 +132,9 @@ Flow<> HistoryFetch::read_stream(std::uint64_t last_seq) {
 Result<std::uint64_t> HistoryFetch::find_first_seq(Source& source) {
   const std::int64_t since_us = span().since_us;
   if (since_us == INT64_MIN) {
-    return std::max<std::uint64_t>(span().first_seq, 1);
+    // The span may end before the server's oldest event, which examine_start() has then reported.
+    return std::max<std::uint64_t>(
+        {span().first_seq, 1, source && !source->empty() ? source->first_seq() : 0});
   }
   if (since_us > tip_.time_us) {
     return tip_.seq + 1;

@@ -63,9 +63,11 @@ bool has_kept_rows(const SalvageRange& range) {
   return range.fate == Fate::kept && range.records != 0 && range.first_seq && range.last_seq;
 }
 
+// Its note may be damaged too. The lock file is empty, and stays after the recorder has ended.
 bool is_recording(const Archive& log) {
   return log.is_directory() &&
-         !read_record_note(*log.directory()).value_or(RecordNote()).source.empty();
+         (log.directory()->identity_of("varve-record.lock") ||
+          !read_record_note(*log.directory()).value_or(RecordNote()).source.empty());
 }
 
 class GapFinder {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
+#include "engine/overlay.hpp"
 #include "engine/receipt_work.hpp"
 #include "engine/verdict_sink.hpp"
 #include "engine/verify_progress.hpp"
@@ -14,6 +15,7 @@
 #include "jss/commands/view.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
+#include "jss/read/note_file.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/server_database.hpp"
 #include "jss/read/walker.hpp"
@@ -348,6 +350,20 @@ class SuccessionCheck {
   std::uint64_t max_seq_ = 0;
 };
 
+// Their content can be rebuilt, but a sector that the disk cannot read stops the archive's writers.
+Result<void> read_side_files(const io::Directory& directory) {
+  for (const auto& entry : directory.list().value_or(std::vector<io::DirectoryEntry>())) {
+    if (entry.name.starts_with("varve-") && entry.name.ends_with(".json")) {
+      constexpr std::size_t k_max_bytes = std::size_t{64} << 20;
+      const auto text = read_note_file(directory, entry.name, k_max_bytes);
+      if (!text && model::is_unreadable(text.error())) {
+        return std::unexpected(text.error());
+      }
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& findings) {
@@ -370,6 +386,7 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
     for (const Finding& note : log->notes()) {
       all.add(note);
     }
+    VARVE_TRY(log->is_directory() ? read_side_files(*log->directory()) : Result<void>());
   }
   model::VerifyProgress progress(request, total);
   model::ReceiptWork receipt(request, "", options_.options, report, all);

@@ -58,11 +58,12 @@ Result<void> DatabaseLoad::fill(std::size_t table) {
     return {};
   }
   // Of the deletions in the gap, the database remembers only those of accounts.
-  VARVE_ASSIGN(const auto ended,
-               database.run(fmt::format("select t.uri from {} t join {} a on a.did = t.did "
-                                        "where a.status = 'deleted' and t.seq <= {}",
-                                        base::in_quotes(target.name),
-                                        session.run.layout.own("accounts"), *guarded_seq)));
+  VARVE_ASSIGN(
+      const auto ended,
+      database.run(fmt::format(
+          "select t.uri from {} t join {} a on a.did = t.did "
+          "where a.status = 'deleted' and t.witnessed_at < a.witnessed_at and t.seq <= {}",
+          base::in_quotes(target.name), session.run.layout.own("accounts"), *guarded_seq)));
   session.run.observer.warn(
       fmt::format("the new table {} lacks the changes in the archive's gaps, including deletions",
                   target.name));

@@ -9,6 +9,7 @@
 #include "base/assert.hpp"
 #include "base/ensure.hpp"
 #include "base/reasons.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/state/tombstones.hpp"
 
 namespace varve::serve {
@@ -19,6 +20,10 @@ Result<void> FeedPosition::load(const std::string& first_host) {
   note_.fit_to(counters_.last_seq);
   counters_.incomplete_accounts = note_.incomplete.size();
   next_row_ = counters_.last_seq + 1;
+  VARVE_ASSIGN(const auto gaps, archive_.gaps());
+  for (const model::Gap& gap : gaps) {
+    lost_end_ = std::max(lost_end_, jss::is_own_loss(gap) ? gap.last.value_or(0) + 1 : 0);
+  }
   if (!has_rows()) {
     if (!options_.from.empty() && next_row_ == 1) {
       note_.live_after_seq.reset();
@@ -71,6 +76,10 @@ Result<void> FeedPosition::load_last_rows() {
   return archive_.scan({}, 1, true, [this](const jss::Event& last) {
     counters_.last_time_us = clamped_time(last.witnessed_at);
   });
+}
+
+bool FeedPosition::skip_lost_seqs() {
+  return std::exchange(next_row_, std::max(next_row_, lost_end_)) < lost_end_;
 }
 
 void FeedPosition::reset_start() {
@@ -252,6 +261,7 @@ Result<void> FeedPosition::append_unplaced(std::span<const jss::Event> rows) {
     }
     note_.unplaced.push_back({next_row_, next_row_});
   }
+  skip_lost_seqs();
   Result<void> added;
   for (auto next = rows.begin(); next != rows.end() && !at_limit() && added; ++next) {
     jss::Event& row = queue_.emplace_back(*next);
@@ -308,7 +318,8 @@ Flow<> FeedPosition::offer(jss::Event event) {
   newest_ = event;
   overlap_seq_ = seq_ = event.seq;
   if (filter_.rows().wants(event.kind, event.did, event.collection)) {
-    if (note_.is_unplaced(next_row_ - 1)) {  // those rows may have taken the event's seq
+    // A loss or the rows of a history may have taken the event's seq.
+    if (skip_lost_seqs() || note_.is_unplaced(next_row_ - 1)) {
       note_.seq_offset =
           std::max(note_.seq_offset, static_cast<std::int64_t>(next_row_ - event.seq));
       note_.exact_from_seq = next_row_;
@@ -333,6 +344,7 @@ Result<void> FeedPosition::take_judged(const jss::Event& event, bool is_new) {
   if (!filter_.rows().wants(event.kind, event.did, event.collection)) {
     return {};
   }
+  skip_lost_seqs();
   // The archive's seqs keep rising, and keep their distance to the host's where they can.
   const auto needed = static_cast<std::int64_t>(next_row_ - event.seq);
   if (event.seq != 0) {
@@ -363,6 +375,7 @@ Result<void> FeedPosition::restate(const Resync& resync, std::optional<Revision>
     Result<void> added;
     for (const jss::Event& record : records) {
       if (added && !at_limit() && (!newer_than || revision_of(record.rev) > *newer_than)) {
+        skip_lost_seqs();
         jss::Event& row = queue_.emplace_back(record);
         row.seq = next_row_++;
         row.kind = static_cast<std::uint8_t>(jss::Kind::create_resync);

@@ -117,6 +117,8 @@ class FeedPosition final : private Overlap::Target {
   void enqueue(const jss::Event& event);
   void set_anchor(const jss::Event& event);
   void reset_start();
+  // Call it before a row gets its seq. Returns whether it has skipped any.
+  bool skip_lost_seqs();
   Result<void> load_last_rows();
   std::uint64_t last_placed() const { return note_.last_placed(next_row_ - 1); }
 
@@ -132,6 +134,7 @@ class FeedPosition final : private Overlap::Target {
   jss::RecordNote stored_note_;
   std::string host_;
   std::uint64_t next_row_ = 1;  // the lowest seq that the archive can take
+  std::uint64_t lost_end_ = 0;  // the seq after the archive's own losses, which readers may be past
 
   std::optional<RowMark> anchor_;
   std::uint8_t anchor_kind_ = 0;

@@ -107,6 +107,18 @@ class Salvaged(RecordTest):
         self.record(url, "--limit", 30 - last_seq(self.copy))
         self.assertEqual((rows(self.copy), gaps(self.copy)), (rows(self.source), []))
 
+    def test_a_first_recorder_numbers_its_rows_after_a_lost_end(self) -> None:
+        overwrite(self.make(2)[3], -20, b"rot")
+        self.salvage()
+        ((_, end),) = gaps(self.copy)
+        append(self.source, 1, 60)
+        varve("seal", self.source)
+        url = self.serve(self.source).url
+        for _ in range(2):
+            self.record(url, "--limit", 10)
+        self.assertEqual(len(rows(self.copy, "--seq", f"{(end or 0) + 1}..")), 20)
+        varve("diff", "--content", self.copy, self.source)
+
 
 if __name__ == "__main__":
     unittest.main()

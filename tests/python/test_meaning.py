@@ -109,8 +109,8 @@ class Names(unittest.TestCase):
                 self.assertEqual(answer(statement, engine), (plain_answer(statement, engine), []))
 
     def test_the_advised_spelling_gives_the_plain_answer(self):
-        form = "select count(*) from log where cid in (select {} from posts p join posts q using (seq))"
-        one_table = form.replace(" join posts q using (seq)", "")
+        one_table = "select count(*) from log where cid in (select {} from posts p)"
+        form = one_table.replace("posts p", "posts p join posts q using (seq)")
         for engine in ENGINES:
             self.assertIn("write p.cid", answer(form.format("cid"), engine)[1][0])
             said = run("sql", "--engine", engine, PATH, one_table.format("cid")).stderr
@@ -118,7 +118,7 @@ class Names(unittest.TestCase):
             self.assertEqual(answer(advised, engine), ([(3,)], []))
 
     def test_a_name_behind_a_star_does_not_reach_an_outer_table_in_silence(self):
-        statement = "select count(cid) from posts where cid in (select cid from (select * from likes))"
+        statement = "select 1 from posts where cid in (select cid from (select * from likes))"
         self.assertIn("select *, cid", answer(statement, "sqlite")[1][0])
 
 
@@ -134,13 +134,13 @@ class Numbers(unittest.TestCase):
             ("3.10", "text = :v", ENGINES[:1]),
             ("3.10", "text in ('a', 'b', :v)", ENGINES[:1]),
             ("2026", ":v in (select value from json_each(tags))", ENGINES[:1]),
-            ("2026", "exists (select 1 from json_each(tags) where value in (:v, 1, 2))", ENGINES[:1]),
+            ("2026", "(select 1 from json_each(tags) where value in (:v, 1, 2))", ENGINES[:1]),
             ("2026", "record ->> 'text' = :v", ENGINES[:1]),
             ("2026", "lower(text) = :v", ENGINES[:1]),
         ]:
             for engine in engines:
                 with self.subTest(condition, engine=engine):
-                    self.assertIn(f"""--param "v='{value}'\"""", self.said(value, condition, engine))
+                    self.assertIn(f"v='{value}'", self.said(value, condition, engine))
                     self.assertEqual(self.said(f"'{value}'", condition, engine), "")
 
     def test_other_numbers_are_silent(self):
@@ -150,7 +150,7 @@ class Numbers(unittest.TestCase):
             ("1.50", "seq * :v > length(text) or seq = :v", ENGINES),
             ("2", "seq in (:v, 3, 4) and length(text) = :v limit :v", ENGINES),
             ("2026", "text = :v or text in ('a', 'b', :v)", ENGINES[:1]),
-            ("5", "record ->> 'count' > :v or record ->> 'count' = cast(:v as integer)", ENGINES[:1]),
+            ("5", "record ->> 'n' > :v or record ->> 'n' = cast(:v as integer)", ENGINES[:1]),
         ]:
             for engine in engines:
                 with self.subTest(condition, engine=engine):

@@ -120,7 +120,8 @@ class JobProtocol {
     Outcome outcome = Outcome::success;
     Failure failure = Failure::returned_error;
     Bytes result = {};
-    bool again_now = false;  // the job never began, so it need not wait for a retry
+    bool again_now = false;     // the job never began, so it need not wait for a retry
+    Result<void> refusal = {};  // why the log did not take it
   };
   struct Request {
     JobPeer& peer;
@@ -189,7 +190,7 @@ class JobProtocol {
   ListenerStatistics statistics_;
   std::string run_prefix_;  // random, so that no execution id occurs in two listeners
   std::size_t next_peer_ = 0;
-  std::list<Ending> unrecorded_;     // for lack of disk space
+  std::list<Ending> unrecorded_;     // for lack of disk space, or an error of the disk
   std::set<std::string> unclaimed_;  // tasks that have available jobs and no worker
   std::uint64_t find_unclaimed_at_ms_ = 0;
   std::vector<std::string> notes_;

@@ -141,7 +141,9 @@ void JobProtocol::end(Ending ending) {
   if (recorded) {
     return;
   }
-  if (io::is_out_of_space(recorded.error())) {
+  // Neither is the job's fault, and the worker will not report again.
+  if (io::is_out_of_space(recorded.error()) || recorded.error().code == ErrorCode::io) {
+    ending.refusal = recorded;
     unrecorded_.push_back(std::move(ending));
   } else if (!ending.result.empty()) {
     note_failure(ending.run.job, recorded.error().text());
@@ -439,13 +441,13 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
 }
 
 void JobProtocol::note_progress(const Result<void>& written) {
-  const bool stalled = !written || !unrecorded_.empty();
+  const bool stalled = !written;
   if (std::exchange(statistics_.stalled, stalled) == stalled) {
     return;
   }
   if (!stalled) {
     notes_.emplace_back("jobs start and end again");
-  } else if (written || io::is_out_of_space(written.error())) {
+  } else if (io::is_out_of_space(written.error())) {
     notes_.emplace_back(
         "the disk is full: jobs cannot start or end until space is freed or ended jobs expire");
   } else {
@@ -507,7 +509,7 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
       idle = sooner(idle, peer->paused_until_ms - now);
     }
   }
-  note_progress(written);
+  note_progress(written && !unrecorded_.empty() ? unrecorded_.front().refusal : written);
   count_runs(peers);
   find_unclaimed(peers);
   return statistics_.stalled ? k_dispatch_pause_ms : idle;

@@ -8,9 +8,11 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
+#include "engine/overlay.hpp"
 #include "model/beyond_salvage.hpp"
 #include "model/consequences.hpp"
 #include "tay/payload/v2_records.hpp"
+#include "tay/queue/error_log.hpp"
 #include "tay/queue/policy_file.hpp"
 #include "tay/read/v2_root.hpp"
 
@@ -308,12 +310,22 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
   return holds;
 }
 
-bool report_side_files(const Snapshot& snapshot, FindingSink& findings) {
+Result<bool> report_side_files(const Snapshot& snapshot, FindingSink& findings, bool is_quick) {
+  // No job depends on the file of errors, but no backup or salvage can copy it past a bad sector.
+  if (const JobTable none; !is_quick) {
+    if (const auto read = ErrorLog(*snapshot.root).load(&none);
+        !read && model::is_unreadable(read.error())) {
+      return std::unexpected(read.error());
+    }
+  }
   bool any_is_damaged = false;
   const auto report = [&](const auto& read, const char* code, std::string_view name,
-                          std::string_view unit) {
+                          std::string_view unit) -> Result<void> {
     if (read) {
-      return;
+      return {};
+    }
+    if (model::is_unreadable(read.error())) {
+      return std::unexpected(read.error());
     }
     // A reader without permission for the file learns nothing about it.
     const bool is_damaged = read.error().code == ErrorCode::damaged;
@@ -326,10 +338,11 @@ bool report_side_files(const Snapshot& snapshot, FindingSink& findings) {
     finding.unit = unit;
     finding.message = read.error().message;
     findings.add(std::move(finding));
+    return {};
   };
-  report(read_policies(*snapshot.root), "damaged_policies", k_policies_name,
-         model::k_required_file_unit);
-  report(read_holds(*snapshot.root), "damaged_holds", k_holds_name, "file");
+  VARVE_TRY(report(read_policies(*snapshot.root), "damaged_policies", k_policies_name,
+                   model::k_required_file_unit));
+  VARVE_TRY(report(read_holds(*snapshot.root), "damaged_holds", k_holds_name, "file"));
   return any_is_damaged;
 }
 

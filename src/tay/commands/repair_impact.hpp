@@ -63,8 +63,9 @@ class SalvageImpact {
 };
 
 // Reports the files of policies and holds that cannot be read. Returns whether one is damaged,
-// which keeps every job from running.
-bool report_side_files(const Snapshot& snapshot, FindingSink& findings);
+// which keeps every job from running. An unreadable sector is an error.
+Result<bool> report_side_files(const Snapshot& snapshot, FindingSink& findings,
+                               bool is_quick = false);
 
 // See model::JobQueueFormat::tell_restore().
 void tell_restore_impact(io::FileSystem& files, const std::string& backup,

@@ -418,8 +418,8 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   VARVE_ASSIGN(const LogWriterOptions options, options_of(request));
   VARVE_ASSIGN(const Snapshot snapshot,
                take_pinned_snapshot(files, path, options.budgets.directory_entries));
-  const Verdict side_files =
-      report_side_files(snapshot, findings) ? Verdict::damaged : Verdict::clean;
+  VARVE_ASSIGN(const bool has_damaged_side_file, report_side_files(snapshot, findings));
+  const Verdict side_files = has_damaged_side_file ? Verdict::damaged : Verdict::clean;
   if (snapshot.version != 1) {
     return salvage_epoch(files, snapshot, request, options, side_files, findings);
   }

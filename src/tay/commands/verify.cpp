@@ -90,7 +90,8 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
   examine_with.proven = std::move(since.proven);
   VARVE_ASSIGN(const Examination found, examine(snapshot_, examine_with));
   tell_surroundings(snapshot_, false, findings);
-  const bool has_damaged_side_file = report_side_files(snapshot_, findings);
+  VARVE_ASSIGN(const bool has_damaged_side_file,
+               report_side_files(snapshot_, findings, !examine_with.replay));
   warn_of_sealed_end(snapshot_, found, findings);
   if (examine_with.replay) {
     warn_of_kept_epochs(snapshot_, found, budgets_.budgets, findings);

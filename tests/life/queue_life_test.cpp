@@ -205,9 +205,7 @@ class QueueLife final : public WorkingQueue {
     std::erase_if(segments, [](const std::string& path) { return !path.ends_with(".tay"); });
     const std::string path = one_of(segments.empty() || one_in(3) ? files : segments);
     const auto before = disk.get(path);
-    std::vector<DamageKind> kinds = k_all_damage;
-    std::erase(kinds, DamageKind::unreadable_sector);
-    const auto done = before ? damage(path, kinds) : std::nullopt;
+    const auto done = before ? damage(path) : std::nullopt;
     if (!done) {
       return;
     }
@@ -227,6 +225,39 @@ class QueueLife final : public WorkingQueue {
                                                      done->begin >= tay::k_header_bytes)));
     }
     touch_jobs(*done, *before);
+    proof_ = damages_.size() == 1 ? bytes_that_prove(*done, *before) : base::Bytes();
+  }
+
+  // The segment up to the end of the first record after the damage; empty if there is none.
+  static base::Bytes bytes_that_prove(const Damage& done, base::ByteSpan before) {
+    for (std::size_t at = tay::k_header_bytes; done.path.ends_with(".tay") && at < before.size();) {
+      const tay::DecodedRecord record = tay::decode_record(before.subspan(at));
+      if (record.status != tay::RecordStatus::record) {
+        break;
+      }
+      if (std::exchange(at, at + record.header.frame_bytes()) >= done.end) {
+        return {before.begin(), before.begin() + static_cast<std::ptrdiff_t>(at)};
+      }
+    }
+    return {};
+  }
+
+  // Whether the only fault of the store is one that a backup provably covers.
+  bool is_covered() {
+    if (proof_.empty() || may_have_garbage_) {
+      return false;
+    }
+    const std::string& path = damages_[0].path;
+    base::Bytes intact = disk.get(path).value_or(base::Bytes());
+    intact.resize(std::max(intact.size(), proof_.size()));
+    std::ranges::copy(proof_, intact.begin());
+    // A copy that goes on with other records is of an abandoned history.
+    return std::ranges::any_of(backups(), [&](const std::string& backup) {
+      const base::Bytes copy =
+          disk.get(backup + path.substr(path.find("/jobs"))).value_or(base::Bytes());
+      const auto [own, other] = std::ranges::mismatch(intact, copy);
+      return copy.size() >= proof_.size() && (own == intact.end() || other == copy.end());
+    });
   }
 
   void touch_jobs(const Damage& done, base::ByteSpan before) {
@@ -324,8 +355,7 @@ class QueueLife final : public WorkingQueue {
         told = restore();
         keeps_untouched = false;
       } else {
-        VARVE_RULE(repair_works, verdict.advised("salvage") || verdict.says("salvage`"),
-                   verdict.text());
+        VARVE_RULE(repair_works, verdict.says("salvage"), verdict.text());
         told = salvage(keeps_untouched);
       }
     }
@@ -339,6 +369,7 @@ class QueueLife final : public WorkingQueue {
     set_situation("damage", false);
     may_have_garbage_ = false;
     damages_.clear();
+    proof_.clear();
     VARVE_RULE(repair_works, open_store(), "the server does not start");
     if (told && !is_end_cut_) {
       judge(*told, keeps_untouched);
@@ -354,18 +385,22 @@ class QueueLife final : public WorkingQueue {
     commit();
   }
 
-  // Runs a repair, which a full disk or a crash may make the operator repeat.
-  void run_repair(const Printed::Command& command, const std::string& announced) {
+  // Runs a repair, which a full disk or a crash may make the operator repeat. Returns the
+  // consequences that it stated last.
+  Announcement run_repair(const Printed::Command& command, const Printed& plan) {
+    const Announcement told(json_at(plan.json(), "detail.consequences"));
     tell(fmt::format("{}", fmt::join(command, " ")));
     if (one_in(8)) {
-      const auto work = [&] { varve(command); };
-      if (!crash(one_in(2), 60, work, [] {}) && !during("full disk")) {
-        return;
+      if (!crash(one_in(2), 60, [&] { varve(command); }, [] {}) && !during("full disk")) {
+        return told;
       }
       note("interrupted repair");
       free_disk();
-      varve(command);
-      return;
+      // A power failure also takes what a failed server had not synced, which changes the plan.
+      const Printed again = varve(command);
+      const bool is_repeated =
+          command[0] == "salvage" && !text_at(again.json(), "detail.original").empty();
+      return is_repeated ? Announcement(json_at(again.json(), "detail.consequences")) : told;
     }
     Printed done = varve(command);
     if (during("full disk") && done.exit_code == 74) {
@@ -374,14 +409,34 @@ class QueueLife final : public WorkingQueue {
       done = varve(command);
     }
     VARVE_RULE(repair_works, !text_at(done.json(), "detail.original").empty(), done.text());
-    VARVE_RULE(told_beforehand, json_at(done.json(), "detail.consequences").text() == announced,
-               "the dry run said " + announced + '\n' + done.text());
+    VARVE_RULE(told_beforehand, json_at(done.json(), "detail.consequences").text() == told.text,
+               "the dry run said " + told.text + '\n' + done.text());
+    return told;
   }
 
   // `keeps_untouched`: whether this way keeps every job whose records are all intact.
   Announcement salvage(bool& keeps_untouched) {
     Printed::Command command = {"salvage", k_store, "--json"};
+    const bool fills = !backups().empty() && !one_in(3);
+    if (fills) {
+      command.insert(command.end(), {"--fill-from", k_backups});
+    }
     Printed plan = varve(command);
+    if (plan.exit_code == 74 && plan.says("--skip-unreadable")) {
+      VARVE_RULE(repair_works, !fills || !is_covered(), plan.text());
+      command.emplace_back("--skip-unreadable");
+      note("salvage --skip-unreadable");
+      plan = varve(command);
+    }
+    const bool is_filled = json_at(plan.json(), "detail.fill.complete").text() == "true";
+    VARVE_RULE(repair_works, is_filled || !fills || !is_covered(),
+               "a backup has the bytes: " + plan.text());
+    if (is_filled) {
+      note("complete fill");
+      for (auto& [id, job] : jobs_) {
+        job.is_touched = false;
+      }
+    }
     if (text_at(plan.json(), "schema") != "varve.salvage/1") {
       VARVE_RULE(repair_works, plan.says("backup"), plan.text());
       note("beyond salvage");
@@ -405,11 +460,9 @@ class QueueLife final : public WorkingQueue {
                  "the recommended way repeats jobs: " + compared.text);
       plan = varve(command);
     }
-    Announcement told(json_at(plan.json(), "detail.consequences"));
     command.emplace_back("--replace");
     note("salvage");
-    run_repair(command, told.text);
-    return told;
+    return run_repair(command, plan);
   }
 
   Announcement restore() {
@@ -419,8 +472,7 @@ class QueueLife final : public WorkingQueue {
     const Printed plan = varve(command);
     VARVE_RULE(repair_works, plan.exit_code == 0, plan.text());
     command.pop_back();
-    Announcement told(json_at(plan.json(), "detail.consequences"));
-    run_repair(command, told.text);
+    Announcement told = run_repair(command, plan);
     note("restore");
     has_unsure_policies_ = true;
     is_end_cut_ = is_end_cut_ && told.count["jobs_may_vanish"] != UINT64_MAX;
@@ -475,6 +527,7 @@ class QueueLife final : public WorkingQueue {
   }
 
   std::map<std::string, std::set<std::string>> saved_;  // the jobs of each backup
+  base::Bytes proof_;                                   // see bytes_that_prove()
   std::vector<Damage> damages_;                         // since the last repair
   bool may_have_garbage_ = false;  // a power failure can leave more than a torn tail
   bool is_end_cut_ = false;        // the first exception
@@ -492,7 +545,8 @@ TEST(QueueLives, KeepTheRules) {
              .also = {"at_most_once refusal", "timeout", "manual retry", "release", "pruning",
                       "restore", "salvage --hold", "salvage --renumber", "interrupted repair",
                       "repair on a full disk", "job repeated by a repair", "job lost in a repair",
-                      "policies deleted"}});
+                      "policies deleted", "complete fill", "salvage --skip-unreadable",
+                      "last copy kept"}});
 }
 
 }  // namespace

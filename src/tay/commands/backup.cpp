@@ -47,8 +47,9 @@ Result<void> add_tree(io::FileSystem& files, const std::string& path, bool busy,
     if (is_history(entry.path) || entry.path == k_lock_name) {
       return {busy ? Treatment::handled : Treatment::member};
     }
-    return busy && is_staging_name(entry.name) ? Treatment{Treatment::leave, "temporary"}
-                                               : Treatment{Treatment::foreign};
+    return (busy && is_staging_name(entry.name)) || is_side_stage(entry.path)
+               ? Treatment{Treatment::leave, "temporary"}
+               : Treatment{Treatment::foreign};
   };
   VARVE_ASSIGN(const auto root, files.open_directory(path));
   VARVE_ASSIGN(auto survey, model::survey_tree(*root, rule, model::Unreadable::fail));

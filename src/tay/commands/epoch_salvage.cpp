@@ -105,7 +105,7 @@ model::Treatment epoch_treatment(const Snapshot& snapshot, const model::TreeEntr
   const auto is_in = [&entry](const std::vector<std::string>& paths) {
     return std::ranges::find(paths, entry.path) != paths.end();
   };
-  if (is_in(snapshot.listing.staging)) {
+  if (is_in(snapshot.listing.staging) || is_side_stage(entry.path)) {
     return {Treatment::leave, "temporary"};
   }
   if (entry.is_file() && (entry.path == k_errors_name || entry.path == k_policies_name)) {

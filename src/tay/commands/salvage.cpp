@@ -397,7 +397,7 @@ model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEn
   if (entry.is_directory() ? entry.path == k_segments_name : own_file) {
     return {Treatment::handled};
   }
-  if (is_in(snapshot.listing.staging)) {
+  if (is_in(snapshot.listing.staging) || is_side_stage(entry.path)) {
     return {Treatment::leave, "temporary"};
   }
   if (entry.is_file() && (entry.path == k_errors_name || entry.path == k_policies_name)) {

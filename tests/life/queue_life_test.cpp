@@ -4,6 +4,8 @@
 // The format cannot show two losses, so the rules make an exception for them:
 //   - The last segment is shortened, or missing after a sealed one, as a crash may leave it.
 //   - The file of policies or of holds is missing, as in a store that has none.
+// What a crash leaves under a name `.tay-*` gets no unreadable sector: a cold backup copies it, as
+// the format requires, and would fail until the operator deletes it.
 #include "tests/life/queue_life.hpp"
 
 #include <gtest/gtest.h>
@@ -205,7 +207,11 @@ class QueueLife final : public WorkingQueue {
     std::erase_if(segments, [](const std::string& path) { return !path.ends_with(".tay"); });
     const std::string path = one_of(segments.empty() || one_in(3) ? files : segments);
     const auto before = disk.get(path);
-    const auto done = before ? damage(path) : std::nullopt;
+    std::vector<DamageKind> kinds = k_all_damage;
+    if (path.contains("/.tay-")) {
+      std::erase(kinds, DamageKind::unreadable_sector);
+    }
+    const auto done = before ? damage(path, kinds) : std::nullopt;
     if (!done) {
       return;
     }
@@ -492,6 +498,10 @@ class QueueLife final : public WorkingQueue {
       const bool runs_again = !job.is_unsure && is_taken_back(job, stored) &&
                               // A retry of a discarded job forgets its last start.
                               (!how.empty() || job.attempted_at != tay::k_nil);
+      // A restore can bring back an ended job, or its result.
+      const bool is_regained =
+          stored != nullptr && (job.is_gone || (job.state == State::completed &&
+                                                stored->state == job.state && job.result.empty()));
       const auto why = [&](const char* what) {
         return fmt::format("job {} {} ({}); the repair said {}", id, what, how, told.text);
       };
@@ -509,7 +519,7 @@ class QueueLife final : public WorkingQueue {
                  !tay::is_terminal(stored->state) && !is_held) {
         VARVE_RULE(told_beforehand, code.ends_with("run_again"), why("loses its hold"));
       } else if (!how.empty() && (stored == nullptr || tay::is_terminal(stored->state)) &&
-                 !(job.is_gone && stored != nullptr)) {
+                 !is_regained) {
         VARVE_RULE(told_beforehand, code.ends_with("jobs_vanish") || told.allows("jobs_may_vanish"),
                    why("is lost"));
         note("job lost in a repair");

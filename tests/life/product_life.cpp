@@ -114,7 +114,7 @@ std::vector<std::string> ProductLife::files_below(const std::string& path) {
 
 std::optional<Damage> ProductLife::damage(const std::string& path,
                                           const std::vector<DamageKind>& kinds,
-                                          std::uint64_t used_bytes) {
+                                          std::uint64_t used_bytes, std::uint64_t from) {
   constexpr std::uint64_t k_sector = io::simulated::k_sector_bytes;
   const auto file = disk.open_file(path, io::OpenMode::read);
   if (!file) {
@@ -122,11 +122,11 @@ std::optional<Damage> ProductLife::damage(const std::string& path,
   }
   const std::uint64_t size = must((*file)->identity()).size_bytes;
   const std::uint64_t used = used_bytes != 0 ? std::min(used_bytes, size) : used_bytes_of(**file);
-  if (used == 0) {
+  if (used <= from) {
     return std::nullopt;
   }
   const DamageKind kind = one_of(kinds);
-  const std::uint64_t at = below(used);
+  const std::uint64_t at = from + below(used - from);
   Damage done{kind, path, at - at % k_sector, std::min(at - at % k_sector + k_sector, size)};
   std::vector<std::byte> bytes(done.end - done.begin);
   switch (kind) {

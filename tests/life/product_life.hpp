@@ -141,12 +141,12 @@ class ProductLife {
 
   // The regular files below a path, or the file itself, as full paths.
   std::vector<std::string> files_below(const std::string& path);
-  // Damages a file at a random place before `used_bytes` (0: before its last byte that is not
+  // Damages a file at a random place from `from` to `used_bytes` (0: before its last byte that is not
   // zero). All that was written before becomes durable. Notes the kind and "damage", and begins the
   // situation "damage", which the product ends. nullopt if the file has nothing to damage.
   std::optional<Damage> damage(const std::string& path,
                                const std::vector<DamageKind>& kinds = k_all_damage,
-                               std::uint64_t used_bytes = 0);
+                               std::uint64_t used_bytes = 0, std::uint64_t from = 0);
   // Another program takes all but at most `most_free_bytes`, or gives the space back. This is the
   // situation "full disk".
   void fill_disk(std::uint64_t most_free_bytes = 8192);

@@ -80,9 +80,10 @@ Printed ProductLife::varve_on(io::FileSystem& files, const Printed::Command& com
 std::vector<Printed::Command> Printed::advice() const {
   std::vector<Command> commands;
   const std::string all = '\n' + err + '\n' + out;
-  for (std::size_t at = all.find("varve "); at != all.npos; at = all.find("varve ", at + 1)) {
+  for (std::size_t at = all.find("varve"); at != all.npos; at = all.find("varve", at + 1)) {
     const bool quoted = all[at - 1] == '`';
-    if (!quoted && all[all.find_last_not_of(' ', at - 1)] != '\n') {
+    const bool is_word = at + 6 < all.size() && (all[at + 5] == ' ' || all[at + 5] == '\n');
+    if (!is_word || (!quoted && all[all.find_last_not_of(' ', at - 1)] != '\n')) {
       continue;
     }
     std::istringstream line(

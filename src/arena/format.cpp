@@ -296,8 +296,7 @@ std::string_view ArenaFormat::advice(Verdict verdict) const {
              "does the same and saves a copy of the dropped bytes.";
     case Verdict::damaged:
       return "The format's own engine refuses this store. Stop all writers and work on a copy (cp "
-             "-a). If a power failure interrupted a batch, `varve recover --keep-valid-prefix` "
-             "cuts it off and keeps the record numbers.";
+             "-a).";
     case Verdict::clean:
     case Verdict::unknown:
       break;

@@ -16,6 +16,7 @@
 #include "engine/staging_directory.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/read_meter.hpp"
+#include "model/lost_records.hpp"
 #include "store/backup_directory.hpp"
 #include "store/compare_copies.hpp"
 #include "store/prune_plan.hpp"
@@ -177,8 +178,7 @@ class SeriesBackup {
     FindingList findings;
     VARVE_ASSIGN(const VerifyReport report, view->verify(whole, findings));
     const bool lost = std::ranges::any_of(findings.findings(), [](const Finding& finding) {
-      return finding.code == "committed-end-ahead" || finding.code == "early-end" ||
-             finding.code == "incomplete_segment_header";
+      return model::shows_lost_records(finding) || finding.code == "incomplete_segment_header";
     });
     if (!lost && (report.verdict == Verdict::clean || report.verdict == Verdict::torn)) {
       return {};

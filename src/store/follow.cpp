@@ -12,6 +12,7 @@
 #include "engine/batch_slice.hpp"
 #include "engine/forwarding_view.hpp"
 #include "engine/function_sink.hpp"
+#include "model/lost_records.hpp"
 #include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
 #include "store/backup_directory.hpp"
@@ -36,7 +37,7 @@ class NewFindings final : public FindingSink {
   void add(Finding finding) override {
     // The end of a live log is not yet whole; the next look tells. Durable records are not late.
     if (finding.severity == Severity::error && finding.verdict == Verdict::torn &&
-        finding.code != "committed-end-ahead") {
+        !model::shows_lost_records(finding)) {
       return;
     }
     // All listed gaps have one place, the start of their list.

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "arena/log/consumer_place.hpp"
-#include "arena/log/planned_end.hpp"
+#include "arena/log/losses.hpp"
 #include "arena/payload/engine_rules.hpp"
 #include "arena/payload/payload_line.hpp"
 #include "arena/read/header_walk.hpp"
@@ -220,8 +220,9 @@ Result<void> warn_of_lost_ends(const StoreMap& map, WriteReport& report) {
   for (std::size_t i = 0; map.store_is_arena && i + 1 < map.segments.size(); ++i) {
     VARVE_ASSIGN(const auto image, map.open_segment(i));
     VARVE_ASSIGN(const HeaderSummary headers, walk_headers(*image));
-    if (headers.end.kind != UnitKind::marker && report.detail.find("warning") == nullptr &&
-        has_lost_its_end({map, i, *image}, end_of_run(headers.end))) {
+    const SegmentContext segment{map, i, *image};
+    VARVE_ASSIGN(const Loss loss, judge_of(segment).at_end(end_of_run(headers.end)));
+    if (loss.records != 0 && report.detail.find("warning") == nullptr) {
       report.detail.set("warning", image->file().path() +
                                        " has lost its last records; restore or salvage the log");
     }

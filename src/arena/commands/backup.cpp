@@ -15,6 +15,7 @@
 #include "arena/commands/store_entries.hpp"
 #include "arena/commands/tenants.hpp"
 #include "arena/log/consumer_file.hpp"
+#include "arena/log/writer_hints.hpp"
 #include "arena/read/pinned_log.hpp"
 #include "arena/write/write_back.hpp"
 #include "base/reasons.hpp"
@@ -86,7 +87,7 @@ struct FinalPart {
   // here meanwhile.
   std::optional<std::uint64_t> end = {};
   bool omits_frames = false;  // valid ones after the end
-  bool lost_durable = false;  // the log ends before committed_end
+  bool lost_durable = false;  // the log may end before committed_end
 };
 
 Result<bool> ends_at(const StoreMap& map, std::uint64_t offset) {
@@ -110,9 +111,9 @@ Result<FinalPart> final_part(const StoreMap& map, unsigned threads, Remains rema
     if (code == ErrorCode::io || code == ErrorCode::locked) {
       return std::unexpected(plan.error());
     }
-    return FinalPart{whole};
+    return FinalPart{.length = whole, .lost_durable = map.store_is_arena};
   }
-  if (map.committed_end > LogPlace{map.segments.back().number, plan->tail.end}) {
+  if (map.lost_durable_end({map.segments.back().number, plan->tail.end})) {
     return FinalPart{.length = whole, .lost_durable = true};
   }
   if (plan->needs_consent && remains == Remains::copied) {
@@ -169,7 +170,8 @@ Result<void> add_live_log(const std::shared_ptr<StoreMap>& pinned, unsigned thre
       VARVE_ASSIGN(const FinalPart part, final_part(map, threads, remains));
       member.length = part.length;
       member.padded_length = segment.file_bytes;  // the engine's restore refuses a trimmed segment
-      if (part.lost_durable) {  // without this evidence, the copy would pass as complete
+      // Without this evidence, the copy would pass as complete.
+      if (map.committed_end && (part.lost_durable || map.committed_end->segment < segment.number)) {
         out.members.push_back({live_entry(map, k_committed_end_name), 0,
                                committed_end_bytes(*map.committed_end), std::nullopt});
       }
@@ -319,6 +321,10 @@ Result<PlannedCopy> plan_copy(io::FileSystem& files, const std::string& path,
   };
   VARVE_ASSIGN(auto survey, model::survey_tree(*map.store, rule, model::Unreadable::fail));
   copy.add(std::move(survey));
+  if (map.start_lost) {  // only this hint shows it
+    copy.members.push_back({arena_entry(map, k_counts_name), 0,
+                            std::string(base::as_text(hint_bytes(map.live_name))), std::nullopt});
+  }
   mark_final_files(map, copy);
   if (map.store_is_arena && !map.refusal) {
     VARVE_TRY(omit_long_holes(map, copy));

@@ -10,7 +10,7 @@
 #include "arena/commands/salvage_files.hpp"
 #include "arena/commands/salvaged_log.hpp"
 #include "arena/commands/view.hpp"
-#include "arena/log/lost_frames.hpp"
+#include "arena/log/losses.hpp"
 #include "arena/read/engine_files.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/key_trial.hpp"
@@ -26,7 +26,6 @@ namespace {
 
 // Findings of map_store().
 constexpr std::string_view k_bad_pointer = "bad-pointer";
-constexpr std::string_view k_segment_gap = "segment-gap";
 constexpr std::string_view k_segments_missing = "segments-missing";
 
 // Accounts for the live generation's checkpoint, which is kept or saved aside as a whole. Returns
@@ -96,7 +95,6 @@ class SalvageWalk {
       VARVE_ASSIGN(auto image, open_for_walk(map, position));
       at_ = 0;
       index_ = 0;
-      last_seq_.reset();
       if (store_ != nullptr) {
         VARVE_TRY(store_->begin_segment(
             position, *image, model::may_share(request, map.segment_path(map.segments[position]))));
@@ -145,7 +143,6 @@ class SalvageWalk {
       at_ = frames[i].offset;
       SalvageRange range = take(at_ + frames[i].header.frame_bytes(), "frames", Fate::kept);
       range.records = 1;
-      last_seq_ = frames[i].header.seq;
       if (is_dropped(at_)) {
         range.fate = Fate::rebuilt;
         range.reason = "dropped";
@@ -179,11 +176,14 @@ class SalvageWalk {
     tell(std::move(finding));
     const bool committed =
         damage.kind == Damage::Kind::committed || damage.kind == Damage::Kind::earlier;
-    report_.unknown_records += committed || damage.kind == Damage::Kind::in_progress ? 0 : 1;
-    VARVE_ASSIGN(const LostFrames lost, count_lost_frames(context.image, damage, last_seq_));
-    if (committed && !is_dropped(damage.resume.value_or(UINT64_MAX))) {
-      lost_frame_ = lost.count;
-      report_.unknown_records += lost.exact ? 0 : 1;
+    VARVE_ASSIGN(const Loss loss, judge_of(context).at_damage(damage));
+    if (!committed || !is_dropped(damage.resume.value_or(UINT64_MAX))) {
+      lost_frame_ = loss.records;
+      report_.unknown_records += loss.exact ? 0 : 1;
+      numbers.lost = numbers.lost || (loss.any() && damage.kind != Damage::Kind::torn);
+    }
+    if (damage.kind == Damage::Kind::torn) {
+      judge_torn_tail(context, damage.at);
     }
     if (damage.resume) {
       VARVE_TRY(lose(*damage.resume));
@@ -197,6 +197,7 @@ class SalvageWalk {
     const std::uint64_t file_end = context.file().file_bytes;
     if (file_end == 0) {
       report_.verdict = worse(report_.verdict, Verdict::torn);
+      numbers.lost = numbers.lost || !context.map.committed_end;
     }
     // A trimmed copy ends after its last frame, but a file that was cut ends anywhere.
     if (file_end == 0 || (end.kind == Kind::damaged &&
@@ -233,6 +234,7 @@ class SalvageWalk {
         ++report_.unknown_records;
       }
       if (continues_) {
+        numbers.lost = true;
         return lose(behind->frame->offset);
       }
       VARVE_TRY(take_behind(*behind, scanner));
@@ -243,6 +245,13 @@ class SalvageWalk {
       }
     }
     rebuild(file_end, "zeros");
+    VARVE_ASSIGN(const Loss loss, judge_of(context).at_end(end));
+    report_.lost.records += loss.records;  // no range has their bytes
+    if (loss.any() && context.map.store_is_arena) {
+      numbers.lost = true;
+      numbers.uncounted = numbers.uncounted || !loss.exact;
+      report_.verdict = worse(report_.verdict, Verdict::torn);  // only a salvage lets it count on
+    }
     return {};
   }
   void early_end(Finding finding) {
@@ -251,6 +260,8 @@ class SalvageWalk {
       tell(std::move(finding));
     }
   }
+
+  NumberFate numbers;
 
  private:
   struct Scratch {
@@ -261,6 +272,20 @@ class SalvageWalk {
   // Whether the bytes before `end` hold only records that were dropped lazily.
   bool is_dropped(std::uint64_t end) const {
     return LogPlace{context_->file().number, end} <= context_->map.start.place;
+  }
+
+  // A crash tears a frame, but it does not cut the file, whose length is durable beforehand.
+  void judge_torn_tail(const SegmentContext& context, const RunEnd& at) {
+    if (auto durable = committed_end_finding(context, at.offset)) {
+      numbers.lost = true;
+      return early_end(*std::move(durable));
+    }
+    const bool has_length = is_frame_header(at.header, context.image.logical_bytes() - at.offset);
+    const std::uint64_t end = at.offset + (has_length ? at.header.frame_bytes() : k_header_bytes);
+    numbers.lost =
+        numbers.lost || (end > context.file().file_bytes &&
+                         context.map.committed_end != LogPlace{context.file().number, at.offset});
+    numbers.torn = true;
   }
 
   void tell(Finding finding) {
@@ -338,7 +363,6 @@ class SalvageWalk {
   std::uint64_t index_ = 0;  // of the next frame in the segment
   std::string reason_;
   std::uint64_t lost_frame_ = 0;
-  std::optional<std::uint32_t> last_seq_;  // in this segment
   bool keep_behind_end_ = false;
   bool continues_ = false;  // at `at_`, although the log has ended
 };
@@ -486,11 +510,11 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
           if (finding.severity == Severity::error) {
             report.verdict = worse(report.verdict, finding.verdict);
           }
-          if (finding.code == k_segment_gap ||
-              (finding.code == k_segments_missing && map.segments.empty())) {
-            report.absent_unknown = true;
-          }
           sink.add(finding);
+        }
+        report.absent_unknown = map.lacks_segments;
+        if (map.store_is_arena && map.manifest_lost && !map.manifest) {
+          report.verdict = worse(report.verdict, Verdict::torn);  // no writer opens it
         }
         VARVE_ASSIGN(base::Bytes checkpoint,
                      salvage_checkpoint(map, request.max_memory_bytes, output, report, sink));
@@ -500,10 +524,11 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
         }
         SalvageWalk handler(payloads, walk.threads, sink, store.get(), output, report);
         VARVE_TRY(handler.run(map, walk, request));
+        const bool renumbers = settle_numbers(map, handler.numbers, report);
         if (store) {
           VARVE_TRY(store->finish());
-          VARVE_TRY(
-              name_salvaged_log(files, map, report, std::move(checkpoint), output->store_path()));
+          VARVE_TRY(name_salvaged_log(files, map, renumbers, report, std::move(checkpoint),
+                                      output->store_path()));
           VARVE_TRY(renew_key_check(files, map, output->store_path()));
         }
         report.detail.set("generation", map.live_name)

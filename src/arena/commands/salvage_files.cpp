@@ -6,11 +6,13 @@
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/commands/store_entries.hpp"
+#include "arena/log/consumer_file.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
 #include "io/publish.hpp"
+#include "model/consequences.hpp"
 
 namespace varve::arena {
 
@@ -141,13 +143,66 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
                                                                    : Treatment::foreign};
 }
 
-Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map, SalvageReport& report,
-                               base::Bytes checkpoint, const std::string& path) {
-  const bool lost_only_dropped = map.start.ordinal != 0 && !map.refusal &&
-                                 report.lost.records == 0 && report.unknown_records == 0 &&
-                                 !report.absent_unknown;
-  const bool moved =
-      (report.verdict == Verdict::damaged && !lost_only_dropped) || report.set_aside.records != 0;
+bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& report) {
+  using model::Bound;
+  using model::Harm;
+  if (!map.store_is_arena) {
+    return report.verdict == Verdict::damaged || report.set_aside.records != 0;
+  }
+  // Of the files around the segments, only the manifest says nothing about which records there are.
+  const bool may_lack_files = std::ranges::any_of(map.findings, [](const Finding& finding) {
+    return finding.severity == Severity::error && finding.verdict != Verdict::torn &&
+           !io::split_path(finding.file).name.starts_with(k_manifest_name);
+  });
+  const bool may_be_superseded =
+      map.pointer != map.live_sub && map.generations.size() + (map.arena_has_segments ? 1 : 0) > 1;
+  if (may_be_superseded) {
+    model::add_consequence(
+        report.detail, {"other_generation", Harm::wrong, Bound::at_most, report.kept.records,
+                        "the generation that is salvaged may be an older one, which has removed "
+                        "records and lacks later ones"});
+  }
+  const bool moved = numbers.lost || may_lack_files || report.set_aside.records != 0;
+  const std::uint64_t gone = report.lost.records + report.set_aside.records;
+  const bool may_be_more =
+      moved && (report.unknown_records != 0 || (report.absent_unknown && gone == 0) ||
+                numbers.uncounted || map.lacks_segments || may_be_superseded);
+  if (gone != 0 || may_be_more) {
+    model::add_consequence(
+        report.detail,
+        {"records_lost", Harm::lost, may_be_more ? Bound::at_least : Bound::exact, gone,
+         "the new log lacks " +
+             (gone == 0 ? "an unknown number of records"
+                        : (may_be_more ? "at least " : "") + model::count_of(gone, "record"))});
+  }
+  if (moved) {
+    const std::string name = salvaged_generation_name(map.live_name, report);
+    model::add_consequence(
+        report.detail,
+        {"numbers_change", Harm::changed, Bound::exact, report.kept.records,
+         "all records get new numbers, from " + std::to_string(first_record_number(name)) +
+             "; a reader that continues at an old number gets an error"});
+    if (const auto places = read_places(*map.arena); places && !places->empty()) {
+      model::add_consequence(report.detail,
+                             {"records_repeat", Harm::changed, Bound::at_most, report.kept.records,
+                              "each consumer continues at the first record, so it repeats up to " +
+                                  model::count_of(report.kept.records, "record")});
+    }
+  } else if (report.verdict != Verdict::clean) {
+    const std::string next = std::to_string(map.first_number() + report.kept.records);
+    model::add_consequence(
+        report.detail,
+        {"numbers_stay", Harm::none, Bound::exact, report.kept.records,
+         "all records keep their numbers" +
+             (numbers.torn ? "; the number " + next + " of the unfinished one is used again"
+                           : "")});
+  }
+  return moved;
+}
+
+Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map, bool moved,
+                               SalvageReport& report, base::Bytes checkpoint,
+                               const std::string& path) {
   std::string name = moved ? salvaged_generation_name(map.live_name, report) : map.live_sub;
   if (!checkpoint.empty() && !map.schema) {
     name = map.live_sub;  // to which the checkpoint is bound

@@ -29,11 +29,22 @@ Result<model::Treatment> salvage_treatment(const StoreMap& map, const model::Tre
 // Gives the new store at `store` a key.check, if the source's is damaged.
 Result<void> renew_key_check(io::FileSystem& files, const StoreMap& map, const std::string& store);
 
+// What the walk of a salvage has found out about the record numbers of a bare log.
+struct NumberFate {
+  bool lost = false;       // a record that was not dropped is gone, or may be
+  bool uncounted = false;  // the end of a segment is gone, with an unknown number of records
+  bool torn = false;       // the log ends in a frame that a crash explains
+};
+// Whether the new log gets new numbers, so that none of a lost record names another. Adds what
+// follows for the users of a bare log to the report, which must be complete otherwise.
+bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& report);
+
 // Moves the segments of the new store at `path` into a generation. Positions and record numbers
-// follow from its name, so it is the source's only if every record kept its place. `checkpoint`:
+// follow from its name, so it is the source's unless it is `moved`. `checkpoint`:
 // the source's, or empty. An encrypted one is tied to the old name unless the key is at hand.
 // Notes new numbers in the report.
-Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map, SalvageReport& report,
-                               base::Bytes checkpoint, const std::string& path);
+Result<void> name_salvaged_log(io::FileSystem& files, const StoreMap& map, bool moved,
+                               SalvageReport& report, base::Bytes checkpoint,
+                               const std::string& path);
 
 }  // namespace varve::arena

@@ -88,9 +88,9 @@ class RowMaker {
                     : scratch_[worker].room.reserve(frame.header.raw_len);
   }
   // False if the filter could not inspect the payload.
-  bool add(LogRows& rows, std::uint64_t number, const SegmentContext& segment,
+  bool add(LogRows& rows, std::uint64_t number, bool is_numbered, const SegmentContext& segment,
            const PlannedFrame& frame, base::ByteSpan payload, unsigned worker) {
-    if (number < request_.first_frame) {
+    if (number < request_.first_frame && is_numbered) {
       return true;
     }
     PayloadScratch& scratch = scratch_[worker].payload;
@@ -124,6 +124,7 @@ struct Stretch {
   std::uint64_t end = 0;  // behind the last of them
   std::uint64_t frames = 0;
   std::uint64_t first_number = 0;
+  bool numbered = true;
 };
 
 class ForwardScan final : public LogWalkBase {
@@ -137,8 +138,8 @@ class ForwardScan final : public LogWalkBase {
   };
 
   ForwardScan(RowMaker& maker, const ScanRequest& request, BatchSink& sink, ScanSummary& summary,
-              FindingSink& findings)
-      : LogWalkBase(request.strict, summary, findings),
+              FindingSink& findings, Unnumbered& unnumbered)
+      : LogWalkBase(request.strict, summary, findings, unnumbered),
         maker_(maker),
         mapper_(request.mapper),
         follower_(sink.resumable_sink()),
@@ -158,8 +159,8 @@ class ForwardScan final : public LogWalkBase {
     return maker_.room(*output.rows, frame, worker);
   }
   void frame(Output& output, const PlannedFrame& frame, base::ByteSpan payload, unsigned worker) {
-    if (!maker_.add(*output.rows, output.first_number + output.seen++, *context_, frame, payload,
-                    worker)) {
+    if (!maker_.add(*output.rows, output.first_number + output.seen++, numbered_, *context_, frame,
+                    payload, worker)) {
       ++output.unfiltered;
     }
   }
@@ -171,7 +172,7 @@ class ForwardScan final : public LogWalkBase {
   }
   Result<bool> deliver(Output& output, std::span<const PlannedFrame> frames) {
     VARVE_TRY(accept(frames));
-    if (follower_ != nullptr && !frames.empty()) {
+    if (follower_ != nullptr && !frames.empty() && numbered_) {
       const std::uint64_t end = frames.back().offset + frames.back().header.frame_bytes();
       VARVE_ASSIGN(FrameBookmark bookmark,
                    bookmark_at(*context_, {context_->position, end,
@@ -198,8 +199,9 @@ class Surveyor final : public LogWalkBase {
   struct Output {
     std::uint64_t begin = 0;
   };
-  Surveyor(unsigned threads, bool strict, ScanSummary& summary, FindingSink& findings)
-      : LogWalkBase(strict, summary, findings), scratch_(base::thread_count(threads)) {}
+  Surveyor(unsigned threads, bool strict, ScanSummary& summary, FindingSink& findings,
+           Unnumbered& unnumbered)
+      : LogWalkBase(strict, summary, findings, unnumbered), scratch_(base::thread_count(threads)) {}
 
   void begin(Output& output, const RawChunk& chunk) { output.begin = chunk.begin; }
   std::byte* room(Output&, const PlannedFrame& frame, unsigned worker) {
@@ -211,7 +213,7 @@ class Surveyor final : public LogWalkBase {
     if (!frames.empty()) {
       stretches.push_back({context_->position, output.begin,
                            frames.back().offset + frames.back().header.frame_bytes(), frames.size(),
-                           number_});
+                           number_, numbered_});
     }
     VARVE_TRY(accept(frames));
     return true;
@@ -248,7 +250,8 @@ Result<bool> walk_requested(const StoreMap& map, const ScanRequest& request,
   for (std::size_t i = 0; i < map.segments.size(); ++i) {
     VARVE_ASSIGN(const auto image, open_for_walk(map, i));
     if (map.segments[i].number < place.segment) {
-      VARVE_ASSIGN(const HeaderSummary headers, walk_headers(*image));
+      VARVE_ASSIGN(const HeaderSummary headers,
+                   map.store_is_arena ? HeaderSummary() : walk_headers(*image));
       skipped += headers.frames;
       continue;
     }
@@ -258,7 +261,11 @@ Result<bool> walk_requested(const StoreMap& map, const ScanRequest& request,
       if (!frames || map.segments[i].number != place.segment) {
         return no_record_at(*position, map.path);
       }
-      handler.skip(skipped + *frames - map.start.ordinal, *frames);
+      const auto ordinal = map.store_is_arena ? ordinal_at(map, place) : skipped + *frames;
+      handler.skip(ordinal.value_or(map.start.ordinal) - map.start.ordinal, *frames);
+      if (!ordinal) {
+        handler.skip_unnumbered(position->offset);
+      }
     }
     VARVE_ASSIGN(const bool go_on, walk_image(map, i, *image, start, options, handler));
     if (!go_on) {
@@ -280,7 +287,7 @@ Result<ScanSummary> ArenaView::scan_log(const ScanRequest& request, BatchSink& s
       walk_options(request.strict ? Policy::strict : Policy::report, request.threads);
   VARVE_ASSIGN(const LogRequest wanted, log_request(request, map_));
   RowMaker maker(payloads_, wanted, options.threads);
-  ForwardScan scan(maker, request, sink, summary, findings);
+  ForwardScan scan(maker, request, sink, summary, findings, unnumbered_);
   VARVE_TRY(scan.apply_durable_option(map_, options_, request));
   VARVE_ASSIGN(const auto resumed, walk_from_bookmark(map_, options, scan.follower(), scan));
   if (!resumed.has_value()) {
@@ -295,7 +302,7 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
   ScanSummary summary;
   const WalkOptions options =
       walk_options(request.strict ? Policy::strict : Policy::report, request.threads);
-  Surveyor surveyor(options.threads, request.strict, summary, findings);
+  Surveyor surveyor(options.threads, request.strict, summary, findings, unnumbered_);
   VARVE_TRY(surveyor.apply_durable_option(map_, options_, request));
   VARVE_TRY(walk_requested(map_, request, options, surveyor));
 
@@ -359,8 +366,8 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
         const auto fault = check_planned(
             frame.header, chunk.data_of(frame),
             [&] { return maker.room(*item.rows, frame, worker); }, payload);
-        if (!fault && !maker.add(*item.rows, item.stretch->first_number + done, segment, frame,
-                                 payload, worker)) {
+        if (!fault && !maker.add(*item.rows, item.stretch->first_number + done,
+                                 item.stretch->numbered, segment, frame, payload, worker)) {
           ++item.unfiltered;
         }
         ++done;
@@ -439,7 +446,9 @@ void ArenaView::render(Face face, const Batch& batch, const RenderOptions& optio
     first_number = map_.first_number();
   }
   for (std::size_t row = 0; row < batch.rows; ++row) {
-    append_log_line(out, payloads_, batch, row, options, scratch, first_number);
+    const Column& global = batch.columns[static_cast<std::size_t>(LogColumn::global)];
+    append_log_line(out, payloads_, batch, row, options, scratch, first_number,
+                    first_number && !unnumbered_.contains(global.value<std::uint64_t>(row)));
   }
 }
 

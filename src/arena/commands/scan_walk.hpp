@@ -2,12 +2,12 @@
 // What forward scans and the first pass of backward ones share: numbering, damage, ends.
 #pragma once
 
-#include <algorithm>
 #include <utility>
 
+#include "arena/commands/view.hpp"
 #include "arena/log/durable.hpp"
-#include "arena/log/lost_frames.hpp"
-#include "arena/log/planned_end.hpp"
+#include "arena/log/losses.hpp"
+#include "arena/log/record_index.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/log_walk.hpp"
 #include "varve/store.hpp"
@@ -16,14 +16,19 @@ namespace varve::arena {
 
 class LogWalkBase {
  public:
-  LogWalkBase(bool strict, ScanSummary& summary, FindingSink& findings)
-      : strict_(strict), summary_(summary), findings_(findings) {}
+  LogWalkBase(bool strict, ScanSummary& summary, FindingSink& findings, Unnumbered& unnumbered)
+      : strict_(strict), summary_(summary), findings_(findings), unnumbered_(unnumbered) {}
 
   void segment(const SegmentContext& context) {
     context_ = &context;
-    last_seq_.reset();
     index_ = std::exchange(skipped_in_segment_, 0);
-    recount(context, 0);
+    const StoreMap& map = context.map;
+    const std::uint32_t number = context.file().number;
+    const bool follows_gap =
+        number != (context.position == 0 ? 0 : map.segments[context.position - 1].number + 1);
+    if (index_ == 0 && number > map.start.place.segment && (follows_gap || !numbered_)) {
+      continue_at(context, 0, map.store_is_arena ? stored_start_of(map, number) : std::nullopt);
+    }
     run_first_ = number_;
   }
   Result<void> apply_durable_option(const StoreMap& map, const OpenOptions& opened,
@@ -37,16 +42,22 @@ class LogWalkBase {
     number_ = in_log;
     skipped_in_segment_ = in_segment;
   }
+  // The same, where damage hides how many frames of the log precede the walk.
+  void skip_unnumbered(std::uint64_t global) {
+    numbered_ = false;
+    unnumbered_.set_from(global, true);
+  }
   Result<bool> damage(const SegmentContext& context, const Damage& damage) {
     Finding finding = damage_finding(context, damage, index_);
     if (finding.severity == Severity::error) {
       summary_.verdict = worse(summary_.verdict, finding.verdict);
       // The lost frames keep their numbers, so that later ones keep theirs.
-      VARVE_ASSIGN(const LostFrames lost, count_lost_frames(context.image, damage, last_seq_));
-      number_ += lost.count;
       ++index_;
-      if (!lost.exact && !std::exchange(is_uncounted_, true) && damage.resume) {
-        recount(context, *damage.resume);
+      if (damage.kind == Damage::Kind::limit) {
+        ++number_;
+      } else if (damage.kind != Damage::Kind::torn && !strict_) {
+        VARVE_ASSIGN(const Loss loss, judge_of(context).at_damage(damage, {ordinal(), {}}));
+        pass(context, damage.at.offset, loss);
       }
     }
     findings_.add(std::move(finding));
@@ -57,25 +68,40 @@ class LogWalkBase {
     run_first_ = number_;
     return !strict_;
   }
-  Result<void> end(const SegmentContext&, const SegmentEnd&, TailScanner&) { return {}; }
+  Result<void> end(const SegmentContext& context, const SegmentEnd& end, TailScanner&) {
+    if (!context.is_final()) {
+      VARVE_ASSIGN(const Loss loss, judge_of(context).at_end(end, {ordinal(), {}}));
+      pass(context, end.offset, loss);
+    }
+    return {};
+  }
   void early_end(Finding finding) {
     if (finding.severity == Severity::error) {
-      is_uncounted_ = true;
       summary_.verdict = worse(summary_.verdict, finding.verdict);
     }
     findings_.add(std::move(finding));
   }
 
  protected:
-  // After a loss of unknown size, takes the number that a LogReader gives the record at this
-  // offset.
-  void recount(const SegmentContext& context, std::uint64_t offset) {
-    if (is_uncounted_) {
-      const std::uint64_t dropped = context.map.start.ordinal;
-      const auto ordinal = ordinal_at(context.map, {context.file().number, offset});
-      number_ = std::max(number_ + dropped, ordinal.value_or(0)) - dropped;
-      is_uncounted_ = offset != 0;  // so a segment is counted at most twice
+  std::optional<std::uint64_t> ordinal() const {
+    return numbered_ ? std::optional(context_->map.start.ordinal + number_) : std::nullopt;
+  }
+  void pass(const SegmentContext& context, std::uint64_t offset, const Loss& loss) {
+    const auto next = loss.ordinal_after(ordinal());
+    if (next != ordinal()) {
+      number_ += next ? 0 : loss.records;
+      continue_at(context, offset, next);
     }
+  }
+  // Without an ordinal, the rows of a bare log have no numbers from here on, and are merely
+  // counted.
+  void continue_at(const SegmentContext& context, std::uint64_t offset,
+                   std::optional<std::uint64_t> next) {
+    const std::uint64_t dropped = context.map.start.ordinal;
+    const bool is_known = next >= dropped + number_;
+    number_ = is_known ? *next - dropped : number_;
+    numbered_ = is_known || !context.map.store_is_arena;
+    unnumbered_.set_from(context.global(offset), !numbered_);
   }
 
   Result<void> accept(std::span<const PlannedFrame> frames) {
@@ -85,7 +111,6 @@ class LogWalkBase {
     number_ += frames.size();
     index_ += frames.size();
     const auto& [offset, header] = frames.back();
-    last_seq_ = header.seq;
     if (durable_) {
       VARVE_TRY(
           make_durable(context_->map, {context_->file().number, offset + header.frame_bytes()}));
@@ -94,11 +119,11 @@ class LogWalkBase {
   }
 
   bool durable_ = false;
-  bool is_uncounted_ = false;
-  std::optional<std::uint32_t> last_seq_;  // in this segment
+  bool numbered_ = true;  // `number_` gives the true number of the next record
   bool strict_;
   ScanSummary& summary_;
   FindingSink& findings_;
+  Unnumbered& unnumbered_;
   const SegmentContext* context_ = nullptr;
   std::uint64_t number_ = 0;     // frames of the log so far
   std::uint64_t index_ = 0;      // frames of this segment so far

@@ -8,13 +8,14 @@
 
 #include "arena/commands/view.hpp"
 #include "arena/log/consumer_place.hpp"
-#include "arena/log/lost_frames.hpp"
+#include "arena/log/losses.hpp"
 #include "arena/read/engine_files.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/read/prove_run.hpp"
 #include "arena/state/checkpoint.hpp"
+#include "arena/write/write_back.hpp"
 #include "base/reasons.hpp"
 #include "engine/receipt_work.hpp"
 #include "engine/verdict_sink.hpp"
@@ -44,11 +45,28 @@ void count_unknown(VerifyReport& report) {
   ++report.counts.records;
 }
 
-// Whether the finding shows that records are gone or hidden, although no bad frame stands for them.
-bool shows_absent_records(const Finding& finding) {
-  constexpr std::array k_codes{"segment-gap", "segment-empty", "early-end", "committed-end-ahead",
-                               "frames-behind-end"};
-  return std::ranges::find(k_codes, finding.code) != k_codes.end();
+// `hides_frames`: valid frames follow the end, and are not counted.
+void count_loss(VerifyReport& report, const Loss& loss, bool hides_frames = false) {
+  report.lost_records += loss.records;
+  report.counts.records += loss.records;
+  if (!loss.exact || hides_frames) {
+    count_unknown(report);
+  }
+}
+
+// The advice for a bare log whose only fault may be a batch that a power failure interrupted.
+std::optional<Finding> unfinished_batch_note(const StoreMap& map, const WalkOptions& options) {
+  if (!map.store_is_arena || map.refusal) {
+    return std::nullopt;
+  }
+  const auto plan = plan_write_back(map, options, BrokenTail::cut);
+  if (!plan || !plan->cuts_frames) {
+    return std::nullopt;
+  }
+  return note_finding("unfinished-batch", map.segment_path(map.segments.back()),
+                      "if a power failure interrupted a batch, `varve recover --keep-valid-prefix` "
+                      "cuts it off and keeps the record numbers",
+                      plan->tail.end);
 }
 
 class Verifier {
@@ -87,7 +105,6 @@ class Verifier {
                   [&](std::uint64_t end) { progress_.reach(report_.counts.bytes + end); });
     report_.counts.bytes += run.end;
     count_proven(run.frames);
-    seq_before_ = run.frames != 0 ? std::optional(run.largest_seq) : std::nullopt;
     return run.end;
   }
   // Frames of the next segment that are known to hold: it is walked from behind them.
@@ -136,7 +153,6 @@ class Verifier {
     report_.intact_records += frames.size();
     for (const PlannedFrame& frame : frames) {
       report_.counts.bytes += frame.header.frame_bytes();
-      last_seq_ = frame.header.seq;
     }
     progress_.reach(report_.counts.bytes);
     return true;
@@ -145,8 +161,6 @@ class Verifier {
   void segment(const SegmentContext& context) {
     context_ = &context;
     index_ = std::exchange(frames_before_, 0);
-    last_seq_ = std::exchange(seq_before_, std::nullopt);
-    has_unknown_ = false;
     complaints_ = 0;
     proven_bytes_ = 0;
     ++report_.counts.segments;
@@ -155,28 +169,14 @@ class Verifier {
 
   Result<bool> damage(const SegmentContext& context, const Damage& damage) {
     add(damage_finding(context, damage, index_));
-    VARVE_ASSIGN(const LostFrames lost, count_lost_frames(context.image, damage, last_seq_));
-    switch (damage.kind) {
-      case Damage::Kind::committed:
-      case Damage::Kind::earlier:
-        report_.lost_records += lost.count;
-        report_.counts.records += lost.count;
-        if (!lost.exact) {
-          count_unknown(report_);
-        }
-        break;
-      case Damage::Kind::torn:
-        if (auto durable = committed_end_finding(context, damage.at.offset)) {
-          add(*std::move(durable));  // which counts the loss
-          break;
-        }
-        [[fallthrough]];
-      case Damage::Kind::limit:
-      case Damage::Kind::undecided:
-        count_unknown(report_);
-        break;
-      case Damage::Kind::in_progress:
-        return true;
+    if (damage.kind == Damage::Kind::in_progress) {
+      return true;
+    }
+    VARVE_ASSIGN(const Loss loss, judge_of(context).at_damage(damage));
+    count_loss(report_, loss);
+    if (auto durable = committed_end_finding(context, damage.at.offset);
+        durable && damage.kind == Damage::Kind::torn) {
+      add(*std::move(durable));
     }
     committed_ = committed_ || damage.kind == Damage::Kind::committed ||
                  damage.kind == Damage::Kind::undecided;
@@ -209,6 +209,8 @@ class Verifier {
     if (behind) {
       add(behind_finding(context, *behind));
     }
+    VARVE_ASSIGN(const Loss loss, judge_of(context).at_end(end));
+    count_loss(report_, loss, behind && behind->frame);
     if (auto shorter = indexed_.check(context, end)) {
       add(*std::move(shorter));
     }
@@ -222,13 +224,15 @@ class Verifier {
   void summarize(const StoreMap& map) {
     const auto count = [&](PayloadClass what) { return classes_[static_cast<std::size_t>(what)]; };
     if (count(PayloadClass::encrypted) > 0) {
-      add(note_finding("encrypted", map.live_prefix,
+      findings_->add(
+          note_finding("encrypted", map.live_prefix,
                        fmt::format("{} payloads are encrypted; only their frames are verified",
                                    count(PayloadClass::encrypted))));
     }
   }
 
   bool met_committed_damage() const { return committed_; }
+  bool met_damage_in_closed_segment() const { return of_closed_; }
 
  private:
   struct Scratch {
@@ -238,9 +242,7 @@ class Verifier {
 
   void add(Finding finding) {
     report_.verdict = model::verdict_after(report_.verdict, finding);
-    if (shows_absent_records(finding) && !std::exchange(has_unknown_, true)) {
-      count_unknown(report_);
-    }
+    of_closed_ = of_closed_ || (finding.severity == Severity::error && !context_->is_final());
     ++complaints_;
     findings_->add(std::move(finding));
   }
@@ -257,10 +259,8 @@ class Verifier {
   std::uint64_t index_ = 0;
   bool committed_ = false;
   std::uint64_t frames_before_ = 0;
-  std::optional<std::uint32_t> seq_before_;  // of the last of those
-  std::optional<std::uint32_t> last_seq_;    // in the segment at hand
-  bool has_unknown_ = false;                 // its end was counted as an unknown loss
-  std::uint64_t complaints_ = 0;             // about the segment at hand
+  bool of_closed_ = false;
+  std::uint64_t complaints_ = 0;  // about the segment at hand
   std::uint64_t proven_bytes_ = 0;
 };
 
@@ -305,11 +305,10 @@ Result<void> quick_segment(const StoreMap& map, std::size_t position, const Walk
   if (summary.end.kind != UnitKind::invalid) {
     VARVE_ASSIGN(std::vector<Finding> at_end,
                  end_findings(context, end_of_run(summary.end), options));
+    VARVE_ASSIGN(const Loss loss, judge_of(context).at_end(end_of_run(summary.end)));
+    count_loss(report, loss, !at_end.empty() && !loss.any());
     if (auto shorter = indexed.check(context, end_of_run(summary.end))) {
       at_end.push_back(*std::move(shorter));
-    }
-    if (std::ranges::any_of(at_end, shows_absent_records)) {
-      count_unknown(report);
     }
     for (Finding& finding : at_end) {
       if (finding.severity == Severity::error) {
@@ -389,7 +388,7 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
   report.counts.bytes = map_.other_bytes;
   report.counts.files =
       (map_.schema_present ? 1 : 0) + (map_.manifest ? 1 : 0) + (map_.pointer_present ? 1 : 0);
-  if (std::ranges::any_of(map_.findings, shows_absent_records)) {
+  if (map_.lacks_segments) {
     count_unknown(report);
   }
   if (map_.start.ordinal != 0) {
@@ -449,6 +448,11 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
     pass_on();
   }
   verifier.summarize(map_);
+  if (report.verdict == Verdict::damaged && !verifier.met_damage_in_closed_segment()) {
+    if (auto note = unfinished_batch_note(map_, options)) {
+      findings.add(*std::move(note));
+    }
+  }
   receipt.finish();
   return report;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -13,6 +14,7 @@
 #include "arena/read/store_map.hpp"
 #include "arena/read/walker.hpp"
 #include "arena/state/state.hpp"
+#include "base/mutex.hpp"
 #include "engine/pinning_view.hpp"
 #include "varve/store.hpp"
 
@@ -23,6 +25,27 @@ struct FramePlace {
   std::uint64_t index = 0;
   std::uint32_t segment = 0;
   std::uint64_t offset = 0;  // in the segment
+};
+
+// The stretches of a log in which damage has left the records without numbers, as scans have found
+// them. Thread-safe.
+class Unnumbered {
+ public:
+  void set_from(std::uint64_t global, bool unnumbered) {
+    const base::MutexLock held(mutex_);
+    if (unnumbered || !starts_.empty()) {
+      starts_[global] = unnumbered;
+    }
+  }
+  bool contains(std::uint64_t global) const {
+    const base::MutexLock held(mutex_);
+    const auto after = starts_.upper_bound(global);
+    return after != starts_.begin() && std::prev(after)->second;
+  }
+
+ private:
+  mutable base::Mutex mutex_;
+  std::map<std::uint64_t, bool> starts_ VARVE_GUARDED_BY(mutex_);
 };
 
 class ArenaView final : public model::VersionView {
@@ -90,6 +113,7 @@ class ArenaView final : public model::VersionView {
   OpenOptions options_;
   PayloadContext payloads_;
   unsigned settle_ms_ = 20;
+  Unnumbered unnumbered_;
 };
 
 }  // namespace varve::arena

@@ -39,14 +39,10 @@ Result<UnitCheck> unit_of_record(const NumberedLog& log, std::uint64_t number) {
   // A mark may be at the end of the segment before its record.
   for (LogPlace at = mark.place;; at = {at.segment + 1, 0}) {
     const bool is_last = at.segment >= log.run.last_segment;
-    VARVE_ASSIGN(auto file,
-                 log.run.directory.open_file(segment_name(at.segment), io::OpenMode::read));
-    VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
-    const SegmentImage image(std::move(file), at.segment, identity.size_bytes,
-                             log.run.geometry.logical_bytes(identity.size_bytes, is_last));
+    VARVE_ASSIGN(const auto image, log.run.open(at.segment));
     base::Buffer data;
     base::Buffer room;
-    VARVE_ASSIGN(unit, check_at(image, at.offset, data, room));
+    VARVE_ASSIGN(unit, check_at(*image, at.offset, data, room));
     if (unit.kind == UnitKind::frame && mark.ordinal != ordinal) {
       unit.kind = UnitKind::marker;  // it was appended after the count had reached the end
     }

@@ -9,7 +9,6 @@
 #include "arena/log/position_reader.hpp"
 #include "arena/log/record_index.hpp"
 #include "base/reasons.hpp"
-#include "base/whole_number.hpp"
 #include "engine/pinning_view.hpp"
 #include "varve/arena_reader.hpp"
 
@@ -37,15 +36,6 @@ auto poll_for(std::chrono::milliseconds wait, Find find) -> decltype(find()) {
   }
 }
 
-// The number that follows k_continues_at.
-std::optional<std::uint64_t> number_after(const Error& damage) {
-  const std::string_view words = k_continues_at;
-  const std::size_t at = damage.message.rfind(words);
-  return at == std::string::npos
-             ? std::nullopt
-             : base::whole_number<std::uint64_t>(damage.message.substr(at + words.size()));
-}
-
 }  // namespace
 
 class LogReader::Impl {
@@ -69,6 +59,7 @@ class LogReader::Impl {
 
   // From 1 to `limit` records, or nullopt at the end of the log.
   Result<std::optional<Records>> find_numbers(std::uint64_t number, std::size_t limit) {
+    after_damage_.reset();
     if (cursor_ && cursor_->number != number) {
       cursor_.reset();
     }
@@ -84,6 +75,11 @@ class LogReader::Impl {
     return found;
   }
 
+  // Where the log continues, if the last find_numbers() met damage that can be passed.
+  std::optional<std::uint64_t> number_after_damage() const {
+    return after_damage_ ? std::optional(base_number_ + *after_damage_) : std::nullopt;
+  }
+
  private:
   // Where the record with this number is or will be.
   struct NumberCursor {
@@ -96,6 +92,13 @@ class LogReader::Impl {
   };
 
   std::uint64_t first_number() const { return base_number_ + log_.map().start.ordinal; }
+  std::uint32_t segment_of(Position position) const {
+    return static_cast<std::uint32_t>(position.offset / log_.map().geometry.segment_bytes);
+  }
+  bool starts_at(std::uint64_t number, LogPlace place) {
+    const auto mark = seek(RecordIndex::at_place(place));
+    return mark && mark->place == place && base_number_ + mark->ordinal == number;
+  }
   bool starts_segment(Position position) const {
     return position.offset % log_.map().geometry.segment_bytes == 0;
   }
@@ -160,6 +163,13 @@ class LogReader::Impl {
     }
     const NumberCursor cursor = cursor_.value_or(NumberCursor());
     auto found = log_.find(cursor.position, true);
+    if (!found && found.error().code == ErrorCode::damaged) {
+      // The damage may have taken only the end of the segment, and no record.
+      const LogPlace next{segment_of(cursor.position) + 1, 0};
+      if (next.segment < log_.map().segments.size() && starts_at(number, next)) {
+        found = log_.find(log_.position_at(next), true);
+      }
+    }
     if (directories_ != log_.directories()) {
       return replaced_meanwhile();
     }
@@ -172,7 +182,15 @@ class LogReader::Impl {
     }
     if (starts_segment(record->position) && log_.last_header().seq != cursor.seq) {
       // Counting checks that the segment before has lost no record.
-      VARVE_TRY(count_to(number));
+      VARVE_ASSIGN(const RecordMark mark,
+                   seek(RecordIndex::at_place({segment_of(record->position), 0})));
+      if (base_number_ + mark.ordinal != number) {
+        Error error = fail(ErrorCode::damaged, "early-end", "a segment has lost its last records",
+                           log_.path())
+                          .error();
+        name_next_record(number, error);
+        return std::unexpected(std::move(error));
+      }
     }
     if (limit == 1 || log_.map().key) {
       return deliver(number, {&*record, 1});
@@ -185,11 +203,12 @@ class LogReader::Impl {
 
   // Tells a consumer that is stuck at a damaged record where it can continue, if that is known.
   void name_next_record(std::uint64_t number, Error& error) {
-    const auto next = count_to(number + 1);
-    if (next && base_number_ + next->ordinal > number) {
-      error.message += k_continues_at + std::to_string(number + 1);
-    } else if (const auto later = next ? std::nullopt : number_after(next.error())) {
-      error.message += k_continues_at + std::to_string(*later);
+    after_damage_.reset();
+    if (const auto next = count_to(number + 1); next && base_number_ + next->ordinal > number) {
+      after_damage_ = next->ordinal;
+    }
+    if (const auto next = number_after_damage()) {
+      tell_next_record(error, *next);
     }
   }
 
@@ -236,6 +255,10 @@ class LogReader::Impl {
   }
 
   Result<RecordMark> count_to(std::uint64_t number) {
+    return seek(RecordIndex::at_ordinal(number - base_number_), &after_damage_);
+  }
+  Result<RecordMark> seek(const RecordMark& target,
+                          std::optional<std::uint64_t>* after_damage = nullptr) {
     const StoreMap& map = log_.map();
     if (directories_ != log_.directories()) {
       return replaced_meanwhile();
@@ -246,8 +269,8 @@ class LogReader::Impl {
     if (std::exchange(loaded_segments_, map.segments.size()) != map.segments.size()) {
       index_.load(*map.arena, generation_id(map.live_name), map.segments.size());
     }
-    return index_.seek({*map.live, map.geometry, map.segments.back().number, base_number_},
-                       RecordIndex::at_ordinal(number - base_number_), map.start);
+    return index_.seek({*map.live, map.geometry, map.segments.back().number, base_number_}, target,
+                       map.start, after_damage);
   }
 
   // Of a record, or of the end of the log.
@@ -275,6 +298,7 @@ class LogReader::Impl {
   RecordIndex index_;
   std::size_t loaded_segments_ = 0;
   std::optional<NumberCursor> cursor_;
+  std::optional<std::uint64_t> after_damage_;  // an ordinal
   std::span<const Record> ahead_;
   std::size_t taken_ = 0;  // of those
   std::vector<NumberedRecord> found_;
@@ -335,7 +359,7 @@ Result<std::span<const NumberedRecord>> LogReader::read_batch(std::uint64_t numb
 
 Result<std::uint64_t> LogReader::skip_damage(std::uint64_t number) {
   for (auto read = read_number(number); !read; read = read_number(number)) {
-    const std::uint64_t next = number_after(read.error()).value_or(0);
+    const std::uint64_t next = impl_->number_after_damage().value_or(0);
     if (next <= number) {
       return std::unexpected(std::move(read).error());
     }

@@ -8,6 +8,7 @@
 #include "arena/log/position.hpp"
 #include "arena/payload/payload.hpp"
 #include "arena/read/findings.hpp"
+#include "arena/read/side_files.hpp"
 #include "io/descriptor_limit.hpp"
 #include "io/same_state.hpp"
 #include "io/system_file.hpp"
@@ -165,10 +166,11 @@ bool PositionReader::holds_lease() {
 Result<std::optional<Record>> PositionReader::find(Position position, bool cross_segments) {
   std::optional<Record> record = read_directly(position);
   if (!record) {
-    auto found = investigate(position, cross_segments);
-    if (!found && is_missing(found.error())) {  // a compaction removed the segment meanwhile
+    auto found = investigate(position, cross_segments, false);
+    // A compaction may have removed the segment meanwhile, or a writer moved the durable end.
+    if (!found && (is_missing(found.error()) || found.error().code == ErrorCode::torn)) {
       VARVE_TRY(remap());
-      found = investigate(position, cross_segments);
+      found = investigate(position, cross_segments, true);
     }
     VARVE_ASSIGN(record, std::move(found));
   }
@@ -221,6 +223,9 @@ const io::File* PositionReader::segment_file(std::uint64_t number) {
     if (number != last_opened_ + 1 && io::may_keep_descriptor(descriptor + 2 * open_.size())) {
       open_ = std::vector<OpenSegment>(2 * open_.size());
     }
+  }
+  if (number == last_opened_ + 1) {  // else an idle reader would keep dropped segments on disk
+    open_[last_opened_ % open_.size()] = {};
   }
   last_opened_ = number;
   OpenSegment& slot = open_[number % open_.size()];
@@ -287,7 +292,8 @@ std::optional<Record> PositionReader::read_directly(Position position) {
   return records.front();
 }
 
-Result<std::optional<Record>> PositionReader::investigate(Position position, bool cross_segments) {
+Result<std::optional<Record>> PositionReader::investigate(Position position, bool cross_segments,
+                                                          bool has_remapped) {
   VARVE_TRY(refresh());
   VARVE_ASSIGN(LogPlace place, place_of(position, map_.live_name, map_.geometry, path_));
   if (place < map_.start.place) {
@@ -307,6 +313,17 @@ Result<std::optional<Record>> PositionReader::investigate(Position position, boo
     }
     VARVE_TRY(unit.kind == UnitKind::invalid ? require_torn(segment, at)
                                              : require_true_end(segment, at));
+    if (segment.is_final()) {
+      // A loss leaves no marker, except that of whole segments, which has changed the map.
+      if (unit.kind != UnitKind::marker && map_.has_committed_end && !has_remapped) {
+        map_.committed_end = stored_committed_end(*map_.live);
+      }
+      if (const auto lost = committed_end_finding(segment, place.offset)) {
+        Error error = in_store(to_error(*lost));
+        error.code = has_remapped ? ErrorCode::damaged : ErrorCode::torn;  // find() looks again
+        return std::unexpected(std::move(error));
+      }
+    }
     if (!cross_segments || segment.is_final()) {
       return std::optional<Record>();
     }
@@ -340,10 +357,11 @@ Result<void> PositionReader::require_torn(const SegmentContext& segment, const R
   return std::unexpected(in_store(to_error(damage_finding(segment, damage, 0))));
 }
 
-// Once a segment's end is known to hide nothing, what follows it later is newly appended.
+// Once a segment's end is known to hide nothing, what follows its marker later is newly appended.
 Result<void> PositionReader::require_true_end(const SegmentContext& segment, const RunEnd& at) {
   if (checked_end_ && checked_end_->segment == segment.position &&
-      checked_end_->offset <= at.offset) {
+      (at.kind == UnitKind::marker ? checked_end_->offset <= at.offset
+                                   : checked_end_->offset == at.offset && segment.is_final())) {
     return {};
   }
   VARVE_ASSIGN(const auto findings, end_findings(segment, end_of_run(at), {}));

@@ -69,7 +69,8 @@ class PositionReader {
   Record record_at(Position position, const FrameHeader& header, base::ByteSpan payload);
   Error in_store(Error error) const;
   std::optional<Record> read_directly(Position position);
-  Result<std::optional<Record>> investigate(Position position, bool cross_segments);
+  Result<std::optional<Record>> investigate(Position position, bool cross_segments,
+                                            bool has_remapped);
   Result<void> require_boundary(const SegmentImage& image, Position position, LogPlace place);
   Result<void> require_torn(const SegmentContext& segment, const RunEnd& at) const;
   Result<void> require_true_end(const SegmentContext& segment, const RunEnd& at);

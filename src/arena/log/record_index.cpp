@@ -8,11 +8,13 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <optional>
 
-#include "arena/log/lost_frames.hpp"
+#include "arena/log/losses.hpp"
 #include "arena/log/writer_hints.hpp"
 #include "arena/read/log_frames.hpp"
+#include "base/assert.hpp"
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
 #include "base/reasons.hpp"
@@ -53,19 +55,12 @@ class SegmentCount {
       : index_(index), image_(image), mark_(mark) {}
 
   // Moves the mark. Returns whether it reached the target; otherwise see end().
-  Result<bool> run(const RecordMark& target, std::optional<std::uint32_t> seq_before) {
+  Result<bool> run(const RecordMark& target) {
     ChunkReader reader(image_, {mark_.place.offset}, UINT64_MAX);
     reader.begin_with(k_first_count_bytes);
     for (RawChunk chunk; !chunk.end; end_ = chunk.end.value_or(end_)) {
       VARVE_TRY(reader.next(chunk));
       for (const PlannedFrame& frame : chunk.frames) {
-        // A writer that finds its last segment empty starts again at seq 0.
-        if (!last_ && seq_before && frame.header.seq != *seq_before + 1 && frame.header.seq != 0) {
-          return fail(ErrorCode::damaged, "early-end",
-                      "records may be missing before this segment, so its own have no numbers; "
-                      "run `varve verify`",
-                      image_.file().path());
-        }
         if (last_ && frame.header.seq != last_->header.seq + 1) {
           VARVE_ASSIGN(const bool valid, confirm_last());
           if (!valid) {
@@ -116,18 +111,27 @@ class SegmentCount {
   base::Buffer room_;
 };
 
-Result<void> require_complete(const SegmentImage& image, const RunEnd& end) {
+Error loss_error(const SegmentImage& image, const RunEnd& end, const Loss& loss) {
   if (end.kind == UnitKind::invalid) {
-    return not_a_frame(image, end.offset, end.fault);
+    return not_a_frame(image, end.offset, end.fault).error();
   }
-  TailScanner scanner(image);
-  VARVE_ASSIGN(const auto behind, look_behind(image, end_of_run(end), scanner));
-  if (behind && (behind->frame || behind->undecided)) {
-    return fail(ErrorCode::damaged, "frames-behind-end",
-                "damage hides records of this segment, as `varve verify` shows",
-                image.file().path());
-  }
-  return {};
+  const bool hides = loss.resume.has_value();
+  return fail(ErrorCode::damaged, hides ? "frames-behind-end" : "early-end",
+              hides        ? "damage hides records of this segment, as `varve verify` shows"
+              : loss.exact ? "this segment has lost its last records"
+                           : "records may be missing at the end of this segment, so later ones "
+                             "have no numbers; run `varve verify`",
+              image.file().path())
+      .error();
+}
+
+RecordIndex stored_index_of(const StoreMap& map) {
+  constexpr std::size_t k_max_missing_segments = 4096;
+  RecordIndex index;
+  index.load(*map.arena, generation_id(map.live_name),
+             std::min(map.segments.back().number + std::size_t{1},
+                      map.segments.size() + k_max_missing_segments));
+  return index;
 }
 
 }  // namespace
@@ -235,14 +239,21 @@ std::optional<RecordMark> RecordIndex::start_of(const SegmentRun& run, std::uint
   if (start == starts_.end() || segment > run.last_segment) {
     return std::nullopt;
   }
-  const auto file = run.directory.open_file(segment_name(segment), io::OpenMode::read);
+  const auto image = run.open(segment);
   std::array<std::byte, k_header_bytes> raw{};
-  if (!file || !(*file)->read_at(raw, 0)) {
+  if (!image || !(*image)->read(raw, 0)) {
     return std::nullopt;
   }
   const FrameHeader header = decode_header(raw.data());
-  if (frame_id(header.crc32, header.seq) != start->second.first_frame) {
-    return std::nullopt;
+  // Damage to the first frame does not make the entry stale. Only another frame there does.
+  if (std::popcount(frame_id(header.crc32, header.seq) ^ start->second.first_frame) > 1) {
+    base::Buffer data;
+    base::Buffer room;
+    const auto first = check_at(**image, 0, data, room);
+    if (!first || first->kind == UnitKind::frame ||
+        (segment == run.last_segment && first->kind != UnitKind::invalid)) {
+      return std::nullopt;
+    }
   }
   const RecordMark mark{start->second.ordinal, {segment, 0}};
   note(mark);
@@ -250,7 +261,8 @@ std::optional<RecordMark> RecordIndex::start_of(const SegmentRun& run, std::uint
 }
 
 Result<RecordMark> RecordIndex::seek(const SegmentRun& run, const RecordMark& target,
-                                     const RecordMark& known) {
+                                     const RecordMark& known,
+                                     std::optional<std::uint64_t>* after_damage) {
   RecordMark from = nearest(target);
   if (is_not_past(known, target) && from.place < known.place) {
     from = known;
@@ -261,76 +273,68 @@ Result<RecordMark> RecordIndex::seek(const SegmentRun& run, const RecordMark& ta
       from = start_of(run, start->first).value_or(from);
     }
   }
-  return count(run, from, target);
-}
-
-std::optional<RecordMark> RecordIndex::pass_damage(const SegmentRun& run, const SegmentImage& image,
-                                                   const RecordMark& at,
-                                                   std::optional<std::uint32_t> seq_before) {
-  const auto next = start_of(run, at.place.segment + 1);
-  const auto rest = find_closing_run(image, at.place.offset + 1).value_or(std::nullopt);
-  // One frame alone has nothing to confirm its seq, and a repair may have let that one jump.
-  if (!rest || rest->frames < 2) {
-    return next;
-  }
-  const LogPlace place{at.place.segment, rest->offset};
-  if (next) {
-    return next->ordinal > at.ordinal + rest->frames
-               ? RecordMark{next->ordinal - rest->frames, place}
-               : next;
-  }
-  const std::uint64_t bytes = rest->offset - at.place.offset;
-  const bool may_have_restarted =
-      at.place.offset == 0 && frames_between(UINT32_MAX, rest->first_seq, bytes);
-  const auto lost = seq_before && !may_have_restarted
-                        ? frames_between(*seq_before, rest->first_seq, bytes)
-                        : std::nullopt;
-  return lost ? std::optional(RecordMark{at.ordinal + *lost, place}) : std::nullopt;
+  return count(run, from, target, after_damage);
 }
 
 Result<RecordMark> RecordIndex::count(const SegmentRun& run, RecordMark from,
-                                      const RecordMark& target) {
-  std::optional<std::uint32_t> seq_before;
-  while (!reaches(from, target) || seq_before) {
-    const bool is_last = from.place.segment >= run.last_segment;
-    VARVE_ASSIGN(auto file,
-                 run.directory.open_file(segment_name(from.place.segment), io::OpenMode::read));
-    VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
-    const SegmentImage image(std::move(file), from.place.segment, identity.size_bytes,
-                             run.geometry.logical_bytes(identity.size_bytes, is_last));
-    SegmentCount segment(*this, image, from);
-    VARVE_ASSIGN(const bool reached, segment.run(target, seq_before));
-    if (reached || is_last) {
-      break;
-    }
-    auto complete = require_complete(image, segment.end());
-    if (complete) {
-      seq_before = segment.last_seq();
-      from.place = {from.place.segment + 1, 0};
-      // Also a segment that has lost all its frames, and so has no seq to compare, shifts no
-      // number.
-      const auto next = start_of(run, from.place.segment);
-      if (!next || next->ordinal == from.ordinal) {
-        continue;
+                                      const RecordMark& target,
+                                      std::optional<std::uint64_t>* after_damage) {
+  const auto stored_start = [&](std::uint32_t segment) -> std::optional<std::uint64_t> {
+    const auto start = start_of(run, segment);
+    return start ? std::optional(start->ordinal) : std::nullopt;
+  };
+  while (!reaches(from, target)) {
+    const std::uint32_t number = from.place.segment;
+    VARVE_ASSIGN(const auto image, run.open(number));
+    LossJudge judge(run, *image,
+                    {true, {}, stored_start, early_bytes_of(run.geometry.segment_bytes)});
+    while (from.place.segment == number && !reaches(from, target)) {
+      SegmentCount segment(*this, *image, from);
+      VARVE_ASSIGN(const bool reached, segment.run(target));
+      if (reached || number >= run.last_segment) {
+        return from;
       }
-      return fail(ErrorCode::damaged, "early-end",
-                  fmt::format("this segment has lost its last records{}{}", k_continues_at,
-                              run.first_number + next->ordinal),
-                  image.file().path());
-    }
-    const auto after =
-        pass_damage(run, image, from, from.place.offset == 0 ? seq_before : segment.last_seq());
-    if (!after || !is_not_past(*after, target)) {
-      if (after) {
-        complete.error().message +=
-            fmt::format("{}{}", k_continues_at, run.first_number + after->ordinal);
+      const RunEnd& end = segment.end();
+      const LossJudge::Known known{from.ordinal, segment.last_seq()};
+      VARVE_ASSIGN(Loss loss, end.kind == UnitKind::invalid ? judge.at(end.offset, known)
+                                                            : judge.at_end(end_of_run(end), known));
+      if (loss.hidden != 0) {  // unlike a walk, the count continues in those frames
+        VARVE_ASSIGN(loss, judge.at(end.offset, known));
       }
-      return std::unexpected(std::move(complete).error());
+      const auto next = loss.ordinal_after(from.ordinal);
+      const RecordMark after{
+          next.value_or(0), loss.resume ? LogPlace{number, *loss.resume} : LogPlace{number + 1, 0}};
+      if (!next || *next < from.ordinal || (loss.any() && !is_not_past(after, target))) {
+        Error error = loss_error(*image, end, loss);
+        if (next > from.ordinal) {
+          tell_next_record(error, run.first_number + *next);
+          if (after_damage != nullptr) {
+            *after_damage = next;
+          }
+        }
+        return std::unexpected(std::move(error));
+      }
+      VARVE_ASSERT(after.place > from.place);
+      from = after;
     }
-    from = *after;
-    seq_before.reset();
   }
   return from;
+}
+
+std::optional<std::uint64_t> stored_start_of(const StoreMap& map, std::uint32_t segment) {
+  const auto start =
+      stored_index_of(map).start_of({*map.live, map.geometry, map.segments.back().number}, segment);
+  return start ? std::optional(start->ordinal) : std::nullopt;
+}
+
+std::optional<std::uint64_t> ordinal_at(const StoreMap& map, LogPlace place) {
+  const auto mark = stored_index_of(map).seek({*map.live, map.geometry, map.segments.back().number},
+                                              RecordIndex::at_place(place), map.start);
+  return mark && mark->place == place ? std::optional(mark->ordinal) : std::nullopt;
+}
+
+void tell_next_record(Error& damage, std::uint64_t number) {
+  damage.message += fmt::format("; the log continues at record {}", number);
 }
 
 std::unexpected<Error> number_dropped(std::uint64_t number, std::uint64_t first,

@@ -7,8 +7,8 @@
 //   byte 24 * segment   ordinal | the first frame's seq and CRC | XXH3 of generation, segment and
 //   both
 //
-// The file is never synced. An entry is used only if its hash matches and the segment starts with
-// that frame, so one that is missing, torn or stale costs only the time to count.
+// The file is never synced. An entry is used only if its hash matches and no other frame starts the
+// segment, so one that is missing, torn or stale costs only the time to count.
 #pragma once
 
 #include <cstdint>
@@ -22,16 +22,7 @@
 
 namespace varve::arena {
 
-// The segments of one generation.
-struct SegmentRun {
-  const io::Directory& directory;
-  Geometry geometry;
-  std::uint32_t last_segment = 0;
-  std::uint64_t first_number = 0;  // of ordinal 0, for messages
-};
-
-// Ends the message about damage that can be passed, before the next number.
-inline constexpr const char* k_continues_at = "; the log continues at record ";
+struct StoreMap;
 
 class RecordIndex {
  public:
@@ -62,9 +53,11 @@ class RecordIndex {
   // Counts to the first mark that reaches the ordinal or the place of `target`; from `known`, if
   // that is nearest. Stops earlier at the log's end, and at a frame of the last segment whose
   // length is in doubt. Damage in an earlier segment is passed if the number of its records can be
-  // established. Otherwise, and for a target within it, the result is ErrorCode::damaged.
+  // established. Otherwise, and for a target within it, the result is ErrorCode::damaged; in
+  // that last case `after_damage`, unless it is null, gets the ordinal at which the log continues.
   Result<RecordMark> seek(const SegmentRun& run, const RecordMark& target,
-                          const RecordMark& known = {});
+                          const RecordMark& known = {},
+                          std::optional<std::uint64_t>* after_damage = nullptr);
 
   static RecordMark at_ordinal(std::uint64_t ordinal) { return {ordinal, {UINT32_MAX, 0}}; }
   static RecordMark at_place(LogPlace place) { return {UINT64_MAX, place}; }
@@ -76,11 +69,8 @@ class RecordIndex {
     bool saved = false;
   };
 
-  Result<RecordMark> count(const SegmentRun& run, RecordMark from, const RecordMark& target);
-  // The first mark after the damage at `at`, if its ordinal can be established.
-  std::optional<RecordMark> pass_damage(const SegmentRun& run, const SegmentImage& image,
-                                        const RecordMark& at,
-                                        std::optional<std::uint32_t> seq_before);
+  Result<RecordMark> count(const SegmentRun& run, RecordMark from, const RecordMark& target,
+                           std::optional<std::uint64_t>* after_damage);
 
   std::uint64_t distance_bytes_ = std::uint64_t{64} << 10;
   std::vector<std::vector<RecordMark>> marks_{
@@ -88,6 +78,14 @@ class RecordIndex {
   std::map<std::uint32_t, SegmentStart> starts_;  // by segment
   bool has_unsaved_ = false;
 };
+
+// The ordinal of a segment's first record, if a bare log's stored counts give it.
+std::optional<std::uint64_t> stored_start_of(const StoreMap& map, std::uint32_t segment);
+// How many records precede the place, if the stored counts or the frames establish it.
+std::optional<std::uint64_t> ordinal_at(const StoreMap& map, LogPlace place);
+
+// Ends the message about damage that can be passed.
+void tell_next_record(Error& damage, std::uint64_t number);
 
 // ErrorCode::invalid_argument for a number outside [first, end): number-dropped or number-ahead.
 std::unexpected<Error> number_dropped(std::uint64_t number, std::uint64_t first,

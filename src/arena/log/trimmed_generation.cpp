@@ -61,6 +61,11 @@ class TrimmedGeneration final : public GenerationChange {
 
   Result<void> finish() override VARVE_REQUIRES(journal_.tail_mutex) {
     VARVE_TRY(links_rest() ? link_rest() : GenerationChange::finish());
+    // A copy passes the lost end of a segment, and would give its numbers to the later records.
+    if (trim_.first_number + records_ !=
+        trim_.end_number.value_or(journal_.first_number + *journal_.records)) {
+      return journal_.uncountable({records_, trim_.from});
+    }
     return carry_start();
   }
 

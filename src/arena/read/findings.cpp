@@ -3,11 +3,10 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
-#include "arena/log/planned_end.hpp"
+#include "arena/log/losses.hpp"
 #include "arena/payload/engine_rules.hpp"
 #include "model/beyond_salvage.hpp"
+#include "model/lost_records.hpp"
 
 namespace varve::arena {
 
@@ -65,26 +64,27 @@ Finding damage_finding(const SegmentContext& segment, const Damage& damage, std:
 
 namespace {
 
-std::optional<Finding> early_end_finding(const SegmentContext& segment, std::uint64_t end) {
-  // Without a manifest the size of the segments is a guess.
-  const std::uint64_t segment_bytes =
-      segment.map.manifest ? segment.map.geometry.segment_bytes
-                           : std::min(segment.map.geometry.segment_bytes, k_step_bytes);
-  const std::uint64_t most_needed = k_max_frame_bytes + k_header_bytes;  // and a marker
-  if (segment.is_final() || end + most_needed > segment_bytes) {
-    return std::nullopt;
-  }
-  // The format opens such a store without a word, so that this is no damage to it.
+Finding early_end_finding(const SegmentContext& segment, std::uint64_t end, const Loss& loss) {
   Finding finding;
-  finding.severity = Severity::warning;
-  finding.verdict = Verdict::clean;
   finding.file = segment.path();
   finding.offset = end;
   finding.unit = "tail";
   finding.code = "early-end";
+  finding.kind = model::k_lost_records_kind;
+  if (loss.records != 0) {
+    finding.message = "this segment has lost its last records";
+    return finding;
+  }
+  // The format opens such a store without a word, so that this is no damage to it.
+  finding.severity = Severity::warning;
+  finding.verdict = Verdict::clean;
   finding.message =
       "the log continues in the next segment although any frame would have fitted here; unless the "
       "store was assembled by hand, this segment has lost its last records";
+  if (segment.map.store_is_arena && !loss.exact) {
+    finding.message +=
+        "; later records have no numbers until `varve salvage --replace` gives them new ones";
+  }
   return finding;
 }
 
@@ -92,22 +92,27 @@ std::optional<Finding> early_end_finding(const SegmentContext& segment, std::uin
 
 std::optional<Finding> committed_end_finding(const SegmentContext& segment, std::uint64_t end) {
   const LogPlace committed = segment.map.durable_end();
-  if (!segment.is_final() || committed <= LogPlace{segment.file().number, end}) {
+  if (!segment.is_final() || !segment.map.lost_durable_end({segment.file().number, end})) {
     return std::nullopt;
   }
   Finding finding;
-  finding.verdict = Verdict::torn;  // the engine opens such a store
+  // The engine opens such a store. A standalone log never gives the lost numbers to new records.
+  finding.verdict = segment.map.standalone ? Verdict::damaged : Verdict::torn;
   finding.file = segment.path();
   finding.offset = end;
   finding.unit = "tail";
   finding.code = "committed-end-ahead";
+  finding.kind = model::k_lost_records_kind;
   finding.expected =
       Number::decimal(segment.map.geometry.global_offset(committed.segment, committed.offset));
   finding.actual = Number::decimal(segment.global(end));
   finding.message = fmt::format(
       "the log ends before the offset in {}: durable records were lost, or the store was copied "
-      "while it was written; restore it, or accept the shorter log with `varve recover`",
-      committed == segment.map.committed_end ? k_committed_end_name : k_first_record_name);
+      "while it was written; restore it, or {}",
+      committed == segment.map.committed_end ? k_committed_end_name : k_first_record_name,
+      segment.map.refusal || segment.map.standalone
+          ? "salvage it"
+          : "accept the shorter log with `varve recover`");
   return finding;
 }
 
@@ -126,16 +131,9 @@ Result<std::vector<Finding>> end_findings(const SegmentContext& segment, const S
   if (auto finding = committed_end_finding(segment, end.offset)) {
     out.push_back(*std::move(finding));
   }
-  if (auto finding = early_end_finding(segment, end.offset)) {
-    VARVE_ASSIGN(const bool planned, is_planned_end(segment, end));
-    if (!planned && has_lost_its_end(segment, end)) {
-      finding->severity = Severity::error;
-      finding->verdict = Verdict::damaged;
-      finding->message = "this segment has lost its last records";
-    }
-    if (!planned) {
-      out.push_back(*std::move(finding));
-    }
+  VARVE_ASSIGN(const Loss loss, judge_of(segment).at_end(end));
+  if (loss.unplanned && loss.hidden == 0) {
+    out.push_back(early_end_finding(segment, end.offset, loss));
   }
   return out;
 }
@@ -148,12 +146,16 @@ Finding behind_finding(const SegmentContext& segment, const BehindEnd& behind) {
   if (behind.frame) {
     finding.code = "frames-behind-end";
     finding.unit = "frame";
+    // In a bare log, no crash leaves frames there once the next segment has begun.
+    const bool may_be_batch = segment.is_final() || !segment.map.store_is_arena;
     finding.message = fmt::format(
         "a valid frame follows the end of the log (bytes {} to {} are not zero): a damaged header "
-        "hides records, or a crash left part of a batch; `varve salvage` shows how to keep them, "
-        "and `varve recover "
-        "--discard-frames-behind-end` saves these bytes and clears them",
-        behind.first_nonzero, behind.last_nonzero);
+        "hides records{}; `varve salvage` shows how to keep them{}",
+        behind.first_nonzero, behind.last_nonzero,
+        may_be_batch ? ", or a crash left part of a batch" : "",
+        may_be_batch ? ", and `varve recover --discard-frames-behind-end` saves these bytes and "
+                       "clears them"
+                     : "");
     return finding;
   }
   finding.unit = "tail";

@@ -32,6 +32,7 @@ Result<HeaderSummary> walk_headers(const SegmentImage& image, std::uint64_t from
       return out;
     }
     ++out.frames;
+    out.seqs.add(check.header.seq);
     out.raw_bytes += check.header.raw_len;
     out.stored_bytes += check.header.comp_len;
     at += check.header.frame_bytes();

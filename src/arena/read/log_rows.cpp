@@ -246,9 +246,11 @@ void append_payload(std::string& out, const PayloadContext& context, base::ByteS
 
 void append_log_line(std::string& out, const PayloadContext& context, const Batch& batch,
                      std::size_t row, const RenderOptions& options, PayloadScratch& scratch,
-                     std::optional<std::uint64_t> first_number) {
+                     std::optional<std::uint64_t> first_number, bool is_numbered) {
   model::JsonLine line(out, options);
-  if (first_number) {
+  if (first_number && !is_numbered) {
+    line.key("number") += "null";
+  } else if (first_number) {
     const Column& frames = batch.columns[index_of(LogColumn::frame)];
     line.number("number", *first_number + frames.value<std::uint64_t>(row));
   }

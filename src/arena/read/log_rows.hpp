@@ -79,9 +79,9 @@ std::optional<bool> names_an_id(const PayloadContext& context, base::ByteSpan pa
                                 const std::vector<std::string>& ids, PayloadScratch& scratch);
 
 // Appends one row as a line of CONTRACT section 5. With the `first_number` of the log, the line
-// starts with the record's number.
+// starts with the record's number, or null if it has none.
 void append_log_line(std::string& out, const PayloadContext& context, const Batch& batch,
                      std::size_t row, const RenderOptions& options, PayloadScratch& scratch,
-                     std::optional<std::uint64_t> first_number = {});
+                     std::optional<std::uint64_t> first_number = {}, bool is_numbered = true);
 
 }  // namespace varve::arena

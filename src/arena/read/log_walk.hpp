@@ -15,11 +15,14 @@
 
 namespace varve::arena {
 
+class LossJudge;
+
 // A segment as the walk's callbacks see it.
 struct SegmentContext {
   const StoreMap& map;
   std::size_t position;  // in map.segments
   const SegmentImage& image;
+  mutable std::shared_ptr<LossJudge> judge = {};  // see judge_of() in log/losses.hpp
 
   bool is_final() const { return map.is_final(position); }
   const SegmentFile& file() const { return map.segments[position]; }
@@ -34,7 +37,7 @@ struct SegmentContext {
 Result<std::unique_ptr<SegmentImage>> open_for_walk(const StoreMap& map, std::size_t position);
 
 // Evidence that a segment's log once continued past its end: `frames-behind-end`,
-// `committed-end-ahead`, and `early-end` for a segment that was left with room for any frame.
+// `committed-end-ahead`, and `early-end` for a closed segment.
 Result<std::vector<Finding>> end_findings(const SegmentContext& segment, const SegmentEnd& end,
                                           const WalkOptions& options);
 

@@ -8,6 +8,8 @@
 
 #include "base/endian.hpp"
 
+#include "arena/codec/manifest.hpp"
+
 namespace varve::arena {
 
 namespace {
@@ -135,6 +137,14 @@ std::size_t find_last_nonzero(base::ByteSpan bytes) {
     --end;
   }
   return end == 0 ? bytes.size() : end - 1;
+}
+
+Result<std::unique_ptr<SegmentImage>> SegmentRun::open(std::uint32_t segment) const {
+  VARVE_ASSIGN(auto file, directory.open_file(segment_name(segment), io::OpenMode::read));
+  VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
+  return std::make_unique<SegmentImage>(
+      std::move(file), segment, identity.size_bytes,
+      geometry.logical_bytes(identity.size_bytes, segment >= last_segment));
 }
 
 }  // namespace varve::arena

@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 
+#include "arena/codec/layout.hpp"
 #include "base/bytes.hpp"
 #include "varve/file_system.hpp"
 
@@ -54,6 +55,16 @@ class SegmentImage {
   std::uint64_t live_start_ = 0;
   std::optional<std::uint64_t> horizon_;
   std::optional<std::int64_t> quiet_since_ns_;
+};
+
+// The segments of one generation.
+struct SegmentRun {
+  const io::Directory& directory;
+  Geometry geometry;
+  std::uint32_t last_segment = 0;
+  std::uint64_t first_number = 0;  // of ordinal 0, for messages
+
+  Result<std::unique_ptr<SegmentImage>> open(std::uint32_t segment) const;
 };
 
 // The position of the first / last non-zero byte, or bytes.size() if there is none.

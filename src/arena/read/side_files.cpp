@@ -177,8 +177,9 @@ Result<bool> skip_corrupt_spare_manifest(StoreMap& map, const std::optional<Geom
   map.manifest_lost = true;
   Finding finding = note_finding(
       "bad-spare-manifest", map.live_prefix + std::string(k_manifest_name),
-      "this spare copy is corrupt; the engine and readers use the arena's; before writing, copy "
-      "that format.json and its .crc32 over it");
+      std::string("this spare copy is corrupt; the engine and readers use the arena's; ") +
+          (map.store_is_arena ? "the next writer renews it"
+                              : "before writing, copy that format.json and its .crc32 over it"));
   finding.severity = Severity::warning;
   map.add(std::move(finding));
   return true;
@@ -212,6 +213,11 @@ Result<void> read_keys(io::FileSystem& files, const std::string& key_file, Store
   return encrypted && map.schema->key_scheme.empty() ? check_salt(files, map) : Result<void>();
 }
 
+std::optional<LogPlace> stored_committed_end(const io::Directory& live) {
+  const auto bytes = read_small_file(live, k_committed_end_name);
+  return bytes && *bytes ? parse_committed_end(**bytes) : std::nullopt;
+}
+
 Result<void> read_committed_end(StoreMap& map) {
   const auto identity = map.live->identity_of(k_committed_end_name);
   if (!identity) {
@@ -219,15 +225,19 @@ Result<void> read_committed_end(StoreMap& map) {
   }
   map.has_committed_end = true;
   // The file is advisory and never synced: no state of it is damage.
-  if (const auto bytes = read_small_file(*map.live, k_committed_end_name); bytes && *bytes) {
-    map.committed_end = parse_committed_end(**bytes);
-  }
+  map.committed_end = stored_committed_end(*map.live);
   if (!map.committed_end) {
     map.add(
         note_finding("committed-end-invalid", map.live_prefix + std::string(k_committed_end_name),
                      "the file is unreadable or fails its checksum; the next writer rewrites it"));
   }
   return {};
+}
+
+std::string lost_start_text(const StoreMap& map) {
+  return "first_record is missing or corrupt, so the log starts at record " +
+         std::to_string(map.first_number()) +
+         " again, which was already dropped; repeat the last drop";
 }
 
 Result<void> read_lazy_start(StoreMap& map) {
@@ -237,11 +247,10 @@ Result<void> read_lazy_start(StoreMap& map) {
   const auto start =
       bytes ? parse_first_record(base::as_bytes(*bytes), map.live_name) : std::nullopt;
   map.start = start.value_or(FirstRecord());
-  if (expected && map.start.ordinal == 0) {
-    Finding lost = note_finding("first-record-lost", std::string(k_first_record_name),
-                                "first_record is missing or corrupt, so the log starts at record " +
-                                    std::to_string(map.first_number()) +
-                                    " again, which was already dropped; repeat the last drop");
+  map.start_lost = expected && map.start.ordinal == 0;
+  if (map.start_lost) {
+    Finding lost =
+        note_finding("first-record-lost", std::string(k_first_record_name), lost_start_text(map));
     lost.severity = Severity::warning;
     map.add(std::move(lost));
   } else if (bytes && !start) {

@@ -31,6 +31,11 @@ Result<void> report_leftovers(bool by_pointer, StoreMap& map);
 
 void report_renamed_segments(std::span<const io::DirectoryEntry> live_entries, StoreMap& map);
 
+// What committed_end says now; nullopt if it is missing or invalid.
+std::optional<LogPlace> stored_committed_end(const io::Directory& live);
+
+// What StoreMap::start_lost means for the user.
+std::string lost_start_text(const StoreMap& map);
 // Sets `start` from the file first_record.
 Result<void> read_lazy_start(StoreMap& map);
 

@@ -112,6 +112,7 @@ class Mapper {
       VARVE_TRY(refuse_other_directory());
       check_segments();
     }
+    map_.lacks_segments = map_.lacks_segments || (map_.segments.empty() && map_.refusal);
     VARVE_TRY(check_sidecars(map_));
     VARVE_TRY(read_keys(files_, options_.key_file, map_));
     VARVE_TRY(report_leftovers(options_.generation.empty(), map_));
@@ -401,8 +402,9 @@ class Mapper {
     if (!manifest_bad_) {
       add(Severity::warning, Verdict::clean, "manifest-missing", file,
           fmt::format("there is no manifest, and the lengths of the segments fit only newer "
-                      "versions; the arena is read as version {} and cannot be written to",
-                      map_.geometry.version));
+                      "versions; the arena is read as version {} and cannot be written to{}",
+                      map_.geometry.version,
+                      map_.store_is_arena ? " until `varve salvage --replace` rebuilds it" : ""));
     }
   }
 
@@ -429,6 +431,7 @@ class Mapper {
     }
     for (std::size_t i = 0; i < map_.segments.size(); ++i) {
       if (map_.segments[i].number != i) {
+        map_.lacks_segments = true;
         damaged("segment-gap", map_.live_prefix + segment_name(static_cast<std::uint32_t>(i)),
                 "the segment numbers have a gap", Number::decimal(i),
                 Number::decimal(map_.segments[i].number));
@@ -444,6 +447,8 @@ class Mapper {
       } else if (segment.file_bytes == 0 &&
                  (!map_.is_final(i) || (i == 0 && !map_.live_sub.empty()))) {
         // It was complete before the next segment was created, or before CURRENT named it.
+        // The judge of a bare log counts what a closed segment has lost.
+        map_.lacks_segments = map_.lacks_segments || !map_.store_is_arena || map_.is_final(i);
         damaged("segment-empty", map_.segment_path(segment),
                 "the segment is an empty file; only a backup has its records");
       } else if (!map_.geometry.is_full_length(segment.file_bytes, map_.is_final(i)) &&

@@ -89,8 +89,10 @@ struct StoreMap {
   std::uint64_t other_bytes = 0;          // of the manifests and the pointer
   std::vector<std::string> generation_files;  // the manifest, sidecar and checkpoint in `live`
   FirstRecord start;                          // the records before it were dropped lazily
-  io::Pins pins;                              // set by pin_current_map()
-  std::unique_ptr<SharedHorizon> horizon;     // null unless the log was pinned
+  bool start_lost = false;      // there was such a start, and the file that noted it is lost
+  bool lacks_segments = false;  // so that an unknown number of records is gone
+  io::Pins pins;                // set by pin_current_map()
+  std::unique_ptr<SharedHorizon> horizon;  // null unless the log was pinned
 
   // What is wrong or odd so far, in the order of the checks.
   std::vector<Finding> findings;
@@ -102,6 +104,8 @@ struct StoreMap {
   std::uint64_t first_number() const;
   // The log is known to have been durable up to here.
   LogPlace durable_end() const { return std::max(committed_end.value_or(LogPlace()), start.place); }
+  // Whether a log whose valid frames end here has lost durable records.
+  bool lost_durable_end(LogPlace end) const { return durable_end() > end; }
   bool is_final(std::size_t position) const { return position + 1 == segments.size(); }
   std::string segment_path(const SegmentFile& segment) const { return live_prefix + segment.name; }
   std::string checkpoint_path() const {

@@ -8,10 +8,12 @@
 #include "arena/codec/generation_name.hpp"
 #include "arena/log/consumer_place.hpp"
 #include "arena/log/disk_space.hpp"
+#include "arena/log/losses.hpp"
 #include "arena/log/position.hpp"
 #include "arena/log/writer_hints.hpp"
 #include "arena/payload/payload_line.hpp"
 #include "arena/read/engine_files.hpp"
+#include "arena/read/side_files.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "engine/caches.hpp"
 
@@ -26,7 +28,7 @@ std::optional<Error> refusal_to_write(const StoreMap& map) {
     error.path = map.path + (error.path.empty() ? "" : "/" + error.path);
     return error;
   }
-  if (map.manifest_lost) {
+  if (map.manifest_lost && !(map.store_is_arena && map.manifest)) {
     return fail(ErrorCode::damaged, "bad-manifest",
                 "format.json is missing or corrupt, and the segments belong to a version that has "
                 "one; "
@@ -46,7 +48,7 @@ Result<void> may_begin(const StoreMap& map) {
 }
 
 void warn_of_durable_loss(const StoreMap& map, LogPlace end, WriteReport& report) {
-  if (map.durable_end() > end) {
+  if (map.lost_durable_end(end)) {
     report.detail.set(
         "warning", map.arena->path() +
                        ": the log ended too early, so durable records were lost and "
@@ -81,6 +83,9 @@ Result<WriteBackPlan> plan_opening(const StoreMap& map, const JournalOptions& op
   VARVE_ASSIGN(WriteBackPlan plan, plan_write_back(map, walk, broken));
   if (options.without_holes) {
     plan.extensions.clear();
+    if (map.segments.back().file_bytes == 0) {  // its creation was interrupted
+      plan.extensions.push_back({map.segments.size() - 1, 0, k_header_bytes});
+    }
   }
   return plan;
 }
@@ -90,8 +95,8 @@ Result<std::vector<WriteReport::Action>> fence_consumers(const StoreMap& map,
   if (!map.store_is_arena || map.segments.empty()) {
     return {};
   }
-  const bool has_lost = plan.torn || plan.behind ||
-                        LogPlace{map.segments.back().number, plan.tail.end} < map.durable_end();
+  const bool has_lost =
+      plan.torn || plan.behind || map.lost_durable_end({map.segments.back().number, plan.tail.end});
   return fence_before_recovery(map, plan.tail.frames, has_lost, dry_run);
 }
 
@@ -216,9 +221,17 @@ Result<void> Journal::Impl::open() {
     put_hint(*map.arena, Hint::without_holes);
   }
   must_copy = plan.tail.passed_damage;
-  if (const auto lost = std::ranges::find(map.findings, "first-record-lost", &Finding::code);
-      lost != map.findings.end()) {
-    opening.written.detail.set("warning", path + ": " + lost->message);
+  if (map.start_lost) {
+    opening.written.detail.set("warning", path + ": " + lost_start_text(map));
+  }
+  std::uint32_t next_seq = plan.tail.next_seq;
+  if (segment_shape().limit_bytes(0) < map.geometry.segment_bytes) {
+    VARVE_ASSIGN(next_seq, seq_to_continue(map, plan.tail.frames, next_seq));
+  }
+  // On a full disk, the next writer does it.
+  if (map.manifest_lost && renew_spare_manifest(map, environment)) {
+    opening.written.actions.push_back(
+        {map.live_prefix + std::string(k_manifest_name), "replace", 0, 0});
   }
   VARVE_TRY(write_back(plan));
   opening.tail = to_text(plan.tail.kind);
@@ -234,8 +247,7 @@ Result<void> Journal::Impl::open() {
   VARVE_ASSIGN(auto directory, map.live_sub.empty() ? files.open_directory(map.arena->path())
                                                     : map.arena->open_directory(map.live_sub));
   VARVE_ASSIGN(writer, LogWriter::resume(std::move(directory), map.geometry,
-                                         {end, extended.size_bytes, plan.tail.next_seq},
-                                         zero_ahead_bytes()));
+                                         {end, extended.size_bytes, next_seq}, zero_ahead_bytes()));
   VARVE_TRY(writer->limit_segments(segment_shape()));
   if (!opening.frames_behind_end) {
     warn_of_durable_loss(map, end, opening.written);

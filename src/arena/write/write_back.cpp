@@ -136,6 +136,23 @@ Result<void> save_aside(const StoreMap& map, std::size_t position, const Range& 
   return staged.publish(saved_name(map, map.segments[position], range, hash), io::Replace::yes);
 }
 
+Result<void> renew_spare_manifest(const StoreMap& map, io::Environment& environment) {
+  const std::string sidecar = std::string(k_manifest_name).append(k_sidecar_suffix);
+  for (const std::string_view name : {std::string_view(sidecar), k_manifest_name}) {
+    VARVE_ASSIGN(const auto text, read_small_file(*map.arena, name));
+    if (!text) {
+      std::ignore = map.live->remove_file(name);  // usually there is none
+      continue;
+    }
+    const std::string staging = io::staging_name(environment, fmt::format(".{}.", name));
+    VARVE_ASSIGN(auto staged, io::StagedFile::create(*map.live, staging));
+    VARVE_TRY(io::take_after(staged.file(), *map.arena, name, io::MadeFor::reading));
+    VARVE_TRY(staged.file().write_at(base::as_bytes(*text), 0));
+    VARVE_TRY(staged.publish(name, io::Replace::yes));
+  }
+  return {};
+}
+
 WriteReport::Action saving(const StoreMap& map, std::size_t position, const Range& range) {
   return {map.segment_path(map.segments[position]),
           "save a copy in " + std::string(aside_directory(map)), range.begin, range.length()};

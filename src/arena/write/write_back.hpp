@@ -56,6 +56,9 @@ std::vector<WriteReport::Action> write_back_actions(const StoreMap& map, const W
 Result<void> apply_write_back(const StoreMap& map, const WriteBackPlan& plan, Consent consent,
                               io::Environment& environment);
 
+// Replaces the live generation's corrupt or missing manifest, and its sidecar, with the arena's.
+Result<void> renew_spare_manifest(const StoreMap& map, io::Environment& environment);
+
 // Copies a range of a segment into a file of its own in `lost+found`. The name holds a hash of the
 // content, so that a recovery that is repeated after a crash saves nothing twice.
 Result<void> save_aside(const StoreMap& map, std::size_t position, const Range& range,

@@ -458,7 +458,7 @@ TEST(Damage, ManyHurtFramesAreReadOnce) {
   VerifyRequest request;
   request.threads = 2;
   EXPECT_EQ(verify(*view, request).report.lost_records, 1000U);
-  EXPECT_LT(counted.take_count(), 8 * log.size());
+  EXPECT_LT(counted.take_count(), 12 * log.size());  // by the walk, and by the judge of losses
 }
 
 TEST(Limits, AFrameAboveTheMemoryLimitIsAFinding) {

@@ -150,9 +150,12 @@ TEST(ArenaBits, OfEachFile) {
   const auto flip = [&](const std::string& path, const auto& field_of) {
     const BitReport report = every_bit(
         image, path,
-        [](io::SimulatedFileSystem& files) {
+        [whole = sight_of(healthy).fingerprint()](io::SimulatedFileSystem& files) {
+          // A mere warning does not excuse a change of what the user sees.
           const Sight sight = sight_of(files);
-          return BitLook{sight.warnings > 0, sight.code, sight.fingerprint()};
+          const bool noticed = sight.warnings > 0 &&
+                               (sight.verdict != Verdict::clean || sight.fingerprint() == whole);
+          return BitLook{noticed, sight.code, sight.fingerprint()};
         },
         field_of, varve::test::scaled_sampling());
     all.bits += report.bits;

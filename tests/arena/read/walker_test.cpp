@@ -91,9 +91,9 @@ TEST(ArenaWalker, HurtFramesInARowAreOneGap) {
   const std::string first = frame("first", 0);
   const std::string hurt = flipped(frame("second", 1), k_header_bytes, 1) +
                            flipped(frame("third", 2), k_header_bytes, 1);
-  for (const std::string& behind : {frame("fourth", 3), std::string()}) {
+  for (const std::string& behind : {frame("fourth", 3) + frame("fifth", 4), std::string()}) {
     const std::string log = first + hurt + behind + marker();
-    EXPECT_EQ(payloads_read(log).size(), behind.empty() ? 1U : 2U);
+    EXPECT_EQ(payloads_read(log).size(), behind.empty() ? 1U : 3U);
     io::SimulatedFileSystem files;
     put(files, "/s/format.json", manifest_text({3, k_half_step.segment_bytes}));
     put(files, "/s/seg_0.bin", log);

@@ -372,13 +372,13 @@ TEST(ArenaBadSector, BlocksNeitherAppendingNorDroppingPastIt) {
   }
 }
 
-TEST(ArenaBadSector, IsCountedOrCalledUnknownAndRepairedAlone) {
+TEST(ArenaBadSector, IsCountedAndRepairedAlone) {
   for (const std::uint64_t offset : {0U, 8192U, 15'920U}) {
     SCOPED_TRACE(offset);
     BadSectorLog log(offset, noise(4096));
     const VerifyReport verified = verify(log.files, "/log").report;
-    EXPECT_EQ(verified.lost_records, offset == 8192 ? log.lost.size() : 1U);
-    EXPECT_EQ(verified.unknown_records, offset == 8192 ? 0U : 1U);
+    EXPECT_EQ(verified.lost_records, log.lost.size());
+    EXPECT_EQ(verified.unknown_records, 0U);
     FindingList findings;
     const auto report = model::salvage_in_place(format(), log.files, "/log", {}, findings, {});
     ASSERT_TRUE(report) << report.error().text();
@@ -396,6 +396,96 @@ TEST(ArenaBadSector, IsCountedOrCalledUnknownAndRepairedAlone) {
     const auto [first, end] = Journal::open(log.files, "/log").value()->numbers().value();
     EXPECT_EQ(end - first, log.kept.size());
   }
+}
+
+// Forty records in segments of a few each.
+struct ShortLog {
+  ShortLog() { EXPECT_TRUE(extend_log(*open().value(), 40)); }
+  Result<std::unique_ptr<Journal>> open() {
+    return Journal::open_or_create(files, "/log", outbox_options(4000));
+  }
+  void flip(std::uint32_t segment, std::uint64_t offset, std::byte bit) {
+    const std::string path = "/log/" + segment_name(segment);
+    const std::byte byte = files.get(path).value().at(offset) ^ bit;
+    EXPECT_TRUE(files.rot(path, offset, {&byte, 1}));
+  }
+  std::vector<std::string> rows() {
+    OpenOptions options;
+    options.options["numbers"] = "1";
+    return scan(*open_view(files, "/log", options)).lines;
+  }
+
+  io::SimulatedFileSystem files;
+};
+
+TEST(ArenaLosses, AnOddSeqLosesNothing) {
+  ShortLog intact;
+  for (const LogFrame& one : read_log(intact.files, "/log", *geometry_of(3))) {
+    SCOPED_TRACE(fmt::format("segment {} at {}", one.place.segment, one.place.offset));
+    ShortLog log;
+    log.flip(one.place.segment, one.place.offset + k_seq_offset, std::byte{64});
+    ASSERT_TRUE(log.files.erase("/log/.varve-counts"));
+    EXPECT_EQ(verify(log.files, "/log").words(Severity::warning), "");
+    ASSERT_TRUE(extend_log(*log.open().value(), 9));
+    EXPECT_EQ(replayed_end(*LogReader::open(log.files, "/log").value(), 0), 49U);
+  }
+}
+
+TEST(ArenaLosses, ACorruptMarkerShiftsNoNumber) {
+  ShortLog log;
+  const std::vector<std::string> rows = log.rows();
+  const std::size_t marker_at = text_of_file(log.files, "/log/seg_0.bin").rfind(marker());
+  log.flip(0, marker_at + k_raw_len_offset + 1, std::byte{1});
+  EXPECT_EQ(log.rows(), rows);
+  EXPECT_EQ(replayed_end(*LogReader::open(log.files, "/log").value(), 0), 40U);
+  FindingList findings;
+  ASSERT_TRUE(model::salvage_in_place(format(), log.files, "/log", {}, findings, {}));
+  EXPECT_EQ(log.open().value()->numbers().value(), (RecordNumbers{0, 40}));
+}
+
+TEST(ArenaLosses, AClosedSegmentOfZerosShowsWithoutTheCounts) {
+  ShortLog log;
+  put(log.files, "/log/seg_1.bin", std::string(4016, '\0'));
+  ASSERT_TRUE(log.files.erase("/log/.varve-counts"));
+  EXPECT_EQ(verify(log.files, "/log").words(Severity::error), "early-end@0");
+  EXPECT_TRUE(log.rows().back().starts_with("{\"number\":null,"));
+  EXPECT_FALSE(LogReader::open(log.files, "/log").value()->read_number(30));
+}
+
+TEST(ArenaLosses, AMissingSegmentIsNoFaultOfItsNeighbour) {
+  ShortLog log;
+  const std::string last = log.rows().back();
+  ASSERT_TRUE(log.files.erase("/log/seg_1.bin"));
+  EXPECT_EQ(verify(log.files, "/log").words(Severity::warning), "segment-gap");
+  EXPECT_EQ(log.rows().back(), last);
+}
+
+TEST(ArenaLosses, ALostDurableEndStopsAReaderAndItsNumbersAreNotUsedAgain) {
+  ShortLog log;
+  const auto reader = LogReader::open(log.files, "/log").value();
+  const LogPlace last = read_log(log.files, "/log", *geometry_of(3)).back().place;
+  ASSERT_TRUE(log.files.set_size("/log/" + segment_name(last.segment), last.offset + 20));
+  EXPECT_EQ(reader->read_number(39).error().reason, "committed-end-ahead");
+  FindingList findings;
+  ASSERT_TRUE(model::salvage_in_place(format(), log.files, "/log", {}, findings, {}));
+  EXPECT_GT(log.open().value()->numbers().value().first, 40U);
+}
+
+TEST(ArenaLosses, AReaderThatHasMovedOnKeepsNoSegmentOnDisk) {
+  ShortLog log;
+  const auto reader = LogReader::open(log.files, "/log").value();
+  ASSERT_EQ(replayed_end(*reader, 0), 40U);
+  log.files.limit_space(0);
+  ASSERT_TRUE(log.files.erase("/log/seg_1.bin"));
+  EXPECT_TRUE(log.files.open_directory("/").value()->make_directory("freed", 0700));
+}
+
+TEST(ArenaLosses, TheWriterRenewsACorruptSpareManifest) {
+  ShortLog log;
+  ASSERT_TRUE(log.open().value()->truncate_after(38));
+  put(log.files, "/log/" + text_of_file(log.files, "/log/CURRENT") + "/format.json", "{");
+  ASSERT_TRUE(extend_log(*log.open().value(), 1));
+  EXPECT_EQ(verify(log.files, "/log").words(Severity::warning), "");
 }
 
 }  // namespace

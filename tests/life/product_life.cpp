@@ -29,7 +29,7 @@ struct LifeFailure {
   std::vector<std::uint64_t> steps;  // that were run
 };
 
-std::string name_of(Rule rule) {
+std::string rule_title(Rule rule) {
   constexpr const char* k_names[] = {"the model",
                                      "rule 1 (a name means one thing)",
                                      "rule 2 (a loss is told)",
@@ -212,7 +212,7 @@ class LifeRunner {
     if (failure) {
       const std::size_t length = failure->steps.size();
       shorten(seed, *failure);
-      ADD_FAILURE() << "seed " << seed << " breaks " << name_of(failure->rule) << " after "
+      ADD_FAILURE() << "seed " << seed << " breaks " << rule_title(failure->rule) << " after "
                     << length << " steps, of which " << failure->steps.size()
                     << " suffice: " << failure->message;
     }

@@ -141,7 +141,7 @@ class ProductLife {
 
   // The regular files below a path, or the file itself, as full paths.
   std::vector<std::string> files_below(const std::string& path);
-  // Damages a file at a random place from `from` to `used_bytes` (0: before its last byte that is not
+  // Damages a file at a random place between `from` and `used_bytes` (0: its last byte that is not
   // zero). All that was written before becomes durable. Notes the kind and "damage", and begins the
   // situation "damage", which the product ends. nullopt if the file has nothing to damage.
   std::optional<Damage> damage(const std::string& path,

@@ -1,0 +1,438 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The programs that use a bare log during its life: a writer, readers and a consumer.
+#pragma once
+
+#include "base/text_coding.hpp"
+#include "tests/life/log_model.hpp"
+#include "varve/arena_consumer.hpp"
+
+namespace varve::test {
+
+inline const std::string k_log = "/log";
+
+class LogProgram : public ProductLife {
+ public:
+  explicit LogProgram(std::uint64_t seed) : ProductLife(seed) {
+    options_.environment = &environment;
+    options_.threads = 1;
+    options_.zero_ahead_bytes = below(2) * 1024;
+    options_.segment_bytes = 400 + below(1600);
+    options_.standalone = one_in(3);
+    options_.keep_valid_prefix = options_.standalone || one_in(2);
+    options_.lazy_drop = options_.standalone || one_in(2);
+    options_.without_holes = options_.standalone || !one_in(6);
+    has_consumer_ = one_in(2);
+    set_situation("standalone", options_.standalone);
+    tell(options_.standalone ? "standalone," : "");
+    tell(fmt::format("segments of {}, keep_valid_prefix {}, lazy_drop {}, without_holes {}",
+                     *options_.segment_bytes, options_.keep_valid_prefix, options_.lazy_drop,
+                     options_.without_holes));
+    writer_ = must(arena::Journal::open_or_create(disk, k_log, options_));
+  }
+
+ protected:
+  // Whether a call of the writer may fail without a fault of the library.
+  bool may_fail() { return !log_.healthy() || during("full disk") || disk.died(); }
+  template <class T>
+  bool succeeded(const Result<T>& result) {
+    if (!result) {
+      tell("(" + result.error().reason + ")");
+      VARVE_RULE(model, may_fail(), result.error().text());
+    }
+    return result.has_value();
+  }
+  void lose_writer() {
+    writer_.reset();
+    log_.crashed = true;
+  }
+
+  std::string live_directory() const {
+    return log_.generation.empty() ? k_log : k_log + '/' + log_.generation;
+  }
+  std::string pointer() { return readable_bytes(disk, k_log + "/CURRENT"); }
+  std::string segments_in(const std::string& directory) {
+    std::string bytes;
+    for (const std::string& name : disk.paths(directory)) {
+      bytes += arena::segment_number(name) ? readable_bytes(disk, directory + '/' + name) : "";
+    }
+    return bytes;
+  }
+  // Dropped records count as hurt only if they were stored until now.
+  void find_hurt(const std::string& before = {}) {
+    const std::string bytes = segments_in(live_directory());
+    for (const auto& [number, payload] : log_.records) {
+      if (contains_frame(bytes, payload)) {
+        log_.hurt.erase(number);
+      } else if (number >= log_.first || contains_frame(before, payload)) {
+        log_.hurt.insert(number);
+      }
+    }
+  }
+
+  // The next record gets this number, although the model had later ones.
+  void accept_end(std::uint64_t end, bool told) {
+    VARVE_RULE(one_meaning, end <= log_.end, fmt::format("the log ends at record {}", end));
+    for (std::uint64_t number = std::max(end, log_.first); number < log_.durable_end; ++number) {
+      VARVE_RULE(model, log_.damages != 0, fmt::format("the durable record {} is gone", number));
+      VARVE_RULE(told_beforehand, told || number >= log_.noted_end,
+                 fmt::format("the number {} is used again without a word", number));
+      VARVE_RULE(repair_works, log_.hurt.contains(number) || options_.keep_valid_prefix,
+                 fmt::format("the intact record {} is gone", number));
+      note("number used again");
+    }
+    if (end < log_.end) {
+      // Readers have to start again after numbers were given back.
+      reader_.reset();
+      forget_cursor();
+    }
+    log_.cut_at(end);
+  }
+
+  bool open_writer() {
+    if (writer_) {
+      return true;
+    }
+    auto opened = arena::Journal::open(disk, k_log, options_);
+    if (!succeeded(opened) || (*opened)->opening().frames_behind_end) {
+      VARVE_RULE(model, may_fail(), "frames behind the end of a healthy log");
+      after_refusal();
+      return false;
+    }
+    const bool told =
+        text_at((*opened)->opening().written.detail, "warning").contains("used again");
+    const auto numbers = (*opened)->numbers();
+    if (!succeeded(numbers)) {
+      log_.noted_end = told ? 0 : log_.noted_end;
+      after_refusal();
+      return false;
+    }
+    accept_end(numbers->end, told);
+    log_.crashed = false;
+    may_lack_reserve_ = may_lack_reserve_ && during("full disk");
+    writer_ = *std::move(opened);
+    return true;
+  }
+  void after_refusal() {
+    note("writer refused");
+    if (!disk.died() && log_.damages != 0) {
+      find_hurt();
+    }
+  }
+
+  void append() {
+    if (log_.end - log_.first > 30) {
+      return drop();
+    }
+    if (!open_writer()) {
+      return;
+    }
+    const std::uint64_t first = log_.end;
+    std::vector<base::ByteSpan> payloads;
+    for (std::uint64_t count = 1 + below(4); count != 0; --count) {
+      std::string payload = fmt::format("#{}#", ++payloads_);
+      for (std::uint64_t size = 8 + below(one_in(12) ? 1400 : 200); size != 0; --size) {
+        payload += static_cast<char>('0' + below(75));
+      }
+      payloads.push_back(base::as_bytes(log_.records[log_.end++] = std::move(payload)));
+    }
+    const bool durable = !one_in(5);
+    tell(fmt::format("{} to {}{}", first, log_.end - 1, durable ? "" : " unsynced"));
+    const auto appended = writer_->append_numbered(
+        payloads, durable ? arena::Durability::synced : arena::Durability::written);
+    if (!succeeded(appended)) {
+      note("append refused");
+      return writer_->poisoned() || disk.died() ? lose_writer() : log_.cut_at(first);
+    }
+    VARVE_RULE(one_meaning, *appended == first, fmt::format("appended as {}", *appended));
+    log_.durable_end = durable ? log_.end : log_.durable_end;
+    if (log_.damages != 0) {
+      find_hurt();  // the file may have been removed under the writer
+    } else if (durable && options_.keep_valid_prefix && !during("full disk") && !disk.died()) {
+      log_.noted_end = log_.end;
+    }
+  }
+
+  // Runs a drop or a truncation. `took_effect` is called once the disk can be read again.
+  void trim(const std::function<Result<void>()>& call,
+            const std::function<void(bool succeeded, bool replaced)>& took_effect) {
+    const bool done = succeeded(call());
+    settle_ = [this, done, took_effect] {
+      const std::string now = pointer();
+      const bool replaced = now != log_.generation && arena::valid_generation_name(now) &&
+                            disk.identity_of(k_log + '/' + now + "/seg_0.bin");
+      log_.generation = replaced ? now : log_.generation;
+      took_effect(done, replaced);
+      if (!done) {
+        disk.settle();  // else a later power failure could still undo it
+      }
+    };
+    if (!done && (writer_->poisoned() || disk.died() || !writer_->numbers())) {
+      lose_writer();
+    }
+    if (!in_crash_) {
+      std::exchange(settle_, nullptr)();
+    }
+  }
+
+  void drop() {
+    if (!open_writer()) {
+      return;
+    }
+    if (has_consumer_ && !one_in(3) && log_.end - log_.first <= 30) {
+      return drop_consumed();
+    }
+    const std::uint64_t number = log_.first + below(log_.end - log_.first + 1);
+    tell(fmt::format("before {}", number));
+    trim([&] { return draining(writer_->drop_before_number(number)); },
+         [this, number](bool done, bool replaced) {
+           const auto reader = arena::LogReader::open(disk, k_log);
+           // If the outcome cannot be read, the records are no longer due.
+           if (done || !reader || must((*reader)->first_number()) == number) {
+             log_.first = number;
+           }
+           forget_removed(replaced);
+         });
+  }
+  void forget_removed(bool replaced) {
+    if (replaced) {
+      const std::uint64_t base = arena::first_record_number(log_.generation);
+      log_.records.erase(log_.records.begin(), log_.records.lower_bound(base));
+      log_.hurt.erase(log_.hurt.begin(), log_.hurt.lower_bound(base));
+    }
+  }
+  // A full disk stops nothing that an outbox needs to drain, unless a crash has just taken the
+  // reserve, which is not synced.
+  template <class T>
+  Result<T> draining(Result<T> result) {
+    VARVE_RULE(
+        model,
+        result || !log_.healthy() || disk.died() || (may_lack_reserve_ && during("full disk")),
+        result.error().text());
+    return result;
+  }
+
+  void drop_consumed() {
+    tell("what was consumed");
+    trim(
+        [&]() -> Result<void> {
+          VARVE_TRY(draining(writer_->drop_consumed()));
+          return {};
+        },
+        [this](bool, bool replaced) {
+          const auto reader = arena::LogReader::open(disk, k_log);
+          const std::uint64_t first = reader    ? must((*reader)->first_number())
+                                      : writer_ ? must(writer_->numbers()).first
+                                                : log_.first;
+          require_taken_before(first, "dropped");
+          if (first > log_.first) {
+            note("consumed records dropped");
+            log_.first = first;
+          }
+          forget_removed(replaced);
+        });
+  }
+
+  void require_taken_before(std::uint64_t end, const char* what) {
+    for (std::uint64_t number = log_.first; number < std::min(end, log_.end); ++number) {
+      VARVE_RULE(
+          told_beforehand, taken_.contains(log_.records.at(number)),
+          fmt::format("record {} is {}, although the consumer has not taken it", number, what));
+    }
+  }
+
+  void consume() {
+    if (!has_consumer_) {
+      return;
+    }
+    if (!consumer_) {
+      auto opened = arena::Consumer::open(disk, k_log, "mail");
+      if (!opened) {
+        return help_consumer(opened.error());
+      }
+      consumer_ = *std::move(opened);
+    }
+    const auto batch = consumer_->read_batch(1 + below(12));
+    if (!batch) {
+      return help_consumer(batch.error());
+    }
+    tell(fmt::format("{} from {}", batch->size(), consumer_->place()));
+    require_taken_before(batch->empty() && log_.healthy() ? log_.end : consumer_->place(),
+                         "passed");
+    for (const arena::NumberedRecord& record : *batch) {
+      const std::string payload(base::as_text(record.payload));
+      LogInspection(*this, log_, k_log).check_meaning("the consumer", record.number, payload);
+      VARVE_RULE(told_beforehand, taken_.insert(payload).second || may_repeat_.contains(payload),
+                 fmt::format("the consumer gets record {} again", record.number));
+      log_.durable_end = std::max(log_.durable_end, record.number + 1);
+    }
+    if (!draining(consumer_->commit())) {
+      may_repeat_ = taken_;
+    }
+    if (one_in(8)) {
+      consumer_.reset();
+    }
+  }
+  // Passes damage, or runs the one command that the error names.
+  void help_consumer(const Error& error) {
+    tell("(" + error.reason + ")");
+    if (disk.died()) {
+      return;
+    }
+    if (const auto rewind = Printed{{}, 0, "", error.text()}.advised("recover");
+        rewind && error.reason == "consumer-place") {
+      const Printed done = varve(*rewind);
+      VARVE_RULE(repair_works, done.exit_code == 0 || may_fail(), done.text());
+      note("consumer rewound");
+      may_repeat_ = taken_;
+      return;
+    }
+    VARVE_RULE(model, !log_.healthy() || (during("full disk") && !consumer_), error.text());
+    if (const auto skipped = consumer_ ? consumer_->skip_damage() : std::unexpected(error)) {
+      note("consumer skips damage");
+      for (std::uint64_t number = skipped->first; number < skipped->end; ++number) {
+        taken_.insert(log_.records.at(number));
+      }
+    }
+  }
+
+  void truncate() {
+    if (!open_writer()) {
+      return;
+    }
+    const bool restarts = one_in(4) || log_.end == log_.first;
+    const std::uint64_t end =
+        restarts ? log_.end - std::min<std::uint64_t>(log_.end, 10) + below(20)
+                 : log_.end - below(std::min<std::uint64_t>(log_.end - log_.first, 8));
+    tell(fmt::format("{} at {}", restarts ? "restart" : "end", end));
+    trim([&] { return restarts ? writer_->restart_at(end) : writer_->truncate_after(end - 1); },
+         [this, restarts, end](bool, bool replaced) {
+           if (replaced) {
+             log_.cut_at(restarts ? 0 : end);
+             log_.first = restarts ? end : log_.first;
+             log_.end = log_.durable_end = end;
+             went_back_ = true;
+             forget_cursor();
+           }
+         });
+  }
+
+  void close() {
+    if (writer_ && one_in(2) && succeeded(writer_->close())) {
+      log_.durable_end = log_.end;
+    }
+    writer_.reset();
+  }
+
+  void cut_off() {
+    in_crash_ = true;
+    const bool power_fails = one_in(2);
+    crash(
+        power_fails, one_in(2) ? 4 : 30,
+        [this] {
+          one_in(2) ? append() : one_in(4) ? consume() : one_in(3) ? truncate() : drop();
+        },
+        [&] {
+          lose_writer();
+          reader_.reset();
+          consumer_.reset();
+        });
+    in_crash_ = false;
+    may_lack_reserve_ = true;
+    if (power_fails) {
+      log_.noted_end = 0;
+      forget_cursor();
+    }
+    if (settle_) {
+      std::exchange(settle_, nullptr)();
+    }
+    // The drop of consumed records is not synced.
+    if (const auto reader = arena::LogReader::open(disk, k_log);
+        reader && power_fails && has_consumer_ && log_.damages == 0) {
+      log_.first = std::min(log_.first, must((*reader)->first_number()));
+    }
+    find_hurt();
+    VARVE_RULE(
+        model,
+        log_.damages != 0 || log_.hurt.lower_bound(log_.first) ==
+                                 log_.hurt.lower_bound(std::max(log_.first, log_.durable_end)),
+        "a crash took a durable record");
+  }
+
+  // A reader that stays open.
+  void read() {
+    if (!reader_) {
+      reader_ = arena::LogReader::open(disk, k_log, {.key_file = {}, .durable = one_in(2)})
+                    .value_or(nullptr);
+    }
+    if (next_ < log_.first || next_ > log_.end || one_in(4)) {
+      next_ = log_.first + below(log_.end - log_.first + 1);
+    }
+    for (std::uint64_t calls = 1 + below(6); reader_ && calls != 0; --calls) {
+      tell(std::to_string(next_));
+      const auto batch = reader_->read_batch(next_, 1 + below(2) * below(8));
+      if (!batch) {
+        VARVE_RULE(model, !log_.healthy() || (went_back_ && batch.error().reason == "truncated"),
+                   batch.error().text());
+        reader_ = batch.error().reason == "truncated" ? nullptr : std::move(reader_);
+        return;
+      }
+      const std::vector<std::uint64_t> lost = log_.visible_losses();
+      VARVE_RULE(loss_is_told, !batch->empty() || std::ranges::count(lost, next_) == 0,
+                 fmt::format("an open reader waits for the lost record {}", next_));
+      VARVE_RULE(model, !batch->empty() || next_ == log_.end || !log_.healthy(),
+                 fmt::format("an open reader waits for record {}", next_));
+      for (const arena::NumberedRecord& record : *batch) {
+        LogInspection(*this, log_, k_log)
+            .check_meaning("an open reader", next_++, base::as_text(record.payload));
+        went_back_ = false;
+      }
+    }
+  }
+
+  void forget_cursor() { followed_.reset(); }
+  void follow() {
+    if (during("full disk")) {
+      return;
+    }
+    if (!followed_ || *followed_ < log_.first) {
+      std::ignore = disk.erase("/cursor");
+      followed_ = log_.first;
+    }
+    const Printed printed = varve(
+        {"follow", k_log, "--numbers", "--payload=hex", "--idle-exit=0", "--cursor-file=/cursor"});
+    const bool told = printed.exit_code != 0 || !printed.err.empty();
+    VARVE_RULE(model, !told || !log_.healthy(), printed.text());
+    for (const Json& row : printed.json_lines()) {
+      if (const auto number = number_at(row, "number")) {
+        const auto payload = base::from_hex(text_at(row, "hex"));
+        LogInspection(*this, log_, k_log)
+            .check_meaning("follow", *number, base::as_text(payload.value()));
+        VARVE_RULE(loss_is_told, told || *number <= *followed_, printed.text());
+        followed_ = *number + 1;
+      }
+    }
+    const std::vector<std::uint64_t> lost = log_.visible_losses();
+    VARVE_RULE(loss_is_told, told || lost.empty() || lost.back() < *followed_, printed.text());
+    if (!log_.healthy()) {
+      forget_cursor();
+    }
+  }
+
+  arena::JournalOptions options_;
+  LogModel log_;
+  std::unique_ptr<arena::Journal> writer_;
+  std::unique_ptr<arena::LogReader> reader_;
+  std::uint64_t next_ = 0;                 // of reader_
+  bool went_back_ = false;                 // since reader_ last returned a record
+  std::optional<std::uint64_t> followed_;  // the number after the last that `follow` printed
+  bool has_consumer_ = false;
+  std::unique_ptr<arena::Consumer> consumer_;
+  std::set<std::string> taken_;       // payloads
+  std::set<std::string> may_repeat_;  // of those, as was announced
+  std::uint64_t payloads_ = 0;
+  bool may_lack_reserve_ = false;
+  bool in_crash_ = false;
+  std::function<void()> settle_;  // learns the outcome of a trim
+};
+
+}  // namespace varve::test

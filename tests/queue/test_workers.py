@@ -136,7 +136,7 @@ class Workers(Application):
             self.log.write_text("")
             pathlib.Path("go").unlink(missing_ok=True)
             handle = task.enqueue()
-            worker = self.worker(start_new_session=True)
+            worker = self.worker("--threads", "1", start_new_session=True)
             until(self.notes)
             os.killpg(worker.pid, signal.SIGINT)  # as a terminal does
             self.await_log("stopping")

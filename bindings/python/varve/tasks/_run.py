@@ -23,6 +23,7 @@ log = logging.getLogger("varve.tasks")
 # The server's limits.
 _MAX_RESULT_BYTES = 512 << 10
 _MAX_ERROR_BYTES = 8192
+_INTERRUPTED_DELAY_MS = 3000  # by then the other slots of the stopping worker have withdrawn
 # asyncio has no type for these errors. The text decides only whether advice is added.
 _OTHER_LOOP = re.compile(r"(attached|bound) to a different (event )?loop|Event loop is closed")
 _ONE_LOOP_ADVICE = ("to share connections between async jobs, run them on one event loop: start "
@@ -170,7 +171,7 @@ async def arun(task: Task[Any, Any], job: CurrentJob, arguments: Message,
         if not gives_up and not task._at_most_once and runner.is_interruption(error):
             log.warning("job %s (%s) failed after Ctrl-C, which also reached the programs that it "
                         "ran; it runs again without using an attempt", job.id, task.name)
-            return _postpone(0)
+            return _postpone(_INTERRUPTED_DELAY_MS)
         return await _fail(task, job, arguments, runner, error,
                            gives_up or job.attempt >= job.max_attempts)
     finally:

@@ -30,6 +30,7 @@ from ._values import Message
 
 GRACE_SECONDS = 0.5  # in which an async function can handle its cancellation
 _ANNOUNCE_SECONDS = 60  # the timeout of Framework.announce_end
+_SIGNAL_SECONDS = 2  # by which the main thread may see Ctrl-C later than a task's program does
 _RUN = struct.Struct("32sd")  # a job's id, and milliseconds since 1970 at the start of its run
 
 
@@ -113,7 +114,7 @@ class Crew:
         returns whether that can explain an error: it came, and a child process has ended."""
         def explains(error: BaseException) -> bool:
             if getattr(error, "returncode", 0) in (-signal.SIGINT, 128 + signal.SIGINT):
-                self.stops_within(GRACE_SECONDS)  # the main thread may not have run yet
+                self.stops_within(_SIGNAL_SECONDS)
             return self.got_ctrl_c and resource.getrusage(resource.RUSAGE_CHILDREN) != before
 
         before = resource.getrusage(resource.RUSAGE_CHILDREN)

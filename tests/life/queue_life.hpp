@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A queue at work, and the model of its jobs. The worker acts as one of varve.tasks does: the task
-// "once" has `at_most_once`, and "plain" has three attempts. queue_life_test.cpp adds the faults.
+// "once" has `at_most_once`, and "plain" has three attempts. queue_faults.hpp adds the faults.
 //
 // The model follows from the acknowledged requests alone. It takes a job's state from the store
 // only after a request without a reply, or where a repair has announced a change. Even then, the

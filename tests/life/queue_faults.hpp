@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What befalls a working queue (queue_life.hpp): restarts, crashes, damage and backups.
+//
+// The format cannot show two losses, so the rules make an exception for them:
+//   - The last segment is shortened, or missing after a sealed one, as a crash may leave it.
+//   - The file of policies or of holds is missing, as in a store that has none.
+// What a crash leaves under a name `.tay-*` gets no unreadable sector: a cold backup copies it, as
+// the format requires, and would fail until the operator deletes it.
+#pragma once
+
+#include "tay/codec/record.hpp"
+#include "tay/read/examine.hpp"
+#include "tests/life/queue_life.hpp"
+
+namespace varve::test {
+
+class FaultyQueue : public WorkingQueue {
+ protected:
+  explicit FaultyQueue(std::uint64_t seed) : WorkingQueue(seed) {}
+
+  static constexpr const char* k_backups = "/backups";
+
+  bool has_live_jobs() const {
+    return std::ranges::any_of(jobs_, [](const auto& job) { return job.second.is_live(); });
+  }
+
+  void rotate() {
+    std::ignore = server_->engine.rotate();  // an empty segment is refused
+    commit();
+  }
+
+  // Starts the server without a round, and settles what the model left open.
+  bool open_store() {
+    auto started = QueueServer::start(disk, k_store, environment);
+    if (!started) {
+      tell("no start: " + started.error().reason);
+      VARVE_RULE(model, may_fail() || may_have_garbage_, started.error().text());
+      return false;
+    }
+    server_ = *std::move(started);
+    may_have_garbage_ = false;
+    if (std::exchange(has_unsure_policies_, false)) {
+      policies_ = server_->engine.policies();
+    }
+    for (auto& [id, job] : jobs_) {
+      const tay::Job* const stored = server_->engine.jobs().find(job.id);
+      // Only a request or a missing file can end a hold.
+      if (has_unsure_holds_ && job.is_held && job.is_live() && stored != nullptr) {
+        job.is_held = is_on_hold(server_->engine.holds(), *stored);
+      }
+    }
+    has_unsure_holds_ = false;
+    return true;
+  }
+
+  bool start_server() {
+    if (!open_store()) {
+      return false;
+    }
+    if (std::exchange(is_end_cut_, false)) {
+      accept_any_change();
+    }
+    check_jobs();
+    has_unseen_starts_ = false;
+    note("restart");
+    return commit();
+  }
+
+  void accept_any_change() {
+    for (auto& [id, job] : jobs_) {
+      const tay::Job* const stored = server_->engine.jobs().find(job.id);
+      job.may_work = job.may_work || is_taken_back(job, stored);
+      take_over(job, stored);
+    }
+  }
+
+  void take_over(ModelJob& job, const tay::Job* stored) {
+    adopt(job, stored);
+    job.is_held = stored != nullptr && server_->engine.holds().contains(job.id);
+  }
+
+  // Whether the job is to run because the store has forgotten a run or a cancellation.
+  static bool is_taken_back(const ModelJob& job, const tay::Job* stored) {
+    const auto time = [](std::uint64_t at) { return at == tay::k_nil ? 0 : at; };
+    return stored != nullptr && !tay::is_terminal(stored->state) &&
+           (!job.is_live() || time(stored->attempted_at) < time(job.attempted_at));
+  }
+
+  void crash_server() {
+    const bool power_fails = one_in(2);
+    const std::vector<std::function<void()>> works = {
+        [this] { enqueue(); },       [this] { end_run(); },
+        [this] { end_run(); },       [this] { cancel_or_retry(one_in(2)); },
+        [this] { change_policy(); }, [this] { release(true); },
+        [this] { rotate(); },        [this] { compact(); }};
+    const std::uint64_t work = below(works.size());
+    const auto run = [&] {
+      works[work]();
+      if (server_ && !disk.died() && !has_unsure_policies_ && !has_unsure_holds_) {
+        check_jobs();
+      }
+    };
+    crash(power_fails, work + 1 == works.size() ? 30 : 6, run, [this] { stop_server(); });
+    if (power_fails) {
+      may_have_garbage_ = true;
+      forget_chosen_retries();
+    }
+  }
+
+  // They are in the file of errors, which is not synced and which nothing depends on.
+  void forget_chosen_retries() {
+    for (auto& [id, job] : jobs_) {
+      job.not_before_ms = job.executions == 0 ? job.not_before_ms : 0;
+    }
+  }
+
+  void harm() {
+    if (damages_.size() == 2 || (!damages_.empty() && !one_in(4))) {
+      return;
+    }
+    std::vector<std::string> files = files_below(k_store);
+    std::vector<std::string> segments = files;
+    std::erase_if(segments, [](const std::string& path) { return !path.ends_with(".tay"); });
+    const std::string path = one_of(segments.empty() || one_in(3) ? files : segments);
+    const auto before = disk.get(path);
+    std::vector<DamageKind> kinds = k_all_damage;
+    if (path.contains("/.tay-")) {
+      std::erase(kinds, DamageKind::unreadable_sector);
+    }
+    const auto done = before ? damage(path, kinds) : std::nullopt;
+    if (!done) {
+      return;
+    }
+    damages_.push_back(*done);
+    const bool is_missing = done->kind == DamageKind::missing_file;
+    has_unsure_policies_ = has_unsure_policies_ || (is_missing && path.ends_with("policies"));
+    has_unsure_holds_ = has_unsure_holds_ || (is_missing && path.ends_with("held"));
+    if (path.ends_with("errors")) {
+      forget_chosen_retries();
+    }
+    if (path.ends_with(".tay") && !path.contains(".tmp/")) {
+      const auto next = std::ranges::find(segments, path) + 1;
+      const bool is_last =
+          next == segments.end() || io::split_path(*next).parent != io::split_path(path).parent;
+      is_end_cut_ =
+          is_end_cut_ || (is_last && (is_missing || (done->kind == DamageKind::shortened_file &&
+                                                     done->begin >= tay::k_header_bytes)));
+    }
+    touch_jobs(*done, *before);
+    proof_ = damages_.size() == 1 ? bytes_that_prove(*done, *before) : base::Bytes();
+  }
+
+  // The segment up to the end of the first record after the damage; empty if there is none.
+  static base::Bytes bytes_that_prove(const Damage& done, base::ByteSpan before) {
+    for (std::size_t at = tay::k_header_bytes; done.path.ends_with(".tay") && at < before.size();) {
+      const tay::DecodedRecord record = tay::decode_record(before.subspan(at));
+      if (record.status != tay::RecordStatus::record) {
+        break;
+      }
+      if (std::exchange(at, at + record.header.frame_bytes()) >= done.end) {
+        return {before.begin(), before.begin() + static_cast<std::ptrdiff_t>(at)};
+      }
+    }
+    return {};
+  }
+
+  // Whether the only fault of the store is one that a backup provably covers.
+  bool is_covered() {
+    if (proof_.empty() || may_have_garbage_) {
+      return false;
+    }
+    const std::string& path = damages_[0].path;
+    base::Bytes intact = disk.get(path).value_or(base::Bytes());
+    intact.resize(std::max(intact.size(), proof_.size()));
+    std::ranges::copy(proof_, intact.begin());
+    // A copy that goes on with other records is of an abandoned history.
+    return std::ranges::any_of(backups(), [&](const std::string& backup) {
+      const base::Bytes copy =
+          disk.get(backup + path.substr(path.find("/jobs"))).value_or(base::Bytes());
+      const auto [own, other] = std::ranges::mismatch(intact, copy);
+      return copy.size() >= proof_.size() && (own == intact.end() || other == copy.end());
+    });
+  }
+
+  void touch_jobs(const Damage& done, base::ByteSpan before) {
+    const auto touch = [this](const auto& is_touched) {
+      for (auto& [id, job] : jobs_) {
+        job.is_touched = job.is_touched || is_touched(job);
+      }
+    };
+    if (done.path.ends_with("held")) {
+      touch([](const ModelJob& job) { return job.is_held; });
+    }
+    for (std::size_t at = tay::k_header_bytes; done.path.ends_with(".tay") && at < before.size();) {
+      const tay::DecodedRecord record = tay::decode_record(before.subspan(at));
+      if (record.status != tay::RecordStatus::record) {  // the footer, or earlier damage
+        touch([&](const ModelJob&) { return before.size() - at != tay::k_footer_bytes; });
+        break;
+      }
+      if (done.touches(at, record.header.frame_bytes())) {
+        touch([&](const ModelJob& job) {
+          return !std::ranges::search(record.payload, job.id).empty();
+        });
+      }
+      at += record.header.frame_bytes();
+    }
+  }
+
+  std::vector<std::string> backups() {
+    std::vector<std::string> out;
+    if (const auto home = disk.open_directory(k_backups)) {
+      for (const io::DirectoryEntry& entry : must((*home)->list())) {
+        if (entry.name.ends_with('Z')) {
+          out.push_back(std::string(k_backups) + '/' + entry.name);
+        }
+      }
+    }
+    std::ranges::sort(out);
+    return out;
+  }
+
+  void back_up() {
+    const std::vector<std::string> before = backups();
+    const Printed done = varve({"backup", k_store, "--into", k_backups, "--keep-last", "2"});
+    tell("exit code " + std::to_string(done.exit_code));
+    VARVE_RULE(model, done.exit_code == 0 || may_fail() || may_have_garbage_, done.text());
+    if (done.exit_code != 0) {
+      VARVE_RULE(copy_is_honest, backups() == before, done.text());
+      return;
+    }
+    note(std::ranges::includes(backups(), before) ? "good backup" : "pruning");
+    check_last_copies(before);
+    if (during("damage")) {
+      const Printed verdict = varve({"verify", k_store});
+      VARVE_RULE(copy_is_honest, verdict.exit_code <= 1, done.text() + '\n' + verdict.text());
+    }
+  }
+
+  // A job that the store has lost before it ended is still in a backup, if it was in one.
+  void check_last_copies(const std::vector<std::string>& before) {
+    const std::vector<std::string> after = backups();
+    const auto is_in = [this](const std::vector<std::string>& places, const std::string& id) {
+      return std::ranges::any_of(places, [&](const auto& one) { return saved_[one].contains(id); });
+    };
+    const auto snapshot =
+        must(tay::take_snapshot(disk, after.back() + "/jobs", tay::k_entry_limit));
+    const tay::Examination copy = must(tay::examine(snapshot, {}));
+    for (const auto& [id, job] : jobs_) {
+      if (copy.jobs.find(job.id) != nullptr) {
+        saved_[after.back()].insert(id);
+      } else if (!tay::is_terminal(job.state) && is_in(before, id)) {
+        VARVE_RULE(copy_is_honest, is_in(after, id), "the last copy of " + id + " was removed");
+        note("last copy kept");
+      }
+    }
+  }
+
+  std::map<std::string, std::set<std::string>> saved_;  // the jobs of each backup
+  base::Bytes proof_;                                   // see bytes_that_prove()
+  std::vector<Damage> damages_;                         // since the last repair
+  bool may_have_garbage_ = false;  // a power failure can leave more than a torn tail
+  bool is_end_cut_ = false;        // the first exception
+};
+
+}  // namespace varve::test

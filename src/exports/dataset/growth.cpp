@@ -18,6 +18,7 @@
 #include "exports/dataset/deletes.hpp"
 #include "exports/dataset/rebuild.hpp"
 #include "exports/export_resume.hpp"
+#include "model/gap_list.hpp"
 #include "store/continued_scan.hpp"
 
 namespace varve::exports {
@@ -79,6 +80,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
     VARVE_ASSIGN(const ScanSummary summary, by_cursor                    ? continue_log(request)
                                             : job_.options.apply_deletes ? continue_state(request)
                                                                          : read_again(request));
+    VARVE_TRY(record_source_gaps(request));
     if (rows_.shortened_a_name()) {
       job_.observer.warn(
           "a partition value is too long for a directory name; it was shortened and ends in '~' "
@@ -91,6 +93,19 @@ class DatasetExport final : public BatchSink, public FindingSink {
   }
 
  private:
+  // Every run does it, since a recorder can also list a gap behind the cursor.
+  Result<void> record_source_gaps(const ScanRequest& request) {
+    VARVE_ASSIGN(auto gaps, source_gaps(job_, request.predicate, 0, UINT64_MAX));
+    for (model::Gap& gap : gaps) {
+      if (!gap.first && gap.since_us) {  // a dataset's gaps have only numbers
+        VARVE_ASSIGN(const model::GapPlace place, model::place_gap(gap, job_.format, job_.view));
+        gap.first = place.after + 1;
+      }
+      VARVE_TRY(directory_.record_gap(gap));
+    }
+    return {};
+  }
+
   Result<ScanSummary> continue_log(const ScanRequest& request) {
     model::Cursor cursor = before_.cursor.value_or(model::Cursor());
     if (!before_.cursor && before_.rows != 0) {

@@ -53,6 +53,10 @@ Result<void> AccountLedger::index_row(const jss::Event& row) {
     if (is_replacement(row.kind)) {
       VARVE_TRY(table.raise(ledger_key(LedgerFact::replaced, path), place));
     }
+    // A record shows that a deleted account has returned, even if that status is in a gap.
+    if (jss::is_materialization(row.kind)) {
+      VARVE_TRY(table.raise(ledger_key(LedgerFact::status, account), place));
+    }
   } else if (is_sync(row.kind)) {
     VARVE_TRY(table.raise(ledger_key(LedgerFact::sync_rev, account + 2 * row.seq), rev));
     VARVE_TRY(table.raise(ledger_key(LedgerFact::sync, account), place));

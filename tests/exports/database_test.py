@@ -36,7 +36,15 @@ def fetch(url):
 
 class Exporting:
     def words(self, *more):
-        return ["export", self.feed, "--follow", "--table", "posts", *self.db.target, *more]
+        return [
+            "export",
+            self.feed,
+            "--follow",
+            "--table",
+            "posts",
+            *self.db.target,
+            *more,
+        ]
 
     def export(self, *more, code=0):
         return run(*self.words("--idle-exit", 0, *more), code=code).stderr
@@ -69,7 +77,12 @@ class Exporting:
             for prefix, options in (("", []), ("active_", ["--active-only"])):
                 self.assertCountEqual(
                     self.db.rows(f"select uri, did, cid from {prefix}{table}"),
-                    sql(self.feed, "sqlite", *options, f"select uri, did, cid from {table}"),
+                    sql(
+                        self.feed,
+                        "sqlite",
+                        *options,
+                        f"select uri, did, cid from {table}",
+                    ),
                 )
         query = "select did, handle, active, status, seq from accounts"
         self.assertCountEqual(self.db.rows(query), sql(self.feed, "sqlite", query))
@@ -85,7 +98,9 @@ class AnyDatabase(Exporting):
                 with self.service(*LIKES, "--resync-wait", chance.choice(["0", "1h"])):
                     if turn % 3:
                         self.said("following")
-                    with self.db.outage() if turn % 3 == 1 else contextlib.nullcontext():
+                    with (
+                        self.db.outage() if turn % 3 == 1 else contextlib.nullcontext()
+                    ):
                         self.churn(chance, seal=chance.random() < 0.5)
                     if chance.random() < 0.5:
                         run("compact", self.feed)
@@ -110,11 +125,15 @@ class AnyDatabase(Exporting):
         self.append(marker(0, "sync"))
         with self.service():
             wait_for(lambda: self.db.rows("select uri from varve_unconfirmed"))
-        self.append(commit(0, 0, kind="create_resync", text="old"), commit(0, 1, text="new"))
+        self.append(
+            commit(0, 0, kind="create_resync", text="old"), commit(0, 1, text="new")
+        )
         with self.service("--resync-wait", "0"):
             wait_for(lambda: self.posts() == self.model())
         self.assertEqual(self.db.rows("select * from seen"), [(uri(0, 1),)])
-        kept = self.db.rows("select seq, score from pins left join posts using (uri) order by 1")
+        kept = self.db.rows(
+            "select seq, score from pins left join posts using (uri) order by 1"
+        )
         self.assertEqual(kept, [(1, 7), (6, 7)])
 
     def test_idle_exit_leaves_a_recent_resync_open(self):
@@ -122,7 +141,9 @@ class AnyDatabase(Exporting):
         self.export()
         self.append(marker(0, "sync") | {"witnessed_at": time.time_ns() // 1000})
         for wait, rows in (("1d", 1), ("1d", 1), ("0", 0)):
-            self.assertEqual(self.export("--resync-wait", wait).count("may continue"), rows)
+            self.assertEqual(
+                self.export("--resync-wait", wait).count("may continue"), rows
+            )
             self.assertEqual(len(self.posts()), rows)
 
     def test_new_tables_and_columns_are_filled_as_far_as_the_archive_can(self):
@@ -140,7 +161,9 @@ class AnyDatabase(Exporting):
         self.assertIn("table likes", self.export(code=64))
         self.assertIn("posts.record", self.export(*LIKES, code=64))
         self.assertIn("other filters", self.export(*wider, "--did", did(0), code=64))
-        self.db.run("drop view active_likes; drop table likes; alter table posts rename text to t")
+        self.db.run(
+            "drop view active_likes; drop table likes; alter table posts rename text to t"
+        )
         self.export(*wider)
         self.assertEqual(self.db.rows("select seq from active_likes"), [(5,)])
         self.expect_model()
@@ -148,7 +171,9 @@ class AnyDatabase(Exporting):
     def test_tables_of_the_application_are_never_changed(self):
         self.append(commit(0, 0))
         for name in ("posts", "accounts", "active_posts"):
-            self.db.run(f"create table {name} (uri text); insert into {name} values ('mine')")
+            self.db.run(
+                f"create table {name} (uri text); insert into {name} values ('mine')"
+            )
             self.assertIn("--prefix", self.export(code=73))
             self.export("--prefix", "bsky_")
             self.assertEqual(self.db.rows(f"select * from {name}"), [("mine",)])
@@ -157,19 +182,37 @@ class AnyDatabase(Exporting):
         self.export()
         self.db.run("alter table posts add column images text")
         self.export("--columns", "*,images", code=73)
-        self.db.run("drop view active_posts; drop table posts; create table posts (uri text)")
+        self.db.run(
+            "drop view active_posts; drop table posts; create table posts (uri text)"
+        )
         self.export(code=73)
 
     def test_text_and_names_stay_data(self):
         text = "a\0'); drop table posts; --\\u0000\n\\.\n\t\"{,}\u00e9\U0001f600"
-        names = ['"; --', "select", "xmin", "cid", "true", "x" * 70 + "a", "x" * 70 + "b"]
+        names = [
+            '"; --',
+            "select",
+            "xmin",
+            "cid",
+            "true",
+            "x" * 70 + "a",
+            "x" * 70 + "b",
+        ]
         record = {"properties": {name: {"type": "string"} for name in names}}
         main = {"type": "record", "record": record}
-        (self.home / "l.json").write_text(json.dumps({"id": "a.b.order", "defs": {"main": main}}))
+        (self.home / "l.json").write_text(
+            json.dumps({"id": "a.b.order", "defs": {"main": main}})
+        )
         stored = text.replace("\0", self.zero)
         for key in range(2):  # a snapshot, then changes
             self.append(
-                commit(0, key, text=text, langs=[text, "NULL"], createdAt="0001-01-01T00:00:00Z"),
+                commit(
+                    0,
+                    key,
+                    text=text,
+                    langs=[text, "NULL"],
+                    createdAt="0001-01-01T00:00:00Z",
+                ),
                 commit(0, 0, "a.b.order", **dict.fromkeys(names, f"{text}{key}")),
                 commit(0, key, text="odd") | {"rkey": f"k{key}\0'"},
             )
@@ -180,12 +223,16 @@ class AnyDatabase(Exporting):
                 f"select text, langs, record from posts where seq = {3 * key + 1}"
             )
             langs, whole = (json.loads(v) if isinstance(v, str) else v for v in row[1:])
-            self.assertEqual((row[0], langs, whole["text"]), (stored, [stored, "NULL"], stored))
+            self.assertEqual(
+                (row[0], langs, whole["text"]), (stored, [stored, "NULL"], stored)
+            )
             (row,) = self.db.rows("select * from active_order")
             self.assertEqual(row.count(f"{stored}{key}"), len(names))
         self.append(commit(0, 0, kind="delete") | {"rkey": "k0\0'"})
         self.export(*lexicon, "--columns", "*,record")
-        self.assertEqual(self.db.rows("select seq from posts order by 1"), [(1,), (4,), (6,)])
+        self.assertEqual(
+            self.db.rows("select seq from posts order by 1"), [(1,), (4,), (6,)]
+        )
         self.assertEqual(self.db.rows(self.first_times), [(-62135596800, 1783124200)])
 
     def test_a_refused_change_is_listed_and_blocks_nothing(self):
@@ -196,7 +243,9 @@ class AnyDatabase(Exporting):
             create table pins (uri text references posts (uri) deferrable initially deferred);
             insert into pins select uri from posts; {self.trigger("before insert", self.refuse)}""")
         texts = ["a", "a", "bad", "b"]
-        self.append(status(0, "deleted"), *(commit(1, k, text=t) for k, t in enumerate(texts)))
+        self.append(
+            status(0, "deleted"), *(commit(1, k, text=t) for k, t in enumerate(texts))
+        )
         self.assertIn("rejected 3", self.export(code=2))
         self.assertCountEqual(
             self.db.rows("select action, uri from varve_rejected"),
@@ -261,14 +310,20 @@ class AnyDatabase(Exporting):
         self.append(commit(0, 3), commit(0, 0, LIKE))
         self.export(*topic)
         self.assertEqual(self.posts(), self.model()[:2])
-        self.append(commit(0, 0, text="other"), commit(0, 2, text="Élections"), commit(0, 4))
+        self.append(
+            commit(0, 0, text="other"), commit(0, 2, text="Élections"), commit(0, 4)
+        )
         self.export(*topic)
         self.assertEqual(self.posts(), self.model()[1:3])
         self.assertEqual(self.db.rows("select count(*) from likes"), [(1,)])
         self.assertIn("other filters", self.export(*LIKES, code=64))
-        self.assertIn("deleted 2 row", self.export(*LIKES, "--containing", "other", "--reconcile"))
+        self.assertIn(
+            "deleted 2 row", self.export(*LIKES, "--containing", "other", "--reconcile")
+        )
         self.assertEqual(self.posts(), self.model()[:1])
-        self.assertIn("column text", self.export(*topic, "--columns", "created_at", code=64))
+        self.assertIn(
+            "column text", self.export(*topic, "--columns", "created_at", code=64)
+        )
 
     def test_it_stops_before_damage(self):
         self.export()
@@ -308,9 +363,14 @@ class AnyDatabase(Exporting):
         manager.bind(str(self.home / "notify"))
         manager.settimeout(180)
         away = self.feed.rename(self.home / "away")
-        environment = {"NOTIFY_SOCKET": manager.getsockname(), "WATCHDOG_USEC": "400000"}
+        environment = {
+            "NOTIFY_SOCKET": manager.getsockname(),
+            "WATCHDOG_USEC": "400000",
+        }
         with self.service("--metrics", "127.0.0.1:0", **environment) as child:
-            self.assertEqual([manager.recv(99) for _ in "12"], [b"READY=1", b"WATCHDOG=1"])
+            self.assertEqual(
+                [manager.recv(99) for _ in "12"], [b"READY=1", b"WATCHDOG=1"]
+            )
             away.rename(self.feed)
             self.said("following")
             address = re.search(r"http://[\d.:]+", self.log.read_text())[0]
@@ -319,7 +379,9 @@ class AnyDatabase(Exporting):
                 self.append(commit(0, 0))
                 self.said("trying again")
                 self.assertEqual(fetch(f"{address}/healthz")[0], 503)
-            wait_for(lambda: "varve_export_last_seq 1\n" in fetch(f"{address}/metrics")[1])
+            wait_for(
+                lambda: "varve_export_last_seq 1\n" in fetch(f"{address}/metrics")[1]
+            )
             self.assertEqual(fetch(f"{address}/healthz")[0], 200)
             child.terminate()
             self.assertEqual(child.wait(), 0)
@@ -329,7 +391,9 @@ class AnyDatabase(Exporting):
 class OnSqlite:
     zero = "\0"
     refuse = "select raise(rollback, 'no') where new.text = 'bad'"
-    first_times = "select created_at / 1000000, witnessed_at / 1000000 from posts where seq = 1"
+    first_times = (
+        "select created_at / 1000000, witnessed_at / 1000000 from posts where seq = 1"
+    )
 
     def setUp(self):
         super().setUp()
@@ -369,7 +433,10 @@ class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
 
     def test_the_example_pages_through_the_visible_posts(self):
         self.append(
-            *(commit(n % 2, n, text="a river", createdAt="2026-01-01T00:00:00Z") for n in range(9)),
+            *(
+                commit(n % 2, n, text="a river", createdAt="2026-01-01T00:00:00Z")
+                for n in range(9)
+            ),
             commit(0, 10, text="drivers"),
             status(1, "takendown"),
         )
@@ -377,18 +444,27 @@ class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
         script = ROOT / "examples/feed_generator.py"
         self.assertLess(len(script.read_text().splitlines()), 80)
         units = (ROOT / "docs/archives/feed.md").read_text()
-        host, feed = re.search(r"ExecStart=.*generator.py \S+ \\\s+(\S+) (\S+) \d+", units).groups()
+        host, feed = re.search(
+            r"ExecStart=.*generator.py \S+ \\\s+(\S+) (\S+) \d+", units
+        ).groups()
         command = [sys.executable, script, self.db.path, host, feed, "127.0.0.1:0"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as child:
             try:
-                url = child.stdout.readline().split()[-1] + "/xrpc/app.bsky.feed.getFeedSkeleton?"
+                url = (
+                    child.stdout.readline().split()[-1]
+                    + "/xrpc/app.bsky.feed.getFeedSkeleton?"
+                )
                 found, page = [], {"cursor": ""}
                 while "cursor" in page:
                     query = {"feed": feed, "limit": 2, "cursor": page["cursor"]}
                     page = json.loads(fetch(url + urllib.parse.urlencode(query))[1])
                     found += [item["post"] for item in page["feed"]]
                 self.assertEqual(found, [uri(0, n) for n in (8, 6, 4, 2, 0)])
-                for query in ("feed=other", f"feed={feed}&cursor=x", f"feed={feed}&limit=0"):
+                for query in (
+                    "feed=other",
+                    f"feed={feed}&cursor=x",
+                    f"feed={feed}&limit=0",
+                ):
                     self.assertEqual(fetch(url + query)[0], 400)
             finally:
                 child.kill()
@@ -427,7 +503,10 @@ class Postgres(AnyDatabase, OnPostgres, ChangingArchive):
 
     def test_a_wrong_address_fails_at_once_and_hides_its_password(self):
         url = self.db.url.replace("varve@", "varve:secret@")
-        for wrong, code in ((url.replace("/app", "/absent"), 74), (url + "&secret", 64)):
+        for wrong, code in (
+            (url.replace("/app", "/absent"), 74),
+            (url + "&secret", 64),
+        ):
             self.db.target[-1] = wrong
             self.assertNotIn("secret", self.export(code=code))
 

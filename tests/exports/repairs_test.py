@@ -25,7 +25,10 @@ class AnyRepair(database_test.Exporting):
             gap |= {"first": self.seq + 1, "last": self.seq + count}
         self.seq += count
         with (self.feed / "varve-gaps.jsonl").open("a") as gaps:
-            print(json.dumps(gap | {"until_us": START + (self.seq + 1) * 10**9}), file=gaps)
+            print(
+                json.dumps(gap | {"until_us": START + (self.seq + 1) * 10**9}),
+                file=gaps,
+            )
 
     def back_up(self):
         self.backup = shutil.copytree(self.feed, self.home / "backup"), self.seq
@@ -34,16 +37,27 @@ class AnyRepair(database_test.Exporting):
         self.feed, self.seq = self.backup
 
     def lose_what_the_database_has_read(self, *, numbered):
-        self.append(*(commit(0, key, text="old") for key in range(3)), status(1, "deactivated"))
+        self.append(
+            *(commit(0, key, text="old") for key in range(3)), status(1, "deactivated")
+        )
         self.append(commit(2, 0, LIKE), seal=True)
         self.back_up()
-        lost = [commit(0, 0, kind="delete"), commit(0, 1, text="new"), commit(1, 0), status(1)]
+        lost = [
+            commit(0, 0, kind="delete"),
+            commit(0, 1, text="new"),
+            commit(1, 0),
+            status(1),
+        ]
         self.append(*lost, status(2, "deleted"))
         self.append(marker(1, "identity", handle="a.test"))
         self.export()
         self.restore()
         self.accept_gap(5, numbered=numbered)
-        self.append(marker(1, "identity", handle="a.test"), commit(0, 3), commit(0, 2, kind="delete"))
+        self.append(
+            marker(1, "identity", handle="a.test"),
+            commit(0, 3),
+            commit(0, 2, kind="delete"),
+        )
 
     def test_a_recorders_gap_is_passed_but_reported_at_once(self):
         self.append(commit(0, 0))
@@ -73,7 +87,9 @@ class AnyRepair(database_test.Exporting):
         self.assertEqual(said.count("recorded-gap"), 2)
         run("export", self.feed, "--resume", "-o", self.home / "log.jsonl")
         gaps = json.loads((self.home / "log.jsonl.gaps.json").read_text())
-        self.assertEqual([(gap["first"], gap["last"]) for gap in gaps], [(2, 4), (6, 8)])
+        self.assertEqual(
+            [(gap["first"], gap["last"]) for gap in gaps], [(2, 4), (6, 8)]
+        )
 
     def test_no_load_undoes_what_only_the_database_has(self):
         for numbered in True, False:
@@ -84,7 +100,9 @@ class AnyRepair(database_test.Exporting):
                 with self.subTest(numbered=numbered, load=load):
                     self.export(*load)
                     self.expect_model()
-            self.assertEqual(self.db.rows("select * from likes"), [])  # their account is deleted
+            self.assertEqual(
+                self.db.rows("select * from likes"), []
+            )  # their account is deleted
             filled = self.db.rows("select uri from posts where record is not null")
             self.assertEqual(filled, [(uri(0, 3),)])
             self.export(*wider, *LIKES, "--reconcile", "--trust-archive")
@@ -97,13 +115,19 @@ class AnyRepair(database_test.Exporting):
         self.export()
         self.restore()
         self.assertIn("catch up", self.export(*SAFELY, code=66))
-        dry = run(*self.words("--reconcile", "--dry-run", "--columns", "*,record", *LIKES))
+        dry = run(
+            *self.words("--reconcile", "--dry-run", "--columns", "*,record", *LIKES)
+        )
         self.assertEqual(json.loads(dry.stdout), {"table": "posts", "uri": uri(0, 2)})
-        self.assertIn("would remove 1 row(s) from posts, add 1 and change 1", dry.stderr)
+        self.assertIn(
+            "would remove 1 row(s) from posts, add 1 and change 1", dry.stderr
+        )
         self.expect_model()
         self.export(code=66)
         said = self.export("--reconcile")
-        self.assertRegex(said, "(?s)undoes the later changes.*will remove 1 row.*deleted 1 row")
+        self.assertRegex(
+            said, "(?s)undoes the later changes.*will remove 1 row.*deleted 1 row"
+        )
         self.export("--dry-run", code=64)
         self.export(*SAFELY, "--trust-archive", code=64)
 
@@ -136,7 +160,9 @@ class AnyRepair(database_test.Exporting):
         costs = []
         for count in 10, 600:
             self.append(*(commit(n, count) for n in range(count)))
-            self.append(*(status(n, name) for name in ("throttled", None) for n in range(count)))
+            self.append(
+                *(status(n, name) for name in ("throttled", None) for n in range(count))
+            )
             self.export()
             costs.append(self.bytes_written_by(lambda: self.export("--reconcile")))
         self.assertLess(costs[1] - costs[0], 20_000)
@@ -144,7 +170,9 @@ class AnyRepair(database_test.Exporting):
                         update accounts set status = 'wrong' where did = '{did(7)}'""")
         self.export("--reconcile")
         self.expect_model()
-        self.assertEqual(self.db.rows("select did from accounts where status is not null"), [])
+        self.assertEqual(
+            self.db.rows("select did from accounts where status is not null"), []
+        )
 
     def test_it_is_unhealthy_while_every_record_is_rejected(self):
         self.export()
@@ -196,10 +224,14 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
         with self.service("--columns", "*,record"):
             wait_for(lambda: self.db.rows(f"select 1 {sleeping}"))
             self.db.run("set lock_timeout = '1s'; select * from active_posts")
-        self.db.run(f"select pg_terminate_backend(pid) {sleeping}; drop trigger own on posts")
+        self.db.run(
+            f"select pg_terminate_backend(pid) {sleeping}; drop trigger own on posts"
+        )
         self.export()
         self.export("--columns", "*,record")
-        self.assertEqual(self.db.rows("select seq from active_posts where record > '{}'"), [(1,)])
+        self.assertEqual(
+            self.db.rows("select seq from active_posts where record > '{}'"), [(1,)]
+        )
         self.export(code=64)
 
     @unittest.skipIf(SMALL, "it waits for 30 seconds")
@@ -224,8 +256,12 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
         self.db.run("create schema other")
         self.db.target[-1] += "&options=-csearch_path%3Dother"
         self.assertIn("schema public", self.export())
-        self.db.target[-1] += "%20-ctemp_file_limit%3D0%20-cwork_mem%3D64%20-cmaintenance_work_mem%3D1024"
-        self.append(*(commit(0, 0) | {"rkey": f"{'k' * 240}{key}"} for key in range(5000)))
+        self.db.target[-1] += (
+            "%20-ctemp_file_limit%3D0%20-cwork_mem%3D64%20-cmaintenance_work_mem%3D1024"
+        )
+        self.append(
+            *(commit(0, 0) | {"rkey": f"{'k' * 240}{key}"} for key in range(5000))
+        )
         self.assertIn("temp_file_limit", self.export("--prefix", "new_", code=74))
 
 

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The oracle for a table that a reader keeps from the archive:
+//
+// - Each row is a true version of its record, and never returns to an earlier one.
+// - It is at least the version that the reader has passed in the archive.
+// - Once the recorder and the reader have caught up, it is the latest version, unless the reader
+// has
+//   told of a gap since that version came about.
+#pragma once
+
+#include "jss/payload/marker_body.hpp"
+#include "jss/read/scan_events.hpp"
+#include "tests/life/archive_network.hpp"
+
+namespace varve::test {
+
+struct ArchiveRow {
+  std::uint64_t seq = 0;
+  std::int64_t time_us = 0;
+  std::string subject;  // empty for a sync
+  std::string value;
+  std::string ended_did;  // all of whose records end here
+
+  // It is the same in every numbering.
+  std::string identity() const {
+    return fmt::format("{} {} {} {}", time_us, subject, value, ended_did);
+  }
+};
+using ArchiveRows = std::map<std::uint64_t, ArchiveRow>;
+using TableValues = std::map<std::string, std::string>;  // by subject
+
+// The rows that can be read.
+inline ArchiveRows read_archive(io::FileSystem& files, const std::string& path) {
+  ArchiveRows rows;
+  const auto view = jss::format().open(files, path, {.threads = 1, .options = {}});
+  const auto take = [&](std::span<const jss::Event> events) {
+    for (const jss::Event& event : events) {
+      ArchiveRow row{event.seq, event.witnessed_at, {}, {}, {}};
+      const std::string payload(reinterpret_cast<const char*>(event.payload.data()),
+                                event.payload.size());
+      if (event.kind == static_cast<std::uint8_t>(jss::Kind::sync)) {
+        row.ended_did = event.did;
+      } else if (event.kind == static_cast<std::uint8_t>(jss::Kind::account)) {
+        const auto body = jss::MarkerBody::read(event.payload);
+        row.subject = event.did;
+        row.value = body.active == true ? "active" : std::string(body.status);
+        row.ended_did = body.is_deleted() ? event.did : "";
+      } else {
+        row.subject = fmt::format("at://{}/{}/{}", event.did, event.collection, event.rkey);
+        const std::size_t at = std::min(payload.find('<'), payload.size());
+        row.value = payload.substr(at, payload.find('>') + 1 - at);
+      }
+      VARVE_RULE(one_meaning, rows.emplace(row.seq, row).second,
+                 fmt::format("two rows have seq {}", row.seq));
+    }
+    return true;
+  };
+  ScanRequest request;
+  request.threads = 1;
+  FindingList ignored(0);
+  std::ignore = view ? jss::scan_events(**view, request, ignored, take) : Result<void>();
+  return rows;
+}
+
+class KeptTable {
+ public:
+  // It has the subjects that start with "did:" if `part` is that, or else those that contain it.
+  KeptTable(std::string name, const Repositories& truth, std::string part)
+      : name_(std::move(name)), truth_(truth), part_(std::move(part)) {}
+
+  bool has(const std::string& subject) const {
+    return part_ == "did:" ? subject.starts_with(part_) : subject.contains(part_);
+  }
+  // The table is loaded from these rows alone.
+  void start(const ArchiveRows& rows) {
+    allow_return();
+    start_us_ = rows.empty() ? INT64_MAX : rows.begin()->second.time_us;
+  }
+  // A command has said that it undoes changes.
+  void allow_return() {
+    reached_.clear();
+    passed_.clear();
+  }
+  void pass(const ArchiveRows& rows, std::uint64_t after, std::uint64_t last) {
+    for (auto row = rows.upper_bound(after); row != rows.end() && row->first <= last; ++row) {
+      passed_.push_back(row->second);
+    }
+  }
+
+  // `gaps`: how many the reader has told of so far. A run that stopped early may leave a resync
+  // open, so what it has passed counts only once a run `has_finished`.
+  void judge(const TableValues& values, std::size_t gaps, bool has_finished, bool is_current,
+             const Printed& run) {
+    gaps_before_.resize(truth_.events.size(), gaps_);
+    gaps_ = gaps;
+    const std::map<std::string, std::size_t> earlier = reached_;
+    for (const ArchiveRow& row :
+         has_finished ? std::exchange(passed_, {}) : std::vector<ArchiveRow>()) {
+      raise(row.subject, row.value, row.time_us);
+      for (const std::string& uri : truth_.records_of(row.ended_did)) {
+        raise(uri, "", row.time_us);
+      }
+    }
+    for (const auto& [subject, value] : values) {
+      VARVE_RULE(one_meaning, truth_.versions.contains(subject), name_ + " invents " + subject);
+    }
+    for (const auto& [subject, versions] : truth_.versions) {
+      if (!has(subject) || truth_.unjudged.contains(Repositories::did_of(subject))) {
+        continue;
+      }
+      const std::string value = values.contains(subject) ? values.at(subject) : "";
+      const auto from = [&](std::size_t first) {
+        while (first < versions.size() && versions[first].value != value) {
+          ++first;
+        }
+        return first;
+      };
+      const auto what = [&](const char* fault, std::size_t version) {
+        return fmt::format("{} has '{}' for {}, {} '{}' of event {}\n{}", name_, value, subject,
+                           fault, versions[version].value, versions[version].event + 1, run.text());
+      };
+      const std::size_t had = earlier.contains(subject) ? earlier.at(subject) : 0;
+      VARVE_RULE(told_beforehand, from(had) < versions.size(), what("although it had", had));
+      std::size_t& reached = reached_[subject];
+      VARVE_RULE(model, from(reached) < versions.size(), what("although it has passed", reached));
+      reached = from(reached);
+      const Repositories::Version& latest = versions.back();
+      VARVE_RULE(loss_is_told,
+                 !is_current || !has_finished || value == latest.value ||
+                     latest.time_us <= start_us_ || gaps > gaps_before_[latest.event],
+                 what("and has told of no gap that hid", versions.size() - 1));
+    }
+  }
+
+ private:
+  // To the last version with this value that the row can state.
+  void raise(const std::string& subject, const std::string& value, std::int64_t time_us) {
+    if (!has(subject)) {
+      return;
+    }
+    const std::vector<Repositories::Version>& versions = truth_.versions.at(subject);
+    for (std::size_t at = reached_[subject];
+         at < versions.size() && versions[at].time_us <= time_us; ++at) {
+      reached_[subject] = versions[at].value == value ? at : reached_[subject];
+    }
+  }
+
+  std::string name_;
+  const Repositories& truth_;
+  std::string part_;
+  std::map<std::string, std::size_t> reached_;  // the index of a version
+  std::vector<ArchiveRow> passed_;
+  std::vector<std::size_t> gaps_before_;  // by event
+  std::size_t gaps_ = 0;
+  std::int64_t start_us_ = 0;  // retention had removed the earlier rows
+};
+
+}  // namespace varve::test

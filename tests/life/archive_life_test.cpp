@@ -1,0 +1,489 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A recording through outages, damage, repairs, backups and retention, with a database, `follow`
+// and a dataset as readers. VARVE_LIFE_POSTGRES names a database that the lives may empty.
+//
+// What an archive cannot show, and the lives therefore do not ask:
+// - Its oldest segment is missing, which retention also causes.
+// - Its last rows are gone without a trace. The recorder fetches them again, or lists a gap.
+// - A line of its list of gaps is missing or has other numbers, since the list has no checksum.
+// - A resync was complete, although a gap follows it. The recorder keeps the account's earlier
+//   records then, and calls it incomplete.
+#include <fmt/ranges.h>
+#include <gtest/gtest.h>
+
+#include "base/bytes.hpp"
+#include "jss/write/record_note.hpp"
+#include "tests/life/archive_readers.hpp"
+
+namespace varve::test {
+namespace {
+
+class ArchiveLife final : public ProductLife {
+ public:
+  ArchiveLife(std::uint64_t seed, const std::string& url)
+      : ProductLife(seed),
+        database_(now_, url),
+        has_dataset_(url.empty() && seed % 8 == 0 && LifeDataset::has_duckdb()) {
+    if (one_in(3)) {
+      keep_.age = std::chrono::hours(4 + below(12));
+    }
+    must(disk.add_directory("/data"));
+    change(3);
+    record({});
+  }
+
+  std::vector<Step> steps() override {
+    const auto step = [this](void (ArchiveLife::*run)()) { return std::bind_front(run, this); };
+    return {
+        {"record", 22, [this] { change(1 + below(4)), record({}); }},
+        {"outage", 4, step(&ArchiveLife::outage)},
+        {"crash", 2, step(&ArchiveLife::crash_recorder)},
+        {"refetch", 4, [this] { record(one_in(5) ? "all" : "gaps"); }},
+        {"seal", 9, [this] { maintain("seal"); }},
+        {"compact", 3, [this] { maintain("compact"); }},
+        {"backup", 5, step(&ArchiveLife::back_up)},
+        {"restore", 2, step(&ArchiveLife::restore)},
+        {"harm", 7, step(&ArchiveLife::harm)},
+        {"repair", 9, step(&ArchiveLife::repair)},
+        {"recover", 2, step(&ArchiveLife::finish)},
+        {"get", 2, step(&ArchiveLife::get)},
+        {"export", 13, [this] { database_.follow(sometimes("--allow-gap", 2)); }},
+        {"reconcile", 5,
+         [this] {
+           database_.reconcile(one_in(12) ? Printed::Command{"--trust-archive"}
+                                          : sometimes("--trust-database", 2));
+         }},
+        {"new column", 2, [this] { database_.add_column(sometimes("--trust-database", 2)); }},
+        {"new table", 2, [this] { database_.add_table(sometimes("--trust-database", 2)); }},
+        {"follow", 5, [this] { follower_.follow(); }},
+        {"dataset", 4, [this] { has_dataset_ ? dataset_.follow() : void(); }},
+    };
+  }
+
+  void check() override {
+    set_situation("a listed gap", disk.identity_of(path_of("varve-gaps.jsonl")).has_value());
+  }
+
+  // The manual's recovery.
+  void finish() override {
+    repair();
+    change(1);
+    record("gaps");
+    const Printed done = database_.reconcile({"--trust-database"});
+    VARVE_RULE(repair_works, done.exit_code == 0, done.text());
+    if (network_.kept != 0 || keep_.age || has_lost_start_) {
+      return;
+    }
+    KeptTable archive("the repaired archive", now_.truth, "at://");
+    archive.judge(live_records(), 0, true, true, done);
+    note(database_.is_true() ? "true database" : "database with a gap");
+  }
+
+  std::string state() override {
+    std::string text;
+    for (const auto& [seq, row] : now_.rows) {
+      text += fmt::format("{}: {}\n", seq, row.identity());
+    }
+    for (const std::string& path : files_below(k_life_archive)) {
+      const auto bytes = disk.get(path).value_or(std::vector<std::byte>());
+      text += path + ' ' + (path.contains("/varve-") ? std::string(base::as_text(bytes)) : "\n");
+    }
+    return text;
+  }
+
+ private:
+  static std::string path_of(const std::string& name) {
+    return std::string(k_life_archive) + '/' + name;
+  }
+  Printed::Command sometimes(const char* option, std::uint64_t count) {
+    return one_in(count) ? Printed::Command{option} : Printed::Command{};
+  }
+  void change(std::uint64_t count) {
+    for (; count != 0; --count) {
+      now_.truth.change();
+    }
+    now_.is_current = false;
+  }
+  // Returns the rows that have gone.
+  ArchiveRows reread() {
+    ArchiveRows gone = std::exchange(now_.rows, read_archive(disk, k_life_archive));
+    std::erase_if(gone, [&](const auto& row) { return now_.rows.contains(row.first); });
+    for (const auto& [seq, row] : now_.rows) {
+      const auto is_stated = [&](const Repositories::Version& version) {
+        return version.value == row.value && version.time_us <= row.time_us;
+      };
+      VARVE_RULE(one_meaning,
+                 row.subject.empty() ||
+                     std::ranges::any_of(now_.truth.versions.at(row.subject), is_stated),
+                 "no event is like the row " + row.identity());
+    }
+    return gone;
+  }
+  TableValues live_records() const {
+    TableValues live;
+    for (const auto& [seq, row] : now_.rows) {
+      for (const std::string& uri : now_.truth.records_of(row.ended_did)) {
+        live.erase(uri);
+      }
+      if (row.subject.starts_with("at://")) {
+        live[row.subject] = row.value;
+      }
+    }
+    return live;
+  }
+
+  Result<void> run_recorder(const std::string& refetch, bool switches = false) {
+    serve::RecordOptions options;
+    options.from.seq = 1;
+    options.allow_gap = true;
+    options.switch_source = switches;
+    options.keep = keep_;
+    options.seal_age = std::chrono::hours(6);
+    options.idle_exit = std::chrono::seconds(1);
+    options.threads = 1;
+    options.window_rows = 64;
+    options.notify = [this](const std::string& message) { tell('[' + message + ']'); };
+    if (!refetch.empty()) {
+      options.refetch = {refetch};
+    }
+    // A refetch that has failed stays pending, and needs the key.
+    network_.has_key = needs_key_ = !refetch.empty() || needs_key_;
+    network_.has_key = network_.has_key || one_in(4);
+    serve::RemoteOptions remote;
+    const std::uint64_t last_nap = network_.naps + 2000;
+    remote.interrupted = [&] { return network_.naps > last_nap || disk.died(); };
+    serve::RecordCounters counters;
+    auto done = serve::record(network_, {"http://host"}, k_life_archive, remote, options, counters);
+    VARVE_RULE(model, network_.naps <= last_nap || during("damage"), "the recorder does not end");
+    for (const auto& [event, count] : {std::pair{"recorder's gap", &counters.gaps},
+                                       {"retention", &counters.segments_removed},
+                                       {"refetched row", &counters.restated}}) {
+      if (*count != 0) {
+        note(event);
+      }
+    }
+    if (counters.incomplete_accounts != 0) {
+      const auto directory = disk.open_directory(k_life_archive);
+      const auto noted = directory ? jss::read_record_note(**directory).value_or(jss::RecordNote())
+                                   : jss::RecordNote();
+      for (const jss::IncompleteAccount& account : noted.incomplete) {
+        now_.truth.unjudged.insert(account.did);
+      }
+    }
+    return done;
+  }
+  void record(const std::string& refetch) {
+    tell(refetch);
+    Result<void> done = run_recorder(refetch);
+    // Only its note relates the archive's seqs to the server's.
+    if (!done && has_lost_note_ && done.error().message.contains("pass --switch-source")) {
+      done = run_recorder(refetch, true);
+    }
+    VARVE_RULE(repair_works, done || during("damage"),
+               "the recorder fails: " + done.error().text());
+    tell(done ? "" : done.error().text());
+    const ArchiveRows gone = reread();
+    VARVE_RULE(model, gone.empty() || keep_.age,
+               "the recorder removed " + gone.begin()->second.identity());
+    needs_key_ = needs_key_ && !done;
+    now_.is_current = done && !during("damage");
+    set_situation("a restored archive", during("a restored archive") && !done);
+  }
+  void outage() {
+    change(2 + below(8));
+    network_.window = std::max(network_.window, now_.truth.events.size() - 1 - below(3));
+    if (one_in(8)) {
+      network_.forget();
+      tell("the server forgets");
+    }
+  }
+  void crash_recorder() {
+    change(1 + below(4));
+    crash(one_in(2), 12, [&] { std::ignore = run_recorder({}); }, [] {});
+    reread();
+  }
+  void maintain(const char* verb) {
+    const TableValues before = live_records();
+    const Printed done = varve({verb, k_life_archive});
+    reread();
+    VARVE_RULE(model, during("damage") || (done.exit_code <= 1 && live_records() == before),
+               done.text());
+  }
+  void get() {
+    if (!now_.rows.empty()) {
+      const ArchiveRow row = one_of(now_.rows).second;
+      const Printed done = varve({"get", k_life_archive, std::to_string(row.seq), "--json"});
+      VARVE_RULE(one_meaning,
+                 done.out.contains(row.value) || (done.out.empty() && during("damage")),
+                 done.text());
+    }
+  }
+
+  // The rows of the blocks that the damage touched. A block is its length and a zstd frame.
+  std::set<std::uint64_t> rows_under(const Damage& done, const std::string& bytes,
+                                     const Printed& log) {
+    std::set<std::uint64_t> blocks;
+    for (std::size_t at = 256, block = 0; at + 8 <= bytes.size(); ++block) {
+      std::uint64_t length = 0;
+      std::memcpy(&length, &bytes[at], sizeof length);
+      length = 8 + std::min<std::uint64_t>(length, bytes.size());
+      if (done.touches(at, length)) {
+        blocks.insert(block);
+      }
+      at += length;
+    }
+    std::set<std::uint64_t> seqs;
+    for (const Json& row : log.json_lines()) {
+      if (done.path.ends_with(text_at(row, "at.segment")) &&
+          blocks.contains(number_at(row, "at.block").value())) {
+        seqs.insert(number_at(row, "seq").value());
+      }
+    }
+    return seqs;
+  }
+
+  void harm() {
+    std::vector<std::string> files = files_below(k_life_archive);
+    std::erase_if(files, [&](const std::string& path) {
+      return damaged_.contains(path) || path.contains("/.");
+    });
+    if (files.empty()) {
+      return;
+    }
+    const std::string path = one_of(files);
+    const std::string bytes(base::as_text(must(disk.get(path))));
+    const bool is_segment = path.ends_with(".jss");
+    const Printed log = is_segment ? varve({"cat", k_life_archive}) : Printed();
+    const auto done = damage(
+        path, path.contains("gaps") ? std::vector{DamageKind::overwritten_sector} : k_all_damage);
+    if (!done) {
+      return;
+    }
+    damaged_[path] = bytes;
+    has_lost_note_ = has_lost_note_ || path.ends_with("record.json");
+    now_.is_current = false;
+    const std::set<std::uint64_t> touched =
+        is_segment ? rows_under(*done, bytes, log) : std::set<std::uint64_t>();
+    stranded_.clear();  // `cat` does not say whether it touched those
+    const ArchiveRows gone = reread();
+    for (const auto& [seq, row] : gone) {
+      (touched.contains(seq) ? destroyed_ : stranded_)[seq] = {row};
+    }
+    const bool took_start =
+        done->kind == DamageKind::missing_file && is_segment &&
+        (files_below(k_life_archive).empty() || path < files_below(k_life_archive).front() ||
+         now_.rows.empty() || (!gone.empty() && gone.begin()->first < now_.rows.begin()->first));
+    has_lost_start_ = has_lost_start_ || took_start;
+    if (!gone.empty() && !took_start &&
+        now_.rows.upper_bound(gone.begin()->first) != now_.rows.end()) {
+      for (const char* const verb : {"verify", "cat"}) {
+        const Printed told = varve({verb, k_life_archive});
+        VARVE_RULE(loss_is_told, told.exit_code != 0, told.text());
+      }
+      is_loss_visible_ = true;
+    }
+  }
+
+  std::vector<std::string> backups() {
+    std::vector<std::string> found;
+    for (const std::string& name : disk.paths("/backups")) {
+      if (name.ends_with("/backup.json")) {
+        found.push_back("/backups/" + name.substr(0, name.rfind('/')));
+      }
+    }
+    return found;
+  }
+  // The rows that damage has destroyed, and that only backups still have.
+  std::set<std::string> last_copies() {
+    std::set<std::string> wanted;
+    for (const auto& [seq, lost] : destroyed_) {
+      if (!now_.rows.empty() && seq > now_.rows.begin()->first && !now_.rows.contains(seq)) {
+        wanted.insert(lost.row.identity());
+      }
+    }
+    std::set<std::string> found;
+    for (const std::string& backup : wanted.empty() ? std::vector<std::string>() : backups()) {
+      for (const auto& [seq, row] : read_archive(disk, backup + "/feed")) {
+        if (wanted.contains(row.identity())) {
+          found.insert(row.identity());
+        }
+      }
+    }
+    return found;
+  }
+  void back_up() {
+    environment.advance_ns(2'000'000'000);
+    const std::set<std::string> before = last_copies();
+    const Printed done =
+        varve({"backup", k_life_archive, "--into", "/backups", "--keep-last", "2"});
+    tell(fmt::format("-> {}", done.exit_code));
+    VARVE_RULE(model, done.exit_code <= 1 || during("damage"),
+               done.text() + varve({"verify", backups().back()}).text());
+    if (done.exit_code == 0 && is_loss_visible_ && !keep_.age) {
+      // It may have linked an earlier copy of the segment.
+      const Printed copied = varve({"cat", backups().back() + "/feed"});
+      VARVE_RULE(copy_is_honest,
+                 copied.exit_code == 0 &&
+                     read_archive(disk, backups().back() + "/feed").size() > now_.rows.size(),
+                 done.text());
+    }
+    VARVE_RULE(copy_is_honest, std::ranges::includes(last_copies(), before),
+               "pruning lost a row\n" + done.text());
+    if (!before.empty()) {
+      note("spared last copy");
+    }
+  }
+
+  void end_damage() {
+    for (const std::string& name : disk.paths("/data")) {
+      if (name.starts_with("feed.") && name.find('/') + 1 == name.size()) {
+        must(disk.erase("/data/" + name));  // the replaced archive
+      }
+    }
+    std::ignore = disk.erase(path_of("lost+found"));
+    for (auto& [seq, lost] : destroyed_) {
+      lost.was_salvaged = true;
+    }
+    damaged_.clear();
+    stranded_.clear();
+    is_loss_visible_ = now_.is_current = false;
+    set_situation("damage", false);
+    const Printed verified = varve({"verify", k_life_archive});
+    VARVE_RULE(repair_works, verified.exit_code <= 1, verified.text());
+  }
+  void restore() {
+    const Printed done =
+        varve({"restore", "/backups", "--latest", "-o", k_life_archive, "--replace"});
+    tell(fmt::format("-> {}", done.exit_code));
+    if (done.exit_code <= 1) {
+      reread();
+      destroyed_.clear();
+      end_damage();
+      needs_key_ = true;
+      set_situation("a restored archive", true);
+    }
+  }
+
+  void repair() {
+    if (!during("damage")) {
+      return;
+    }
+    const Printed verified = varve({"verify", k_life_archive});
+    if (verified.exit_code <= 1) {
+      return end_damage();
+    }
+    if (std::ranges::none_of(files_below(k_life_archive),
+                             [](const auto& path) { return path.ends_with(".jss"); })) {
+      must(disk.erase(k_life_archive));
+      must(jss::Writer::create(disk, k_life_archive));
+      has_lost_start_ = true;
+      return end_damage();
+    }
+    Printed::Command salvage{"salvage", k_life_archive, "--json", "--skip-unreadable"};
+    const bool fills = !backups().empty() && one_in(2);
+    if (fills) {
+      salvage.insert(salvage.end(), {"--fill-from", "/backups"});
+    }
+    const Json foretold = varve(salvage).json();
+    salvage.emplace_back("--replace");
+    const Printed done = varve(salvage);
+    tell(fmt::format("{}-> {}", fills ? "filling " : "", done.exit_code));
+    note(fills ? "salvage with a backup" : "salvage");
+    VARVE_RULE(repair_works, done.exit_code <= 2, done.text());
+    VARVE_RULE(told_beforehand,
+               json_at(foretold, "detail.consequences").text() ==
+                   json_at(done.json(), "detail.consequences").text(),
+               foretold.text() + '\n' + done.text());
+    const ArchiveRows gone = reread();
+    VARVE_RULE(repair_works, gone.empty(),
+               "salvage lost " + gone.begin()->second.identity() + '\n' + done.text());
+    check_salvaged(fills, done);
+    end_damage();
+  }
+  void check_salvaged(bool fills, const Printed& done) {
+    for (const auto& [seq, lost] : stranded_) {
+      VARVE_RULE(repair_works, now_.rows.contains(seq) || keep_.age,
+                 fmt::format("salvage lost the intact row {}\n{}", seq, done.text()));
+    }
+    const Json gaps = json_at(varve({"info", k_life_archive, "--json"}).json(), "detail.gaps");
+    for (const auto& [seq, lost] : destroyed_) {
+      if (now_.rows.contains(seq)) {
+        note("filled row");
+      } else if (!lost.was_salvaged && !now_.rows.empty() && seq > now_.rows.begin()->first &&
+                 seq < now_.rows.rbegin()->first) {
+        const auto covers = [seq](const Json& gap) {
+          return number_at(gap, "first") <= seq &&
+                 seq <= number_at(gap, "last").value_or(UINT64_MAX);
+        };
+        VARVE_RULE(loss_is_told,
+                   gaps.as_array() != nullptr && std::ranges::any_of(*gaps.as_array(), covers),
+                   fmt::format("no gap has row {}\n{}", seq, done.text()));
+      }
+    }
+    std::erase_if(destroyed_, [&](const auto& lost) { return now_.rows.contains(lost.first); });
+    // One flipped bit or sector of a segment that the newest backup has unchanged.
+    if (fills && damaged_.size() == 1 && is_loss_visible_ &&
+        !backups().back().ends_with("unverified")) {
+      const auto& [path, bytes] = *damaged_.begin();
+      const auto copy = disk.get(backups().back() + path.substr(5));
+      VARVE_RULE(repair_works,
+                 !copy || base::as_text(*copy) != bytes || disk.get(path).value_or(*copy) == *copy,
+                 "the backup had " + path + '\n' + done.text());
+    }
+  }
+
+  struct LostRow {
+    ArchiveRow row;
+    bool was_salvaged = false;
+  };
+
+  ArchiveNow now_{*this};
+  LifeNetwork network_{*this, now_.truth};
+  LifeDatabase database_;
+  LifeFollower follower_{now_};
+  LifeDataset dataset_{now_};
+  bool has_dataset_;  // it takes ten times as long as the other readers
+  serve::Retention keep_;
+  std::map<std::string, std::string> damaged_;  // what each file was, until the repair
+  std::map<std::uint64_t, LostRow> destroyed_;
+  std::map<std::uint64_t, LostRow> stranded_;  // intact, but readers cannot get them
+  bool is_loss_visible_ = false;
+  bool has_lost_start_ = false;
+  bool has_lost_note_ = false;
+  bool needs_key_ = false;
+};
+
+LifePlan archive_plan(const std::string& url) {
+  return {.make = [url](std::uint64_t seed) { return std::make_unique<ArchiveLife>(seed, url); },
+          .seeds = 48,
+          .steps = 125,
+          .situations = {"damage", "a listed gap", "a restored archive"},
+          .events = {"export", "reconcile", "new column", "new table", "follow", "backup",
+                     "refetch", "compact"},
+          .also = {"recorder's gap", "retention", "refetched row", "guarded reconcile",
+                   "foretold removal", "filled column during a listed gap", "salvage", "filled row",
+                   "spared last copy", "follow starts again", "true database"}};
+}
+
+TEST(ArchiveLife, KeepsTheRulesWithSqlite) {
+  LifePlan plan = archive_plan("");
+  if (LifeDataset::has_duckdb()) {
+    plan.also.emplace_back("judged dataset");
+  }
+  run_lives(plan);
+}
+
+TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
+  const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
+  if (url == nullptr) {
+    GTEST_SKIP() << "tests/life/with_postgres.py runs it";
+  }
+  LifePlan plan = archive_plan(url);
+  plan.seeds = 8;
+  plan.situations.clear();
+  plan.also = {"guarded reconcile", "filled column"};
+  run_lives(plan);
+}
+
+}  // namespace
+}  // namespace varve::test

@@ -1,0 +1,289 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The true repositories of the archive's life, and the one server that a recorder gets them from.
+#pragma once
+
+#include <fmt/format.h>
+
+#include <list>
+
+#include "base/json_writer.hpp"
+#include "jss/format.hpp"
+#include "jss/payload/stream_line.hpp"
+#include "record/record.hpp"
+#include "record/record_world.hpp"
+#include "tests/life/product_life.hpp"
+#include "varve/jss.hpp"
+
+namespace varve::test {
+
+inline constexpr const char* k_life_posts = "app.bsky.feed.post";
+inline constexpr const char* k_life_profiles = "app.bsky.actor.profile";
+
+// A subject is the URI of a record, or a DID for the status of an account. The empty value is that
+// of an absent record, and each version of a record has a text of its own.
+class Repositories {
+ public:
+  struct Version {
+    std::int64_t time_us = 0;
+    std::string value;
+    std::size_t event = 0;
+  };
+  struct Event {
+    std::int64_t time_us = 0;
+    std::string members;  // of its message, from its type on
+  };
+
+  explicit Repositories(ProductLife& life) : life_(life) {}
+
+  void change() {
+    constexpr std::int64_t k_pause_ns = 600'000'000'000;
+    life_.environment.advance_ns(k_pause_ns);
+    now_us_ = life_.environment.now_us();
+    const std::string did = fmt::format("did:web:u{}.example.org", life_.below(4));
+    const std::uint64_t roll = life_.below(100);
+    if (status_of(did) == "deleted" || roll < 12) {
+      const char* const names[] = {"active", "active", "takendown", "deactivated", "deleted"};
+      set_status(did, status_of(did) == "deleted" ? "active" : life_.one_of(names));
+    } else if (roll < 17) {
+      resync(did);
+    } else {
+      const std::string uri = fmt::format(
+          "at://{}/{}/k{}", did, life_.one_in(4) ? k_life_profiles : k_life_posts, life_.below(5));
+      const bool exists = !latest(uri).empty();
+      const bool removes = exists && life_.one_in(2);
+      commit(uri,
+             removes  ? "delete"
+             : exists ? "update"
+                      : "create",
+             removes ? "" : fmt::format("<{}>", events.size()));
+    }
+  }
+
+  static std::string did_of(const std::string& uri) { return uri.substr(5, uri.find('/', 5) - 5); }
+  std::vector<std::string> records_of(const std::string& did) const {
+    std::vector<std::string> uris;
+    const std::string start = "at://" + did + '/';
+    for (auto at = versions.lower_bound(start);
+         at != versions.end() && at->first.starts_with(start); ++at) {
+      uris.push_back(at->first);
+    }
+    return uris;
+  }
+  std::string latest(const std::string& subject) const {
+    const auto found = versions.find(subject);
+    return found == versions.end() ? "" : found->second.back().value;
+  }
+
+  std::vector<Event> events;                             // the server's seq is the index plus 1
+  std::map<std::string, std::vector<Version>> versions;  // each begins with the empty value
+  std::set<std::string> unjudged;  // accounts that the recorder has called incomplete
+
+ private:
+  std::string status_of(const std::string& did) const { return latest(did); }
+  // A TID.
+  std::string revision() const {
+    std::string text;
+    for (int shift = 60; shift >= 0; shift -= 5) {
+      text += "234567abcdefghijklmnopqrstuvwxyz"[((now_us_ << 10) >> shift) & 31];
+    }
+    return text;
+  }
+  void set(const std::string& subject, const std::string& value) {
+    std::vector<Version>& own = versions.try_emplace(subject, 1).first->second;
+    own.push_back({now_us_, value, events.size()});
+  }
+  void send(const char* type, const std::string& did, const std::string& rest) {
+    std::string time;
+    base::append_rfc3339(time, now_us_);
+    std::erase(time, '"');
+    events.push_back({now_us_, fmt::format(R"({}","did":"{}","seq":{},"time":"{}",{})", type, did,
+                                           events.size() + 1, time, rest)});
+  }
+  void commit(const std::string& uri, const char* operation, const std::string& value) {
+    set(uri, value);
+    send(
+        "commit", did_of(uri),
+        fmt::format(R"("operation":"{}","collection":"{}","rkey":"{}","rev":"{}"{})", operation,
+                    uri.contains(k_life_posts) ? k_life_posts : k_life_profiles,
+                    uri.substr(uri.rfind('/') + 1), revision(),
+                    value.empty()
+                        ? ""
+                        : fmt::format(R"(,"record":{{"text":"{0}","displayName":"{0}"}})", value)));
+  }
+  std::map<std::string, std::string> end_records(const std::string& did) {
+    std::map<std::string, std::string> ended;
+    for (const std::string& uri : records_of(did)) {
+      if (!latest(uri).empty()) {
+        ended[uri] = latest(uri);
+        set(uri, "");
+      }
+    }
+    return ended;
+  }
+  void set_status(const std::string& did, const std::string& status) {
+    set(did, status);
+    if (status == "deleted") {
+      end_records(did);
+    }
+    send("account", did,
+         fmt::format(R"("account":{{"time":"{}",{}}})", events.size(),
+                     status == "active" ? R"("active":true)"
+                                        : R"("active":false,"status":")" + status + '"'));
+  }
+  // The server had missed some deletions.
+  void resync(const std::string& did) {
+    const auto ended = end_records(did);
+    send("sync", did, fmt::format(R"("sync":{{"rev":"{}"}})", revision()));
+    for (const auto& [uri, value] : ended) {
+      if (!life_.one_in(4)) {
+        commit(uri, "create", value);
+      }
+    }
+  }
+
+  ProductLife& life_;
+  std::int64_t now_us_ = 0;
+};
+
+// Its stream replays the events from `window` on. Its archive has those from `kept` on, and needs a
+// key.
+class LifeNetwork final : public serve::RecordWorld {
+ public:
+  LifeNetwork(ProductLife& life, const Repositories& truth)
+      : RecordWorld(life.disk, life.environment), life_(life), events_(truth.events) {}
+
+  // The archive loses all that the stream no longer replays.
+  void forget() {
+    seal(window);
+    for (const serve::RemoteSegment& segment : segments_) {
+      if (segment.bounds.max_seq <= window) {
+        must(disk_.erase("/archive/" + segment.name));
+        kept = segment.bounds.max_seq;
+      }
+    }
+    std::erase_if(segments_, [&](const auto& segment) { return segment.bounds.max_seq <= kept; });
+  }
+
+  void nap(std::chrono::microseconds time) override {
+    life_.environment.advance_ns(1000 * std::max<std::int64_t>(time.count(), 500'000));
+    ++naps;
+    for (const auto& task : tasks_) {
+      if (!std::exchange(is_in_task_, true)) {
+        task();
+        is_in_task_ = false;
+      }
+    }
+  }
+  Result<std::shared_ptr<void>> repeat(std::function<void()> task) override {
+    const auto place = tasks_.insert(tasks_.end(), std::move(task));
+    return std::shared_ptr<void>(this, [this, place](void*) { tasks_.erase(place); });
+  }
+
+  std::expected<std::unique_ptr<serve::MessageStream>, serve::UpgradeFailure> connect(
+      const serve::RemoteAddress&, const serve::WebSocketClient::Request& request,
+      const serve::RemoteOptions& remote) override {
+    const std::size_t given = request.target.find("cursor=");
+    std::size_t from = events_.size();
+    bool by_time = false;
+    if (given != std::string::npos) {
+      const std::uint64_t cursor = std::stoull(request.target.substr(given + 7));
+      by_time = cursor >= serve::k_min_time_cursor;
+      const auto later = std::ranges::lower_bound(events_, static_cast<std::int64_t>(cursor), {},
+                                                  &Repositories::Event::time_us);
+      from = by_time ? static_cast<std::size_t>(later - events_.begin())
+                     : std::min<std::size_t>(std::max<std::uint64_t>(cursor, 1) - 1, from);
+    }
+    if (from < window && !by_time) {
+      return std::unexpected(refusal(400, "CursorTooOld", remote));
+    }
+    return std::make_unique<Stream>(*this, std::max(from, window), from < window);
+  }
+  Result<std::vector<serve::RemoteSegment>> list_segments(
+      const serve::RemoteAddress&, const serve::RemoteOptions& remote) override {
+    if (!has_key) {
+      return std::unexpected(refusal(401, "", remote).error);
+    }
+    seal(window + 1);
+    return segments_;
+  }
+  Result<std::unique_ptr<StoreView>> open_archive(const serve::RemoteAddress&,
+                                                  const serve::RemoteOptions&) override {
+    return jss::format().open(disk_, "/archive", {.threads = 1, .options = {}});
+  }
+
+  std::size_t window = 0;
+  std::size_t kept = 0;
+  bool has_key = false;
+  std::uint64_t naps = 0;
+
+ private:
+  class Stream final : public serve::MessageStream {
+   public:
+    Stream(LifeNetwork& network, std::size_t from, bool is_outdated)
+        : network_(network), at_(from), is_outdated_(is_outdated) {}
+
+    Result<void> receive(serve::SocketMessages& out, std::chrono::milliseconds wait) override {
+      const auto send = [&](const std::string& text) {
+        out.entries.push_back({out.bytes.size(), text.size()});
+        out.bytes += text;
+      };
+      if (std::exchange(is_outdated_, false)) {
+        send(message(R"(info","name":"OutdatedCursor")"));
+      }
+      while (at_ < network_.events_.size() && out.entries.size() < 4) {
+        send(message(network_.events_[at_++].members));
+      }
+      if (out.entries.empty()) {
+        network_.nap(wait);
+      }
+      return {};
+    }
+
+   private:
+    LifeNetwork& network_;
+    std::size_t at_;
+    bool is_outdated_;
+  };
+
+  static std::string message(const std::string& members) {
+    return R"({"$type":"message","payload":{"$type":"network.bsky.jetstream.subscribeEvents#)" +
+           members + "}}";
+  }
+  static serve::UpgradeFailure refusal(int status, const char* body,
+                                       const serve::RemoteOptions& remote) {
+    serve::RemoteAnswer answer;
+    answer.status = status;
+    return {serve::refusal_of(answer, remote).error, status, body};
+  }
+
+  void seal(std::size_t end) {
+    if (!disk_.identity_of("/archive")) {
+      must(jss::Writer::create(disk_, "/archive"));
+    }
+    if (sealed_ >= end) {
+      return;
+    }
+    const auto writer = must(jss::Writer::open(disk_, "/archive", {.threads = 1}));
+    serve::RemoteSegment segment;
+    segment.index = segment_count_++;
+    segment.bounds = {sealed_ + 1, end, events_[sealed_].time_us, events_[end - 1].time_us};
+    jss::StreamLineParser parser(jss::StreamLineParser::UnknownKeys::refuse, jss::OddValues::store);
+    for (; sealed_ < end; ++sealed_) {
+      parser.recognizes(message(events_[sealed_].members));
+      must(writer->append(*must(parser.take())));
+    }
+    segment.name = must(writer->seal()).value();
+    segments_.push_back(segment);
+  }
+
+  ProductLife& life_;
+  const std::vector<Repositories::Event>& events_;
+  io::SimulatedFileSystem disk_{{.record = false}};
+  std::vector<serve::RemoteSegment> segments_;
+  std::uint64_t segment_count_ = 0;
+  std::size_t sealed_ = 0;
+  std::list<std::function<void()>> tasks_;
+  bool is_in_task_ = false;
+};
+
+}  // namespace varve::test

@@ -138,6 +138,11 @@ class Prompt(unittest.TestCase):
         self.assertIn("\na\né\n", Terminal(self, history=history).ask(UP + UP + "\n"))
         self.assertEqual(history.stat().st_mode & 0o077, 0)
 
+    def test_up_works_where_no_history_can_be_saved(self):
+        terminal = Terminal(self, history=scratch())
+        terminal.ask("select 1 as a;\n")
+        self.assertIn("\na\n1\n", terminal.ask(UP + "\n"))
+
     def test_csv_does_not_steer_the_terminal(self):
         shown = Terminal(self).ask("select char(27) || '[2J' as a;\n")
         self.assertIn("\na\n\\x1B[2J\n", shown)

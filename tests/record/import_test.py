@@ -136,7 +136,7 @@ class Imports(RecordTest):
     def test_a_null_member_is_an_absent_one(self):
         lines = [line(1), status(2, 1, active=True), line(3, 1, "delete")]
         self.load(lines, archive=self.source)
-        absent = dict.fromkeys(["commit", "identity", "account", "sync", "cursor"])
+        absent = dict.fromkeys(["$type", "commit", "identity", "account", "sync", "cursor"])
         self.load([json.dumps(absent | json.loads(one)) for one in lines])
         self.assertEqual(rows(self.copy), rows(self.source))
         own = {"kind": "identity", "did": did(1), "collection": None, "rkey": None, "rev": None}

@@ -43,7 +43,8 @@ bool StreamLineParser::recognizes(std::string_view line) {
       return false;
     }
     v2_ = key == "$type";
-    if (v2_ || key == "time_us") {
+    if (Value value; (v2_ || key == "time_us") &&
+                     !(member.value().get(value) == simdjson::SUCCESS && is_null(value))) {
       return true;
     }
   }

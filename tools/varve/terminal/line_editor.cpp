@@ -160,13 +160,16 @@ class Libedit final : public LineEditor {
   void remember(const std::string& entry) override {
     std::error_code ignored;
     const std::filesystem::path path(history_path_);
-    if (saved_ && std::filesystem::is_regular_file(path, ignored)) {
+    const auto status = std::filesystem::status(path, ignored);
+    if (saved_ && is_regular_file(status)) {
       call_history(EditApi::clear, 0);
       call_history(EditApi::load, path.c_str());
     }
     call_history(EditApi::enter, entry.c_str());
-    std::filesystem::create_directories(path.parent_path(), ignored);
-    saved_ = call_history(EditApi::save, path.c_str()) > 0;
+    if (!exists(status) || is_regular_file(status)) {  // saving would change the mode of a device
+      std::filesystem::create_directories(path.parent_path(), ignored);
+      saved_ = call_history(EditApi::save, path.c_str()) > 0;
+    }
   }
 
  private:

@@ -38,7 +38,9 @@ Result<TimeSpan> span_of_gap(StoreView& view, const jss::RecordNote& note, const
   }
   if (!place.since_us && is_own && note.seq_offset == 0 && note.ranges.size() == 1 &&
       note.source == host) {
-    span.first_seq = std::max(gap.first.value_or(0), note.ranges.front().first_seq);
+    // A note that was lost begins again at a later row.
+    const std::uint64_t recorded_from = note.ranges.front().first_seq;
+    span.first_seq = std::max(gap.first.value_or(0), recorded_from <= gap.last ? recorded_from : 0);
   }
   return span;
 }

@@ -245,7 +245,7 @@ class ArchiveLife final : public ProductLife {
   void harm() {
     std::vector<std::string> files = files_below(k_life_archive);
     std::erase_if(files, [&](const std::string& path) {
-      return damaged_.contains(path) || path.contains("/.");
+      return damaged_.contains(path) || path.contains("/.") || path.contains("lost+found");
     });
     if (files.empty()) {
       return;

@@ -325,14 +325,14 @@ class LifeDataset : RestartingReader {
 
  private:
   TableValues values() {
-    static const auto k_duckdb = must(exports::open_part_database());
+    duckdb_ = duckdb_ ? std::move(duckdb_) : must(exports::open_part_database());
     std::set<std::uint64_t> seqs;
     for (const output::DatasetFile& file :
          must(output::list_dataset_files(life_.disk, "/dataset"))) {
       const std::string path = "/dataset/" + file.partition + '/' + file.name;
-      const auto own = must(must(exports::DatasetPart::open(
-                                     *k_duckdb, life_.disk.open_file(path, io::OpenMode::read)))
-                                .seqs());
+      const auto own = must(
+          must(exports::DatasetPart::open(*duckdb_, life_.disk.open_file(path, io::OpenMode::read)))
+              .seqs());
       seqs.insert(own.begin(), own.end());
     }
     TableValues found;
@@ -345,6 +345,7 @@ class LifeDataset : RestartingReader {
 
   ArchiveRows rows_;  // that it has passed
   std::size_t listed_ = 0;
+  std::unique_ptr<output::DuckdbDatabase> duckdb_;
 };
 
 }  // namespace varve::test

@@ -67,10 +67,11 @@ class Reconcile {
                       folded.column_list(), layout_.own("accounts"))));
       VARVE_TRY(database_.run("create unique index varve_folded_did on varve_folded (did)"));
     }
-    VARVE_TRY(load_.replay(rows, !is_guarded, [&](const PendingChanges& changes) -> Result<void> {
+    const auto write = [&](const PendingChanges& changes) -> Result<void> {
       VARVE_TRY(is_guarded ? Result<void>() : doubt(changes));
       return folds ? writer_.put_accounts(folded, changes) : Result<void>();
-    }));
+    };
+    VARVE_TRY(load_.replay(rows, !is_guarded, write));
     if (folds) {
       VARVE_TRY(writer_.merge_accounts(folded, is_guarded));
       VARVE_TRY(database_.run("drop table varve_folded"));

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Steady traffic through orderly restarts and kills of the worker and the server."""
+import collections
 import concurrent.futures
 import contextlib
 import random
@@ -10,6 +11,7 @@ from application import FULL_SIZE, Application
 from served import until
 
 RESTARTS, KILLS = (30, 50) if FULL_SIZE else (2, 2)
+MAX_JOBS_WITHOUT_PROGRESS = 30
 
 
 class Endurance(Application):
@@ -25,10 +27,14 @@ class Endurance(Application):
     @contextlib.contextmanager
     def traffic(self, label, exactly_once):
         def produce():
-            names = []
+            names, sizes = [], collections.Counter()
             while not done.wait(0.04):
-                names.append(f"{label}{len(names)}")
-                self.submit(names[-1])
+                # A worker that is slow to start must not face an ever longer backlog.
+                size = (self.directory / "notes").stat().st_size
+                if sizes[size] < MAX_JOBS_WITHOUT_PROGRESS:
+                    sizes[size] += 1
+                    names.append(f"{label}{len(names)}")
+                    self.submit(names[-1])
             return names
 
         done = threading.Event()

@@ -252,9 +252,12 @@ Result<void> FeedPosition::append_unplaced(std::span<const jss::Event> rows) {
   if (rows.empty() || at_limit()) {
     return {};
   }
-  const std::int64_t time_us =
+  std::int64_t time_us =
       has_rows() ? counters_.last_time_us.load()
                  : time().value_or(archive_.latest_plausible_us() - options_.rewind.count());
+  if (time_us == 0) {  // damage hides every row, and a time of 1970 would make these expire
+    time_us = std::ranges::max(rows, {}, &jss::Event::witnessed_at).witnessed_at;
+  }
   if (!note_.is_unplaced(next_row_ - 1)) {
     if (note_.unplaced.size() >= k_max_unplaced_ranges) {
       note_.unplaced.erase(note_.unplaced.begin());

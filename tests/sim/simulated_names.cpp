@@ -175,10 +175,11 @@ void SimulatedFileSystem::Core::rename(InodeNumber from_directory, const std::st
   }
   if (from_directory != to_directory) {
     const auto arrival = static_cast<std::uint32_t>(recording_.effects.size());
+    const std::uint32_t links = nodes_[moved].links;
     set_name(to_directory, to, moved);
     set_name(from_directory, from, 0);
     if (node(moved).type == FileType::directory) {
-      nodes_[moved].links = 2;  // taking the old name away looked like a removal
+      nodes_[moved].links = links;  // taking the old name away looked like a removal
     }
     if (record_) {
       recording_.effects.back().needs = arrival;

@@ -152,7 +152,9 @@ class DatabaseSetUp final : private FindingSink {
     for (const model::LogGap& gap : gaps) {
       VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, run_.format, *log));
       VARVE_ASSIGN(const GapState state, judge(gap, at, how.kind));
-      end_us = std::max(end_us, at.until_us);
+      if (at.until_us > end_us.value_or(INT64_MIN)) {
+        end_us = at.until_us.value_or(0) - 1;  // the event after the gap is still to come
+      }
       if (gap.origin == model::GapOrigin::source ? !model::awaits_recorder(gap, at)
                                                  : takes_all || at.after < reached_.last) {
         passed.emplace_back(gap, state);
@@ -185,6 +187,7 @@ class DatabaseSetUp final : private FindingSink {
                       : at.after < place_->last;
     }
     const GapState known = session_.gaps.state_of(gap);
+    is_behind = is_behind || known == GapState::kept;  // a reconcile may have moved the cursor back
     const GapRule rule = judge_gap({gap.origin, known, is_behind, cursor, options_.trust});
     if (rule == GapRule::refuse) {
       Error error = model::Continuity{Answer::missing, gap}.error(options_.source.path);

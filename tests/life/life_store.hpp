@@ -169,17 +169,23 @@ class LifeStore {
     }
     return lines.size() - known.size();
   }
-  // The rows of a jss archive that are gone get this fate.
-  void observe_absent(Fate fate) {
+  // The rows of a jss archive that are gone get this fate. Only rows at `place` may be gone.
+  void observe_absent(Fate fate, const std::string& place = {}) {
     std::set<std::uint64_t> seqs;
     for (const std::string& line : read(path)) {
       seqs.insert(seq_of(line));
     }
     for (LifeRecord* record : present()) {
       record->fate = seqs.contains(record->number) ? Fate::present : fate;
+      EXPECT_TRUE(record->fate == Fate::present || block_of(record->line).starts_with(place))
+          << "lost, although only " << place << " was touched: " << record->line;
       record->was_compacted = record->was_compacted || record->fate == Fate::compacted;
     }
     EXPECT_EQ(observe(), 0U);
+  }
+  static std::string block_of(const std::string& line) {
+    return line.substr(line.rfind("seg_"), 18) + " block " +
+           std::to_string(number_after(line, "\"block\":")) + ';';
   }
   void rewritten(bool compacted) {
     LifeLog next{++ids_};
@@ -317,7 +323,7 @@ class LifeStore {
           jss::record_removed_segment(*directory, {segments.front().number, max_seq}, name));
     }
     EXPECT_TRUE(directory->remove_file(name));
-    observe_absent(Fate::lost);
+    observe_absent(Fate::lost, name);
   }
   void drop_oldest_records() {
     const std::vector<LifeRecord*> records = present();
@@ -365,7 +371,8 @@ class LifeStore {
     if (records.size() < 3) {
       return;
     }
-    LifeRecord& victim = *records[below(records.size() - 2)];
+    const std::size_t before = below(records.size() - 2);
+    LifeRecord& victim = *records[before];
     victim.lost_unindexed = is_jss() && &victim >= log.records.data() + sealed_end();
     const auto [file, offset] = place_of(victim.line);
     std::fstream bytes(file, std::ios::in | std::ios::out | std::ios::binary);
@@ -373,8 +380,13 @@ class LifeStore {
     bytes.seekp(static_cast<std::streamoff>(offset)).put(static_cast<char>(byte ^ 0x55)).flush();
     const RunResult salvaged = run_tool({"salvage", "--replace", path});
     EXPECT_LE(salvaged.exit_code, 2) << salvaged.err;
+    if (kind == "arena") {
+      EXPECT_EQ(read(path).size(), records.size() - 1) << "only the corrupt frame may be lost";
+    } else if (kind == "tay") {
+      EXPECT_GE(read(path).size(), before) << "the records before the corrupt one are intact";
+    }
     if (is_jss()) {
-      observe_absent(Fate::lost);
+      observe_absent(Fate::lost, block_of(victim.line));
     } else if (std::exchange(epoch_, epoch()) != epoch() || kind == "arena" ||
                records.size() != log.records.size()) {
       rewritten(false);  // a new kladde file forgets the folded records, even in an equal epoch

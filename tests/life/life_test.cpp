@@ -84,32 +84,38 @@ void live(const std::string& kind, std::uint64_t seed, LifeTally& tally,
   EXPECT_FALSE(testing::Test::HasFailure()) << story << '\n' << store.text();
 }
 
-TEST(RareLife, ARecorderRewindsAfterARestoreThatLeftNoEventInCommon) {
+// A change to the simulation gives each seed another life, which may lack what it was kept for.
+void live_through(const std::string& situation, const std::string& kind, std::uint64_t seed,
+                  std::string_view idle = {}) {
+  if (testing::Test::HasFailure()) {
+    return;
+  }
   LifeTally tally;
-  live("feed", 51, tally);
-  live("feed", 60, tally);
+  live(kind, seed, tally, idle);
+  EXPECT_THAT(tally, testing::Contains(testing::Key(situation))) << "seed " << seed;
+}
+
+TEST(RareLife, ARecorderRewindsAfterARestoreThatLeftNoEventInCommon) {
+  live_through("record: went back", "feed", 51);
+  live_through("record: went back to nothing in common", "feed", 60);
 }
 
 TEST(RareLife, ARecorderNamesALossBeforeTheFirstRowOfItsSource) {
-  LifeTally tally;
-  live("feed", 70, tally);
+  live_through("record: gap before the first row", "feed", 70);
 }
 
 TEST(RareLife, ASecondSalvageDoesNotNameRowsThatAMirrorHas) {
-  LifeTally tally;
-  live("jss", 131, tally);
-  live("feed", 51, tally, "dataset");
+  live_through("mirror: gap after a second salvage", "jss", 131);
+  live_through("mirror: gap after a second salvage", "feed", 51, "dataset");
 }
 
 TEST(RareLife, AMirrorReportsARestoreBeforeTheGapsAroundIt) {
-  LifeTally tally;
-  live("jss", 403, tally);
-  live("feed", 749, tally);
+  live_through("mirror: went back among gaps", "jss", 403);
+  live_through("mirror: went back among gaps", "feed", 749);
 }
 
 TEST(RareLife, AFollowerNoticesThatAnEarlierSegmentGrewPastItsRecord) {
-  LifeTally tally;
-  live("feed", 193, tally, "dataset");
+  live_through("follow: went back and grew", "feed", 193, "dataset");
 }
 
 class Life : public testing::TestWithParam<std::string> {};

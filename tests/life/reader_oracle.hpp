@@ -64,6 +64,9 @@ class ReaderOracle {
     } else if (went_back() && !gaps.empty() && gaps[0].kind != BreakKind::hole &&
                gaps[0].kind != BreakKind::missing) {
       note("went back");
+      if (!log.records.empty() && log.records.back().number > last_number_) {
+        note("went back and grew");
+      }
       passed_.clear();
       last_delivered_ = 0;
       gaps = gaps.subspan(1);
@@ -110,6 +113,17 @@ class ReaderOracle {
   bool went_back() const {
     return numbering_ == store_.log.numbering && last_ != 0 &&
            std::ranges::count(store_.log.records, last_, &LifeRecord::id) == 0;
+  }
+
+  void note_place_of(const model::Gap& gap) {
+    const std::vector<LifeRecord>& records = store_.log.records;
+    const auto first = std::ranges::find(records, Fate::present, &LifeRecord::fate);
+    if (first != records.end() && gap.first < first->number) {
+      note("gap before the first row");
+    }
+    if (store_.done("salvage") > 1 && last_delivered_ != 0) {
+      note("gap after a second salvage");
+    }
   }
 
   void move_past(std::span<const model::Continuity> gaps) {
@@ -178,6 +192,7 @@ class ReaderOracle {
       reported += how.gap.last.value_or(0) + 1 - how.gap.first.value_or(0);
       if (store_.format.has_seq()) {
         std::erase_if(lost, [&](std::uint64_t number) { return how.gap.overlaps(number, number); });
+        note_place_of(how.gap);
         judge_range(how.gap);
       }
     }

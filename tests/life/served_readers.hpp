@@ -154,6 +154,10 @@ class PausedMirror final : public CopyingReader {
     if (!first && first.error().reason != model::k_gap_reason) {
       // After a restore, a segment that the copy has can be active again.
       oracle.note("refused");
+      if (!jss::read_gaps(*store_.files.open_directory(path_).value()).value().empty() ||
+          std::ranges::count(store_.log.records, LifeRecord::Fate::lost, &LifeRecord::fate) != 0) {
+        oracle.note("went back among gaps");
+      }
       EXPECT_TRUE(first.error().reason == model::k_went_back_reason ||
                   first.error().system_errno == EEXIST);
       EXPECT_NE(replacements_, store_.done("restore salvage")) << first.error().text();
@@ -260,6 +264,15 @@ class PausedRecorder final : public CopyingReader {
   // server's.
   bool expect_merged(const CaughtUp& got, std::span<const std::string> earlier) {
     oracle.note("went back");
+    const auto was_recorded = [&](const LifeRecord& record) {
+      return record.fate == LifeRecord::Fate::present &&
+             std::ranges::any_of(earlier, [&](const std::string& line) {
+               return ReaderOracle::payload_of(line) == ReaderOracle::payload_of(record.line);
+             });
+    };
+    if (std::ranges::none_of(store_.log.records, was_recorded)) {
+      oracle.note("went back to nothing in common");
+    }
     std::vector<std::string> expected;
     for (const LifeRecord& record : std::span(store_.log.records).first(got.end)) {
       if (record.fate == LifeRecord::Fate::present && !oracle.has_passed(record)) {

@@ -417,6 +417,7 @@ class LogLife final : public LogProgram {
         LogInspection(*this, old, k_log).check_meaning("salvage", number, payload);
       }
       log_.records.insert(old.records.begin(), old.records.lower_bound(log_.first));
+      log_.first = std::clamp(old.first, log_.first, log_.end);
     }
     after_replacement();
   }
@@ -427,7 +428,7 @@ class LogLife final : public LogProgram {
 
 TEST(LogLife, KeepsTheFiveRules) {
   LifePlan plan{[](std::uint64_t seed) { return std::make_unique<LogLife>(seed); }};
-  plan.seeds = 96;
+  plan.seeds = 200;
   plan.steps = 100;
   plan.situations = {"damage", "lost records", "crash", "full disk", "standalone"};
   plan.events = {"consume", "append", "drop",    "truncate", "read",

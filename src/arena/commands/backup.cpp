@@ -154,7 +154,8 @@ Result<model::CopyMember> live_member(const std::shared_ptr<StoreMap>& map,
 Result<void> add_live_log(const std::shared_ptr<StoreMap>& pinned, unsigned threads,
                           Remains remains, model::CopyRequest& out) {
   const StoreMap& map = *pinned;
-  if (!map.live) {
+  // The copy would be an empty log, which shows nothing of what is missing.
+  if (!map.live || (map.store_is_arena && map.segments.empty() && map.refusal)) {
     return std::unexpected(*map.refusal);
   }
   if (!map.live_sub.empty()) {

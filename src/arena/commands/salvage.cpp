@@ -392,6 +392,9 @@ std::string named_by_pointer(const StoreMap& map) {
 // compaction that never ended.
 std::vector<std::string> candidates(const StoreMap& map) {
   std::vector<std::string> names = by_age(map);
+  std::ranges::stable_sort(names, {}, [&](const std::string& name) {
+    return map.arena->identity_of(staged_pointer_name(name)).has_value();  // never published
+  });
   const auto named = std::ranges::find(names, named_by_pointer(map));
   if (named != names.end()) {
     std::rotate(names.begin(), named, named + 1);

@@ -398,9 +398,11 @@ TEST(ArenaBadSector, IsCountedAndRepairedAlone) {
   }
 }
 
-// Forty records in segments of a few each.
+// A log with a few records in each segment.
 struct ShortLog {
-  ShortLog() { EXPECT_TRUE(extend_log(*open().value(), 40)); }
+  explicit ShortLog(std::uint64_t records = 40) {
+    EXPECT_TRUE(extend_log(*open().value(), records));
+  }
   Result<std::unique_ptr<Journal>> open() {
     return Journal::open_or_create(files, "/log", outbox_options(4000));
   }
@@ -419,15 +421,16 @@ struct ShortLog {
 };
 
 TEST(ArenaLosses, AnOddSeqLosesNothing) {
-  ShortLog intact;
-  for (const LogFrame& one : read_log(intact.files, "/log", *geometry_of(3))) {
-    SCOPED_TRACE(fmt::format("segment {} at {}", one.place.segment, one.place.offset));
-    ShortLog log;
+  for (std::uint64_t number = 0; number < 26; ++number) {
+    SCOPED_TRACE(number);
+    const std::uint64_t records = number < 13 ? number + 1 : 40;  // first as the last record
+    ShortLog log(records);
+    const LogFrame one = read_log(log.files, "/log", *geometry_of(3)).at(number);
     log.flip(one.place.segment, one.place.offset + k_seq_offset, std::byte{64});
     ASSERT_TRUE(log.files.erase("/log/.varve-counts"));
     EXPECT_EQ(verify(log.files, "/log").words(Severity::warning), "");
     ASSERT_TRUE(extend_log(*log.open().value(), 9));
-    EXPECT_EQ(replayed_end(*LogReader::open(log.files, "/log").value(), 0), 49U);
+    EXPECT_EQ(replayed_end(*LogReader::open(log.files, "/log").value(), 0), records + 9);
   }
 }
 

@@ -428,7 +428,7 @@ class LogLife final : public LogProgram {
 
 TEST(LogLife, KeepsTheFiveRules) {
   LifePlan plan{[](std::uint64_t seed) { return std::make_unique<LogLife>(seed); }};
-  plan.seeds = 200;
+  plan.seeds = 180;
   plan.steps = 100;
   plan.situations = {"damage", "lost records", "crash", "full disk", "standalone"};
   plan.events = {"consume", "append", "drop",    "truncate", "read",

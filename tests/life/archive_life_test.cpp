@@ -61,6 +61,13 @@ class ArchiveLife final : public ProductLife {
   }
 
   void check() override {
+    // The recorder fetches a lost end again.
+    std::erase_if(destroyed_, [&](const auto& lost) {
+      return std::ranges::any_of(now_.rows, [&](const auto& row) {
+        return row.second.time_us == lost.second.row.time_us &&
+               row.second.identity() == lost.second.row.identity();
+      });
+    });
     set_situation("a listed gap", disk.identity_of(path_of("varve-gaps.jsonl")).has_value());
   }
 

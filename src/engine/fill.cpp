@@ -32,13 +32,25 @@ bool stops_the_fill(const Error& error) {
   return is_inconclusive(error) && error.system_errno != ENOENT;
 }
 
+bool announces_harm(const SalvageReport& report) {
+  return std::ranges::any_of(consequences_in(report.detail),
+                             [](const Consequence& one) { return one.harm != Harm::none; });
+}
+
+// A queue must then say which jobs may run again, and be able to hold them.
+bool doubts_jobs(const Format& format, const std::vector<Offer>& taken) {
+  return format.descriptor().job_queue != nullptr &&
+         std::ranges::any_of(
+             taken, [](const Offer& offer) { return !offer.doubt.empty() && offer.records != 0; });
+}
+
 bool loses_nothing(const FillSurvey& survey) {
   const auto is_repairable = [](const Finding& finding) {
     return finding.severity == Severity::error && !is_beyond_salvage(finding);
   };
   const Result<SalvageReport>& report = survey.report;
   return report && report->missing_bytes() == 0 && !report->absent_unknown &&
-         report->absent_bytes == 0 && report->unknown_records == 0 &&
+         report->absent_bytes == 0 && report->unknown_records == 0 && !announces_harm(*report) &&
          (report->verdict == Verdict::clean ||
           (std::ranges::any_of(survey.findings, is_beyond_salvage) &&
            std::ranges::none_of(survey.findings, is_repairable)));
@@ -162,7 +174,10 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
       VARVE_TRY(fill_from(copy, true));
     }
   }
-  exact_ = loses_nothing(survey_) && (!taken_.empty() || !store_.unreadable().empty()) &&
+  // What is taken is read again when it is written, and must not change into filler meanwhile.
+  copies_.admit_no_more_unreadable();
+  exact_ = loses_nothing(survey_) && !doubts_jobs(format_, taken_) &&
+           (!taken_.empty() || !store_.unreadable().empty()) &&
            std::ranges::none_of(format_.descriptor().other_readings, [&](const OtherReading& way) {
              return way.value.empty() && request.options.contains(std::string(way.option));
            });
@@ -397,7 +412,11 @@ Result<SalvageReport> SalvageSource::salvage(const SalvageRequest& request, Find
     planned.detail = Json::object();  // it describes a store that is written anew
     report = salvage_by_copying(format_, store_, path_, request, planned);
   } else {
-    report = format_.salvage(store_, path_, request, findings);
+    SalvageRequest filled = request;
+    if (doubts_jobs(format_, taken_)) {
+      filled.options[k_end_unproven_option] = "1";
+    }
+    report = format_.salvage(store_, path_, filled, findings);
   }
   VARVE_TRY(report);
   describe(*report);
@@ -425,6 +444,14 @@ void SalvageSource::describe(SalvageReport& report) const {
                      : verdict_ == Verdict::torn && unreadable.empty()
                          ? worse(report.verdict, verdict_)
                          : Verdict::damaged;
+  }
+  const bool is_all_good = std::ranges::all_of(
+      store_.unreadable(), [this](const UnreadableRange& one) { return is_made_good(one); });
+  if (!is_all_good && report.missing_bytes() == 0 && !announces_harm(report)) {
+    add_consequence(
+        report.detail,
+        {"unreadable_bytes", Harm::lost, Bound::at_least, 0,
+         "no record is known to be lost, but the unreadable sectors may have had some"});
   }
   if (!unreadable.empty()) {
     report.detail.set("unreadable", std::move(unreadable));
@@ -458,10 +485,8 @@ void SalvageSource::describe(SalvageReport& report) const {
          count_of(unproven_bytes, "unproven byte") +
              " may be of another history, and later records may be missing after them"});
   }
-  const bool complete = exact_ && !taken_.empty() && unproven_bytes == 0 &&
-                        survey_.damaged.empty() &&
-                        std::ranges::all_of(store_.unreadable(),
-                                            [this](const auto& one) { return is_made_good(one); });
+  const bool complete =
+      exact_ && !taken_.empty() && unproven_bytes == 0 && survey_.damaged.empty() && is_all_good;
   report.detail.set("fill", Json::object()
                                 .set("complete", complete)
                                 .set("filled", std::move(filled))

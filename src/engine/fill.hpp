@@ -25,6 +25,9 @@ inline constexpr const char* k_fill_from_option = "fill-from";
 inline constexpr const char* k_fill_unproven_option = "fill-unproven";
 inline constexpr const char* k_skip_unreadable_option = "skip-unreadable";
 
+// Set for a queue's salvage if its log was filled without proof, so that its end may be missing.
+inline constexpr const char* k_end_unproven_option = "end-unproven";
+
 class SalvageSource {
  public:
   // Reads nothing unless the request has one of those options. `format` and `files` must outlive

@@ -320,7 +320,8 @@ Result<void> compare_logs(const FillRules& rules, std::span<const LogFile> logs,
     if (log.from.empty() && !log.file.empty()) {
       comparison.settle(k_no_witness);
     } else {
-      VARVE_ASSIGN(outcome, comparison.compare(log, !suspect));
+      // All of an intact file is compared, since two histories can have one record in common.
+      VARVE_ASSIGN(outcome, comparison.compare(log, false));
     }
     if (work.survey.damaged.contains(log.file) && work.offers.size() == offers &&
         !comparison.has_pending()) {

@@ -143,8 +143,10 @@ class SeriesBackup {
 
   Result<WriteReport> copy(const std::string& name) const {
     WriteRequest copying = request_;
-    copying.options[model::k_birth_option] = std::to_string(placement_.birth);
-    copying.options[model::k_last_repair_option] = placement_.last_repair;
+    if (placement_) {
+      copying.options[model::k_birth_option] = std::to_string(placement_->birth);
+      copying.options[model::k_last_repair_option] = placement_->last_repair;
+    }
     if (!earlier_.empty()) {
       copying.options[model::k_since_option] = place_of(earlier_.front().name);
       copying.options[model::k_check_earlier_option] = "1";
@@ -269,7 +271,8 @@ class SeriesBackup {
             return {};
           }
         }
-        return compare(i, newest, placement_, facts);
+        VARVE_TRY(placement_);
+        return compare(i, newest, *placement_, facts);
       };
       if (const auto checked = check(); !checked) {
         out.errors[i] = checked.error().text();
@@ -325,12 +328,16 @@ class SeriesBackup {
     const Survey found = survey(newest, series_.keep_last);
     const std::vector<BackupFate> plan = plan_pruning(found.facts, series_.keep_last);
     std::string warning;
+    bool may_remove = true;
     // Every hold is durable before a backup goes that was the evidence for it.
     for (std::size_t i = 0; i < plan.size(); ++i) {
       const std::string& name = earlier_[i].name;
       if (const bool held = is_held(plan[i], found.facts[i]);
           held != earlier_[i].held && !request_.dry_run) {
-        VARVE_TRY(set_hold(name, held));
+        if (const auto marked = set_hold(name, held); !marked && std::exchange(may_remove, false)) {
+          add_sentence(warning, "no backup was removed, because " + name + " cannot be marked (" +
+                                    marked.error().text() + ")");
+        }
       }
       if (const std::string why = why_kept(plan[i], found.facts[i], found.errors[i]);
           !why.empty()) {
@@ -339,7 +346,7 @@ class SeriesBackup {
     }
     // Oldest first, so that after a crash each backup that is left still has its successor.
     for (std::size_t i = plan.size(); i-- > 0;) {
-      if (plan[i] == BackupFate::remove) {
+      if (plan[i] == BackupFate::remove && may_remove) {
         VARVE_TRY(request_.dry_run ? Result<void>() : remove(earlier_[i].name));
         report.actions.push_back({place_of(earlier_[i].name), "remove", 0, 0});
       }
@@ -365,8 +372,8 @@ class SeriesBackup {
   std::unique_ptr<io::Directory> home_;
   std::vector<SeriesEntry> earlier_;  // newest first
   std::uint64_t last_number_ = 0;
-  model::Placement placement_;  // of the store
-  std::string former_origin_;   // of backups of this name whose store is no longer there
+  Result<model::Placement> placement_;  // of the store
+  std::string former_origin_;           // of backups of this name whose store is no longer there
 };
 
 }  // namespace

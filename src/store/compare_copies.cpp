@@ -133,15 +133,21 @@ class CopyComparison {
 
 }  // namespace
 
-model::Placement placement_of(const Format& format, io::FileSystem& files,
-                              const std::string& origin) {
+Result<model::Placement> placement_of(const Format& format, io::FileSystem& files,
+                                      const std::string& origin) {
   constexpr std::string_view k_kept = ".before-";
   model::Placement out;
   // An original is kept as NAME.before-VERB-TIME.
-  const auto find_originals = [&](const std::string& path, const std::string& prefix) {
+  const auto find_originals = [&](const std::string& path,
+                                  const std::string& prefix) -> Result<void> {
     const auto directory = files.open_directory(path);
     const auto entries = directory ? (*directory)->list() : std::unexpected(directory.error());
-    for (const io::DirectoryEntry& entry : entries.value_or(std::vector<io::DirectoryEntry>())) {
+    if (!entries) {
+      const int number = entries.error().system_errno;
+      return number == ENOENT || number == ENOTDIR ? Result<void>()
+                                                   : std::unexpected(entries.error());
+    }
+    for (const io::DirectoryEntry& entry : *entries) {
       if (const std::size_t at = entry.name.find(k_kept);
           at != std::string::npos && entry.name.starts_with(prefix)) {
         const std::size_t time = entry.name.find_first_of("0123456789", at);
@@ -150,14 +156,15 @@ model::Placement placement_of(const Format& format, io::FileSystem& files,
         }
       }
     }
+    return {};
   };
   const io::SplitPath split = io::split_path(origin);
-  find_originals(split.parent, split.name + std::string(k_kept));
+  VARVE_TRY(find_originals(split.parent, split.name + std::string(k_kept)));
   for (const model::EntryRule& rule : format.descriptor().entries) {
     if (rule.scope == model::EntryRule::folder) {
-      find_originals(io::join(origin, rule.pattern), "");
+      VARVE_TRY(find_originals(io::join(origin, rule.pattern), ""));
     } else if (std::string_view(rule.pattern).contains(k_kept)) {
-      find_originals(io::join(origin, io::split_path(rule.pattern).parent), "");
+      VARVE_TRY(find_originals(io::join(origin, io::split_path(rule.pattern).parent), ""));
     }
   }
   if (const auto parent = files.open_directory(split.parent)) {

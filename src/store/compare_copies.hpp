@@ -16,9 +16,9 @@
 
 namespace varve::store {
 
-// Of the live store at `origin`, which has no links in it.
-model::Placement placement_of(const Format& format, io::FileSystem& files,
-                              const std::string& origin);
+// Of the live store at `origin`, which has no links in it. Fails if it cannot look for repairs.
+Result<model::Placement> placement_of(const Format& format, io::FileSystem& files,
+                                      const std::string& origin);
 
 // `earlier` and `later` are paths of stores. With `replaced`, the answer `contained` vouches for
 // every record, which can take a scan of both. Fails if damage or an error leaves the answer open.

@@ -9,6 +9,7 @@
 
 #include "engine/catalogue_check.hpp"
 #include "engine/copy_catalogue.hpp"
+#include "engine/overlay.hpp"
 #include "io/join.hpp"
 #include "store/backup_series.hpp"
 #include "store/restore.hpp"
@@ -31,12 +32,16 @@ Result<std::vector<SeriesEntry>> series_for(io::FileSystem& files, const Restore
     narrow(
         [&](const SeriesEntry& entry) { return entry.origin.empty() || entry.origin == origin; });
   }
+  // A wrong directory must not replace a store with another one.
+  const bool is_foreign = !entries.empty() && entries.front().stem != model::copy_name(origin) &&
+                          std::ranges::count(entries, origin, &SeriesEntry::origin) == 0 &&
+                          request.replace;
   std::set<std::string> origins;
   for (const SeriesEntry& entry : entries) {
     origins.insert(entry.origin);
   }
   origins.erase("");
-  if (origins.size() > 1) {
+  if (origins.size() > 1 || is_foreign) {
     return fail(ErrorCode::invalid_argument, "usage",
                 fmt::format("this directory has backups of {}; restore to one of these paths, or "
                             "name a backup without --latest",
@@ -65,7 +70,7 @@ Result<bool> matches_catalogue(io::FileSystem& files, const std::string& place) 
   }
   const auto faults =
       model::check_catalogue(files, io::join(place, catalogue->store), *catalogue, false, nullptr);
-  if (!faults && faults.error().system_errno != EIO) {
+  if (!faults && !model::is_unreadable(faults.error())) {
     return std::unexpected(faults.error());
   }
   return faults && faults->empty();

@@ -41,6 +41,7 @@ TEST_P(UnreadableSector, VerifyLocatesEachAndTheAdviceLeadsToAWorkingStore) {
   done(store.disk.make_unreadable(file, first + 1024));
 
   const std::string json = run({"verify", "--json", store.k_path}, 74);
+  EXPECT_THAT(json, HasSubstr(R"("schema":"varve.error/1")"));
   for (const std::uint64_t offset : {first, first + 1024}) {
     const auto length =
         std::min<std::uint64_t>(512, done(store.disk.identity_of(file)).size_bytes - offset);

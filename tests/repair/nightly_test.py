@@ -65,6 +65,48 @@ class Routine(unittest.TestCase):
             self.varve("diff", "wal", copy)
             self.assertEqual(self.numbers("cat", copy), list(range(23, 55)))
 
+    def test_the_latest_backup_of_another_store_replaces_nothing(self):
+        self.night()
+        self.filled("other").close()
+        self.varve("restore", "b", "--latest", "-o", "other", "--replace", code=64)
+        self.varve("restore", "b", "--latest", "-o", "copy")
+
+    def test_a_queue_filled_without_proof_still_holds_its_jobs(self):
+        for way in ("empty", "remove"):
+            with varve.JobStore.open_or_create(way) as queue:
+                for n in range(5):
+                    queue.insert("charge", {"order": n})
+            self.night(store=way)
+            with varve.JobStore.open_or_create(way) as queue:
+                queue.finish(queue.start_next())
+            last = max(Path(way).rglob("segments/*.tay"))
+            last.write_bytes(b"") if way == "empty" else last.unlink()
+            self.varve("salvage", way, "--replace", "--hold", "--fill-from", "b", "--fill-unproven",
+                       code=2)
+            with varve.JobStore.open_or_create(way) as queue:
+                self.assertIsNone(queue.start_next())
+
+    def test_an_older_segment_is_unproven_where_later_deletes_are_lost(self):
+        def seal(kind, keys):
+            rows = [{"kind": kind, "did": "did:plc:a", "collection": "a.b.c", "rkey": str(key)}
+                    | ({"record": {}} if kind == "create" else {}) for key in keys]
+            self.varve("append", "feed", given="\n".join(map(json.dumps, rows)))
+            self.varve("seal", "feed")
+        self.varve("init", "--format", "jss", "feed")
+        seal("create", range(9))
+        seal("create", [20])
+        self.night(store="feed")
+        seal("delete", [1, 2])
+        seal("create", [21])
+        self.varve("compact", "feed")
+        for lost in ([2], [2, 3]):
+            copy = Path(shutil.copytree("feed", f"{len(lost)}/feed"))
+            rot(copy / "seg_0000000000.jss", 280)
+            for number in lost:
+                (copy / f"seg_000000000{number}.jss").unlink()
+            fill = json.loads(self.varve("salvage", copy, "--fill-from", "b", "--json", code=2))
+            self.assertIn("could revive", str(fill["detail"]["fill"]["unfilled"]))
+
     def test_pruning_takes_only_unused_backups_of_this_store(self):
         self.filled("other/wal")
         Path("b/lost+found").mkdir(parents=True)

@@ -248,7 +248,12 @@ Result<void> take_older_segments(model::FillWork& work) {
                                 !place.prefix.empty() ||
                                 place.directory->identity_of(".varve-mirror");
   bool has_later_file = false;
-  bool has_later_loss = false;
+  // A compaction has seen rows that the store no longer has.
+  bool has_later_loss =
+      own_watermark != 0 &&
+      std::ranges::none_of(work.survey.report->ranges, [&](const SalvageRange& range) {
+        return range.last_seq >= own_watermark;
+      });
   for (std::size_t i = logs.size(); i-- > 0;) {
     const model::LogFile& log = logs[i];
     const bool exists = work.files.identity_of(model::path_in(work.store, log.file)).has_value();
@@ -261,7 +266,14 @@ Result<void> take_older_segments(model::FillWork& work) {
                                                                  one.code != "segment-gap";
                                                         })
                                   : has_later_file;
-    const bool loses_later = std::exchange(has_later_loss, has_later_loss || is_faulty);
+    const bool loses_later = has_later_loss;
+    // A segment that neither side has is not in the list.
+    const bool follows_hole = std::ranges::any_of(work.survey.faults, [&](const Finding& one) {
+      return one.file == log.file && one.code == "segment-gap";
+    });
+    has_later_loss = has_later_loss || is_faulty ||
+                     (follows_hole && i > 0 &&
+                      work.files.identity_of(model::path_in(work.store, logs[i - 1].file)));
     if (!is_faulty || (log.from.empty() && place.is_archive())) {
       continue;
     }

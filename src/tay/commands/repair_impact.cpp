@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
-#include "engine/overlay.hpp"
+#include "engine/fill.hpp"
 #include "model/beyond_salvage.hpp"
 #include "model/consequences.hpp"
 #include "tay/payload/v2_records.hpp"
@@ -145,6 +145,7 @@ SalvageImpact::SalvageImpact(const Snapshot& snapshot, const Examination& found,
     first_change_ = snapshot.v2->manifest->tail_first_sequence;
   }
   find_holes();
+  is_end_lost_ = is_end_lost_ || request.options.contains(model::k_end_unproven_option);
 }
 
 void SalvageImpact::find_holes() {
@@ -234,11 +235,11 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
     return stored;
   }
   Holds holds = stored.value_or(Holds());
-  if (report.verdict == Verdict::clean && report.missing_bytes() == 0) {
-    return holds;
-  }
   // Without the list, any job may have been held by an earlier salvage.
   const bool doubts_all = is_end_lost_ || !stored || (is_end_doubtful_ && holds_jobs_);
+  if (report.verdict == Verdict::clean && report.missing_bytes() == 0 && !doubts_all) {
+    return holds;
+  }
   AffectedJobs affected;
   for (std::size_t i = 0; i < jobs.size(); ++i) {
     const Job& job = jobs.jobs()[i];

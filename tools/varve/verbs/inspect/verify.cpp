@@ -214,12 +214,17 @@ Result<int> verify_store(Session& session, const std::string& path) {
     if (session.has("quick")) {
       json.set("quick", true);
     }
+    if (const std::optional<Error>& error = outcome.unreadable) {
+      json = output::error_json(*error, exit_code(*error)).set("report", std::move(json));
+    }
     session.print_json(json);
   } else if (prints) {
     session.print_report(verify_text(session, *target.format, outcome.report, findings, unchecked,
                                      outcome.elapsed_s));
   }
   if (outcome.unreadable) {
+    session.out().flush();
+    session.message(outcome.unreadable->text());
     return exit_code(*outcome.unreadable);
   }
   if (session.has("receipt")) {

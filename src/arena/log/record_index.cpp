@@ -231,6 +231,18 @@ void RecordIndex::save(io::Directory& arena, std::uint64_t generation) {
   write_counts(arena, bytes, first * k_count_entry_bytes);
 }
 
+Result<void> RecordIndex::forget_later(io::Directory& arena, std::uint64_t generation,
+                                       std::size_t segments) {
+  RecordIndex stored;
+  stored.load(arena, generation, segments + 1);
+  if (!stored.starts_.contains(static_cast<std::uint32_t>(segments))) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto file, arena.open_file(k_counts_name, io::OpenMode::read_write));
+  VARVE_TRY(file->truncate(segments * k_count_entry_bytes));
+  return file->sync();
+}
+
 std::optional<RecordMark> RecordIndex::start_of(const SegmentRun& run, std::uint32_t segment) {
   if (segment == 0) {
     return RecordMark();

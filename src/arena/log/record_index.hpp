@@ -40,6 +40,10 @@ class RecordIndex {
   void load(const io::Directory& arena, std::uint64_t generation, std::size_t segments);
   // Writes the counts that were found since the last call. A failure loses only those.
   void save(io::Directory& arena, std::uint64_t generation);
+  // Durably removes the counts after the first `segments` segments. If the log has lost those, its
+  // next ones will start at other records.
+  static Result<void> forget_later(io::Directory& arena, std::uint64_t generation,
+                                   std::size_t segments);
   // The mark at the start of a segment, if that is known without counting.
   std::optional<RecordMark> start_of(const SegmentRun& run, std::uint32_t segment);
 

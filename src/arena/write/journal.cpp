@@ -224,6 +224,10 @@ Result<void> Journal::Impl::open() {
   if (map.start_lost) {
     opening.written.detail.set("warning", path + ": " + lost_start_text(map));
   }
+  if (map.store_is_arena) {
+    VARVE_TRY(
+        RecordIndex::forget_later(*map.arena, generation_id(map.live_name), map.segments.size()));
+  }
   std::uint32_t next_seq = plan.tail.next_seq;
   if (segment_shape().limit_bytes(0) < map.geometry.segment_bytes) {
     VARVE_ASSIGN(next_seq, seq_to_continue(map, plan.tail.frames, next_seq));

@@ -77,7 +77,7 @@ struct JobListing {
 
 // One page of the newest jobs.
 struct JobBrowsing {
-  JobFilter filter;   // without `error`
+  JobFilter filter;   // its `error` is also sought in tracebacks and arguments
   std::string after;  // the `next` of the previous page
   std::uint64_t limit = 1;
   bool with_summary = false;

@@ -130,8 +130,11 @@ Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& f
       identity.type == io::FileType::directory ? "this directory does not contain a store"
       : identity.type == io::FileType::regular ? "this file is not a store"
                                                : "this is a special file, not a store";
+  const bool is_emptied = identity.type == io::FileType::regular && identity.size_bytes == 0;
   return fail(ErrorCode::not_a_store, "not_a_store",
-              std::string(what) + " of a known format (" + format_names(formats) + ")", path);
+              std::string(what) + " of a known format (" + format_names(formats) + ")" +
+                  (is_emptied ? "; it is empty, so if it was a store, restore a backup" : ""),
+              path);
 }
 
 Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& files,

@@ -132,6 +132,23 @@ class Drill(StoreTest):
     def test_jss(self) -> None:
         self.drill("jss", of_segments)
 
+    def test_an_emptied_last_segment_becomes_a_gap(self) -> None:
+        store = self.work / "archive"
+        last = self.make("jss", store)[-1].file
+        follow = ["follow", store, "--cursor-file", "place", "--idle-exit", 0]
+        self.varve(*follow, "--limit", 3)
+        os.truncate(store / last, 0)
+        said = self.varve("salvage", "--replace", store, expect=2).stdout
+        self.assertIn("an unknown number of rows will be missing", said)
+        self.add("jss", store, 99)
+        self.assertIn("records 7 to ", self.varve(*follow, expect=2).stderr)
+        newest = json.loads(self.varve("cat", store).stdout.splitlines()[-1])
+        self.assertGreater(newest["seq"], RECORDS)
+
+    def test_an_emptied_file_of_any_name_gets_advice(self) -> None:
+        (self.work / "settings").touch()
+        self.assertIn("restore a backup", self.varve("verify", "settings", expect=66).stderr)
+
     def test_tay1(self) -> None:
         self.drill("tay1", lambda at: of_segments(at) | {
             "STORE corrupt": garble("STORE", 12),

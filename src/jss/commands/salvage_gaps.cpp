@@ -189,8 +189,9 @@ class GapFinder {
       } else if (next_seq == 0) {
         // Only the last segment can end in a write that was never acknowledged.
         const bool is_last = at + 1 == members.size();
-        const bool is_emptied =
-            !is_last && end.last_seq == 0 && member.head.state == SegmentState::refused;
+        // A server's crash can leave an empty last segment, and its database knows the true end.
+        const bool is_emptied = end.last_seq == 0 && member.head.state == SegmentState::refused &&
+                                (!is_last || (end.lost_bytes == 0 && !read_server_database(log_)));
         lost_bytes += is_emptied ? largest_bytes : end.lost_bytes + (is_last ? 0 : end.torn_bytes);
       } else if (end.last_seq != 0 && !end.has_footer &&
                  ends_[members[at + 1].name].first_seq != 0) {
@@ -268,7 +269,7 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
   using model::Bound;
   using model::Harm;
   const std::uint64_t lost = report.lost.records;
-  const bool is_unknown = report.unknown_records != 0;
+  const bool is_unknown = report.unknown_records != 0 || (report.absent_unknown && !gaps.empty());
   if (report.verdict == Verdict::damaged && (lost != 0 || is_unknown)) {
     model::add_consequence(
         report.detail,

@@ -413,7 +413,9 @@ Result<SalvageReport> SalvageSource::salvage(const SalvageRequest& request, Find
     report = salvage_by_copying(format_, store_, path_, request, planned);
   } else {
     SalvageRequest filled = request;
-    if (doubts_jobs(format_, taken_)) {
+    // A torn end does not pass for a crash if a copy has records beyond it.
+    if (doubts_jobs(format_, taken_) ||
+        (verdict_ == Verdict::torn && doubts_jobs(format_, declined_))) {
       filled.options[k_end_unproven_option] = "1";
     }
     report = format_.salvage(store_, path_, filled, findings);

@@ -28,7 +28,10 @@ Result<std::vector<SeriesEntry>> series_for(io::FileSystem& files, const Restore
     }
   };
   narrow([&](const SeriesEntry& entry) { return entry.stem == model::copy_name(origin); });
-  if (std::ranges::count(entries, origin, &SeriesEntry::origin) != 0) {
+  // After a move, the only good backups may be those of the former path, which must be named.
+  if (std::ranges::any_of(entries, [&](const SeriesEntry& entry) {
+        return entry.verified && entry.origin == origin;
+      })) {
     narrow(
         [&](const SeriesEntry& entry) { return entry.origin.empty() || entry.origin == origin; });
   }

@@ -149,6 +149,28 @@ class Drill(StoreTest):
         (self.work / "settings").touch()
         self.assertIn("restore a backup", self.varve("verify", "settings", expect=66).stderr)
 
+    def test_a_queue_that_is_shorter_than_its_backup_has_not_merely_crashed(self) -> None:
+        store = self.work / "jobs"
+        self.make("tay2", store, 3)
+        self.varve("backup", store, "-o", "copy")
+        segment = max(store.rglob("*.tay"))
+        os.truncate(segment, segment.stat().st_size // 2)
+        said = self.varve("salvage", store, "--fill-from", "copy", expect=1).stdout
+        self.assertIn("accepted jobs may vanish", said)
+        self.assertRegex(said, r"--hold .*# recommended")
+        self.assertNotIn("as after a crash", said)
+
+    def test_restore_names_the_good_backups_of_a_former_path(self) -> None:
+        old, new = self.work / "old" / "archive", self.work / "archive"
+        old.parent.mkdir()
+        first = self.make("jss", old, 3)[0]
+        self.varve("backup", old, "--into", "backups")
+        old.rename(new)
+        garble(first.file, first.begin + 100)(new)
+        self.varve("backup", new, "--into", "backups", expect=2)
+        refused = self.varve("restore", "backups", "--latest", "-o", new, "--replace", expect=64)
+        self.assertIn(str(old), refused.stderr)
+
     def test_tay1(self) -> None:
         self.drill("tay1", lambda at: of_segments(at) | {
             "STORE corrupt": garble("STORE", 12),

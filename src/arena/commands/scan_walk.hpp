@@ -63,6 +63,7 @@ class LogWalkBase {
     findings_.add(std::move(finding));
     if (auto durable = committed_end_finding(context, damage.at.offset);
         durable && damage.kind == Damage::Kind::torn) {
+      summary_.verdict = worse(summary_.verdict, durable->verdict);
       findings_.add(*std::move(durable));
     }
     run_first_ = number_;

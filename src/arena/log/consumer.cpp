@@ -32,6 +32,7 @@ class Consumer::Impl {
     }
     for (int attempt = 0; attempt < model::k_max_version_attempts; ++attempt) {
       batch_ = {};
+      last_commit_ = {};
       const bool is_fresh = !reader_;
       if (auto loaded = is_fresh ? load() : Result<void>(); !loaded) {
         if (file_ && is_missing(loaded.error())) {
@@ -60,6 +61,7 @@ class Consumer::Impl {
   }
 
   Result<void> commit(std::optional<std::uint64_t> last) {
+    VARVE_TRY(Result<void>(last_commit_));  // its failure has discarded the batch
     if (last && (batch_.empty() || *last < batch_.front().number || *last > batch_.back().number)) {
       return fail(ErrorCode::invalid_argument, "commit",
                   "record " + std::to_string(*last) + " is not in the last batch", path_);
@@ -68,8 +70,11 @@ class Consumer::Impl {
       return {};
     }
     const NumberedRecord& record = last ? batch_[*last - batch_.front().number] : batch_.back();
-    return record.number < saved_.number ? Result<void>()
-                                         : save(record.number + 1, base::crc32(record.payload));
+    if (record.number >= saved_.number) {
+      last_commit_ = save(record.number + 1, base::crc32(record.payload));
+      committed_ = last_commit_ ? std::optional(saved_) : committed_;
+    }
+    return last_commit_;
   }
 
   Result<RecordNumbers> skip_damage() {
@@ -96,6 +101,17 @@ class Consumer::Impl {
     file_.reset();
   }
 
+  // A drop that began before this consumer existed has set no floor. While the numbers are those of
+  // the last commit, nothing else can have moved the log's start past it.
+  PlaceFile with_own_floor(PlaceFile file, const StoreMap& map) const {
+    if (file.is_valid() && file.saved == committed_ && file.fence == fence_ &&
+        truncations_of(map.live_name).count() == file.saved->truncations &&
+        (keeps_record_numbers(map.live_name) || generation_id(map.live_name) == generation_)) {
+      file.fence->floor = UINT64_MAX;
+    }
+    return file;
+  }
+
   Result<void> load() {
     if (!file_ || !file_->is_at_path().value_or(false)) {
       file_.reset();
@@ -106,7 +122,7 @@ class Consumer::Impl {
     const PlaceFile found = read_place(*file_, name_);
     VARVE_ASSIGN(const StoreMap map, map_store(files_, path_));
     VARVE_TRY(require_bare_log(map));
-    VARVE_ASSIGN(const Place place, judge_place(found, NumberedLog::of(map)));
+    VARVE_ASSIGN(const Place place, judge_place(with_own_floor(found, map), NumberedLog::of(map)));
     generation_ = generation_id(map.live_name);
     fence_ = *found.fence;
     saved_ = *found.saved;
@@ -157,6 +173,8 @@ class Consumer::Impl {
   SavedPlace saved_;
   Fence fence_;
   Records batch_;
+  Result<void> last_commit_;             // of this batch
+  std::optional<SavedPlace> committed_;  // by this handle
 };
 
 Consumer::Consumer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

@@ -441,6 +441,14 @@ Result<ConsumedRecords> Journal::drop_consumed() {
         out.obstacle = place.error();
         return std::nullopt;
       }
+      if (!place->is_verified) {
+        out.obstacle = fail(ErrorCode::damaged, "corrupt-frame",
+                            "the record before the place of consumer " + file.name +
+                                " is damaged, so nothing is dropped until it commits a later one; "
+                                "`varve verify` names the repair",
+                            impl_->path)
+                           .error();
+      }
       taken_end = std::min(taken_end, place->is_verified ? place->number : log.first_number());
     }
     if (places.empty()) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Replacing the log by its live state (section 13).
 #include "arena/codec/generation_name.hpp"
+#include "arena/log/consumer_place.hpp"
 #include "arena/write/generation_change.hpp"
 
 namespace varve::arena {
@@ -18,6 +19,15 @@ class Compactor final : public GenerationChange, private PayloadSink {
   Result<void> frozen() override VARVE_REQUIRES(journal_.tail_mutex) {
     if (journal_.count_records()) {  // a log that cannot be counted may still be compacted
       end_number_ = journal_.first_number + *journal_.records;
+    }
+    if (journal_.map.store_is_arena) {  // the state is no substitute for a record not yet taken
+      const NumberedLog log{journal_.path,
+                            journal_.generation,
+                            journal_.first_number + journal_.start.ordinal,
+                            {*old_, geometry(), carried_.segment, journal_.first_number},
+                            {}};
+      VARVE_TRY(
+          fence_before_trim(*journal_.map.arena, log, end_number_.value_or(UINT64_MAX), false));
     }
     return source_.freeze(journal_.end_locked());
   }

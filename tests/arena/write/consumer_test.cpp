@@ -241,6 +241,44 @@ TEST_F(ArenaPlace, IsToldOfADropPastItsPlace) {
   expect_rewind_needed("records before 8 were removed");
 }
 
+TEST_F(ArenaPlace, IsToldOfADropThatDidNotKnowIt) {
+  const std::string unfenced = text_of_file(files_, k_mailer_place);
+  ASSERT_TRUE(journal_->drop_before_number(8));
+  put(files_, k_mailer_place, unfenced);
+  EXPECT_THAT(mailer_->read_batch(1).error().message, HasSubstr("records before 8 were removed"));
+  ASSERT_TRUE(rewind_mailer(files_));
+  EXPECT_EQ(take(*mailer_, 100), (RecordNumbers{8, 10}));
+}
+
+TEST_F(ArenaPlace, IsToldOfACompactionOfRecordsThatItHasNotTaken) {
+  class Snapshot final : public LiveStateSource {
+    Result<void> freeze(const JournalEnd&) override { return {}; }
+    Result<void> write(PayloadSink& sink) override { return sink.add(base::as_bytes("state")); }
+    Result<std::optional<std::string>> carry(std::span<const std::byte>) override {
+      return std::nullopt;
+    }
+    Result<void> confirm(std::span<const std::byte>) override { return {}; }
+    Result<void> confirmed() override { return {}; }
+  } snapshot;
+  ASSERT_TRUE(journal_->compact(snapshot));
+  expect_rewind_needed("records before 10 were removed");
+  ASSERT_TRUE(journal_->compact(snapshot));  // this time, it has taken everything
+  EXPECT_EQ(take(*mailer_, 100), journal_->numbers().value());
+}
+
+TEST_F(ArenaPlace, AFailedCommitFailsUntilTheBatchIsReadAgain) {
+  ASSERT_TRUE(mailer_->read_batch(2));
+  files_.set_fault({{.calls = io::mask_of(io::CallKind::write)}});
+  EXPECT_FALSE(mailer_->commit());
+  EXPECT_FALSE(mailer_->commit());
+  EXPECT_EQ(take(*mailer_, 2), (RecordNumbers{6, 8}));
+}
+
+TEST_F(ArenaPlace, AScanCallsACutThroughDurableRecordsDamage) {
+  ASSERT_TRUE(files_.set_size("/log/seg_0.bin", 20));
+  EXPECT_EQ(scan(*open_view(files_, "/log")).verdict, Verdict::damaged);
+}
+
 TEST_F(ArenaPlace, AMissingOrShortenedPlaceKeepsAllRecords) {
   ASSERT_TRUE(files_.erase(k_mailer_place));
   expect_rewind_needed("missing or corrupt");
@@ -295,7 +333,9 @@ TEST_F(ArenaPlace, SkipsDamageOnRequestAndContinuesAfterASalvage) {
   EXPECT_EQ(take(*mailer_, 1), (RecordNumbers{6, 7}));
   EXPECT_EQ(mailer_->read_batch(1).error().code, ErrorCode::damaged);
   EXPECT_EQ(mailer_->skip_damage().value(), (RecordNumbers{7, 8}));
-  EXPECT_EQ(journal_->drop_consumed().value().dropped, 0U);  // nothing verifies that place
+  const ConsumedRecords unverified = journal_->drop_consumed().value();
+  EXPECT_EQ(unverified.dropped, 0U);
+  EXPECT_THAT(unverified.obstacle.value().message, HasSubstr("consumer mailer is damaged"));
   EXPECT_EQ(take(*mailer_, 2), (RecordNumbers{8, 10}));
   EXPECT_EQ(journal_->drop_consumed().value().dropped, 10U);
 

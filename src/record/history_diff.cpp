@@ -32,6 +32,18 @@ std::uint64_t folded_time(const jss::Event& row) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(clamped_time(row.display_time()), 0));
 }
 
+auto each_row_until(const std::function<bool()>& stop, auto take) {
+  return [&stop, take](std::span<const jss::Event> rows) -> Result<bool> {
+    if (stop()) {
+      return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
+    }
+    for (const jss::Event& row : rows) {
+      VARVE_TRY(take(row));
+    }
+    return !rows.empty();
+  };
+}
+
 }  // namespace
 
 std::uint64_t subject_hash(const jss::Event& row) {
@@ -141,6 +153,7 @@ Result<void> HistoryDiff::add_fetched(const jss::Event& row) {
 }
 
 Result<void> HistoryDiff::compare_recorded(const jss::Event& row, const FetchedLog& log) {
+  first_compared_seq_ = std::min(first_compared_seq_, row.seq);
   if (!jss::is_materialization(row.kind)) {
     return {};
   }
@@ -198,7 +211,9 @@ Result<void> HistoryDiff::compare_fetched(const jss::Event& row) {
   }
   VARVE_ASSIGN(const auto ours, recorded_.subject_of(row));
   if (!theirs.is_live) {
-    return theirs.value == 0 && ours.seq == 0 ? changes.add(row) : Result<void>();
+    const bool has_expired =
+        ours.is_live && ours.seq < first_compared_seq_ && !ours.is_after(theirs);
+    return theirs.value == 0 && (ours.seq == 0 || has_expired) ? changes.add(row) : Result<void>();
   }
   // A newer revision counts unless a sync has ended its row.
   const bool is_newer = terms.is_partial
@@ -226,24 +241,23 @@ Result<void> HistoryDiff::compare_fetched(const jss::Event& row) {
   return changes.add(record);
 }
 
-Result<void> HistoryDiff::compare(const FetchedLog& log, const std::function<bool()>& stop) {
-  const auto each = [&](auto take) {
-    return [&stop, take](std::span<const jss::Event> rows) -> Result<bool> {
-      if (stop()) {
-        return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
-      }
-      for (const jss::Event& row : rows) {
-        VARVE_TRY(take(row));
-      }
-      return !rows.empty();
-    };
-  };
+Result<void> HistoryDiff::fold_recorded(const std::function<bool()>& stop) {
+  if (has_folded_) {
+    return {};
+  }
   Predicate recorded = terms.scope.predicate();
   recorded.seq_last = terms.last_seq;
-  VARVE_TRY(
-      archive_.read(recorded, each([&](const jss::Event& row) { return recorded_.add(row); })));
+  VARVE_TRY(archive_.read(
+      recorded, each_row_until(stop, [&](const jss::Event& row) { return recorded_.add(row); })));
+  has_folded_ = true;
+  return {};
+}
+
+Result<void> HistoryDiff::compare(const FetchedLog& log, const std::function<bool()>& stop) {
+  const auto each = [&](auto take) { return each_row_until(stop, take); };
+  VARVE_TRY(fold_recorded(stop));
   // The deletion of an account also concerns its other collections.
-  recorded = HistoryScope{terms.scope.accounts, {true}}.predicate();
+  Predicate recorded = HistoryScope{terms.scope.accounts, {true}}.predicate();
   recorded.seq_last = terms.last_seq;
   VARVE_TRY(archive_.read(recorded,
                           each([&](const jss::Event& row) { return compare_recorded(row, log); })));

@@ -89,6 +89,8 @@ class HistoryDiff {
         recorded_(archive.make_table(), terms.is_partial),
         survivors_(archive.make_table()) {}
 
+  // Notes the archive's state as it is now, unless that was done. Otherwise compare() does so.
+  Result<void> fold_recorded(const std::function<bool()>& stop);
   Result<void> add_fetched(const jss::Event& row);
   // Sets the results. It ends with an error once `stop` returns true.
   Result<void> compare(const FetchedLog& log, const std::function<bool()>& stop);
@@ -110,6 +112,8 @@ class HistoryDiff {
   FoldedLog fetched_;
   FoldedLog recorded_;
   jss::MaxTable survivors_;
+  bool has_folded_ = false;
+  std::uint64_t first_compared_seq_ = UINT64_MAX;  // earlier rows have expired since the fold
 };
 
 }  // namespace varve::serve

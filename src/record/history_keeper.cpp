@@ -87,9 +87,11 @@ struct HistoryKeeper::Job : Work {
     state = State::fetching;
     const base::Interruptible never(false);  // every step polls `is_cancelled`
     try {
-      outcome = download->run();
-      if (const auto compared =
-              outcome ? diff.compare(*outcome, server->remote().interrupted) : Result<void>();
+      // The spans rely on the archive's deletions, which retention may remove during the download.
+      const auto& stop = server->remote().interrupted;
+      const auto folded = diff.terms.is_partial ? diff.fold_recorded(stop) : Result<void>();
+      outcome = folded ? download->run() : std::unexpected(folded.error());
+      if (const auto compared = outcome ? diff.compare(*outcome, stop) : Result<void>();
           !compared) {
         outcome = std::unexpected(compared.error());
       }
@@ -307,8 +309,9 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
       is_covered ? std::optional(covered_after_seq_) : std::nullopt, host.name};
   VARVE_ASSIGN(auto spans, plan_spans(archive_, position_.note(), options_, request));
   const bool is_partial = spans.empty() || !spans.front().is_everything();
+  const bool may_lack_read_rows = is_partial || request.only_gaps || !options_.keep.empty();
   HistoryDiff::Terms terms{work.scope, counters_.last_seq, position_.note().incomplete, is_partial,
-                           is_partial && !work.adds};
+                           may_lack_read_rows && !work.adds};
   job_ = std::make_unique<Job>(archive_, std::move(work), std::move(terms));
   Job& job = *job_;
   job.host = host.name;

@@ -189,6 +189,31 @@ class Refetches(Network):
         self.assertEqual([one["rkey"] for one in log(self.copy, "--kind", "delete")],
                          [rows[0]["rkey"]])
 
+    def test_an_unlimited_refetch_also_deletes_what_has_expired(self) -> None:
+        rows = [row(0, 10), row(0, 10, 2000, "delete"), row(0, 9000)]
+        url = self.host("source", rows[:2], rows[2:]).url
+        self.record(url, "--from", 3, "--limit", 1)
+        for _ in range(2):
+            self.record(url, "--refetch", "all", "--keep", "1G", *IDLE)
+            self.assertEqual(len(log(self.copy, "--kind", "delete")), 1)
+
+    def test_retention_during_the_download_revives_nothing(self) -> None:
+        def expire(head: str, _: bytes) -> None:
+            if "planSnapshot" in head:
+                oldest.unlink(missing_ok=True)
+
+        rows = [row(0, 10), row(0, 1000), row(0, 10, 1001, "delete"), row(0, 3000),
+                row(0, 1000, 5000, "delete")]
+        write(self.source, rows, seal=True)
+        write(self.source, [last := row(0, 9000)])
+        self.record_except(rows, (900, 1100))
+        varve("seal", self.copy)
+        write(self.copy, [last | {"seq": 6}])
+        oldest = segments(self.copy)[0]
+        self.record(self.gateway(expire).url, "--refetch", "gaps", *IDLE)
+        self.assertEqual([(one["kind"], one["rkey"]) for one in log(self.copy)],
+                         [("create", last["rkey"]), ("delete", rows[0]["rkey"])])
+
     def test_a_salvages_gaps_need_only_the_stream(self) -> None:
         rows = [row(n % 3, 1000 + 200 * n) for n in range(30)]
         write(self.source, rows)

@@ -147,11 +147,31 @@ class AnyRepair(database_test.Exporting):
         self.db.run("delete from behind_varve_gaps")
         self.assertNotIn("ignores", self.export("--prefix", "behind_", "--reconcile"))
 
+    def test_a_narrower_filter_removes_its_accounts_despite_a_gap(self):
+        self.lose_what_the_database_has_read(numbered=True)
+        self.append(commit(3, 0))
+        self.export("--reconcile")
+        kept = [row for row in self.posts() if did(0) not in row[0]]
+        self.assertEqual(len(kept), 2)
+        self.export("--reconcile", "--did", did(1), "--did", did(3))
+        self.assertEqual(self.posts(), kept)
+
+    def test_it_names_the_refetch_for_events_that_expired_unread(self):
+        for key in range(3):
+            self.append(commit(0, key), seal=True)
+            if key == 0:
+                self.export()
+        for number in 0, 1:
+            (self.feed / f"seg_000000000{number}.jss").unlink()
+        self.assertRegex(self.export(code=66), r"--refetch all --since \d{4}-")
+
     def test_a_reconcile_leaves_a_recent_resync_open(self):
         self.append(commit(0, 0))
         self.export()
         self.append(marker(0, "sync") | {"witnessed_at": time.time_ns() // 1000})
-        self.assertIn("may continue", self.export("--reconcile"))
+        self.assertEqual(run(*self.words("--reconcile", "--dry-run")).stdout, "")
+        said = self.export("--reconcile")
+        self.assertRegex(said, "(?s)will remove 0 row.*rises to 1.*may continue")
         self.assertEqual(len(self.posts()), 1)
         self.export("--resync-wait", 0)
         self.assertEqual(self.posts(), [])

@@ -19,6 +19,7 @@ struct DatabaseLoad {
   // from before its start or from a gap. Never with `guarded_seq`: a refetch of the gap that the
   // archive has lost would look the same.
   bool removes_absent_rows = session.run.options.trust != Trust::database;
+  bool has_other_filters = false;  // than those with which the tables were filled
 
   // What a table needs in order to equal the archive's live records.
   struct Difference {

@@ -7,6 +7,7 @@
 // 4. Say what remains in doubt, and then remove it.
 #include <fmt/format.h>
 
+#include <map>
 #include <utility>
 
 #include "base/in_quotes.hpp"
@@ -38,9 +39,16 @@ class Reconcile {
       later.seq_first = *load_.guarded_seq + 1;
     }
     VARVE_TRY(replay(later, false));
-    VARVE_ASSIGN(const std::string absent, within_store());
+    VARVE_ASSIGN(const std::string within, within_store());
+    const bool removes_absent = load_.removes_absent_rows && !load_.guarded_seq;
+    Database::Texts excluded;
+    if (!removes_absent && load_.has_other_filters && !load_.rows.terms.empty()) {
+      VARVE_ASSIGN(excluded, excluded_accounts());
+    }
     for (const std::size_t at : tables_) {
-      VARVE_TRY(database_.run(doubting(layout_.tables[at], absent)));
+      const Table& table = layout_.tables[at];
+      VARVE_TRY(database_.run(doubting(table, removes_absent ? within : "1 = 0")));
+      VARVE_TRY(database_.for_keys(doubting(table, within + " and did " + is_key_), excluded));
       VARVE_TRY(settle(at));
     }
     VARVE_TRY(database_.run("drop table varve_doubted"));
@@ -99,12 +107,43 @@ class Reconcile {
     return {};
   }
 
+  // The stored accounts that the log has only without the filter. No gap speaks against that.
+  Result<Database::Texts> excluded_accounts() {
+    std::map<std::string, bool, std::less<>> is_excluded;
+    for (const std::size_t at : tables_) {
+      const std::string table = base::in_quotes(layout_.tables[at].name);
+      VARVE_ASSIGN(const auto stored, database_.run("select distinct did from " + table));
+      for (const std::string& did : stored) {
+        is_excluded[did] = false;
+      }
+    }
+    for (const bool is_filtered : {false, true}) {
+      const auto note = [&](const model::Change& change, const store::FeedRow&) -> Result<void> {
+        std::string scratch;
+        if (const auto one = is_excluded.find(stored_key(change.did, scratch));
+            one != is_excluded.end()) {
+          one->second = !is_filtered;
+        }
+        return {};
+      };
+      VARVE_TRY(run_.feed.replay(load_.snapshot, is_filtered ? load_.rows : Predicate(), note,
+                                 load_.findings));
+    }
+    Database::Texts dids;
+    for (const auto& [did, excluded] : is_excluded) {
+      if (excluded) {
+        dids.push_back(did);
+      }
+    }
+    return dids;
+  }
+
   // An SQL condition for the rows whose event the store must have. Either bound alone could be
   // wrong: another store has other seqs, and a time can lie.
   Result<std::string> within_store() {
     VARVE_ASSIGN(const auto log, run_.feed.view(load_.snapshot));
     VARVE_ASSIGN(const auto first, model::cursor_of_first({}, run_.format, *log));
-    if (!first || load_.guarded_seq || !load_.removes_absent_rows) {
+    if (!first) {
       return "1 = 0";
     }
     VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*log));
@@ -141,10 +180,13 @@ class Reconcile {
                                                layout_.own("varve_unconfirmed"), open),
                                    resyncing_));
     }
+    VARVE_ASSIGN(const auto all, database_.run("select count(*)" + doubted(table)));
+    VARVE_TRY(database_.for_keys("delete" + open, resyncing_));
     VARVE_ASSIGN(const auto count, database_.run("select count(*)" + doubted(table)));
     announce(table, count.front(), difference);
-    if (!run_.options.dry_run) {
-      VARVE_TRY(database_.for_keys("delete" + open, resyncing_));
+    if (all != count) {
+      run_.observer.say(fmt::format(
+          "the number rises to {} unless a recent resync sends the other rows again", all.front()));
     }
     return remove_doubted(table);
   }

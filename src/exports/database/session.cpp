@@ -5,6 +5,8 @@
 
 #include <utility>
 
+#include "base/json_writer.hpp"
+
 namespace varve::exports {
 
 void DatabaseSession::warn_of_gap(const std::string& text, std::string_view remedy) {
@@ -33,6 +35,11 @@ Result<void> DatabaseSession::pass(const model::Continuity& how) {
             "the rows"
           : "; let the recorder catch up, then run this command once with --reconcile "
             "--trust-database; --reconcile alone undoes the changes that the archive lacks";
+  if (how.kind == missing && run.counters.last_time_us != 0) {
+    error.message +=
+        ". To fetch the missed changes, first run the recorder once with --refetch all --since ";
+    base::append_rfc3339(error.message, run.counters.last_time_us);
+  }
   return std::unexpected(std::move(error));
 }
 

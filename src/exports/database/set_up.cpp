@@ -99,8 +99,8 @@ class DatabaseSetUp final : private FindingSink {
           ErrorCode::unsupported, "cursor",
           "the table " + place_table_ + " was changed, or written by a later release of Varve");
     }
-    has_other_filters_ = earlier.front() != filters();
-    if (has_other_filters_ && !run_.must_reconcile) {
+    load_.has_other_filters = earlier.front() != filters();
+    if (load_.has_other_filters && !run_.must_reconcile) {
       return usage_error(
           fmt::format("the tables were filled with other filters ({:.200}); repeat "
                       "those, or run this command once with --reconcile",
@@ -202,7 +202,7 @@ class DatabaseSetUp final : private FindingSink {
       load_.guarded_seq = std::max(load_.guarded_seq.value_or(0), std::min(at.after, read_seq_));
     }
     // A compaction may have dropped a row because of a later version, which the gap then took.
-    if (gap.origin == model::GapOrigin::own_loss && !has_other_filters_ &&
+    if (gap.origin == model::GapOrigin::own_loss && !load_.has_other_filters &&
         options_.trust != Trust::archive) {
       load_.removes_absent_rows = false;
     }
@@ -280,7 +280,6 @@ class DatabaseSetUp final : private FindingSink {
   std::uint64_t read_seq_ = 0;  // the database has not read the archive's later rows
   std::vector<Need> needs_;     // by table
   bool lacks_accounts_ = false;
-  bool has_other_filters_ = false;
   bool may_skip_damage_ = false;
 };
 

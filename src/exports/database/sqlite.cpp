@@ -120,14 +120,8 @@ class SqliteDatabase final : public Database {
   }
 
  private:
-  static int wants_stop(void*) {
-    try {
-      base::interruption_point();
-      return 0;
-    } catch (const base::Interrupted&) {
-      return 1;  // error() throws it again, outside SQLite
-    }
-  }
+  // error() throws the interruption again, outside SQLite.
+  static int wants_stop(void*) { return base::is_interrupted() ? 1 : 0; }
 
   static int bind_copy(sqlite3_stmt* statement, int at, std::string_view text) {
     return sqlite3_bind_text64(statement, at, text.empty() ? "" : text.data(), text.size(),

@@ -142,6 +142,12 @@ class Imports(RecordTest):
         own = {"kind": "identity", "did": did(1), "collection": None, "rkey": None, "rev": None}
         self.assertEqual(self.load([json.dumps(own)])["appended"], 1)
 
+    def test_warns_of_printed_rows_whose_times_pandas_has_saved_in_milliseconds(self):
+        self.load([line(1)], archive=self.source)
+        printed = json.loads(varve("cat", self.source).stdout)
+        printed["witnessed_at"] //= 1000
+        self.assertIn("convert_dates=False", self.load([json.dumps(printed)])["log"])
+
     def test_passes_a_compressed_file_that_is_cut(self):
         write(self.copy, [])
         cut = self.directory / "cut.gz"

@@ -24,7 +24,13 @@ Result<std::optional<Event>> AnyLineParser::parse(std::string_view line,
 
 const char* AnyLineParser::warning(const Event& row) const {
   if (!reads_stream_ && (parser_.breach() != nullptr || parser_.is_from_cat())) {
-    return parser_.breach();
+    // A copy keeps odd times in silence, except for these: the years 2001 to 2286 in milliseconds.
+    const bool is_in_ms =
+        row.witnessed_at >= 1'000'000'000'000 && row.witnessed_at < 10'000'000'000'000;
+    return parser_.breach() == nullptr && is_in_ms
+               ? "the time seems to be in milliseconds, but is read as microseconds since 1970; "
+                 "pandas keeps the unit with read_json(..., convert_dates=False)"
+               : parser_.breach();
   }
   if (is_commit(row.kind) && row.collection.empty()) {
     return R"(the commit has no "collection", so it is in no table)";

@@ -129,6 +129,14 @@ class Prompt(unittest.TestCase):
             os.kill(terminal.pid, signal.SIGTERM)
             self.assertEqual(terminal.exit_code(), 143)
 
+    def test_ctrl_c_during_a_completion_drops_the_line(self):
+        terminal = Terminal(self, "--engine", ENGINES[-1])
+        terminal.type("select lang" + "\t" * 40)
+        terminal.until("select lang")
+        os.kill(terminal.pid, signal.SIGINT)
+        terminal.until(r"\nsql> (?!select)")
+        self.assertIn("\na\n1\n", terminal.ask("select 1 as a;\n"))
+
     def test_the_history_is_shared_and_private(self):
         history = scratch() / "state" / "history"
         first, second = Terminal(self, history=history), Terminal(self, history=history)

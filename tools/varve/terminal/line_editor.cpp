@@ -37,7 +37,7 @@ struct EditApi {
     clear = 19,
     set_unique = 20
   };
-  enum Outcome : std::uint8_t { refresh = 4, redisplay = 8, beep = 9 };
+  enum Outcome : std::uint8_t { end_of_input = 2, refresh = 4, redisplay = 8, beep = 9 };
   struct Line {
     const char* begin;
     const char* cursor;
@@ -201,7 +201,11 @@ class Libedit final : public LineEditor {
       api_.el_insertstr(editor_.get(), " ");  // a pasted statement is indented
       return EditApi::refresh;
     }
-    std::vector<std::string> words = words_(std::string(line.begin, line.end));
+    auto known = words_(std::string(line.begin, line.end));
+    if (!known) {
+      return EditApi::end_of_input;
+    }
+    std::vector<std::string>& words = *known;
     std::erase_if(words, [&](const std::string& word) { return !word.starts_with(typed); });
     if (words.empty()) {
       return EditApi::beep;

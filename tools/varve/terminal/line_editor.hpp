@@ -14,8 +14,8 @@ namespace varve::terminal {
 // For the main thread.
 class LineEditor {
  public:
-  // Returns the words that may be typed in this line.
-  using Words = std::function<std::vector<std::string>(const std::string& line)>;
+  // Returns the words that may be typed in this line, or nullopt if a signal has arrived.
+  using Words = std::function<std::optional<std::vector<std::string>>(const std::string& line)>;
 
   // Null if the library is missing, or either descriptor is not a terminal. Without a path, the
   // history is not saved.

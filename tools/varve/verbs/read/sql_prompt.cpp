@@ -46,9 +46,12 @@ class StatementPrompt {
       : session_(session),
         prompt_(prompt),
         plain_("-", session.context().input),
-        editor_(terminal::LineEditor::open(
-            session.context().input, session.context().error, sql_history_path(),
-            [this](const std::string& line) { return prompt_.names(typed_ + line); })) {}
+        editor_(terminal::LineEditor::open(session.context().input, session.context().error,
+                                           sql_history_path(), [this](const std::string& line) {
+                                             const auto names = prompt_.names(typed_ + line);
+                                             return SignalGuard::pending() == 0 ? names
+                                                                                : std::nullopt;
+                                           })) {}
 
   Result<int> run() {
     while (!ended_) {

@@ -100,6 +100,24 @@ class Containers(Access):
         self.assertFalse(self.inner.exists())
         self.assertEqual([job["args"] for job in self.listed("list")], [{"name": "shell"}])
 
+    def test_an_inner_socket_that_could_not_be_made_is_tried_again(self):
+        self.serve("--create")
+        self.inner.touch()
+        web = self.web()
+        print("work.enqueue('late').state()", file=web.stdin, flush=True)
+        self.await_log("there is no socket in the store's `epochs`")
+        self.inner.unlink()
+        self.assertEqual(web.stdout.readline(), "available\n")
+
+
+class GivenSocket(Access):
+    def test_a_missing_server_is_not_replaced_by_one_with_a_new_store(self):
+        self.write("shop.py", SHOP.replace('"PATH", timeout=120',
+                                           '"jobs", timeout=1, socket="own.sock"'))
+        self.assertRegex(evaluate(self.web(), "work.enqueue('stranded')"),
+                         f"^no_listener .*--socket {self.socket}")
+        self.assertFalse(os.path.exists(self.store))
+
 
 @unittest.skipUnless(os.geteuid() == 0, "needs root, to become other users")
 class Users(Access):
@@ -168,6 +186,21 @@ class Users(Access):
         (self.directory / "run").chmod(0o700)
         self.serve()
         self.assertFalse(os.path.exists(f"{self.store}.sock"))
+
+    def test_the_owner_is_served_although_the_first_socket_is_out_of_its_reach(self):
+        self.varve("init", "--format", "tay", "--format-version", "2", self.store)
+        subprocess.run(["chown", "-R", str(MEMBER), self.store], check=True)
+        os.chown("run", MEMBER, -1)
+        owner = {"user": MEMBER, "group": MEMBER, "extra_groups": []}
+        try:
+            Endurance.serve(self, **owner)
+        except PermissionError:
+            self.skipTest("other users cannot reach the program")
+        os.chmod("run", 0)
+        line = "App('jobs', start_server=False).task(work._function).enqueue(1).state()"
+        self.assertEqual(evaluate(self.web(MEMBER), line), "available")
+        subprocess.run([VARVE, "job", "add", "--worker", "w", self.store], check=True,
+                       capture_output=True, timeout=PATIENCE_S, **owner)
 
     def test_a_given_socket_needs_no_access_to_the_store(self):
         self.store = str(self.directory / "secret/jobs")

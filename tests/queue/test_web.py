@@ -6,8 +6,10 @@ import http.client
 import http.server
 import importlib.util
 import os
+import shutil
 import socket
 import sqlite3
+import subprocess
 import threading
 import unittest
 from unittest import mock
@@ -15,7 +17,7 @@ from unittest import mock
 import django
 from application import NOTE
 from endurance import Endurance
-from served import PATIENCE_S, until
+from served import PATIENCE_S, VARVE, until
 
 # isort: split
 import pages
@@ -122,7 +124,7 @@ INSTALLED_APPS = {[] if django.VERSION >= (6,) else [FRAMEWORK]}
 DATABASES = {{"default": {{"ENGINE": "django.db.backends.sqlite3", "NAME": "db"}}}}
 """
 TASKS = NOTE + f"""
-import asyncio, sys, time
+import asyncio, os, sys, time
 from asgiref.sync import sync_to_async
 from django.db import connection
 from {FRAMEWORK} import signals, task
@@ -150,6 +152,17 @@ def export(kind):
 def slow():
     while "exceeded its timeout" not in open("log").read() or "--processes" in sys.argv:
         time.sleep(0.02)
+
+@task
+def fill(name):
+    note(name)
+    while not os.path.exists("go"):
+        time.sleep(0.02)
+    return "x" * 500_000  # more than the store's reserve
+
+@task
+async def afill(name):
+    return await asyncio.to_thread(fill.func, name)
 
 meeting = []
 @task
@@ -249,6 +262,38 @@ check.assertEqual(keys.return_value, {"1": "one"})
         until(self.notes)
         self.stop(worker)
         self.assertEqual(self.notes(), {"slow FAILED False": 1})
+
+    def test_the_signal_follows_when_a_full_disk_has_room_again(self):
+        unshare = ["unshare", "--map-root-user", "--mount"]
+        if not shutil.which("unshare") or subprocess.call([*unshare, "true"]) != 0:
+            self.skipTest("needs mount namespaces")
+        self.configure('.update(async_jobs=2, socket="own.sock")')
+        server = self.start(*unshare, "sh", "-ec", "mkdir disk; mount -t tmpfs -o size=4m none disk"
+                            '; exec "$0" job serve disk/jobs --create --socket own.sock', VARVE,
+                            stdout=subprocess.DEVNULL)
+        worker = self.worker()
+        self.script("-c", PRELUDE + "fill.enqueue('plain'), afill.enqueue('async')")
+        until(lambda: self.notes().total() == 2)
+        filler = f"/proc/{server.pid}/cwd/disk/filler"
+        with open(filler, "wb", buffering=0) as file:
+            file.write(bytes(4 << 20))
+        self.write("go", "")
+        self.await_log("the disk is full")
+        until(lambda: self.log.read_text().count("completed in") == 2)
+        self.assertEqual(self.notes().total(), 2)
+        os.remove(filler)
+        until(lambda: self.notes().total() == 4)
+        self.stop(worker)
+        self.assertEqual([self.notes()[f"{name} SUCCESSFUL False"] for name in ("fill", "afill")],
+                         [1, 1])
+
+    def test_a_queue_in_memory_sends_the_signal_too(self):
+        self.script("-c", PRELUDE + """
+with default_task_backend.app.testing(eager=True):
+    check.assertEqual(export.get_result(export.enqueue("keys").id).errors, [])
+    report.enqueue()
+""")
+        self.assertEqual(self.notes(), {"export SUCCESSFUL False": 1, "report FAILED True": 1})
 
     def test_a_thread_that_returns_too_late_announces_a_failure(self):
         self.configure('["tasks"]["shop.tasks.slow"] = dict(timeout=0.1)')

@@ -34,6 +34,11 @@ def convert():
     subprocess.run("test -e go || { echo began >> notes; exec sleep 600; }", shell=True, check=True)
 
 @app.task
+def convert_unchecked():
+    if subprocess.call("echo $$ >> notes; exec sleep 600", shell=True):
+        raise RuntimeError
+
+@app.task
 def decline():
     note("declining")
     gate()
@@ -145,6 +150,20 @@ class Workers(Application):
             self.assertEqual(handle.state().replace("available", "retryable"), state)
         self.worker()
         handle.result(PATIENCE_S)
+
+    def test_on_a_terminal_such_a_job_may_fail_before_the_worker_sees_ctrl_c(self):
+        terminal = os.openpty()
+        for end in terminal:
+            self.addCleanup(os.close, end)
+        handle = self.shop.convert_unchecked.enqueue()
+        worker = self.worker("--threads", "1", start_new_session=True, stdin=terminal[1])
+        until(self.notes)
+        (child,) = self.notes()
+        os.kill(int(child), signal.SIGINT)
+        until(lambda: not os.path.exists(f"/proc/{child}"))
+        worker.send_signal(signal.SIGINT)
+        self.assertEqual(worker.wait(PATIENCE_S), 0)
+        self.assertIn(handle.state(), ("available", "retryable"))
 
     def test_a_process_keeps_the_start_method_of_the_application(self):
         self.write("shop.py", SHOP + "multiprocessing.set_start_method('spawn')")

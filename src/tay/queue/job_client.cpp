@@ -101,7 +101,10 @@ class OwnerSearch {
     token_ = identity_token(store_.st_dev, store_.st_ino);
     token_ = root ? store_token(**root).value_or(token_) : token_;
     Found found = noted ? greet(*noted, true) : greet(adjacent_socket_path(store_path_), false);
-    if (found || !listened || found.error().reason != reasons::k_no_listener || is_silent_) {
+    // The noted socket may lie in a directory that is closed to this process alone.
+    if (found || !listened || is_silent_ ||
+        (found.error().reason != reasons::k_no_listener &&
+         (!noted || found.error().system_errno != EACCES))) {
       return found;
     }
     const auto until = std::chrono::steady_clock::now() +

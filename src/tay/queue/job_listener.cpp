@@ -76,10 +76,14 @@ Result<void> JobListener::open() {
   return io::with_reserve(root_, path_.size(), [this] { return write_socket_note(root_, path_); });
 }
 
+// Without a `place`, a failure is not noted.
 void JobListener::open_further(std::string path, std::string_view place) {
   if (const auto opened = further_sockets_.emplace_back().open_like(*socket_, std::move(path));
       !opened) {
     further_sockets_.pop_back();
+    if (place.empty()) {
+      return;
+    }
     note("there is no socket " + std::string(place) + " (" + opened.error().text() +
          "); such clients need `socket=` with the path " + path_);
   }
@@ -258,9 +262,11 @@ void JobListener::stay_reachable() {
       [](ListeningSocket& further) { return !further.is_reachable() && !further.bind(); });
   const io::RangeLocks signals(root_);
   signals.hold(k_listening_signal);
+  const std::string inner = inner_socket_path(root_);
   if (signals.held_elsewhere(k_inner_socket_signal, k_inner_socket_signal + 1) &&
-      !std::exchange(tried_inner_socket_, true)) {
-    open_further(inner_socket_path(root_), "in the store's `epochs` for other containers");
+      std::ranges::none_of(further_sockets_, [&](const auto& one) { return one.is_at(inner); })) {
+    const bool again = std::exchange(tried_inner_socket_, true);
+    open_further(inner, again ? "" : "in the store's `epochs` for other containers");
   }
 }
 

@@ -54,6 +54,8 @@ class Address:
 
     def remedy(self) -> str:
         """For a server that does not answer."""
+        if self.socket:
+            return f"start `varve job serve` with `--socket {shlex.quote(self.socket)}`"
         return (f"start a worker or `varve job serve {shlex.quote(self.path)}`; for another user, "
                 "who must be in the socket's group, add `--socket-mode 660`")
 
@@ -101,8 +103,9 @@ class Address:
             except OSError as error:
                 shown = os.path.join(self.path, _INNER_SOCKET) if path == inner else path
                 text = f"{shown}: {error.strerror or error}"
-                # Without a server, the store may name the socket of an earlier one.
-                if isinstance(error, PermissionError) and (listens or is_private or self.socket):
+                # The socket that the store names may be an earlier server's, or lie in a directory
+                # that is closed to this process while the further sockets are not.
+                if isinstance(error, PermissionError) and (position >= named or self.socket):
                     raise Denied(f"{text}; another user needs a server with `--socket-mode 660`, "
                                  "membership in the socket's group, and search permission "
                                  "(chmod g+x) on the directories above it") from None

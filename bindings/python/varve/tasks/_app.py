@@ -73,6 +73,7 @@ class Task(Generic[P, R]):
         self._signature = signature_of(function)
         self._is_async = inspect.iscoroutinefunction(function)
         self._storable: Callable[[Any], Any] = lambda result: result
+        self._ends_in_memory: Callable[[Message, BaseException | None], None] = lambda *_: None
         self._retries, self._timeout_ms, self._schedule = retries, timeout_ms, schedule
         self._backoff_ms, self._max_backoff_ms = backoff_ms, max_backoff_ms
         self._options: Message = {"queue": queue, "retries": retries, "timeout_ms": timeout_ms}
@@ -217,8 +218,8 @@ class App:
     A process that finds no server starts a temporary one, unless `start_server` is False. A call
     waits up to `timeout` for a server. `retention` is how long that server keeps ended jobs; by
     default it is the store's own, and seven days in a new store. `socket` is the server's socket,
-    for a process that cannot see the store. `async_jobs` is the default of the worker's
-    `--async-jobs`."""
+    for a process that cannot see the store, which then starts no server. `async_jobs` is the
+    default of the worker's `--async-jobs`."""
 
     def __init__(self, path: str | os.PathLike[str], *, retention: Duration | None = None,
                  timeout: Duration = 20, start_server: bool = True,
@@ -230,7 +231,7 @@ class App:
         self._path, self._async_jobs = os.path.abspath(path), async_jobs
         self._address = Address(self._path, os.path.abspath(socket) if socket else None)
         self._timeout = max(milliseconds("timeout", timeout), 1) / 1000
-        self._starts_server = start_server
+        self._starts_server = start_server and not socket  # which might create a second store
         self._server_options = (
             [] if retention is None else [f"--retention={milliseconds('retention', retention)}ms"])
         self._tasks: dict[str, Task[Any, Any]] = {}
@@ -329,8 +330,7 @@ class App:
         if self._memory is not None:
             return self._memory._exchange(frames)
         if (client := self._clients.get(os.getpid())) is None:
-            server = TemporaryServer(self._path, "producer", self._server_options,
-                                     self._address.socket)
+            server = TemporaryServer(self._path, "producer", self._server_options)
             client = self._clients.setdefault(os.getpid(), Client(
                 self._address, self._timeout, server if self._starts_server else None))
         return client.exchange(frames)

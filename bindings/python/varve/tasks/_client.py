@@ -126,9 +126,8 @@ class TemporaryServer:
     """A `varve job serve --temporary`, which lives no longer than this process. It shares stderr,
     where it explains its failures."""
 
-    def __init__(self, path: str, role: str, options: Sequence[str] = (),
-                 socket_path: str | None = None) -> None:
-        self._path, self._given_socket = path, socket_path
+    def __init__(self, path: str, role: str, options: Sequence[str] = ()) -> None:
+        self._path = path
         self._options = ["--temporary", role, *options]
         self._process: subprocess.Popen[bytes] | None = None
         self._next_start = 0.0
@@ -167,8 +166,8 @@ class TemporaryServer:
             if not (program := shutil.which("varve", path=bundled) or shutil.which("varve")):
                 raise QueueError("the program `varve` is not on the PATH", "no_listener")
             self._process = subprocess.Popen(
-                [program, "job", "serve", self._path, "--socket",
-                 self._given_socket or self._socket_path(), *self._options],
+                [program, "job", "serve", self._path, "--socket", self._socket_path(),
+                 *self._options],
                 stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0, start_new_session=True,
                 env={name: text for name, text in os.environ.items() if name != "NOTIFY_SOCKET"})
             assert self._process.stdin is not None

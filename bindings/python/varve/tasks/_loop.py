@@ -85,6 +85,9 @@ class _Session:
                              _LoopRunner(revoked, slot.crew.deadlines[seat], slot.crew))
         reply = await self._ask(*slot.end_reports(order, outcome))
         if reply["type"] == "jobs":
+            while ask := slot.repeated_ask(seat, reply["jobs"]):
+                await asyncio.sleep(GRACE_SECONDS)
+                reply = await self._ask(ask)
             await asyncio.to_thread(slot.announce, seat, reply["jobs"], outcome.error)
 
     async def _execute(self, order: Message) -> None:

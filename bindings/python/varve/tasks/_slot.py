@@ -115,7 +115,11 @@ class Crew:
         def explains(error: BaseException) -> bool:
             if getattr(error, "returncode", 0) in (-signal.SIGINT, 128 + signal.SIGINT):
                 self.stops_within(_SIGNAL_SECONDS)
-            return self.got_ctrl_c and resource.getrusage(resource.RUSAGE_CHILDREN) != before
+            if resource.getrusage(resource.RUSAGE_CHILDREN) == before:
+                return False
+            if not self.in_processes and (os.isatty(0) or os.isatty(2)):
+                self.stops_within(_SIGNAL_SECONDS / 4)  # shorter, as any such failure pays it
+            return self.got_ctrl_c
 
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
         return explains
@@ -188,6 +192,16 @@ class Slot:
         asks = [frame("jobs", job_id=order["job_id"])] if self.crew.framework else []
         return [_report(outcome.kind, order, outcome.report), *asks]
 
+    def repeated_ask(self, seat: int, jobs: list[Message]) -> bytes | None:
+        """The request to send after a pause if the server has not yet stored the end of the seat's
+        run, as on a full disk."""
+        _, began = _RUN.unpack_from(self.crew.unannounced, seat * _RUN.size)
+        if (not jobs or jobs[0]["state"] != "executing" or jobs[0]["attempted_at"] > began
+                or self.crew.stops_within(0)):
+            return None
+        self.crew.deadlines[seat] = 0
+        return frame("jobs", job_id=jobs[0]["id"])
+
     def announce(self, seat: int, jobs: list[Message], error: BaseException | None) -> None:
         assert self.crew.framework is not None
         _RUN.pack_into(self.crew.unannounced, seat * _RUN.size, b"", 0)
@@ -249,6 +263,12 @@ class Slot:
             elif message["type"] != "cancel_execution":
                 unanswered -= 1
                 if message["type"] == "jobs":
+                    while ask := self.repeated_ask(self.seats[0], message["jobs"]):
+                        time.sleep(GRACE_SECONDS)
+                        # The slot's own connection may bring the next job first.
+                        with contextlib.closing(
+                                Connection(crew.app._address, crew.app._timeout)) as other:
+                            message = accepted(*other.exchange([ask]))
                     self.announce(self.seats[0], message["jobs"], error)
 
     def _serve(self, connection: Connection) -> None:

@@ -49,6 +49,11 @@ class MemoryJob:
     traceback: str = ""
 
 
+def _described(job: MemoryJob) -> Message:
+    last = {"last_error": {"message": job.error, "traceback": job.traceback}} if job.error else {}
+    return {**vars(job), **last}
+
+
 class MemoryQueue:
     """What `App.testing` yields. `jobs` has every job that was enqueued, in order."""
 
@@ -72,7 +77,7 @@ class MemoryQueue:
             # As in a worker, the task does not see the context of a web request.
             current = CurrentJob(job.id, job.queue, job.attempt, job.inserted_at, False, task.name,
                                  task._retries + 1)
-            kind, report, _ = contextvars.Context().run(
+            kind, report, error = contextvars.Context().run(
                 run, task, current, _stored(job.args), Runner(_complete))
             if kind == "succeeded":
                 job.state, job.result = "completed", _stored(report["result"])
@@ -83,6 +88,8 @@ class MemoryQueue:
                 job.error = "{type}: {message}".format_map(report["error"])
                 job.traceback = report["error"]["traceback"]
                 job.state = "discarded" if report["last"] else "available"
+            if job.state in ENDED:
+                task._ends_in_memory(_described(job), error)
 
     def _enqueue(self, request: Message) -> MemoryJob:
         task, key, options = request["task"], request["unique"], request["options"]
@@ -108,9 +115,8 @@ class MemoryQueue:
             job.state = "cancelled"
         elif request.get("awaited"):
             self._run(job)
-        last_error = {"message": job.error, "traceback": job.traceback}
         return {"type": "reply", "job_id": job.id, "status": job.state, "result": job.result,
-                "job": {**vars(job), "last_error": last_error}}
+                "job": _described(job)}
 
     def _exchange(self, frames: Sequence[bytes]) -> list[Message]:
         return [self._answer(json.loads(one[4:])) for one in frames]

@@ -89,7 +89,7 @@ class Worker:
         if app._starts_server and not options.no_server:
             self._server = TemporaryServer(app._path, "worker", [
                 "--fair-queues", "--isolate-crashes", f"--drain={self._drain_ms}ms",
-                *app._server_options], app._address.socket)
+                *app._server_options])
 
     def _run_process(self, slot: Slot, start_method: str | None) -> None:
         def end_with_parent() -> None:

@@ -142,6 +142,7 @@ class Backend(_BaseTaskBackend):
             options = {**self._given(_TASK_OPTIONS), **self.options.get("tasks", {}).get(path, {})}
             self.app.task(name=path, **options)(call)
         self.app._tasks[path]._storable = _storable
+        self.app._tasks[path]._ends_in_memory = self.announce_end
         return self.app._tasks[path]
 
     def _result(self, task: Any, job: Message, value: Any = None) -> Any:

@@ -23,7 +23,7 @@ inline constexpr model::EntryRule k_entries[] = {
     {"master.key", model::EntryKind::metadata},
     {"key.check", model::EntryKind::metadata},
     {".hms.lock", model::EntryKind::lock},
-    {".CURRENT.*.tmp", model::EntryKind::temporary},
+    {".CURRENT.*.tmp", model::EntryKind::saved},  // shows that a generation was never published
     {"KEEP", model::EntryKind::saved},
     {".compact-*", model::EntryKind::temporary},
     {".varve-stale-*", model::EntryKind::temporary},

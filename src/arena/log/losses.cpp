@@ -33,6 +33,16 @@ bool is_continued(const SeqRun& before, const SeqRun& after) {
          (follows(after.first) || (after.frames > 1 && follows(after.second - 1)));
 }
 
+// Whether one flipped bit explains the gap between two runs. It can only be in a seq that no
+// neighbour confirms, and the last seq before the gap may be one that a salvage has let jump.
+bool is_one_bit_apart(const SeqRun& before, const SeqRun& after) {
+  const bool is_last_alone =
+      before.frames == 1 ? before.last != 0 : before.last + 1 != before.settled;
+  return (after.frames == 1 && (std::has_single_bit(after.first ^ before.settled) ||
+                                std::has_single_bit(after.first ^ (before.last + 1)))) ||
+         (is_last_alone && std::has_single_bit(before.last ^ (after.first - 1)));
+}
+
 Result<FrameHeader> stored_header(const SegmentImage& image, std::uint64_t offset) {
   std::array<std::byte, k_header_bytes> raw{};
   VARVE_TRY(image.read(raw, offset));
@@ -152,11 +162,8 @@ Loss LossJudge::judge_end(const RunEnd& end, const SeqRun& before, const SeqRun&
                        after.first - before.settled < k_backwards_seqs;
   const bool early = is_early(end.offset);
   if (end.kind == UnitKind::marker || end.kind == UnitKind::short_end) {
-    const bool is_one_bit =
-        (after.frames == 1 && std::has_single_bit(after.first ^ before.settled)) ||
-        (before.frames == 1 && before.last != 0 &&
-         std::has_single_bit(before.last ^ (after.first - 1)));
-    if (end.offset != 0 && (before.frames == 0 || after.frames == 0 || restarts || is_one_bit)) {
+    if (end.offset != 0 &&
+        (before.frames == 0 || after.frames == 0 || restarts || is_one_bit_apart(before, after))) {
       return {};
     }
     const bool confirmed = before.frames > 1 && before.last + 1 == before.settled &&

@@ -178,8 +178,10 @@ Result<void> GenerationChange::begin_writer(std::uint32_t segment) {
   return {};
 }
 
-Result<void> GenerationChange::add_frame(base::ByteSpan frame) {
-  VARVE_ASSIGN(const LogPlace place, writer_->add(frame));
+Result<void> GenerationChange::add_frame(base::ByteSpan frame, bool seq_jumps) {
+  // Between two segments, a jump would be taken for lost records.
+  VARVE_ASSIGN(const LogPlace place,
+               seq_jumps ? writer_->add_in_same_segment(frame) : writer_->add(frame));
   index_.note_frame({records_++, place}, decode_header(frame.data()).crc32,
                     writer_->next_seq() - 1);
   return {};
@@ -191,8 +193,9 @@ Result<std::uint64_t> GenerationChange::carry_to(LogPlace to) {
   base::Bytes bytes;
   const auto take = [&](const StoredFrame& frame) -> Result<void> {
     bytes.clear();
+    const std::uint32_t consecutive = writer_->next_seq();
     VARVE_TRY(carry(frame, bytes));
-    VARVE_TRY(add_frame(bytes));
+    VARVE_TRY(add_frame(bytes, writer_->next_seq() != consecutive));
     ++frames;
     return {};
   };

@@ -43,7 +43,7 @@ class GenerationChange {
   const Geometry& geometry() const { return journal_.map.geometry; }
   Result<void> look_behind_ends(LogPlace first, std::size_t last);
   Result<void> begin_writer(std::uint32_t segment);
-  Result<void> add_frame(base::ByteSpan frame);
+  Result<void> add_frame(base::ByteSpan frame, bool seq_jumps = false);
   Result<std::uint64_t> carry_to(LogPlace to);
   Result<void> read_back(const std::function<Result<void>(const StoredFrame&)>& confirm);
   Result<void> verify_new();

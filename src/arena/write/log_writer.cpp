@@ -206,14 +206,18 @@ Result<void> LogWriter::write_pending() {
   return {};
 }
 
-Result<LogPlace> LogWriter::add(base::ByteSpan frame) {
+Result<LogPlace> LogWriter::add(base::ByteSpan frame) { return add(frame, true); }
+
+Result<LogPlace> LogWriter::add_in_same_segment(base::ByteSpan frame) { return add(frame, false); }
+
+Result<LogPlace> LogWriter::add(base::ByteSpan frame, bool may_end_early) {
   if (frame.size() > geometry_.segment_bytes) {
     return fail(ErrorCode::invalid_argument, "payload-size", "the frame is larger than a segment");
   }
   return guarded([&]() -> Result<LogPlace> {
     const bool outgrows_file = omits_holes() && end().offset != 0 &&
                                end().offset + frame.size() + k_header_bytes > file_bytes_;
-    if (end().offset >= limit_bytes() || outgrows_file) {
+    if (may_end_early && (end().offset >= limit_bytes() || outgrows_file)) {
       VARVE_TRY(roll_over(frame.size()));
     }
     if (frame.size() > geometry_.segment_bytes - end().offset) {

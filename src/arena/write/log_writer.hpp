@@ -56,6 +56,8 @@ class LogWriter {
   // Takes a frame, as append_frame() makes it, under the next seq. Gives where it will stand. It is
   // in the file after write(), at the latest.
   Result<LogPlace> add(base::ByteSpan frame);
+  // The same, but it begins a new segment only if the format has no room for the frame.
+  Result<LogPlace> add_in_same_segment(base::ByteSpan frame);
   // Reserves disk space for so many more bytes of frames, as far as they fit the last segment. A
   // failure poisons nothing.
   Result<void> reserve(std::uint64_t frame_bytes);
@@ -101,6 +103,7 @@ class LogWriter {
         zero_ahead_bytes_(zero_ahead_bytes),
         zero_step_bytes_(zero_ahead_bytes) {}
 
+  Result<LogPlace> add(base::ByteSpan frame, bool may_end_early);
   Result<void> create_segment(std::uint32_t number, std::uint64_t frame_bytes);
   std::uint64_t limit_bytes() const { return shape_.limit_bytes(earlier_bytes_); }
   bool omits_holes() const { return shape_.without_holes && ends_segments_early(); }

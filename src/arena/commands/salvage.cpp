@@ -516,7 +516,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
           sink.add(finding);
         }
         report.absent_unknown = map.lacks_segments;
-        if (map.store_is_arena && map.manifest_lost && !map.manifest) {
+        if (map.store_is_arena && map.lacks_manifest()) {
           report.verdict = worse(report.verdict, Verdict::torn);  // no writer opens it
         }
         VARVE_ASSIGN(base::Bytes checkpoint,

@@ -56,7 +56,7 @@ void count_loss(VerifyReport& report, const Loss& loss, bool hides_frames = fals
 
 // The advice for a bare log whose only fault may be a batch that a power failure interrupted.
 std::optional<Finding> unfinished_batch_note(const StoreMap& map, const WalkOptions& options) {
-  if (!map.store_is_arena || map.refusal) {
+  if (!map.store_is_arena || map.refusal || map.lacks_manifest()) {
     return std::nullopt;
   }
   const auto plan = plan_write_back(map, options, BrokenTail::cut);
@@ -67,6 +67,14 @@ std::optional<Finding> unfinished_batch_note(const StoreMap& map, const WalkOpti
                       "if a power failure interrupted a batch, `varve recover --keep-valid-prefix` "
                       "cuts it off and keeps the record numbers",
                       plan->tail.end);
+}
+
+// The usual remedy for a torn log is `recover`, which needs the manifest.
+void note_refused_recovery(const StoreMap& map, Verdict verdict, FindingSink& findings) {
+  if (verdict == Verdict::torn && map.lacks_manifest()) {
+    findings.add(note_finding("recovery-refused", map.live_prefix + std::string(k_manifest_name),
+                              "without a valid manifest, only a salvage can repair the log"));
+  }
 }
 
 class Verifier {
@@ -411,6 +419,7 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
     for (std::size_t i = 0; i < map_.segments.size(); ++i) {
       VARVE_TRY(quick_segment(map_, i, options, indexed, report, findings));
     }
+    note_refused_recovery(map_, report.verdict, findings);
     return report;
   }
 
@@ -453,6 +462,7 @@ Result<VerifyReport> ArenaView::verify(const VerifyRequest& request, FindingSink
       findings.add(*std::move(note));
     }
   }
+  note_refused_recovery(map_, report.verdict, findings);
   receipt.finish();
   return report;
 }

@@ -262,8 +262,9 @@ std::vector<Finding> check_engine_files(const StoreMap& map, bool as_verifier) {
           map.geometry.global_offset(map.segments.back().number, 0)) {
     Finding finding = engine_error(
         "segment-empty", map.segment_path(map.segments.back()),
-        "the last segment is an empty file: its creation was interrupted, or it has lost its "
-        "records; restore it from a backup, or accept it with `varve recover`");
+        std::string("the last segment is an empty file: its creation was interrupted, or it has "
+                    "lost its records; restore it from a backup, or ") +
+            (map.lacks_manifest() ? "salvage the store" : "accept it with `varve recover`"));
     finding.verdict = Verdict::torn;
     out.push_back(std::move(finding));
   }

@@ -110,7 +110,7 @@ std::optional<Finding> committed_end_finding(const SegmentContext& segment, std:
       "the log ends before the offset in {}: durable records were lost, or the store was copied "
       "while it was written; restore it, or {}",
       committed == segment.map.committed_end ? k_committed_end_name : k_first_record_name,
-      segment.map.refusal || segment.map.standalone
+      segment.map.refusal || segment.map.standalone || segment.map.lacks_manifest()
           ? "salvage it"
           : "accept the shorter log with `varve recover`");
   return finding;

@@ -48,6 +48,8 @@ Result<std::optional<std::string>> read_small_file(const io::Directory& director
   }
 }
 
+bool StoreMap::lacks_manifest() const { return manifest_lost && !(store_is_arena && manifest); }
+
 std::uint64_t StoreMap::first_number() const {
   return first_record_number(live_name) + start.ordinal;
 }

@@ -100,6 +100,8 @@ struct StoreMap {
   std::optional<Error> refusal;
 
   bool fresh() const { return segments.empty() && generations.empty() && !pointer_present; }
+  // Whether a lost manifest stops every writer, `recover` included.
+  bool lacks_manifest() const;
   // Of the oldest record that was not dropped.
   std::uint64_t first_number() const;
   // The log is known to have been durable up to here.

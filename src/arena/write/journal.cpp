@@ -28,7 +28,7 @@ std::optional<Error> refusal_to_write(const StoreMap& map) {
     error.path = map.path + (error.path.empty() ? "" : "/" + error.path);
     return error;
   }
-  if (map.manifest_lost && !(map.store_is_arena && map.manifest)) {
+  if (map.lacks_manifest()) {
     return fail(ErrorCode::damaged, "bad-manifest",
                 "format.json is missing or corrupt, and the segments belong to a version that has "
                 "one; "

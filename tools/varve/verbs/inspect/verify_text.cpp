@@ -214,7 +214,11 @@ std::string next_steps(const Session& session, const Format& format, const Verif
   }
   if (report.verdict == Verdict::torn) {
     suggest("cat", "", "print the intact records");
-    if (format.recovers_torn()) {
+    if (std::ranges::count(findings.findings(), std::string_view("recovery-refused"),
+                           &Finding::code) != 0) {
+      suggest("salvage", "", "dry run: show what a salvaged store would contain");
+      advice.clear();
+    } else if (format.recovers_torn()) {
       suggest("recover --dry-run", "", "show what the format's own recovery would write");
       suggest("recover", "", "repair the store");
     } else {

@@ -47,6 +47,15 @@ class LogLife final : public LogProgram {
                     log_.end, log_.durable_end, log_.noted_end, fmt::join(log_.hurt, " "));
     for (const std::string& file : files_below(k_log)) {
       text += fmt::format("{} ({}) ", file, must(disk.identity_of(file)).size_bytes);
+      if (arena::segment_number(io::split_path(file).name)) {
+        const std::string bytes = readable_bytes(disk, file);
+        const auto seq_at = [&](std::uint64_t header) {
+          return base::u32le(base::as_bytes(bytes).data() + header + arena::k_seq_offset);
+        };
+        std::vector<std::uint64_t> seqs = headers_in(bytes);
+        std::ranges::transform(seqs, seqs.begin(), seq_at);
+        text += fmt::format("[seqs {}] ", fmt::join(seqs, " "));
+      }
     }
     return text;
   }
@@ -83,9 +92,8 @@ class LogLife final : public LogProgram {
     }
     find_hurt(before);
   }
-  // Seqs and end markers are few bytes, and no checksum covers them.
-  bool flip_in_header(const std::string& file) {
-    const std::string bytes = readable_bytes(disk, file);
+  // The offsets of a segment's frames and of its end.
+  static std::vector<std::uint64_t> headers_in(const std::string& bytes) {
     std::vector<std::uint64_t> headers{0};
     while (headers.back() + arena::k_header_bytes <= bytes.size()) {
       const std::uint32_t length = base::u32le(base::as_bytes(bytes).data() + headers.back() + 8);
@@ -93,6 +101,11 @@ class LogLife final : public LogProgram {
                                     : headers.back() + arena::k_header_bytes + length);
     }
     headers.pop_back();
+    return headers;
+  }
+  // Seqs and end markers are few bytes, and no checksum covers them.
+  bool flip_in_header(const std::string& file) {
+    const std::vector<std::uint64_t> headers = headers_in(readable_bytes(disk, file));
     if (headers.empty()) {
       return false;
     }
@@ -123,7 +136,12 @@ class LogLife final : public LogProgram {
     const auto before = stored_backups();
     const Printed printed = varve({"backup", k_log, "--into=/backups", "--keep-last=1"});
     tell(fmt::format("exit code {}", printed.exit_code));
-    VARVE_RULE(model, printed.exit_code == 0 || may_fail(), printed.text());
+    const auto newest = [&] {
+      const std::vector<std::string> names = disk.paths("/backups");
+      return names.empty() ? "" : names.back().substr(0, names.back().find('/'));
+    };
+    VARVE_RULE(model, printed.exit_code == 0 || may_fail(),
+               printed.text() + '\n' + varve({"verify", "/backups/" + newest() + k_log}).text());
 
     for (const std::string& name : disk.paths("/backups")) {
       const std::string path = "/backups/" + name.substr(0, name.size() - 1);
@@ -267,6 +285,9 @@ class LogLife final : public LogProgram {
     if (verified.exit_code == 3 || verified.exit_code == 66) {
       restore_manifest();
       return true;
+    }
+    if (verified.exit_code == 1 && verified.says("manifest-missing")) {
+      note("torn without a manifest");
     }
     std::vector<Printed::Command> ways;
     for (Printed::Command command : verified.advice()) {
@@ -426,10 +447,12 @@ class LogLife final : public LogProgram {
   std::set<std::string> backups_kept_;       // those that verified
 };
 
+LifePlan log_life_plan() {
+  return {[](std::uint64_t seed) { return std::make_unique<LogLife>(seed); }, 180, 100};
+}
+
 TEST(LogLife, KeepsTheFiveRules) {
-  LifePlan plan{[](std::uint64_t seed) { return std::make_unique<LogLife>(seed); }};
-  plan.seeds = 180;
-  plan.steps = 100;
+  LifePlan plan = log_life_plan();
   plan.situations = {"damage", "lost records", "crash", "full disk", "standalone"};
   plan.events = {"consume", "append", "drop",    "truncate", "read",
                  "follow",  "backup", "restore", "kill",     "power failure"};
@@ -453,6 +476,10 @@ TEST(LogLife, KeepsTheFiveRules) {
                "salvage with new numbers",
                "writer refused"};
   run_lives(plan);
+}
+
+TEST(RareLogLife, RecoverIsNotAdvisedWhereItIsRefused) {
+  run_life(log_life_plan(), 260, "torn without a manifest");
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "arena/format.hpp"
+#include "engine/salvage_in_place.hpp"
 #include "io/read_meter.hpp"
 #include "store/restore.hpp"
 #include "tests/arena/short_log.hpp"
@@ -296,6 +297,124 @@ TEST(ArenaRestarts, NotAtThePriceOfAcknowledgedRecords) {
   EXPECT_EQ(reason(zeros, 1135, restarting(0)), "corrupt-committed");
   EXPECT_EQ(reason(zeros + zeros, 1135, restarting(0)), "corrupt-committed");
   EXPECT_EQ(reason("rot", std::nullopt, restarting(0)), "corrupt-committed");
+}
+
+// A log at /log whose segments have frames with these seqs, and no stored counts.
+void put_seqs(io::SimulatedFileSystem& files,
+              const std::vector<std::vector<std::uint32_t>>& segments) {
+  put(files, "/log/format.json", manifest_text({3, k_step_bytes}));
+  std::uint64_t number = 0;
+  for (std::uint32_t segment = 0; segment < segments.size(); ++segment) {
+    std::string bytes;
+    for (const std::uint32_t seq : segments[segment]) {
+      bytes += frame(crash_payload(number++), seq);
+    }
+    put(files, "/log/" + segment_name(segment), bytes + marker());
+  }
+}
+
+void flip_bit_at(io::SimulatedFileSystem& files, const std::string& path, std::uint64_t offset) {
+  const std::byte byte = files.get(path).value().at(offset) ^ std::byte{1};
+  ASSERT_TRUE(files.rot(path, offset, {&byte, 1}));
+}
+
+TEST(ArenaRestarts, AreNotAdvisedIfAClosedSegmentIsDamagedToo) {
+  io::SimulatedFileSystem files;
+  put_seqs(files, {{0, 1, 2}, {3}});
+  const std::string durable = frame(crash_payload(3), 3);
+  put(files, "/log/committed_end", committed_end_bytes({1, durable.size()}));
+  std::string broken = frame(crash_payload(4), 4);
+  broken.back() ^= 1;
+  put(files, "/log/seg_1.bin", durable + broken + frame(crash_payload(5), 5) + marker());
+  EXPECT_TRUE(verify(files, "/log").words().contains("unfinished-batch"));
+  flip_bit_at(files, "/log/seg_0.bin", k_header_bytes);
+  EXPECT_FALSE(verify(files, "/log").words().contains("unfinished-batch"));
+}
+
+TEST(ArenaSeqs, AWriterContinuesThemPastAnOddOneAndIntoAnEmptySegment) {
+  using Segments = std::vector<std::vector<std::uint32_t>>;
+  for (const Segments& segments : {Segments{{0, 1, 2}, {3, 4, 69, 6}}, Segments{{0, 1, 2}, {3, 68}},
+                                   Segments{{0, 1, 2}, {67}}, Segments{{0, 1, 2}, {}}}) {
+    io::SimulatedFileSystem files;
+    put_seqs(files, segments);
+    ASSERT_TRUE(extend_log(*Journal::open(files, "/log", restarting(4000)).value(), 1));
+    const std::vector<LogFrame> frames = read_log(files, "/log", *geometry_of(3));
+    EXPECT_EQ(frames.back().seq, frames.size() - 1);
+  }
+}
+
+// A salvage lets the last seq of a rewritten segment jump to meet the next, linked one.
+TEST(ArenaSeqs, AJumpIsNoLossWhereADropOrTruncationSplitsItsSegment) {
+  for (const bool drops : {true, false}) {
+    io::SimulatedFileSystem files;
+    put_seqs(files, {{0, 1}, {2, 3, 4, 29}, {30, 31}});
+    const auto journal = Journal::open(files, "/log", restarting(100)).value();
+    ASSERT_TRUE(drops ? journal->drop_before_number(3) : journal->truncate_after(5));
+    ASSERT_TRUE(extend_log(*journal, 3));
+    ASSERT_TRUE(files.erase("/log/.varve-counts"));  // as in a backup
+    EXPECT_EQ(verify(files, "/log").words(Severity::warning), "") << drops;
+    EXPECT_TRUE(reads_back(*LogReader::open(files, "/log").value(), 8)) << drops;
+  }
+}
+
+TEST(ArenaSeqs, AFlippedBitBesideAJumpIsNoLoss) {
+  const auto warnings = [](const std::vector<std::vector<std::uint32_t>>& segments) {
+    io::SimulatedFileSystem files;
+    put_seqs(files, segments);
+    return verify(files, "/log").words(Severity::warning);
+  };
+  EXPECT_EQ(warnings({{8, 9, 12 + 128}, {13, 14}}), "");
+  EXPECT_EQ(warnings({{8, 9, 12}, {13 + 128}}), "");
+  EXPECT_TRUE(warnings({{6, 7, 8}, {13, 14}}).starts_with("early-end"));  // 8 is confirmed
+}
+
+TEST(ArenaShortSegments, ADropThatCopiesGivesNoLostNumberToALaterRecord) {
+  io::SimulatedFileSystem files(
+      {.environment = nullptr, .record = false, .mount = io::Mount::fuse});  // no hard links
+  const auto journal = Journal::open_or_create(files, "/log", restarting(1200)).value();
+  ASSERT_TRUE(extend_log(*journal, 12));
+  const LogPlace lost = read_log(files, "/log", *geometry_of(3)).at(5).place;
+  ASSERT_EQ(lost.segment, 1U);
+  ASSERT_TRUE(files.set_size("/log/seg_1.bin", lost.offset));
+  EXPECT_FALSE(journal->drop_before_number(1));
+  EXPECT_TRUE(reads_back(*LogReader::open(files, "/log").value(), 11));
+}
+
+TEST(ArenaShortSegments, TheCountsOfLostSegmentsDoNotNumberTheirSuccessors) {
+  io::SimulatedFileSystem files;
+  ASSERT_TRUE(extend_log(*Journal::open_or_create(files, "/log", restarting(1200)).value(), 9));
+  for (std::uint32_t lost = 1; files.erase("/log/" + segment_name(lost));) {
+    ++lost;
+  }
+  ASSERT_TRUE(files.erase("/log/committed_end"));
+  auto journal = Journal::open(files, "/log", restarting(2400)).value();
+  const std::string durable_counts = text_of_file(files, "/log/.varve-counts");
+  ASSERT_TRUE(extend_log(*journal, 8));
+  journal.reset();
+  put(files, "/log/.varve-counts", durable_counts);  // a power failure undoes the later entries
+  flip_bit_at(files, "/log/seg_1.bin", 0);
+  flip_bit_at(files, "/log/seg_1.bin", 1);
+  for (std::uint64_t number = 0; number < 12; ++number) {
+    const auto reader = LogReader::open(files, "/log").value();
+    EXPECT_TRUE(reads_back(*reader, number) || !reader->read_number(number)) << number;
+  }
+}
+
+TEST(ArenaShortSegments, AFillKeepsAnInterruptedDropRecognisable) {
+  io::SimulatedFileSystem files;
+  put_seqs(files, {{0, 1, 2}, {3, 4}});
+  for (const std::string name : {"/format.json", "/seg_0.bin", "/seg_1.bin"}) {
+    put(files, "/copy" + name, text_of_file(files, "/log" + name));
+  }
+  put(files, "/log/.CURRENT.gen-n2-1-1.tmp", "gen-n2-1-1");
+  put(files, "/log/gen-n2-1-1/seg_0.bin", frame(crash_payload(2), 2) + marker());
+  flip_bit_at(files, "/log/seg_0.bin", k_header_bytes);
+  SalvageRequest request;
+  request.options["fill-from"] = "/copy";
+  FindingList findings;
+  ASSERT_TRUE(model::salvage_in_place(format(), files, "/log", request, findings, {}));
+  EXPECT_TRUE(reads_back(*LogReader::open(files, "/log").value(), 0));
+  EXPECT_EQ(verify(files, "/log").words(Severity::warning), "");
 }
 
 }  // namespace

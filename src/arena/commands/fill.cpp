@@ -5,6 +5,7 @@
 #include "arena/commands/fill.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <ranges>
 
 #include "arena/codec/generation_name.hpp"
@@ -82,8 +83,10 @@ Result<RecordMark> seek_in_copy(const StoreMap& copy, std::uint64_t ordinal) {
   std::optional<std::uint32_t> next_seq;
   const auto count = [&](const StoredFrame& frame) -> Result<void> {
     // Only the end of a segment can be missing unseen. A writer may start the next at seq 0.
-    const bool follows = frame.place.offset != 0 || frame.header.seq == 0 ||
-                         frame.header.seq == next_seq.value_or(frame.header.seq);
+    // Where the count ends anyway, a flipped bit in that seq is passed.
+    const int odd_bits = std::popcount(frame.header.seq ^ next_seq.value_or(frame.header.seq));
+    const bool follows = frame.place.offset != 0 || frame.header.seq == 0 || odd_bits == 0 ||
+                         (odd_bits == 1 && mark.ordinal == ordinal);
     mark.place = follows ? frame.place : mark.place;
     if (!follows || mark.ordinal == ordinal) {
       return fail(ErrorCode::limit, "counted", "");  // ends the walk

@@ -154,6 +154,12 @@ void LossJudge::count(Hole& hole, const SeqRun& before) const {
 
 // Seqs prove a loss here but do not count it, because a salvage may have let them jump.
 Loss LossJudge::judge_end(const RunEnd& end, const SeqRun& before, const SeqRun& after) const {
+  // No corrupt end marker looks like the header of the next frame.
+  const bool is_next_frame = end.kind == UnitKind::invalid && end.header.seq == before.last + 1 &&
+                             is_frame_header(end.header, image_.logical_bytes() - end.offset);
+  if (is_next_frame) {
+    return {1, false, true};
+  }
   if (is_continued(before, after)) {
     return {};
   }
@@ -391,7 +397,11 @@ LossJudge& judge_of(const SegmentContext& segment) {
 
 Result<std::uint32_t> seq_to_continue(const StoreMap& map, std::uint64_t frames,
                                       std::uint32_t by_format) {
-  const SegmentRun run = run_of(map);
+  return seq_to_continue(run_of(map), frames, by_format);
+}
+
+Result<std::uint32_t> seq_to_continue(const SegmentRun& run, std::uint64_t frames,
+                                      std::uint32_t by_format) {
   VARVE_ASSIGN(const SeqRun head, first_seqs(run, run.last_segment));
   if (frames > 1 && static_cast<std::uint32_t>(head.first + frames) == by_format) {
     return by_format;

@@ -96,5 +96,7 @@ LossJudge& judge_of(const SegmentContext& segment);
 // and into an empty segment, so that the seqs remain evidence.
 Result<std::uint32_t> seq_to_continue(const StoreMap& map, std::uint64_t frames,
                                       std::uint32_t by_format);
+Result<std::uint32_t> seq_to_continue(const SegmentRun& run, std::uint64_t frames,
+                                      std::uint32_t by_format);
 
 }  // namespace varve::arena

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "arena/codec/generation_name.hpp"
+#include "arena/log/losses.hpp"
 #include "arena/write/generation_change.hpp"
 #include "base/ensure.hpp"
 #include "io/fallbacks.hpp"
@@ -121,6 +122,17 @@ class TrimmedGeneration final : public GenerationChange {
     if (trim_.first_number + records_ != trim_.end_number) {
       return journal_.uncountable({records_, to});
     }
+    return settle_next_seq();
+  }
+
+  // The last frame that is kept may have an odd seq, which the next ones must not confirm.
+  Result<void> settle_next_seq() {
+    VARVE_TRY(writer_->write());
+    const SegmentRun run{*new_, geometry(), writer_->end().segment};
+    VARVE_ASSIGN(const auto image, run.open(run.last_segment));
+    VARVE_ASSIGN(const HeaderSummary kept, walk_headers(*image));
+    VARVE_ASSIGN(const std::uint32_t seq, seq_to_continue(run, kept.frames, kept.seqs.settled));
+    writer_->set_next_seq(seq);
     return {};
   }
 

@@ -331,6 +331,9 @@ Result<void> Journal::Impl::resume_numbers(LogPlace end, std::uint64_t last_segm
   if (map.start.place > end) {
     // The log has lost durable records, and the note would hide those that take their place.
     put_hint(*map.arena, Hint::lazy_start);  // names no generation
+    if (const auto hints = map.arena->open_file(k_counts_name, io::OpenMode::read)) {
+      std::ignore = (*hints)->data_sync();  // else a power failure brings a false warning
+    }
     VARVE_TRY(map.arena->remove_file(k_first_record_name));
     opening.written.actions.push_back(
         {map.arena_prefix + std::string(k_first_record_name), "remove", 0, 0});

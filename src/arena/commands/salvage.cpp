@@ -10,6 +10,7 @@
 #include "arena/commands/salvage_files.hpp"
 #include "arena/commands/salvaged_log.hpp"
 #include "arena/commands/view.hpp"
+#include "arena/log/consumer_file.hpp"
 #include "arena/log/losses.hpp"
 #include "arena/read/engine_files.hpp"
 #include "arena/read/findings.hpp"
@@ -434,7 +435,10 @@ Result<StoreMap> map_for_salvage(io::FileSystem& files, const std::string& path,
   for (const std::string& candidate : names) {
     options.generation = candidate;
     VARVE_ASSIGN(StoreMap other, map_store(files, path, options));
-    if (holds_a_log(other)) {
+    // Even without a segment, the name of a generation says which numbers the log has used.
+    const bool is_all_that_is_left =
+        map.store_is_arena && !map.pointer_present && names.size() == 1;
+    if (holds_a_log(other) || is_all_that_is_left) {
       std::ranges::copy_if(
           map.findings, std::back_inserter(other.findings), [](const Finding& finding) {
             return finding.code == k_bad_pointer || finding.code == k_segments_missing;
@@ -444,6 +448,16 @@ Result<StoreMap> map_for_salvage(io::FileSystem& files, const std::string& path,
     }
   }
   return map;
+}
+
+// The places are only copied, so a dry run would not meet a bad sector that stops the salvage.
+Result<void> check_places_readable(const io::Directory& arena) {
+  for (const PlaceFile& place : read_places(arena).value_or(std::vector<PlaceFile>())) {
+    if (place.failure && place.failure->system_errno == EIO) {
+      return std::unexpected(*place.failure);
+    }
+  }
+  return {};
 }
 
 Json generations_json(const StoreMap& map) {
@@ -468,6 +482,9 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   });
   if (hindrance != map.findings.end()) {
     return fail(to_error(*hindrance).code, hindrance->code, hindrance->message, path);
+  }
+  if (map.store_is_arena) {
+    VARVE_TRY(check_places_readable(*map.arena));
   }
   // Without a checksum, an unknown encoder is the only sign of a corrupt store.json.
   const std::vector<Finding> for_engine = check_engine_files(map, false);

@@ -165,6 +165,7 @@ class LogLife final : public LogProgram {
     // The operator clears what the program leaves for him to look at.
     for (auto one = after.begin(); std::distance(one, after.end()) > 3; ++one) {
       must(disk.erase(one->first));
+      must(must(disk.open_directory("/backups"))->sync());
     }
   }
   void inspect_copy(const std::string& path, const Printed& printed) {
@@ -303,7 +304,7 @@ class LogLife final : public LogProgram {
         continue;  // help_consumer() does that
       }
       if (command[1] == "--keep-valid-prefix") {
-        const Printed tried = varve({"recover", command[1], "--dry-run", k_log});
+        const Printed tried = after_rewind({"recover", command[1], "--dry-run", k_log});
         VARVE_RULE(repair_works, tried.exit_code == 0, verified.text() + '\n' + tried.text());
       }
       // One finding's remedy is taken only if it is the whole fault, or its condition holds.
@@ -335,7 +336,7 @@ class LogLife final : public LogProgram {
     tell(fmt::format("{}", fmt::join(command, " ")));
     Printed::Command rehearsal = command;
     rehearsal.push_back("--dry-run");
-    const Printed announced = varve(rehearsal);
+    const Printed announced = after_rewind(rehearsal);
     const Printed done = varve(command);
     VARVE_RULE(repair_works, done.exit_code == 0, verified.text() + '\n' + done.text());
     note("recovered");
@@ -359,6 +360,13 @@ class LogLife final : public LogProgram {
     const auto shares = [&](const LogModel& copy, std::uint64_t number) {
       return copy.is_due(number) && copy.records.at(number) == log_.records.at(number);
     };
+    // A power failure may take records that a backup has. No name records that, as of a truncation.
+    const auto has_forked = [&](const LogModel& copy) {
+      return copy.generation == log_.generation &&
+             std::ranges::any_of(copy.records, [&](const auto& one) {
+               return log_.records.contains(one.first) && log_.records.at(one.first) != one.second;
+             });
+    };
     return log_.damages == 1 && !log_.crashed && !log_.hurt.empty() &&
            log_.is_due(*log_.hurt.begin()) && log_.is_due(*log_.hurt.rbegin() + 1) &&
            std::ranges::any_of(backups_, [&](const auto& one) {
@@ -366,7 +374,7 @@ class LogLife final : public LogProgram {
              const bool may_jump =
                  log_.first > UINT32_MAX && one.second.generation != log_.generation;
              return backups_kept_.contains(one.first) && one.second.healthy() && !may_jump &&
-                    shares(one.second, *log_.hurt.begin()) &&
+                    !has_forked(one.second) && shares(one.second, *log_.hurt.begin()) &&
                     shares(one.second, *log_.hurt.rbegin() + 1);
            });
   }
@@ -480,6 +488,10 @@ TEST(LogLife, KeepsTheFiveRules) {
 
 TEST(RareLogLife, RecoverIsNotAdvisedWhereItIsRefused) {
   run_life(log_life_plan(), 260, "torn without a manifest");
+}
+
+TEST(RareLogLife, ADryRunMeetsAnUnreadablePlace) {
+  run_life(log_life_plan(), 1991, "damage to a place");
 }
 
 }  // namespace

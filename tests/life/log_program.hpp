@@ -295,6 +295,19 @@ class LogProgram : public ProductLife {
     }
   }
 
+  // `recover` refuses a log with an unreadable place, and names the command that comes first.
+  Printed after_rewind(const Printed::Command& command) {
+    const Printed printed = varve(command);
+    const auto rewind = printed.advised("recover", {"--rewind-consumer=mail"});
+    if (printed.exit_code == 0 || !rewind) {
+      return printed;
+    }
+    const Printed done = varve(*rewind);
+    VARVE_RULE(repair_works, done.exit_code == 0, printed.text() + '\n' + done.text());
+    may_repeat_ = taken_;
+    return varve(command);
+  }
+
   void truncate() {
     if (!open_writer()) {
       return;

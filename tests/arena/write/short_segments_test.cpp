@@ -368,6 +368,31 @@ TEST(ArenaSeqs, AFlippedBitBesideAJumpIsNoLoss) {
   EXPECT_TRUE(warnings({{6, 7, 8}, {13, 14}}).starts_with("early-end"));  // 8 is confirmed
 }
 
+TEST(ArenaSeqs, ATruncationDoesNotContinueAnOddOne) {
+  io::SimulatedFileSystem files;
+  put_seqs(files, {{0, 1, 2}, {3 + 64, 4, 5}});
+  const auto journal = Journal::open(files, "/log", restarting(4000)).value();
+  ASSERT_TRUE(journal->truncate_after(3));
+  ASSERT_TRUE(extend_log(*journal, 2));
+  EXPECT_EQ(read_log(files, "/log", *geometry_of(3)).back().seq, 5U);
+}
+
+TEST(ArenaSeqs, AnOddOneDoesNotHideACutFrame) {
+  io::SimulatedFileSystem files;
+  put_seqs(files, {{0, 1, 2, 3, 4}, {1, 6, 7}});
+  ASSERT_TRUE(files.set_size("/log/seg_0.bin", frame(crash_payload(0), 0).size() + 30));
+  EXPECT_FALSE(LogReader::open(files, "/log").value()->read_number(1));
+}
+
+TEST(ArenaShortSegments, ASalvageOfNothingStillGivesHigherNumbers) {
+  io::SimulatedFileSystem files;
+  put_seqs(files, {});
+  put(files, "/log/gen-n900000000000-1-1/format.json", manifest_text({3, k_step_bytes}));
+  FindingList findings;
+  ASSERT_TRUE(model::salvage_in_place(format(), files, "/log", {}, findings, {}));
+  EXPECT_GT(LogReader::open(files, "/log").value()->first_number().value(), 900'000'000'000U);
+}
+
 TEST(ArenaShortSegments, ADropThatCopiesGivesNoLostNumberToALaterRecord) {
   io::SimulatedFileSystem files(
       {.environment = nullptr, .record = false, .mount = io::Mount::fuse});  // no hard links

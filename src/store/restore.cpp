@@ -96,6 +96,7 @@ class Restorer {
         }
         return {};
       }
+      renew_reserve(staged);
       VARVE_TRY(guard_->share_access(staged, {}));
       return guard_->confirm_unchanged();
     };
@@ -111,6 +112,16 @@ class Restorer {
   }
 
  private:
+  // No backup has the reserve, and the disk may be full before a writer makes one.
+  void renew_reserve(const std::string& staged) const {
+    constexpr std::uint64_t k_most_bytes = 256 << 10;  // the next writer grows it
+    const auto old = files_.identity_of(io::join(request_.target, io::k_reserve_name));
+    const auto home = files_.open_directory(staged);
+    if (old && old->size_bytes != 0 && home) {
+      std::ignore = io::hold_reserve(**home, std::min(old->size_bytes, k_most_bytes));
+    }
+  }
+
   Result<void> find_backup() {
     VARVE_TRY(files_.identity_of(request_.backup));
     directory_ = request_.backup;

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "arena/commands/salvage_files.hpp"
+#include "arena/log/losses.hpp"
 #include "arena/log/writer_hints.hpp"
 #include "io/hard_link.hpp"
 
@@ -54,6 +55,15 @@ Result<void> SalvagedLog::begin_segment(std::size_t position, const SegmentImage
     return {};
   }
   std::array<std::byte, k_header_bytes> raw{};
+  if (map_.store_is_arena) {  // without its marker, a short segment would seem to have lost its end
+    VARVE_ASSIGN(const auto last, image.last_nonzero(0));
+    const std::uint64_t end = std::max(last.value_or(0) + 1, k_header_bytes) - k_header_bytes;
+    VARVE_TRY(image.read(raw, end));
+    if (end < early_bytes_of(map_.geometry.segment_bytes) &&
+        check_header(decode_header(raw.data()), k_header_bytes).kind != UnitKind::marker) {
+      return {};
+    }
+  }
   VARVE_TRY(image.read(raw, 0));
   const FrameHeader first = decode_header(raw.data());
   const std::uint32_t number = writer_ ? writer_->end().segment + 1 : next_segment_;

@@ -393,6 +393,32 @@ TEST(ArenaShortSegments, ASalvageOfNothingStillGivesHigherNumbers) {
   EXPECT_GT(LogReader::open(files, "/log").value()->first_number().value(), 900'000'000'000U);
 }
 
+TEST(ArenaShortSegments, ASalvageRenewsALostEndMarker) {
+  io::SimulatedFileSystem files;
+  ASSERT_TRUE(extend_log(*Journal::open_or_create(files, "/log", restarting(1200)).value(), 6));
+  const LogFrame last = read_log(files, "/log", *geometry_of(3)).at(3);
+  const std::uint64_t end = last.place.offset + frame(last.payload, last.seq).size();
+  ASSERT_TRUE(files.set_size("/log/seg_0.bin", end));
+  put(files, "/log/seg_1.bin", std::string(512, 'x'));
+  FindingList findings;
+  ASSERT_TRUE(model::salvage_in_place(format(), files, "/log", {}, findings, {}));
+  EXPECT_EQ(verify(files, "/log").words(Severity::warning), "");
+}
+
+TEST(ArenaShortSegments, ARestoredLogDrainsOnAFullDisk) {
+  io::SimulatedFileSystem files;
+  ASSERT_TRUE(extend_log(*Journal::open_or_create(files, "/log", restarting(1200)).value(), 9));
+  ASSERT_TRUE(format().backup(files, "/log", "/backup", {}));
+  store::RestoreRequest request;
+  request.backup = "/backup";
+  request.target = "/log";
+  request.replace = true;
+  const Format* const formats[] = {&format()};
+  ASSERT_TRUE(store::restore(formats, files, request));
+  files.limit_space(0);
+  EXPECT_TRUE(Journal::open(files, "/log", restarting(1200)).value()->drop_before_number(1));
+}
+
 TEST(ArenaShortSegments, ADropThatCopiesGivesNoLostNumberToALaterRecord) {
   io::SimulatedFileSystem files(
       {.environment = nullptr, .record = false, .mount = io::Mount::fuse});  // no hard links

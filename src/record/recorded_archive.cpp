@@ -226,7 +226,7 @@ Result<void> RecordedArchive::append(std::span<const jss::Event> events) {
   }
   return guarded([&]() -> Result<void> {
     if (!std::exchange(has_appended_, true)) {
-      VARVE_TRY(forget_lost_end());
+      VARVE_TRY(forget_lost_end(std::max(events.front().seq, writer_->next_seq())));
     }
     const std::int64_t steady_us = world_.steady_us();
     unsynced_since_us_ = unsynced_since_us_.value_or(steady_us);

@@ -87,7 +87,7 @@ class RecordedArchive {
   Result<void> lock();
   Result<void> open_writer();
   Result<void> read_times();
-  Result<void> forget_lost_end();
+  Result<void> forget_lost_end(std::uint64_t next_seq);
   void announce_retention();
   Result<std::string> last_segment() const;
   Result<void> do_due_work();

@@ -62,16 +62,26 @@ void RecordedArchive::announce_retention() {
 }
 
 // A salvage lists the lost end of a recording as a gap without an end. The recorder resumes before
-// it, so it either fetches those events again or has recorded a gap of its own.
-Result<void> RecordedArchive::forget_lost_end() {
+// it, so it either fetches those events again or has recorded a gap of its own. Where a segment
+// is missing, the numbers that it then skips must stay listed, or they would be damage again.
+Result<void> RecordedArchive::forget_lost_end(std::uint64_t next_seq) {
   io::Directory& directory = *place_->directory;
   VARVE_ASSIGN(const std::string text,
                jss::read_note_file(directory, jss::k_gaps_note_name, k_max_listed_gaps_bytes));
   std::string kept;
   for (std::size_t at = 0; at < text.size();) {
     const std::string line = text.substr(at, std::min(text.find('\n', at), text.size()) + 1 - at);
-    const model::Gap gap = jss::parse_gap(line);
-    kept += gap.source.empty() && !gap.last && gap.first > counters_.last_seq.load() ? "" : line;
+    model::Gap gap = jss::parse_gap(line);
+    if (!gap.source.empty() || gap.last || gap.first <= counters_.last_seq.load()) {
+      kept += line;
+    } else if (gap.first < next_seq) {
+      VARVE_ASSIGN(const auto segments, jss::list_segments(directory));
+      const std::size_t count = segments.size();
+      gap.last = next_seq - 1;
+      if (count > 1 && segments[count - 2].number + 1 != segments.back().number) {
+        kept += gap.json().text() + '\n';
+      }
+    }
     at += line.size();
   }
   if (kept == text) {

@@ -155,7 +155,14 @@ inline std::optional<Salvaged> salvage_and_check(const Format& format,
   EXPECT_EQ(rehearsed->missing_bytes(), out.report.missing_bytes());
   EXPECT_EQ(rehearsed->ranges.size(), out.report.ranges.size());
   EXPECT_EQ(rehearsed->verdict, out.report.verdict);
-  EXPECT_EQ(to_text(out.report.verdict), to_text(look_at(format, files, "/store").verdict));
+  // Readers must call a queue of another version unknown, even if its checksum shows a flipped bit.
+  const bool has_flipped_version = std::ranges::any_of(findings.findings(), [](const Finding& one) {
+    return one.message.starts_with("the version is damaged");
+  });
+  const Verdict as_read = look_at(format, files, "/store").verdict;
+  EXPECT_EQ(
+      to_text(out.report.verdict),
+      to_text(has_flipped_version && as_read == Verdict::unknown ? Verdict::damaged : as_read));
   expect_ranges_add_up(out.report, files, "/store");
   expect_saved(out.report, files, "/store");
   EXPECT_TRUE(files.get(out.report.lost_and_found + "/salvage.json"));

@@ -35,8 +35,9 @@ struct LogModel {
   bool healthy() const { return damages == 0 && !crashed; }
   bool is_due(std::uint64_t number) const { return number >= first && number < durable_end; }
   bool has_intact_after(std::uint64_t number) const {
-    while (++number < durable_end && hurt.contains(number)) {
-    }
+    do {
+      ++number;
+    } while (number < durable_end && hurt.contains(number));
     return number < durable_end;
   }
   // The lost records whose loss the files show.

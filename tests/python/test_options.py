@@ -83,7 +83,7 @@ OTHERS = """to output force resume face table source-table partition-by engine c
 allow-read strict partial unordered scratch-dir threads max-memory max-findings format progress
 color help ca-file api-key-file passphrase-file key-file dialect payload-budget
 directory-entries event-depth event-nodes event-bytes retained-jobs retained-bytes
-retained-nodes duckdb-memory param""".split()
+retained-nodes duckdb-memory param hidden-dir""".split()
 EVENTS = [
     event
     for n in range(3)

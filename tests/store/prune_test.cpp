@@ -311,7 +311,7 @@ TEST(PruningOnAFullDisk, TheErrorNamesWhatCanGoAndNothingIsRemoved) {
   Nights nights("arena");
   nights.append(2);
   const std::string oldest = nights.night(3);
-  const std::string newest = nights.night(3);
+  nights.night(3);
   nights.files.set_fault(
       io::Fault{0, io::FaultKind::no_space, true, io::mask_of(io::CallKind::write)});
   const std::string said = nights.try_night(1).error().message;

@@ -36,6 +36,7 @@ class NoteValue {
     std::vector<NoteValue> found;
     if (const auto array = as<simdjson::dom::array>()) {
       for (simdjson::dom::element one : *array) {
+        // NOLINTNEXTLINE(performance-move-const-arg): the constructor takes only an rvalue
         found.emplace_back(Element(std::move(one)));
       }
     }

@@ -228,7 +228,10 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, SettledSink& sink
                                                        return rows.take(transaction, records);
                                                      }));
     summary.verdict = journal.went_on ? Verdict::torn : Verdict::clean;
-    VARVE_TRY(note_hidden_state(*file_, *world, journal, findings));
+    // The search can read the whole file, and the scan that left the bookmark has made it.
+    if (!load_options.journal_start) {
+      VARVE_TRY(note_hidden_state(*file_, *world, journal, findings));
+    }
     if (!full && findings.verdict() == Verdict::clean) {
       VARVE_TRY(follower.set_bookmark(*world, journal));
     }

@@ -61,7 +61,7 @@ class DatabaseService final : public exports::DatabaseObserver {
     session_.err().flush();
   }
   void would_remove(const std::string& table, const std::string& uri) override {
-    session_.out().write(Json::object().set("table", table).set("uri", uri).text() + '\n');
+    session_.out().print(Json::object().set("table", table).set("uri", uri).text() + '\n');
   }
 
   Result<void> serve_metrics() {

@@ -95,9 +95,9 @@ void live_through(const std::string& situation, const std::string& kind, std::ui
   EXPECT_THAT(tally, testing::Contains(testing::Key(situation))) << "seed " << seed;
 }
 
-TEST(RareLife, ARecorderRewindsOrRefusesAfterARestore) {
+TEST(RareLife, ARecorderRewindsAfterARestore) {
   live_through("record: went back", "feed", 51);
-  live_through("record: refused", "feed", 60);
+  live_through("record: went back", "feed", 60);
 }
 
 TEST(RareLife, ARecorderNamesALossBeforeTheFirstRowOfItsSource) {

@@ -51,6 +51,7 @@ struct EditApi {
   void* (*el_init)(const char*, FILE*, FILE*, FILE*) = nullptr;
   void (*el_end)(void*) = nullptr;
   int (*el_set)(void*, int, ...) = nullptr;
+  int (*el_wset)(void*, int, ...) = nullptr;
   int (*el_get)(void*, int, ...) = nullptr;
   int (*el_source)(void*, const char*) = nullptr;
   const char* (*el_gets)(void*, int*) = nullptr;
@@ -72,9 +73,9 @@ std::optional<EditApi> load_libedit() {
   };
   const bool complete = library != nullptr && find("el_init", api.el_init) &&
                         find("el_end", api.el_end) && find("el_set", api.el_set) &&
-                        find("el_get", api.el_get) && find("el_source", api.el_source) &&
-                        find("el_gets", api.el_gets) && find("el_line", api.el_line) &&
-                        find("el_insertstr", api.el_insertstr) &&
+                        find("el_wset", api.el_wset) && find("el_get", api.el_get) &&
+                        find("el_source", api.el_source) && find("el_gets", api.el_gets) &&
+                        find("el_line", api.el_line) && find("el_insertstr", api.el_insertstr) &&
                         find("history_init", api.history_init) &&
                         find("history_end", api.history_end) && find("history", api.history);
   return complete ? std::optional(api) : std::nullopt;
@@ -135,8 +136,9 @@ class Libedit final : public LineEditor {
     set(EditApi::handles_signals, 1);  // restores the terminal, and then raises the signal again
     set(EditApi::use_history, api_.history, history_.get());
     set(EditApi::prompt, +[](void* editor) { return of(editor).prompt_.c_str(); });
-    set(
-        EditApi::add_function, "varve-complete", "complete a name",
+    // The narrow form of this call leaks copies of the two texts.
+    api_.el_wset(
+        editor_.get(), EditApi::add_function, L"varve-complete", L"complete a name",
         +[](void* editor, int) noexcept -> unsigned char { return of(editor).complete(); });
     for (const auto& [key, function] :
          {std::pair{"^I", "varve-complete"}, std::pair{"^R", "em-inc-search-prev"},

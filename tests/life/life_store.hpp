@@ -240,12 +240,17 @@ class LifeStore {
     for (std::string& line : lines) {
       const std::string id = std::to_string(++ids_);
       seq += 1 + (kind == "feed" ? below(3) * 5 : 0);
-      line = !is_jss() ? format.probe_record(probes_++, id + "-life").value().line
-                       : R"({"seq":)" + std::to_string(seq) + R"(,"witnessed_at":)" +
-                             std::to_string(1'783'000'000'000'000 + ids_) +
-                             R"(,"kind":"update","did":"did:plc:)" + (below(3) == 0 ? "a" : "b") +
-                             R"(","collection":"a.b.c","rev":")" + id + R"(","rkey":"k)" +
-                             std::to_string(below(12)) + R"(","record":{"id":)" + id + "}}";
+      if (!is_jss()) {
+        line = format.probe_record(probes_++, id + "-life").value().line;
+        continue;
+      }
+      // Drawn one by one, because compilers differ in the order of a sum's operands.
+      const std::string key = std::to_string(below(12));
+      const char* const account = below(3) == 0 ? "a" : "b";
+      line = R"({"seq":)" + std::to_string(seq) + R"(,"witnessed_at":)" +
+             std::to_string(1'783'000'000'000'000 + ids_) + R"(,"kind":"update","did":"did:plc:)" +
+             account + R"(","collection":"a.b.c","rev":")" + id + R"(","rkey":"k)" + key +
+             R"(","record":{"id":)" + id + "}}";
     }
     return lines;
   }

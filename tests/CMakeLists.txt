@@ -157,7 +157,7 @@ varve_test_on_mount(jss nfs "JssCrashes.*")
 varve_test_on_mount(store nfs "Init.*")
 varve_test_on_mount(store fuse "Init.*")
 
-# Each public header compiles alone.
+# Each public header compiles alone. .ci/run builds this target.
 file(GLOB public_headers CONFIGURE_DEPENDS RELATIVE "${PROJECT_SOURCE_DIR}/include"
      "${PROJECT_SOURCE_DIR}/include/varve/*.hpp")
 set(header_sources)
@@ -167,11 +167,8 @@ foreach(header ${public_headers})
   file(CONFIGURE OUTPUT "${source}" CONTENT "#include <${header}>  // IWYU pragma: keep\n")
   list(APPEND header_sources "${source}")
 endforeach()
-add_library(header_check OBJECT ${header_sources})
+add_library(header_check OBJECT EXCLUDE_FROM_ALL ${header_sources})
 target_link_libraries(header_check PRIVATE varve varve_settings)
-if(VARVE_SANITIZE)
-  set_target_properties(header_check PROPERTIES EXCLUDE_FROM_ALL ON)
-endif()
 
 # The habits of the house: who may include whom, line lengths, licence lines.
 add_subdirectory(capi)

@@ -151,7 +151,7 @@ def wrong_structure(root):
         yield f"{INDEX}: the headings must be {', '.join(HEADINGS)}"
     listed = reachable(root, INDEX, 1) | {OLD_ALERTS}
     for page in pages.find(root, "docs/**/*.md"):
-        if page.name not in listed and page.path.parent.name not in ("formats", "site"):
+        if page.name not in listed and page.path.parent.name != "site":
             yield f"{INDEX} does not list {page.name}"
     near = reachable(root, "README.md", 2)
     for task, (name, text) in TASKS.items():

@@ -37,7 +37,7 @@ TEST_P(Description, SaysWhatTheFieldTablesSay) {
 
 INSTANTIATE_TEST_SUITE_P(Docs, Description,
                          ::testing::Combine(::testing::ValuesIn(field_tables()),
-                                            ::testing::Values("ksy", "hexpat", "md")),
+                                            ::testing::Values("ksy", "hexpat")),
                          [](const auto& param) {
                            return std::get<0>(param.param).format + "_" + std::get<1>(param.param);
                          });

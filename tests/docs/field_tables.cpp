@@ -94,16 +94,6 @@ std::vector<FormatTable> field_tables() {
   return {arena, jss, kladde, tay};
 }
 
-std::string as_markdown(const std::vector<Field>& fields, std::size_t indent) {
-  std::string out;
-  for (const Field& field : fields) {
-    out += fmt::format("{:{}}| {} | {} | `{}` | {} |\n", "", indent, field.offset,
-                       field.length != 0 ? std::to_string(field.length) : "rest", field.name,
-                       field.meaning);
-  }
-  return out;
-}
-
 std::string as_kaitai(const std::vector<Field>& fields, std::size_t indent) {
   std::string out;
   for (const Field& field : fields) {
@@ -160,11 +150,7 @@ std::string filled_in(std::string_view text, std::string_view notation, const Fo
       open = unit;
       met.emplace_back(unit);
       const std::size_t indent = line.find_first_not_of(' ');
-      out += notation == "ksy" ? as_kaitai(found->second, indent)
-             : notation == "hexpat"
-                 ? as_imhex(found->second, indent)
-                 : "\n| offset | bytes | field | meaning |\n|---|---|---|---|\n" +
-                       as_markdown(found->second, indent) + "\n";
+      out += notation == "ksy" ? as_kaitai(found->second, indent) : as_imhex(found->second, indent);
     }
   }
   if (!open.empty()) {

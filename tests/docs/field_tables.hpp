@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The field tables of the formats in one neutral form, and their text in the three notations of
-// docs/formats: Markdown rows, Kaitai Struct and ImHex fields.
+// The field tables of the formats in one neutral form, and their text in the two notations of
+// docs/formats: Kaitai Struct and ImHex fields.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,6 @@ struct FormatTable {
 std::vector<FormatTable> field_tables();
 
 // The fields of a unit, a line each, every line indented by `indent` spaces and ended.
-std::string as_markdown(const std::vector<Field>& fields, std::size_t indent);
 std::string as_kaitai(const std::vector<Field>& fields, std::size_t indent);
 std::string as_imhex(const std::vector<Field>& fields, std::size_t indent);
 

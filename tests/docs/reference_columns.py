@@ -15,8 +15,9 @@ import pages
 TYPES = {"INTEGER": "integer", "TEXT": "text", "BLOB": "bytes", "": "text"}
 HEAD = """These are the tables of [SQL](../query/sql.md), with the types that SQLite gives them.
 Exports and Python have the same names; see [Arrow](../query/arrow.md) for their types.
-A boolean is the integer 0 or 1, and a list is JSON text. A column marked † is left out of
-`select *`, so name it to get it."""
+A boolean is the integer 0 or 1, a list is JSON text, and a time is an integer that counts
+microseconds or milliseconds since 1970. `select *` leaves out a column marked †, so name it to
+get it."""
 
 
 def sql(varve: str, store: str, statement: str) -> subprocess.CompletedProcess[str]:
@@ -32,7 +33,7 @@ def columns(varve: str, store: str, table: str) -> Iterator[tuple[str, str, bool
         if kind == "integer":  # the refusal of a date function names the unit of a time
             refusal = sql(varve, store, f'select date("{name}") from {table}').stderr
             if unit := re.search(r"m\w+seconds", refusal):
-                kind = f"{unit[0]} since 1970"
+                kind = unit[0]
         yield name, kind, bool(column["hidden"])
 
 
@@ -42,7 +43,15 @@ def rows(varve: str, store: str, table: str, meanings: dict[str, str],
              if one[0] in meanings or one[0] not in omitted]
     if differing := {name for name, _, _ in found} ^ set(meanings):
         sys.exit(f"columns.toml and the table {table} of {store} differ in {sorted(differing)}")
-    return [(f"`{name}`" + " †" * hidden, kind, meanings[name]) for name, kind, hidden in found]
+    return [(f"`{name}`" + "†" * hidden, kind, meanings[name]) for name, kind, hidden in found]
+
+
+def merged(found: list[tuple[str, str, str]]) -> list[tuple[str, str, str]]:
+    """Columns with the same type and meaning share a row."""
+    names: dict[tuple[str, str], list[str]] = {}
+    for name, kind, meaning in found:
+        names.setdefault((kind, meaning), []).append(name)
+    return [(", ".join(same), *rest) for rest, same in names.items()]
 
 
 def page(varve: str) -> Iterator[str]:
@@ -57,7 +66,7 @@ def page(varve: str) -> Iterator[str]:
             for table, meanings in part["tables"].items():
                 yield f"### {name}: {table}"
                 yield pages.table(["column", "type", "meaning"],
-                                  rows(varve, store, table, meanings, part["omitted"]))
+                                  merged(rows(varve, store, table, meanings, part["omitted"])))
             offered = sql(varve, store, "select * from absent").stderr.split("the tables are")[1]
             known = {table for one in formats.values() for table in one["tables"]} | {"records"}
             if new := {one.removesuffix("_log") for one in re.findall(r"\w+", offered)} - known:

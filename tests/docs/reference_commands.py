@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The reference of commands, from the program's help."""
+import collections
 import re
 from collections.abc import Iterator
 from typing import Any
@@ -8,37 +9,35 @@ import pages
 
 ENTRY = re.compile(r" {2,6}((?:-\w, )?--[\w-]+(?: \S+)?|[A-Z\[]\S*)(?: +(.*))?")
 PAGE_NAME = re.compile(r"\bdocs/([\w/-]+\.md)")
-MANUAL_PLACE = "The manual is in "  # this paragraph differs between installations
 OF_FORMAT = re.compile(r"(arena|jss|kladde|tay): (.*)")
-RARE_OPTIONS = "Less common options"
-HEAD = """This page is generated from `varve COMMAND --help`; `varve man` prints the same text.
-Rarely needed options that commands share are described under [common options](#common-options),
-and those that apply to one format under that format, after the commands.
-All commands use the same [exit codes](exit-codes.md) and the same forms of
-[durations, sizes and times](values.md)."""
+SUMMARY = re.compile(r"^  ([a-z]+)  +(.*(?:\n   .*)*)", re.M)
+BUDGET = re.compile(r"tay: (maximum|time limit)")
+BUDGETS = "Budgets of tay"
+EVERYDAY = "Options of most commands"
+HEAD = """This page lists every command and option. `varve COMMAND --help` and the man pages also
+describe each command at length, with examples. `STORE` is the file or directory of a store.
+An option that several commands share is [described once](#shared-options), after the commands.
+See also [exit codes](exit-codes.md), and the forms of [durations, sizes and times](values.md)."""
 
 Entry = tuple[str, str]  # an argument or option, and its meaning
 
 
 class Help:
-    def __init__(self, verb: str, text: str) -> None:
-        examples, start, rest = f"\n{text}".partition(f"\nvarve {verb}")
+    """`prose` has the summary, the guide's name, and the paragraphs that describe an action."""
+
+    def __init__(self, verb: str, summary: str, text: str) -> None:
+        _, start, rest = f"\n{text}".partition(f"\nvarve {verb}")
         usage, *paragraphs = (start + rest).split("\n\n")
         self.usage = " ".join(usage.split())
-        self.examples = [line.rpartition("  # ")[::2] for line in examples.strip().splitlines()]
-        self.prose: list[str] = []
+        self.prose = [f"{summary[0].upper()}{summary[1:]}."]
         self.entries: list[Entry] = []
-        self.rare: list[Entry] = []
         for paragraph in paragraphs:
             lines = paragraph.splitlines()
             if any(ENTRY.fullmatch(line) for line in lines):
-                known = len(self.entries)
                 self._add_entries(lines)
-                if lines[0] == RARE_OPTIONS:
-                    self.rare += self.entries[known:]
-            elif paragraph.startswith(MANUAL_PLACE):
-                self.prose += [f"See docs/{name}." for name in PAGE_NAME.findall(paragraph)]
-            else:
+            elif paragraph.startswith("See docs/"):
+                self.prose[0] += f" {paragraph}"
+            elif "ACTION STORE" in self.usage and paragraph.startswith("`"):
                 self.prose.append("\n".join(line.strip() for line in lines))
 
     def _add_entries(self, lines: list[str]) -> None:
@@ -54,23 +53,22 @@ def long_name(entry: Entry) -> str:
     return entry[0].split(", ")[-1].split()[0]
 
 
-def common_options(helps: dict[str, Help]) -> list[Entry]:
-    """Of a rarely needed option's meanings, the one that most commands have, if at least two do."""
-    options = [entry for one in helps.values() for entry in one.entries
-               if entry in one.rare or long_name(entry) == "--help"]
-    by_name = {long_name(entry): entry for entry in sorted(options, key=options.count)
-               if options.count(entry) > 1}
-    return [by_name[name] for name in sorted(by_name)]
-
-
-def format_options(helps: dict[str, Help]) -> dict[str, list[Entry]]:
-    """By format, the options that several commands describe in the same words."""
-    options = [entry for one in helps.values() for entry in one.entries]
-    found: dict[str, dict[str, Entry]] = {}
-    for entry in sorted(options, key=options.count):
-        if (described := OF_FORMAT.fullmatch(entry[1])) and options.count(entry) > 1:
-            found.setdefault(described[1], {})[long_name(entry)] = entry
-    return {name: [entry for _, entry in sorted(found[name].items())] for name in sorted(found)}
+def shared_entries(helps: dict[str, Help]) -> dict[str, list[Entry]]:
+    """By section, the most frequent meaning of each argument, if several commands have it."""
+    counts = collections.Counter(entry for one in helps.values() for entry in one.entries)
+    by_name = {long_name(entry): entry for entry in sorted(counts, key=counts.__getitem__)
+               if counts[entry] > 1}
+    sections: dict[str, list[Entry]] = collections.defaultdict(list)
+    for _, entry in sorted(by_name.items()):
+        if BUDGET.match(entry[1]):
+            title = BUDGETS
+        elif of_format := OF_FORMAT.fullmatch(entry[1]):
+            title = f"Options for {of_format[1]}"
+        else:
+            title = EVERYDAY if counts[entry] > len(helps) / 2 else "Options of some commands"
+        sections[title].append(entry)
+    return {title: sections[title] for title in sorted(
+        sections, key=lambda title: (not title.startswith("Options of"), title == BUDGETS, title))}
 
 
 def entry_table(entries: list[Entry]) -> str:
@@ -78,26 +76,24 @@ def entry_table(entries: list[Entry]) -> str:
 
 
 def page(program: Any) -> Iterator[str]:
-    helps = {verb: Help(verb, program.help(verb)) for verb in program.verbs}
-    by_format = format_options(helps)
-    of_formats = [entry for entries in by_format.values() for entry in entries]
-    common = [entry for entry in common_options(helps) if entry not in of_formats]
-    sections = {"Common options": common}
-    sections |= {f"Options for {name}": entries for name, entries in by_format.items()}
-    yield from ("# Commands", HEAD, " · ".join(f"[{verb}](#{verb})" for verb in helps))
+    summaries = {verb: " ".join(text.split()) for verb, text in SUMMARY.findall(program.help())}
+    helps = {verb: Help(verb, summaries[verb], program.help(verb)) for verb in program.verbs}
+    sections = shared_entries(helps)
+    section_of = {entry: title for title, entries in sections.items() for entry in entries}
+    yield from ("# Commands", HEAD, ", ".join(f"[{verb}](#{verb})" for verb in helps))
     for verb, one in helps.items():
         yield from (f"## {verb}", f"`{one.usage}`")
         yield from (PAGE_NAME.sub(r"[\1](../\1)", pages.escaped(text)) for text in one.prose)
-        if one.examples:
-            yield pages.table(["example", "purpose"],
-                              [(f"`{command.strip()}`", text) for command, text in one.examples])
-        if own := [entry for entry in one.entries if entry not in common + of_formats]:
+        if own := [entry for entry in one.entries if entry not in section_of]:
             yield entry_table(own)
-        for title, entries in sections.items():
-            shared = [long_name(entry) for entry in entries if entry in one.entries]
-            if names := ", ".join(f"`{name}`" for name in shared if name != "--help"):
-                yield f"[{title}](#{title.lower().replace(' ', '-')}): {names}."
+        names = [f"`{long_name(entry)}`" for entry in one.entries if entry[0].startswith("-")
+                 and section_of.get(entry) not in (None, EVERYDAY, BUDGETS)]
+        if any(section_of.get(entry) == BUDGETS for entry in one.entries):
+            names.append("[budgets](#budgets-of-tay)")
+        if names:
+            yield f"[Shared options](#shared-options): {', '.join(names)}."
+    yield "## Shared options"
     for title, entries in sections.items():
-        rows = [(name, OF_FORMAT.sub(r"\2", text, count=1) if entries is not common else text)
-                for name, text in entries]
-        yield from (f"## {title}", entry_table(rows))
+        yield f"### {title}"
+        yield entry_table([(name, OF_FORMAT.sub(r"\2", text)) for name, text in entries
+                           if name.startswith("-")])

@@ -14,9 +14,11 @@ import pages
 
 ANY_PORT = "127.0.0.1:0"
 METRIC = re.compile(r"^# HELP (\S+) (.*)\n# TYPE \1 (\w+)$", re.M)
-HEAD = """Each service answers at `/metrics` in the text format of Prometheus. `serve` does so on
-its own address; the others need `--metrics ADDR:PORT`. Counters start at 0 with each
-process. The guides have alerts for [a recorder](../archives/deploy.md#monitoring) and for
+HISTOGRAM = "varve_http_handling_seconds"
+HEAD = f"""Each service answers at `/metrics` in the text format of Prometheus. `serve` does so on
+its own address; the others need `--metrics ADDR:PORT`. A name that ends in `_total` is a
+counter, which starts at 0 with each process. `{HISTOGRAM}` is a histogram, and the
+others are gauges. The guides have alerts for [a recorder](../archives/deploy.md#monitoring) and for
 [a job queue](../queue/deploy.md#monitoring)."""
 
 
@@ -52,6 +54,18 @@ def metrics(address: str) -> list[tuple[str, str, str]]:
     sys.exit(f"{address} did not become healthy")
 
 
+def table(found: list[tuple[str, str, str]]) -> str:
+    """Metrics with the same meaning, such as those of the two streams, share a row."""
+    names: dict[str, list[str]] = {}
+    for name, text, kind in found:
+        if kind != ("counter" if name.endswith("_total") else
+                    "histogram" if name == HISTOGRAM else "gauge"):
+            sys.exit(f"{name} is a {kind}, which contradicts the head of the page")
+        names.setdefault(text, []).append(f"`{name}`")
+    return pages.table(["metric", "meaning"],
+                       [(", ".join(same), text) for text, same in names.items()])
+
+
 def page(varve: str) -> Iterator[str]:
     yield from ("# Metrics", HEAD)
     with tempfile.TemporaryDirectory() as scratch, contextlib.ExitStack() as stack:
@@ -62,14 +76,14 @@ def page(varve: str) -> Iterator[str]:
             subprocess.run([varve, "init", *words.split()], cwd=scratch, check=True,
                            capture_output=True)
         server = start(f"serve archive --listen {ANY_PORT}", "serving")
-        for title, address in {
+        found = {title: metrics(address) for title, address in {
             "record": start(f"record {server} feed --metrics {ANY_PORT}", "connected"),
             "export": start(f"export archive --follow --table posts -o a.db --metrics {ANY_PORT}",
                             "following"),
             "serve": server,
             "job serve": start(f"job serve jobs --socket sock --metrics {ANY_PORT}", "serving"),
-        }.items():
-            found = metrics(address)
-            yield f"## {title}"
-            yield pages.table(["metric", "type", "meaning"],
-                              [(f"`{name}`", kind, text) for name, text, kind in found])
+        }.items()}
+    common = [one for one in found["serve"] if all(one in other for other in found.values())]
+    yield from ("## Every service", table(common))
+    for title, own in found.items():
+        yield from (f"## {title}", table([one for one in own if one not in common]))

@@ -10,9 +10,10 @@ import pages
 
 PACKAGE = pages.ROOT / "bindings/python/varve"
 TASKS = "tasks/__init__"
-HEAD = """This page is generated from the package's signatures and docstrings. The package also has
-type hints. An option of the program is a keyword here: `--next-seq` is `next_seq=`. For examples,
-see [reading](../query/python.md), [the job queue](../queue/first-job.md) and
+LIKE = {"JobClient": "JobStore"}  # a class, and the one whose methods it offers
+HEAD = """This page has the package's signatures and docstrings; its type hints give the types of
+arguments and attributes. An option of the program is a keyword here: `--next-seq` is `next_seq=`.
+For examples, see [reading](../query/python.md), [the job queue](../queue/first-job.md) and
 [the log](../embed/log.md)."""
 
 Definition = ast.FunctionDef | ast.ClassDef
@@ -75,26 +76,42 @@ def members(node: ast.ClassDef, where: str) -> Iterator[ast.stmt]:
     yield from node.body
 
 
-def class_section(node: ast.ClassDef, where: str, title: str) -> list[str]:
+def class_section(node: ast.ClassDef, where: str, title: str, like: list[str]) -> list[str]:
+    """`like` has the methods of the class that this one imitates; they are only named here."""
     body = list(members(node, where))
-    fields = [f"`{ast.unparse(one.target)}: {ast.unparse(one.annotation)}`" for one in body
+    fields = [f"`{ast.unparse(one.target)}`" for one in body
               if isinstance(one, ast.AnnAssign) and not ast.unparse(one.target).startswith("_")]
     methods = {one.name: one for one in body if isinstance(one, ast.FunctionDef)}
     entries = [entry(methods["__init__"], node.name)] if "__init__" in methods else []
     entries += [entry(one, name) for name, one in methods.items() if not name.startswith("_")]
+    same = [one.split("**")[1] for one in entries if one in like]
     return [f"## {title}", description(node),
-            f"Attributes: {', '.join(fields)}." if fields else "", "\n".join(entries)]
+            f"Attributes: {', '.join(fields)}." if fields else "",
+            f"As in [{LIKE[title]}](#{LIKE[title].lower()}): {', '.join(same)}." if same else "",
+            "\n".join(one for one in entries if one not in like)]
+
+
+def method_entries(name: str) -> list[str]:
+    node, where = definition(name)
+    assert isinstance(node, ast.ClassDef)
+    return [entry(one, one.name) for one in members(node, where)
+            if isinstance(one, ast.FunctionDef)]
+
+
+def definition(name: str) -> tuple[Definition, str]:
+    where, _, last = name.rpartition(".")
+    if not (found := find(last, TASKS if where == "tasks" else where or "__init__")):
+        raise LookupError(f"varve.{name} has no definition")
+    return found
 
 
 def page() -> Iterator[str]:
     functions, classes = [], []
     for name in [*exported(), "spark.load", *(f"tasks.{one}" for one in exported(TASKS))]:
-        where, _, last = name.rpartition(".")
-        if not (found := find(last, TASKS if where == "tasks" else where or "__init__")):
-            raise LookupError(f"varve.{name} has no definition")
-        node, where = found
+        node, where = definition(name)
         if isinstance(node, ast.ClassDef):
-            classes += class_section(node, where, name)
+            like = method_entries(LIKE[name]) if name in LIKE else []
+            classes += class_section(node, where, name, like)
         else:
             functions.append(entry(node, f"varve.{name}"))
     yield from ("# Python reference", HEAD, "## Functions", "\n".join(functions))

@@ -4,7 +4,7 @@
 // 1. Collect the tombstones of the sealed rows above the last pass's watermark.
 // 2. Search each segment for a row that they supersede, keeping the frames that were read.
 // 3. If there is one, rewrite the segment. Blocks that lose no row are copied.
-// 4. Note the new watermark.
+// 4. Note the new watermark, and remove every side index that describes an older segment.
 //
 // Tombstones that exceed the memory limit are taken in chunks. All chunks but the last only mark
 // rows, with one bit each, so that no segment is written twice.
@@ -22,6 +22,8 @@
 #include "base/pipeline.hpp"
 #include "base/reasons.hpp"
 #include "io/descriptor_limit.hpp"
+#include "jss/index/index_upkeep.hpp"
+#include "jss/index/index_writer.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/state/tombstones.hpp"
 #include "jss/write/compaction_note.hpp"
@@ -86,6 +88,14 @@ class Pass {
       CompactionNote note = CompactionNote::of(report_.watermark, segments());
       note.rejected = std::move(rejected_);
       VARVE_TRY(write_compaction_note(*place_.directory, note, archive_->members().back().label));
+    }
+    if (place_.is_archive()) {
+      // Other programs rewrite segments and leave their indexes, with the hashes of purged records.
+      VARVE_ASSIGN(const IndexReport swept,
+                   update_index(files_, path_, {.build = false, .dry_run = options_.dry_run}));
+      for (const WriteReport::Action& action : swept.actions) {
+        report_.removed.push_back(action.file);
+      }
     }
     return std::move(report_);
   }
@@ -381,15 +391,17 @@ class Pass {
     }
     kept.free_bytes = 0;
     std::vector<std::uint32_t> changed;
+    IndexWriter writer(held.header());
+    IndexWriter* const index = home.directory->identity_of(k_index_folder) ? &writer : nullptr;
     const auto build = [&](StagedSegment& staged) -> Result<void> {
-      VARVE_TRY(write_anew(held, marks, kept, staged));
+      VARVE_TRY(write_anew(held, marks, kept, staged, index));
       changed = count(marks, report);
       return {};
     };
     const auto rows = [&] { return held.header().event_count - report.rows_dropped; };
     VARVE_ASSIGN(report.bytes_after,
                  replace_segment(*home.directory, archive_->members()[member].label,
-                                 {build, rows, threads_a_segment_, &changed}));
+                                 {build, rows, threads_a_segment_, &changed, index}));
     return report;
   }
 
@@ -409,7 +421,7 @@ class Pass {
   }
 
   Result<void> write_anew(const HeldSegment& held, DropMarks& marks, KeptFrames& kept,
-                          StagedSegment& staged) const {
+                          StagedSegment& staged, IndexWriter* index) const {
     SegmentSummary summary;
     auto moved = each_block(
         *held.segment, all_blocks(*held.segment), threads_a_segment_,
@@ -426,6 +438,9 @@ class Pass {
             entry.event_count = work.pressed.entry.event_count;
           }
           summary.add(work.changed ? work.pressed.summary : work.summary, entry);
+          if (index != nullptr) {
+            index->add(work.block.columns, entry, marks.by_block[work.index]);
+          }
           VARVE_TRY(staged.add(work.changed ? work.pressed.bytes : work.frame));
           return true;
         },

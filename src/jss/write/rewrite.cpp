@@ -12,6 +12,7 @@
 #include "engine/replace_file.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/index/index_writer.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/write/cut_tail.hpp"
 
@@ -80,8 +81,8 @@ base::Bytes* place_of_frame(KeptFrames& kept, const BlockWork& work) {
 
 // ErrorCode::damaged unless the file opens, has the expected rows, and its blocks decode.
 Result<void> read_back_segment(const io::Directory& home, const std::string& name,
-                               const SegmentRewrite& rewrite, const StagedSegment& staged) {
-  OpenSegment made;
+                               const SegmentRewrite& rewrite, const StagedSegment& staged,
+                               OpenSegment& made) {
   VARVE_ASSIGN(auto file, home.open_file(name, io::OpenMode::read));
   VARVE_ASSIGN(made.file, SegmentFile::adopt(std::move(file), name));
   VARVE_ASSIGN(made.head, read_head(*made.file));
@@ -212,15 +213,26 @@ Result<std::uint64_t> replace_segment(io::Directory& home, const std::string& na
   VARVE_TRY(staged.file().lock(io::LockKind::exclusive));
   VARVE_TRY(io::take_after(staged.file(), home, name, io::MadeFor::reading));
   StagedSegment segment(staged.file());
+  OpenSegment made;
   const auto verify = [&]() -> Result<void> {
-    auto read = read_back_segment(home, staging, rewrite, segment);
+    auto read = read_back_segment(home, staging, rewrite, segment, made);
     if (!read && read.error().code == ErrorCode::damaged) {
       return model::reads_back_wrong(staged.file().path(), read.error().message);
+    }
+    if (read) {
+      (void)remove_index(home, name);
     }
     return read;
   };
   VARVE_TRY(model::replace_file(
       staged, name, io::Replace::yes, [&] { return rewrite.build(segment); }, verify));
+  if (const auto folder = home.open_directory(k_index_folder); folder && index_name(name)) {
+    IndexWriter own(made.head.header);
+    IndexWriter& index = rewrite.index != nullptr ? *rewrite.index : own;
+    if (!std::move(index).publish(made, home, name, **folder, rewrite.threads)) {
+      (void)remove_index(home, name);  // another process may have indexed the old segment
+    }
+  }
   return segment.end();
 }
 

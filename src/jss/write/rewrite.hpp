@@ -18,6 +18,8 @@
 
 namespace varve::jss {
 
+class IndexWriter;
+
 // A sealed segment opened with full checks and locked against other rewriters.
 struct HeldSegment {
   std::unique_ptr<io::File> lock;  // the same file, holding the lock
@@ -67,10 +69,13 @@ struct SegmentRewrite {
   // The blocks to decode again, ascending; null means all. The others were copied, and are only
   // compared with what was written.
   const std::vector<std::uint32_t>* blocks = nullptr;
+  // May be null. If `build` gives it every block, the new segment is not decoded for its index.
+  IndexWriter* index = nullptr;
 };
 
 // Builds a sealed segment, reads it back, and durably puts it in the place of `name`. Returns its
-// size. Removes a stale temporary file first.
+// size. Removes a stale temporary file first. The old side index is removed before the rename, and
+// an archive that has an index folder gets a new one afterwards, if possible.
 Result<std::uint64_t> replace_segment(io::Directory& home, const std::string& name,
                                       const SegmentRewrite& rewrite);
 

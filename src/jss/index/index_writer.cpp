@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "jss/index/index_writer.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "base/checksum.hpp"
+#include "base/ensure.hpp"
+#include "io/publish.hpp"
+#include "io/take_after.hpp"
+#include "jss/codec/names.hpp"
+#include "jss/read/segment_directory.hpp"
+#include "jss/write/rewrite.hpp"
+
+namespace varve::jss {
+
+namespace {
+
+// Turns ascending values into the pages and the directory of an index.
+class IndexPages {
+ public:
+  explicit IndexPages(io::File& file) : file_(file) {}
+
+  Result<void> add(std::uint64_t value) {
+    VARVE_ENSURE(directory_.empty() || value > last_);
+    const std::size_t before = pending_.size();
+    std::uint64_t step = value - std::exchange(last_, value);
+    for (; step >= 0x80; step >>= 7) {
+      pending_.push_back(static_cast<std::byte>(step | 0x80));
+    }
+    pending_.push_back(static_cast<std::byte>(step));
+    if (!directory_.empty() && pending_.size() <= page_begin_ + k_index_page_bytes) {
+      return {};
+    }
+    pending_.resize(before);  // the value begins a page instead
+    if (!directory_.empty()) {
+      pending_.resize(page_begin_ + k_index_page_bytes);
+      end_page();
+    }
+    directory_.resize(directory_.size() + k_index_directory_entry_bytes);
+    base::store_le(&directory_[directory_.size() - k_index_directory_entry_bytes], value);
+    return pending_.size() >= k_write_bytes ? write() : Result<void>();
+  }
+
+  // Returns the file's size.
+  Result<std::uint64_t> finish(IndexHeader header) {
+    if (directory_.size() / k_index_directory_entry_bytes > k_max_index_pages) {
+      return fail(ErrorCode::limit, "limit", "the segment has too many rows to index",
+                  file_.path());
+    }
+    if (!directory_.empty()) {
+      end_page();
+    }
+    pending_.insert(pending_.end(), directory_.begin(), directory_.end());
+    VARVE_TRY(write());
+    header.page_count =
+        static_cast<std::uint32_t>(directory_.size() / k_index_directory_entry_bytes);
+    VARVE_TRY(file_.write_at(header.encode(directory_), 0));
+    return written_;
+  }
+
+ private:
+  static constexpr std::size_t k_write_bytes = std::size_t{256} << 10;
+
+  void end_page() {
+    base::store_le(&directory_[directory_.size() - sizeof(std::uint32_t)],
+                   base::crc32c(base::ByteSpan(pending_).subspan(page_begin_)));
+    page_begin_ = pending_.size();
+  }
+  Result<void> write() {
+    VARVE_TRY(file_.write_at(pending_, written_));
+    written_ += pending_.size();
+    pending_.clear();
+    page_begin_ = 0;
+    return {};
+  }
+
+  io::File& file_;
+  std::uint64_t written_ = k_index_header_bytes;
+  base::Bytes pending_;
+  std::size_t page_begin_ = 0;  // in pending_
+  base::Bytes directory_;
+  std::uint64_t last_ = 0;
+};
+
+}  // namespace
+
+IndexWriter::IndexWriter(const Header& segment, std::size_t max_values)
+    : coding_(IndexCoding::of(segment)),
+      times_{segment.min_witnessed_at, segment.max_witnessed_at},
+      max_values_(std::max<std::size_t>(max_values, 8)) {}
+
+void IndexWriter::add(const BlockColumns& block, const IndexEntry& entry,
+                      const std::vector<bool>& dropped) {
+  const WitnessedRange findable{std::max(times_.first_us, entry.min_witnessed_at),
+                                std::min(times_.last_us, entry.max_witnessed_at)};
+  std::vector<IndexKey> keys;
+  for (std::size_t row = 0; row < block.rows; ++row) {
+    if (!dropped.empty() && dropped[row]) {
+      continue;
+    }
+    keys.clear();
+    append_index_keys(block, row, findable, keys);
+    for (const IndexKey key : keys) {
+      if (const std::uint64_t value = coding_.value(key, blocks_added_);
+          begin_ <= value && value < end_) {
+        values_.push_back(value);
+      }
+      if (values_.size() == max_values_) {
+        sort_values();
+        if (const std::size_t kept = max_values_ / 4 * 3 + 1; values_.size() > kept) {
+          end_ = values_[kept];
+          values_.resize(kept);
+        }
+      }
+    }
+  }
+  ++blocks_added_;
+}
+
+void IndexWriter::sort_values() {
+  std::ranges::sort(values_);
+  values_.erase(std::unique(values_.begin(), values_.end()), values_.end());
+}
+
+Result<void> IndexWriter::collect(const OpenSegment& segment, unsigned threads) {
+  values_.clear();
+  blocks_added_ = 0;
+  end_ = UINT64_MAX;
+  return each_block(
+      segment, all_blocks(segment), threads, [](BlockWork&, base::ZstdEncoder&) {},
+      [&](BlockWork& work) -> Result<bool> {
+        add(work.block.columns, work.entry, {});
+        return true;
+      });
+}
+
+Result<std::uint64_t> IndexWriter::publish(const OpenSegment& segment, const io::Directory& home,
+                                           const std::string& name, io::Directory& folder,
+                                           unsigned threads) && {
+  const Header& header = segment.head.header;
+  const auto target = index_name(name);
+  VARVE_ENSURE(segment.trusted() && target.has_value());
+  // The coding changes when a compaction takes the number of rows below a power of two.
+  if (blocks_added_ != header.block_count || coding_ != IndexCoding::of(header)) {
+    *this = IndexWriter(header, max_values_);
+    VARVE_TRY(collect(segment, threads));
+  }
+  VARVE_ASSIGN(const std::uint64_t frames_hash, hash_frame_ends(segment));
+  VARVE_ASSIGN(auto staged,
+               io::StagedFile::take_up(folder, *target + std::string(k_temporary_suffix)));
+  VARVE_TRY(staged.file().truncate(0));
+  VARVE_TRY(io::take_after(staged.file(), home, name, io::MadeFor::reading));
+  IndexPages pages(staged.file());
+  for (;;) {
+    sort_values();
+    for (const std::uint64_t value : values_) {
+      VARVE_TRY(pages.add(value));
+    }
+    if (end_ == UINT64_MAX) {
+      break;
+    }
+    begin_ = end_;
+    VARVE_TRY(collect(segment, threads));
+  }
+  VARVE_ASSIGN(const std::uint64_t bytes,
+               pages.finish({base::xxh3_64(segment.head.raw), segment.file->size(), frames_hash,
+                             segment.file->identity().modified_ns}));
+  const auto is_current = [&] {
+    return is_named(home, name, segment.file->file()).value_or(false);
+  };
+  if (is_current()) {
+    VARVE_TRY(staged.publish(*target, io::Replace::yes));
+    if (is_current()) {
+      return bytes;
+    }
+    VARVE_TRY(remove_index(home, name));
+  }
+  return fail(ErrorCode::locked, reasons::k_changed,
+              "the segment was replaced or removed while it was indexed", segment.file->path());
+}
+
+Result<void> remove_index(const io::Directory& home, std::string_view name) {
+  const auto target = index_name(name);
+  const auto folder = home.open_directory(k_index_folder);
+  if (!target || !folder) {
+    return {};
+  }
+  // The temporary file of a writer that was killed has the same hashes.
+  (void)remove_leftover(**folder, *target + std::string(k_temporary_suffix), false);
+  if (auto removed = (*folder)->remove_file(*target);
+      !removed && removed.error().system_errno != ENOENT) {
+    return removed;
+  }
+  return (*folder)->sync();
+}
+
+}  // namespace varve::jss

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Reads the optional side index of a sealed segment (docs/spec/jss-index.md).
+//
+// An index only nominates blocks, and may nominate too many. Whatever is wrong with it, the caller
+// reads the segment as if it had none.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "jss/index/index_keys.hpp"
+#include "jss/index/index_layout.hpp"
+#include "jss/read/archive.hpp"
+
+namespace varve::jss {
+
+// The folder of an archive's indexes. Null if there is none or it cannot be opened, and for a
+// remote archive or a single segment file.
+std::unique_ptr<io::Directory> open_index_folder(const Archive& archive);
+
+// Keeps one descriptor, and about 1 % of the file in memory. Thread-safe.
+class SideIndex {
+ public:
+  // The index of a member in the generation that `archive` knows. An error means that there is no
+  // usable one; its reason is one of the k_index_* words, and it is never the store's damage.
+  // Success also verifies the member's header, so its bounds may be used to skip the segment.
+  // Reads nothing of the segment, unless that was copied or touched since it was indexed.
+  static Result<SideIndex> open(const io::Directory& folder, Archive& archive, std::size_t member);
+
+  // Whether this is the index of that generation. A member that is not pinned can be replaced
+  // between open() and Archive::open_segment(), and block numbers belong to one generation.
+  bool describes(const SegmentHead& head) const;
+
+  // The blocks that may have a row under any of the keys, ascending. Reads each page at most once,
+  // and about one page of 1 KiB per key. After an error, every block may have such a row.
+  Result<std::vector<std::uint32_t>> blocks(std::span<const IndexKey> keys) const;
+
+  // Checks every byte of the index, and that it was built from these very frames.
+  Result<void> verify(const OpenSegment& segment) const;
+
+  const IndexHeader& header() const { return header_; }
+
+ private:
+  SideIndex() = default;
+  Result<void> read_directory();
+  // Replaces `values` by those of a page.
+  Result<void> read_page(std::size_t page, std::vector<std::uint64_t>& values) const;
+  Result<void> compare_frames(const OpenSegment& segment) const;
+  Result<void> read(std::span<std::byte> buffer, std::uint64_t offset) const;
+  std::unexpected<Error> damaged(std::uint64_t offset, std::string message) const;
+  std::unexpected<Error> stale() const;
+
+  std::unique_ptr<io::File> file_;
+  IndexHeader header_;
+  IndexCoding coding_;
+  std::uint64_t directory_offset_ = 0;
+  std::uint32_t block_count_ = 0;
+  std::vector<IndexPage> pages_;
+};
+
+// What `verify` reports about the index of an intact member: a warning if it is damaged, a note if
+// it is stale. With `quick`, its pages are not read.
+std::optional<Finding> check_index(Archive& archive, std::size_t member, const OpenSegment& segment,
+                                   bool quick);
+
+}  // namespace varve::jss

@@ -16,6 +16,7 @@
 #include "io/publish.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/index/index_writer.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/server_directory.hpp"
 #include "jss/read/snapshot_plan.hpp"
@@ -200,6 +201,7 @@ Result<bool> MirrorDirectory::publish(const std::string& name, const std::string
   VARVE_ASSIGN(const io::FileIdentity identity, work_->identity_of(downloaded));
   own_.emplace(name, Own{mark, identity.modified_ns});
   VARVE_TRY(save());
+  (void)jss::remove_index(*directory_, name);
   VARVE_TRY(work_->rename(downloaded, *directory_, name));
   VARVE_TRY(directory_->sync());
   VARVE_TRY(work_->sync());
@@ -222,6 +224,7 @@ Result<void> MirrorDirectory::copy_gap(const model::Gap& gap) {
 }
 
 Result<void> MirrorDirectory::remove(const std::string& name) {
+  (void)jss::remove_index(*directory_, name);
   VARVE_TRY(directory_->remove_file(name));
   VARVE_TRY(directory_->sync());
   own_.erase(name);

@@ -118,12 +118,20 @@ Result<void> record(RecordWorld& world, const std::vector<std::string>& urls,
   VARVE_ASSIGN(const auto maintainer, world.repeat(maintain));
   std::atomic<bool> is_stopping = false;
   std::shared_ptr<void> compactor;
-  if (options.compact_every) {
-    VARVE_ASSIGN(compactor, world.repeat([&] { archive->compact_if_due(is_stopping); }));
+  const auto upkeep = [&] {
+    archive->compact_if_due(is_stopping);
+    archive->index_if_due();
+  };
+  if (options.compact_every || options.index) {
+    VARVE_ASSIGN(compactor, world.repeat(upkeep));
   }
   Result<void> outcome =
       record_through_full_disks({world, *archive, hosts, filter, options, counters}, stop);
   is_stopping = stop();
+  compactor.reset();
+  if (outcome && !is_stopping) {
+    archive->index_if_due();  // a run that ends by itself leaves every sealed segment indexed
+  }
   return outcome;
 }
 

@@ -60,6 +60,7 @@ struct RecordOptions {
   std::optional<std::chrono::microseconds> seal_age;
   Retention keep;
   std::optional<std::chrono::microseconds> compact_every;
+  bool index = false;  // give each sealed segment a side index
 
   std::chrono::milliseconds silence{30'000};  // after which a connection counts as dead
   // How far before the last row a stream is resumed by time, at first.
@@ -105,7 +106,7 @@ struct RecordCounters {
   Count segments_sealed = 0;
   Count segments_removed = 0;
   Count compactions = 0;
-  Count maintenance_failures = 0;              // of retention and compaction
+  Count maintenance_failures = 0;              // of retention, compaction and indexing
   Count last_seq = 0;                          // of the archive; 0 if it has no rows
   std::atomic<std::int64_t> last_time_us = 0;  // witnessed_at of the last row; 0 if unknown
   Count incomplete_accounts = 0;

@@ -55,6 +55,9 @@ class RecordedArchive {
   // Runs a compaction if one is due. Only one thread may call it; the other calls do not wait.
   // It ends early once `stop` is set.
   void compact_if_due(const std::atomic<bool>& stop);
+  // Indexes the segments that were sealed since the last call. It belongs to the thread of
+  // compact_if_due(), so that their memory does not add up.
+  void index_if_due();
   Result<void> close();
   bool failed() const { return failed_; }
 
@@ -110,10 +113,13 @@ class RecordedArchive {
   std::unique_ptr<io::File> lock_;  // against a second recorder, also between two segments
   std::atomic<bool> failed_ = false;
 
-  // Only compact_if_due() uses these. Times of this class are steady ones.
+  // Only compact_if_due() and index_if_due() use these. Times of this class are steady ones.
   std::int64_t compaction_due_us_ = 0;
   std::optional<std::int64_t> postponed_since_us_;
   std::string compaction_problem_;  // the one that was reported last
+  std::int64_t index_due_us_ = 0;
+  std::uint64_t sealed_when_indexed_ = 0;
+  std::string index_problem_;
 
   std::mutex mutex_;  // guards all that follows
   std::optional<Error> failure_;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// What a recorder removes from its archive: expired segments, and deleted records.
+// What a recorder does to its sealed segments: retention, compaction and indexing.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -9,6 +9,7 @@
 
 #include "base/interrupt.hpp"
 #include "jss/commands/set_aside.hpp"
+#include "jss/index/index_upkeep.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/write/recovery.hpp"
@@ -21,6 +22,8 @@ namespace varve::serve {
 namespace {
 
 constexpr std::int64_t k_retention_interval_us = 10'000'000;
+// Finds the segments that other processes have sealed or rewritten, and retries after a failure.
+constexpr std::int64_t k_index_interval_us = in_us(std::chrono::minutes(10));
 // About 200 MiB, or a day of the whole network. A pass with more tombstones takes several rounds.
 constexpr std::uint64_t k_max_recorder_tombstones = 2'097'152;
 constexpr std::size_t k_max_listed_gaps_bytes = std::size_t{64} << 20;
@@ -191,6 +194,22 @@ void RecordedArchive::compact_if_due(const std::atomic<bool>& stop) {
       steady_us + options_.compact_every->count() / (done ? 1 : k_retries_per_period);
   counters_.compactions += done ? 1 : 0;
   report_problem(compaction_problem_, "compaction", done ? nullptr : &done.error());
+}
+
+void RecordedArchive::index_if_due() {
+  const std::int64_t steady_us = world_.steady_us();
+  const std::uint64_t sealed = counters_.segments_sealed;
+  if (!options_.index || (steady_us < index_due_us_ && sealed == sealed_when_indexed_) ||
+      !may_maintain() || failed_) {
+    return;
+  }
+  const auto done = jss::update_index(world_.files, path_, {.verify = false, .threads = 1});
+  if (!done && done.error().code == ErrorCode::locked) {
+    return;  // retention disturbed the listing, and the next call repeats it
+  }
+  index_due_us_ = steady_us + k_index_interval_us;
+  sealed_when_indexed_ = sealed;
+  report_problem(index_problem_, "indexing", done ? nullptr : &done.error());
 }
 
 Result<void> RecordedArchive::compact() {

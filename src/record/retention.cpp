@@ -15,6 +15,7 @@
 #include "io/join.hpp"
 #include "jss/codec/footer.hpp"
 #include "jss/commands/set_aside.hpp"
+#include "jss/index/index_writer.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/write/cut_tail.hpp"
@@ -145,6 +146,7 @@ class RetentionPass {
       return noted;
     }
     VARVE_TRY(remove_saved_tails(directory_, name));
+    (void)jss::remove_index(directory_, name);
     VARVE_TRY(directory_.remove_file(name));
     VARVE_TRY(directory_.sync());
     lock.reset();  // frees the blocks

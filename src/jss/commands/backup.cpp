@@ -72,6 +72,9 @@ bool is_segment_path(const std::string& path) {
 
 model::Treatment backup_treatment(const model::TreeEntry& entry) {
   using model::Treatment;
+  if (model::kind_of(k_entries, entry.path) == model::EntryKind::cache) {
+    return {Treatment::leave, "cache"};
+  }
   if (entry.is_file() && is_temporary_name(entry.name) &&
       model::kind_of(k_entries, entry.path) == model::EntryKind::temporary) {
     return {Treatment::leave, "temporary"};

@@ -94,6 +94,9 @@ Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& pat
 model::Treatment salvage_treatment(const model::TreeEntry& entry) {
   using model::Treatment;
   const model::EntryKind kind = model::kind_of(k_entries, entry.path);
+  if (kind == model::EntryKind::cache) {
+    return {Treatment::leave, "cache"};
+  }
   if (kind == model::EntryKind::temporary && entry.is_file() && is_temporary_name(entry.name)) {
     return {Treatment::leave, "temporary"};
   }

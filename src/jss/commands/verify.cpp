@@ -13,6 +13,7 @@
 #include "engine/verify_progress.hpp"
 #include "jss/commands/salvage_bounds.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/index/side_index.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
 #include "jss/read/note_file.hpp"
@@ -403,6 +404,11 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
         const Counts before = report.counts;
         MemberVerifier verifier(*segment, request, options_, report, of_member, progress);
         VARVE_ASSIGN(summary, verifier.run());
+        if (auto finding = segment->trusted() && of_member.verdict() == Verdict::clean
+                               ? check_index(*log, i, *segment, request.quick)
+                               : std::nullopt) {
+          of_member.add(*std::move(finding));
+        }
         // Only without any finding, or its warnings would not be told again another time.
         if (receipt.making() && segment->head.state == SegmentState::sealed &&
             of_member.count() == 0) {

@@ -20,6 +20,7 @@ inline constexpr model::EntryRule k_entries[] = {
     {"*lost+found", model::EntryKind::saved},
     {"*.before-*", model::EntryKind::saved, model::EntryRule::unchecked},
     {"varve-record.lock", model::EntryKind::lock},
+    {"varve-index", model::EntryKind::cache},
     {"varve-*", model::EntryKind::saved},
     {".varve-*", model::EntryKind::saved},
 

@@ -76,6 +76,7 @@ Result<serve::RecordOptions> record_options(const Session& session) {
   }
   options.allow_gap = session.has("allow-gap");
   options.switch_source = session.has("switch-source");
+  options.index = session.has("index");
   options.history = session.has("history");
   options.refetch = arguments.values("refetch");
   options.did_file = arguments.value("did-file");
@@ -263,6 +264,7 @@ const Registration k_record({
           "remove the oldest segments beyond this age (7d) or total size (20G); default: keep all",
           0, true},
          {"compact-every", "DURATION", "remove deleted and replaced records this often"},
+         {"index", "", "index each sealed segment for fast lookups, as `varve index` does"},
          {"seal-size", "SIZE", "seal a segment at this size (default 64M, or a quarter of --keep)"},
          {"seal-age", "DURATION",
           "seal a segment at this age (default 1h, or a quarter of --keep)"},

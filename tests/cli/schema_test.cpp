@@ -78,6 +78,8 @@ TEST_F(Schemas, Plans) {
   const std::string archive = at("jss");
   run_real({"append", archive}, "{\"kind\":\"sync\",\"did\":\"did:plc:a\"}\n");
   ASSERT_EQ(run_real({"seal", archive}).exit_code, 0);
+  expect_fit("write", run_real({"index", "--json", archive}).out);
+  expect_fit("info", run_real({"info", "--json", archive}).out);
   for (const char* seq : {"1..", "9.."}) {
     expect_fit("plan", run_real({"cat", "--plan", "--seq", seq, archive}).out);
   }

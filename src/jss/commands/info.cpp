@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "jss/commands/view.hpp"
+#include "jss/index/side_index.hpp"
 #include "jss/read/archive_memory.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/walker.hpp"
@@ -365,10 +366,32 @@ class InfoGatherer {
     }
     fill_totals();
     add_sources();
+    add_index();
     return std::move(info_);
   }
 
  private:
+  void add_index() {
+    const auto folder = open_index_folder(archive_);
+    if (!folder) {
+      return;
+    }
+    std::uint64_t indexed = 0;
+    std::uint64_t unindexed = 0;
+    std::uint64_t bytes = 0;
+    for (std::size_t member = 0; member < archive_.members().size(); ++member) {
+      if (const auto index = SideIndex::open(*folder, archive_, member)) {
+        ++indexed;
+        bytes += index->size_bytes();
+      } else if (archive_.members()[member].head.state == SegmentState::sealed) {
+        ++unindexed;
+      }
+    }
+    info_.detail.set(
+        "index",
+        Json::object().set("indexed", indexed).set("unindexed", unindexed).set("bytes", bytes));
+  }
+
   // Which rows a recorder got from which server.
   void add_sources() {
     if (!archive_.is_directory() || !info_.first_seq || !info_.last_seq) {

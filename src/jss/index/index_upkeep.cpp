@@ -70,10 +70,13 @@ class IndexUpkeep {
       }
       return home_.sync();
     }
-    if (!folder && (create || folder.error().system_errno == EACCES)) {
-      return std::unexpected(std::move(folder).error());
+    // A file or a link of that name holds no index.
+    if (!folder && !create &&
+        (folder.error().system_errno == ENOENT || folder.error().system_errno == ENOTDIR ||
+         folder.error().system_errno == ELOOP || folder.error().reason == reasons::k_file_type)) {
+      return {};
     }
-    folder_ = std::move(folder).value_or(nullptr);
+    VARVE_ASSIGN(folder_, std::move(folder));
     return {};
   }
 

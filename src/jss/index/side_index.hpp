@@ -43,6 +43,9 @@ class SideIndex {
   Result<void> verify(const OpenSegment& segment) const;
 
   const IndexHeader& header() const { return header_; }
+  std::uint64_t size_bytes() const {
+    return directory_offset_ + pages_.size() * k_index_directory_entry_bytes;
+  }
 
  private:
   SideIndex() = default;

@@ -68,7 +68,7 @@ def archive(store: pathlib.Path, events: int, rounds: int) -> float:
     active = events + 1 - ACTIVE_EVENTS
     start_us = int((time.time() - 7 * 86_400 * events / EVENTS_PER_WEEK) * 1e6)
     for words in (("events", store, 1, active, EVENTS_PER_WEEK, start_us),
-                  ("live", store, active, events + 1, EVENTS_PER_WEEK, 10**9)):
+                  ("live", store, active, events + 1, EVENTS_PER_WEEK, start_us, 10**9)):
         subprocess.check_output([FEED, *map(str, words)])
     took, (posts, chart) = first_content(store, rounds, "table?name=posts&limit=60", "activity")
     assert len(posts["rows"]) >= 50

@@ -136,6 +136,13 @@ CEILINGS = [
     ("week", "100m, dataset increment with nothing new", 0.5, "s"),
     *(("week", f"100m, {name}, growth of processor time", 12, "times")
       for name in ("verify", "state", "compaction")),
+    *(("week", f"{millions}m, {name}", most, unit) for millions in (30, 300)
+      for name, most, unit in (("any URI", 0.5, "s"), ("any account's newest 50 posts", 1, "s"),
+                               ("100 posts of any thread", 1, "s"),
+                               ("index, of the disk", 2.5, "%"),
+                               ("the service with an index, more processor time", 10, "%"),
+                               ("the service with an index, more memory", 64, "MiB"))),
+    ("week", "10m, a night's backup with reuse, most", 0.2, "archives"),
     *(("follow", f"{name}, the long log's share", 1.25, "times")
       for name in ("arena", "kladde", "tay", "jss")),
 ]

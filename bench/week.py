@@ -9,113 +9,52 @@
    second in real time, while a backup, an export and a query read the archive.
 4. The other tasks run one at a time.
 
+Two further parts each start from a generated archive of their own. `lookups` finds posts, accounts
+and threads with the index, checks the answers against the generator, and measures what the index
+costs the recorder. `nights` records seven more days and makes a backup after each.
+
 --only takes some of these, separated by commas: service, backup, dataset, follow, query, verify,
-state. Bytes are those of read and write calls, whether or not they reach the disk.
+state, lookups, nights. Bytes are those of read and write calls, whether or not they reach the disk.
 """
+import argparse
 import concurrent.futures
 import contextlib
-import dataclasses
 import json
 import operator
 import os
 import pathlib
 import shutil
-import socket
-import struct
-import subprocess
 import tempfile
 import time
 import urllib.request
 from collections.abc import Iterator
 
 from measure import VARVE, Report, options, scratch_directory
+from week_tools import (
+    LOOKUPS,
+    POST,
+    Cost,
+    block_rows,
+    free_address,
+    link_archive,
+    live_records,
+    look_up,
+    maintenance_cost,
+    run,
+    running,
+)
 
 FEED = os.environ.get("VARVE_WEEK_FEED", "build/bench/bench/bench_week_feed")
 DAY = 86_400
 WEEK = 7 * DAY
 STEP = DAY // 4
 RATE = 2000
-PARTS = ["service", "backup", "dataset", "follow", "query", "verify", "state"]
+ROUTINE = ["service", "backup", "dataset", "follow", "query", "verify", "state"]
+PARTS = [*ROUTINE, "lookups", "nights"]
+NIGHTS = 7
+ACTIVE_EVENTS = 800_000  # nearly the 64 MiB at which a segment is sealed
+PASS_SEGMENTS = 12  # old segments on which the index's share of a compaction is measured
 LOOPBACK = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-
-
-@dataclasses.dataclass
-class Cost:
-    elapsed: float
-    processor: float
-    memory: int
-    read: int
-    written: int
-    output: str
-
-
-def run(*words: object, quiet: bool = False) -> Cost:
-    """Runs a command, which must succeed."""
-    command = list(map(str, words))
-    with tempfile.TemporaryFile("w+") as out, tempfile.TemporaryFile("w+") as errors:
-        began = time.monotonic()
-        child = subprocess.Popen(command, stdout=subprocess.DEVNULL if quiet else out,
-                                 stderr=errors)
-        os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)
-        elapsed = time.monotonic() - began
-        counts = pathlib.Path(f"/proc/{child.pid}/io").read_text().split()
-        _, status, usage = os.wait4(child.pid, 0)
-        child.returncode = os.waitstatus_to_exitcode(status)
-        out.seek(0)
-        errors.seek(0)
-        if child.returncode:
-            raise SystemExit(f"{' '.join(command)}: exit {child.returncode}\n{errors.read()}")
-        return Cost(elapsed, usage.ru_utime + usage.ru_stime, usage.ru_maxrss << 10,
-                    int(counts[1]), int(counts[3]), out.read())
-
-
-@contextlib.contextmanager
-def running(*words: object) -> Iterator[subprocess.Popen[bytes]]:
-    with subprocess.Popen(list(map(str, words)), stdout=subprocess.PIPE) as child:
-        try:
-            yield child
-        finally:
-            child.terminate()
-
-
-def free_address() -> str:
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return f"127.0.0.1:{probe.getsockname()[1]}"
-
-
-def link_archive(files: list[pathlib.Path], target: pathlib.Path) -> None:
-    """Sealed segments are never changed in place, so copies can share them."""
-    target.mkdir()
-    for file in files:
-        if file.suffix == ".jss" and file.stat().st_size > 256:
-            os.link(file, target / file.name)
-        else:
-            shutil.copy(file, target)
-
-
-def block_rows(archive: pathlib.Path) -> dict[pathlib.Path, list[int]]:
-    """The rows of each block of the sealed segments (sections 2 and 6 of docs/spec/jss.md)."""
-    entry, found = struct.Struct("<16xI32x"), {}
-    for segment in archive.glob("*.jss"):
-        with contextlib.suppress(FileNotFoundError), segment.open("rb") as file:
-            header = file.read(256)
-            file.seek(struct.unpack_from("<Q", header, 90)[0])
-            index = file.read(struct.unpack_from("<I", header, 14)[0] * entry.size)
-            found[segment] = [rows for (rows,) in entry.iter_unpack(index)]
-    return found
-
-
-def maintenance_cost(pid: int, elapsed: float) -> Cost:
-    """Of the recorder's thread that has read most. The memory is that of the whole process."""
-    costs = []
-    for thread in pathlib.Path(f"/proc/{pid}/task").iterdir():
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            counts, status = ((thread / name).read_text().split() for name in ("io", "status"))
-            ticks = (thread / "stat").read_text().rpartition(")")[2].split()[11:13]
-            costs.append(Cost(elapsed, sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK"),
-                              int(status[status.index("VmHWM:") + 1]) << 10,
-                              int(counts[1]), int(counts[3]), ""))
-    return max(costs, key=lambda cost: cost.read)
 
 
 class Week:
@@ -124,7 +63,7 @@ class Week:
         self.feed, self.source = work / "feed", work / "source"
         self.server, self.metrics_address = free_address(), free_address()
         self.next_seq = events // 7 + events
-        self.clock = 0.0
+        self.clock, self.origin_us = 0.0, 0
         self.costs: dict[str, Cost] = {}
 
     def note(self, name: str, value: float, unit: str) -> None:
@@ -144,34 +83,51 @@ class Week:
     def size(self) -> int:
         return sum(file.stat().st_size for file in self.feed.glob("*.jss"))
 
-    def prepare(self, history: pathlib.Path) -> None:
+    def make_events(self, mode: str, archive: pathlib.Path, first: int, end: int) -> Cost:
+        return run(FEED, mode, archive, first, end, self.events, self.origin_us)
+
+    def generate(self, home: pathlib.Path) -> pathlib.Path:
+        """Returns the archive of the eighth day, which nothing may change."""
+        history = home / f"week-{self.events}-{self.steps}"
         if not (history / "varve-compaction.json").exists():
             shutil.rmtree(history, ignore_errors=True)
             history.mkdir()
             run(VARVE, "init", "--format", "jss", history)
-            start_us = int((time.time() - WEEK - (self.steps + 1) * STEP) * 1e6)
-            made = run(FEED, "history", history, self.events // 7, self.next_seq, self.events,
-                       start_us)
+            self.origin_us = int((time.time() - WEEK - DAY - (self.steps + 1) * STEP) * 1e6)
+            made = self.make_events("history", history, self.events // 7, self.next_seq)
             self.note("generating, processor time", made.processor, "s")
             run(VARVE, "compact", history, "--watermark", self.next_seq - 2)
-        last = run(VARVE, "cat", history, "--reverse", "--limit", 1).output
-        self.clock = json.loads(last)["witnessed_at"] / 1e6
-        link_archive(list(history.iterdir()), self.feed)
+        last = json.loads(run(VARVE, "cat", history, "--reverse", "--limit", 1).output)
+        self.clock = last["witnessed_at"] / 1e6
+        self.origin_us = last["witnessed_at"] - int(last["seq"] * (WEEK * 1e6 / self.events))
+        return history
+
+    @contextlib.contextmanager
+    def serving(self, history: pathlib.Path) -> Iterator[None]:
+        """Serves the end of `history` and the events that follow it."""
         link_archive(sorted(history.glob("*.jss"))[-3:], self.source)
-        self.note("disk per day", self.size() / 7e6, "MB")
-        self.note("archive", len(list(history.glob("*.jss"))), "segments")
+        with running(VARVE, "serve", self.source, "--listen", self.server,
+                     "--look-back", 1) as server:
+            assert server.stdout
+            server.stdout.readline()
+            yield
+
+    def publish(self, seconds: int) -> None:
+        end = self.next_seq + self.events * seconds // WEEK
+        self.make_events("events", self.source, self.next_seq, end)
+        self.next_seq = end
+        self.clock += seconds
 
     def recorder(self, *more: object) -> list[object]:
         keep = f"{int(WEEK + time.time() - self.clock)}s"
         return ["record", "--keep", keep, f"http://{self.server}", self.feed, *more]
 
-    def step(self) -> None:
-        count, oldest = self.events * STEP // WEEK, min(self.feed.glob("*.jss"))
-        run(FEED, "events", self.source, self.next_seq, self.next_seq + count, self.events,
-            int(self.clock * 1e6))
-        self.next_seq += count
-        self.clock += STEP
-        self.task("backfilling six hours", *self.recorder("--idle-exit", "2s"))
+    def step(self, seconds: int = STEP) -> None:
+        oldest = min(self.feed.glob("*.jss"))
+        self.publish(seconds)
+        cost = run(VARVE, *self.recorder("--idle-exit", "2s"))
+        if seconds == STEP:
+            self.note_cost("backfilling six hours", cost)
         if oldest.exists():
             raise SystemExit("no segment has expired")
 
@@ -236,7 +192,8 @@ class Week:
             "count of a day's posts": ["sql", self.feed, f"select count(*) from posts where {day}"],
         }
         end = self.next_seq + RATE * DAY
-        with running(FEED, "live", self.source, self.next_seq, end, self.events, RATE):
+        with running(FEED, "live", self.source, self.next_seq, end, self.events, self.origin_us,
+                     RATE):
             with self.recording() as pid, concurrent.futures.ThreadPoolExecutor() as pool:
                 began, lag, cost = time.monotonic(), 0.0, None
                 reads = {name: pool.submit(run, VARVE, *words, quiet=True)
@@ -273,7 +230,118 @@ class Week:
         shutil.rmtree(first)
         shutil.rmtree(second)
 
+    def indexed_copy(self, history: pathlib.Path) -> tuple[pathlib.Path, list[list[str]]]:
+        """An archive with an index and a full active segment, and its samples. Both are kept."""
+        archive = history.with_name(f"{history.name}-indexed")
+        samples = archive.with_suffix(".tsv")
+        if not samples.exists() or samples.stat().st_mtime < history.stat().st_mtime:
+            shutil.rmtree(archive, ignore_errors=True)
+            link_archive(list(history.iterdir()), archive)
+            end = self.next_seq + min(self.events // (7 * 24), ACTIVE_EVENTS)
+            self.make_events("active", archive, self.next_seq, end)
+            samples.write_text(self.make_events("samples", archive, self.events // 7, end).output)
+        cost = run(VARVE, "index", "--json", archive)
+        detail = json.loads(cost.output)["detail"]
+        if detail["built"] and not detail["current"]:
+            self.note_cost("building the index", cost)
+        size = sum(file.stat().st_size for file in archive.glob("varve-index/*"))
+        self.note("index, of the disk",
+                  100 * size / sum(file.stat().st_size for file in archive.glob("*.jss")), "%")
+        return archive, [line.split("\t") for line in samples.read_text().splitlines()]
+
+    def lookups(self, history: pathlib.Path) -> None:
+        archive, samples = self.indexed_copy(history)
+        link_archive(sorted(archive.glob("*.jss")), self.feed)  # the same without an index
+        ways = ["get", "sqlite"]
+        with contextlib.suppress(SystemExit):  # DuckDB is optional
+            run(VARVE, "sql", "--engine", "duckdb", archive, "select 1")
+            ways.append("duckdb")
+        goals: dict[str, float] = {}
+        for kind in dict.fromkeys(kind for kind, _, _ in samples):
+            keys = [(key, int(count)) for one, key, count in samples if one == kind]
+            name = LOOKUPS[kind].name if kind in LOOKUPS else kind
+            goal = LOOKUPS.get(kind, POST).goal
+            for way in ways[kind in LOOKUPS:]:
+                costs = [look_up(archive, way, kind, *key) for key in keys]
+                slowest = max(costs, key=lambda cost: cost.elapsed)
+                self.note_cost(f"{name}, {way}, slowest of {len(keys)}", slowest)
+                goals[goal] = max(goals.get(goal, 0), slowest.elapsed)
+            # One of each is enough, because it may read the whole archive.
+            if kind in LOOKUPS or "account" in kind or "ordinary" in kind:
+                key = max(keys, key=lambda one: one[1]) if kind in LOOKUPS else keys[len(keys) // 2]
+                self.note_cost(f"{name}, sqlite, one without an index",
+                               look_up(self.feed, "sqlite", kind, *key))
+        for goal, seconds in goals.items():
+            self.note(goal, seconds, "s")
+        shutil.rmtree(self.feed)
+        with self.serving(history):
+            self.index_upkeep(history)
+
+    def index_upkeep(self, history: pathlib.Path) -> None:
+        """The service's six hours, with and without --index: recording, and one compaction."""
+        self.publish(STEP)
+        week_bytes = sum(file.stat().st_size for file in history.glob("*.jss"))
+        service = []
+        variants: dict[str, list[str]] = {"without an index": [], "with an index": ["--index"]}
+        for name, more in variants.items():
+            link_archive([*sorted(history.glob("*.jss"))[-PASS_SEGMENTS:],
+                          history / "varve-compaction.json"], self.feed)
+            if more:
+                run(VARVE, "index", self.feed)
+            recording = run(VARVE, "record", f"http://{self.server}", self.feed, *more,
+                            "--idle-exit", "2s")
+            if more:  # the recorder may have ended before it indexed its last segments
+                recording.processor += run(VARVE, "index", self.feed).processor
+            scale = week_bytes / self.size()
+            compaction = run(VARVE, "compact", self.feed)
+            self.note_cost(f"recording six hours {name}", recording)
+            self.note_cost(f"compacting them and {PASS_SEGMENTS} segments {name}", compaction)
+            service.append((recording.processor + scale * compaction.processor,
+                            max(recording.memory, compaction.memory)))
+            shutil.rmtree(self.feed)
+        (plain_seconds, plain_memory), (seconds, memory) = service
+        # The compaction counts as if it had rewritten the whole week.
+        self.note("the service with an index, more processor time",
+                  100 * (seconds / plain_seconds - 1), "%")
+        self.note("the service with an index, more memory", (memory - plain_memory) / 2**20, "MiB")
+
+    def night(self, name: str, *more: str) -> tuple[float, Cost]:
+        """Adds a verified backup. Returns the bytes of its new files, as a share of the archive."""
+        series = self.work / name
+        before = {file.stat().st_ino for file in series.glob("*/**/*")}
+        cost = run(VARVE, "backup", self.feed, "--into", series, "--keep-last", 1, "--json", *more)
+        detail = json.loads(cost.output)["detail"]
+        if not detail["verified"] or "warning" in detail:
+            raise SystemExit(f"backup: {detail}")
+        found = [file.stat() for file in series.glob("*/**/*") if file.is_file()]
+        return sum(one.st_size for one in found if one.st_ino not in before) / self.size(), cost
+
+    def nights(self) -> None:
+        """The backups follow each other within minutes, so no copy is renewed for its age. With
+        real nights, that would add the few segments that outlive a week of backups."""
+        series = {"without reuse": list[str](), "with reuse": ["--reuse-compacted", "7d"]}
+        added: dict[str, list[tuple[float, Cost]]] = {name: [] for name in series}
+        for night in range(NIGHTS + 1):
+            if night:
+                self.step(DAY)
+                run(VARVE, "compact", self.feed)
+            for name, more in series.items():
+                added[name].append(self.night(name, *more))
+                if night:
+                    self.note(f"night {night} {name}", added[name][-1][0], "archives")
+        for name, backups in added.items():
+            self.note(f"a night's backup {name}, most", max(x for x, _ in backups[1:]), "archives")
+            self.note_cost(f"the last night's backup {name}", backups[-1][1])
+        restored = self.work / "restored"
+        self.task("restore", "restore", self.work / "with reuse", "--latest", "-o", restored)
+        live = [live_records(archive) for archive in (self.feed, restored)]
+        if live[0] != live[1]:
+            raise SystemExit("the restored archive has other live records")
+        self.note("restored, the same live records", live[0][0] / 1e6, "million")
+
     def measure(self, parts: list[str], record_seconds: float) -> None:
+        self.note("disk per day", self.size() / 7e6, "MB")
+        self.note("archive", len(list(self.feed.glob("*.jss"))), "segments")
         for _ in range(self.steps):
             self.step()
             run(VARVE, "compact", self.feed)
@@ -297,6 +365,32 @@ class Week:
             self.task("state", "state", self.feed, "--payload", "none", quiet=True)
 
 
+def measure_size(millions: float, parts: list[str], arguments: argparse.Namespace,
+                 report: Report) -> dict[str, Cost]:
+    costs: dict[str, Cost] = {}
+    groups = [[part for part in parts if part in group]
+              for group in (ROUTINE, ["lookups"], ["nights"])]
+    with scratch_directory() as scratch:
+        home = arguments.keep or pathlib.Path(scratch)
+        home.mkdir(exist_ok=True)
+        for group in filter(None, groups):
+            with tempfile.TemporaryDirectory(dir=home) as work:
+                steps = NIGHTS * DAY // STEP if group == ["nights"] else arguments.steps
+                week = Week(int(millions * 1e6), steps, pathlib.Path(work), report)
+                history = week.generate(home)
+                if group == ["lookups"]:
+                    week.lookups(history)
+                else:
+                    link_archive(list(history.iterdir()), week.feed)
+                    with week.serving(history):
+                        if group == ["nights"]:
+                            week.nights()
+                        else:
+                            week.measure(group, arguments.record_for)
+                costs |= week.costs
+    return costs
+
+
 def main() -> None:
     parser = options(__doc__)
     parser.add_argument("--millions", type=float, nargs="+", default=[10],
@@ -310,26 +404,15 @@ def main() -> None:
     arguments = parser.parse_args()
     parts = [part for part in PARTS if any(text in part for text in arguments.only.split(","))]
     report = Report("week")
-    first: Week | None = None
+    first: dict[str, Cost] = {}
     for millions in arguments.millions if parts else []:
-        with scratch_directory() as scratch:
-            home = arguments.keep or pathlib.Path(scratch)
-            home.mkdir(exist_ok=True)
-            with tempfile.TemporaryDirectory(dir=home) as work:
-                week = Week(int(millions * 1e6), arguments.steps, pathlib.Path(work), report)
-                week.prepare(home / f"week-{week.events}-{week.steps}")
-                with running(VARVE, "serve", week.source, "--listen", week.server,
-                             "--look-back", 1) as server:
-                    assert server.stdout
-                    server.stdout.readline()
-                    week.measure(parts, arguments.record_for)
-        if first is None:
-            first = week
-            continue
-        for name, cost in week.costs.items():
-            week.note(f"{name}, growth", cost.elapsed / first.costs[name].elapsed, "times")
-            week.note(f"{name}, growth of processor time",
-                      cost.processor / first.costs[name].processor, "times")
+        costs = measure_size(millions, parts, arguments, report)
+        for name in (name for name in costs if name in first):
+            report.note(f"{millions:g}m, {name}, growth",
+                        costs[name].elapsed / first[name].elapsed, "times")
+            report.note(f"{millions:g}m, {name}, growth of processor time",
+                        costs[name].processor / first[name].processor, "times")
+        first = first or costs
     report.write(arguments.json)
 
 

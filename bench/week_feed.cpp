@@ -1,10 +1,16 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The events of bench/week.py, and the limit for its compactions.
 //
-//   bench_week_feed history ARCHIVE FIRST END PER_WEEK START_US   as a compaction would leave them
-//   bench_week_feed events  ARCHIVE FIRST END PER_WEEK START_US   all seqs from FIRST to END - 1
-//   bench_week_feed live    ARCHIVE FIRST END PER_WEEK RATE       in real time
-//   bench_week_feed zstd    ARCHIVE
+//   bench_week_feed MODE ARCHIVE FIRST END PER_WEEK ORIGIN_US [RATE]
+//   bench_week_feed zstd ARCHIVE
+//
+// The events have the seqs from FIRST to END - 1, and seq 0 was witnessed at ORIGIN_US. The modes:
+//
+//   events    all of them, in sealed segments
+//   active    the same, but the last segment stays active
+//   history   as a compaction would leave them
+//   live      in real time, RATE per second
+//   samples   writes nothing, and prints some posts, accounts and threads of them to look up
 //
 // An event is a function of its seq, so a deletion finds its record without any state.
 #include <fmt/format.h>
@@ -15,6 +21,7 @@
 #include <cmath>
 #include <cstdlib>
 #include <ctime>
+#include <map>
 #include <string>
 #include <thread>
 #include <vector>
@@ -34,7 +41,18 @@ constexpr std::string_view k_post = "app.bsky.feed.post";
 constexpr std::string_view k_follow = "app.bsky.graph.follow";
 
 // Independent random choices about one number.
-enum Choice : std::uint64_t { k_kind, k_author, k_collection, k_age, k_subject, k_text, k_digits };
+enum Choice : std::uint64_t {
+  k_kind,
+  k_author,
+  k_collection,
+  k_age,
+  k_subject,
+  k_text,
+  k_delay,
+  k_reply,
+  k_thread,
+  k_digits  // and the next five
+};
 
 std::uint64_t mix(std::uint64_t number, std::uint64_t choice) {
   std::uint64_t x = (number * 16 + choice + 1) * 0x9E3779B97F4A7C15;
@@ -53,7 +71,7 @@ Kind kind_of(std::uint64_t seq) {
   return lot < 400 ? Kind::remove : lot == 400 ? Kind::sync : Kind::create;
 }
 
-// The most active 1 % of the accounts make 40 % of the records.
+// The most active 1 % of the accounts make 40 % of the records, and account 0 alone makes 3 %.
 std::uint64_t author_of(std::uint64_t seq) {
   const double u = uniform(seq, k_author);
   return static_cast<std::uint64_t>(k_accounts *
@@ -75,8 +93,74 @@ std::uint64_t target_of(std::uint64_t seq, std::uint64_t per_week) {
   return seq - 1 - static_cast<std::uint64_t>(seconds / 604'800 * static_cast<double>(per_week));
 }
 
+bool is_post(std::uint64_t seq) {
+  return collection_of(seq) == k_post && kind_of(seq) == Kind::create;
+}
+
+// Of the posts, 40 % are replies.
+bool is_reply(std::uint64_t seq) { return mix(seq, k_reply) % 10 < 4; }
+
+// The nearest post that can begin a thread.
+std::uint64_t root_before(std::uint64_t seq) {
+  while (!is_post(seq) || is_reply(seq)) {
+    --seq;
+  }
+  return seq;
+}
+
+// Some recent subjects are far more popular than others. The result may wrap around.
+std::uint64_t subject_of(std::uint64_t seq) {
+  const std::uint64_t lot = mix(seq, k_subject);
+  return (seq & ~std::uint64_t{0xFFFF}) - (lot >> 44 >> lot % 14);
+}
+
+// Two threads never end. The long one gets one reply in 500. The slow one gets about 140 in a week
+// whatever the rate, so that nearly each of them lies in another segment.
+std::uint64_t long_thread(std::uint64_t per_week) { return root_before(per_week / 6); }
+std::uint64_t slow_thread(std::uint64_t per_week) { return root_before(long_thread(per_week) - 1); }
+
+std::uint64_t root_of(std::uint64_t seq, std::uint64_t per_week) {
+  const std::uint64_t lot = mix(seq, k_thread);
+  if (seq > per_week / 6 && lot % 500 == 0) {
+    return long_thread(per_week);
+  }
+  if (seq > per_week / 6 && (lot >> 16) % per_week < 3000) {
+    return slow_thread(per_week);
+  }
+  return root_before(subject_of(seq));
+}
+
+// How long after the time in its key a record is witnessed. Most take 0.2 to 3 s. One key in 50 is
+// off by a second to eleven days: imported or delayed, or, for a quarter of them, from a fast
+// clock.
+std::int64_t delay_us(std::uint64_t seq) {
+  const double u = uniform(seq, k_delay);
+  const std::uint64_t lot = mix(seq, k_delay) % 200;
+  return static_cast<std::int64_t>(lot >= 4 ? 0.2e6 + 2.8e6 * u * u * u * u
+                                            : std::pow(1e6, u) * (lot == 0 ? -1e6 : 1e6));
+}
+
+struct Events {
+  std::uint64_t first = 0;
+  std::uint64_t end = 0;
+  std::uint64_t per_week = 0;
+  std::int64_t origin_us = 0;
+  std::int64_t live_start_us = 0;
+  std::int64_t live_per_second = 0;  // 0 if they lie in the past
+
+  std::int64_t witnessed_us(std::uint64_t seq) const {
+    const auto after_first = static_cast<std::int64_t>(seq - first);
+    if (live_per_second > 0 && after_first >= 0) {
+      return live_start_us + after_first * 1'000'000 / live_per_second;
+    }
+    const auto steps = static_cast<double>(static_cast<std::int64_t>(seq));
+    return origin_us +
+           static_cast<std::int64_t>(steps * (604'800e6 / static_cast<double>(per_week)));
+  }
+};
+
 void add_digits(std::string& out, std::uint64_t bits, std::size_t count) {
-  std::array<char, 12> digits{};
+  std::array<char, 13> digits{};
   for (std::size_t at = count; at-- > 0; bits >>= 5) {
     digits[at] = k_base32[bits % 32];
   }
@@ -88,31 +172,43 @@ void add_did(std::string& out, std::uint64_t account) {
   add_digits(out, mix(account, k_digits + 1), 12);
 }
 
-void add_key(std::string& out, std::uint64_t seq) {
-  add_digits(out += "3m", seq << 20 | mix(seq, k_digits) >> 44, 11);
+// A TID is a time in microseconds and the ten bits that name the clock of the account's server.
+void add_tid(std::string& out, std::int64_t time_us, std::uint64_t account) {
+  add_digits(out, static_cast<std::uint64_t>(time_us) << 10 | mix(account, k_delay) % 32, 13);
+}
+
+void add_key(std::string& out, const Events& events, std::uint64_t seq) {
+  add_tid(out, events.witnessed_us(seq) - delay_us(seq), author_of(seq));
+}
+
+void add_post_uri(std::string& out, const Events& events, std::uint64_t seq) {
+  add_did(out += "at://", author_of(seq));
+  add_key(out.append("/").append(k_post).append("/"), events, seq);
 }
 
 class EventMaker {
  public:
-  explicit EventMaker(std::uint64_t per_week) : per_week_(per_week) {}
+  explicit EventMaker(const Events& events) : events_(events) {}
 
   // Valid until the next call.
-  jss::Event make(std::uint64_t seq, std::int64_t time_us) {
+  jss::Event make(std::uint64_t seq) {
     const Kind kind = kind_of(seq);
-    const std::uint64_t record = kind == Kind::remove ? target_of(seq, per_week_) : seq;
+    const std::int64_t time_us = events_.witnessed_us(seq);
+    const std::uint64_t record = kind == Kind::remove ? target_of(seq, events_.per_week) : seq;
     const std::string_view collection = kind == Kind::sync ? "" : collection_of(record);
     for (std::string* text : {&did_, &rkey_, &rev_, &cbor_, &value_}) {
       text->clear();
     }
     add_did(did_, author_of(record));
-    add_key(rev_, seq);
+    const std::int64_t delay = delay_us(seq);
+    add_tid(rev_, time_us - (delay > 0 && delay < 3'000'000 ? delay : 200'000), author_of(record));
     set_time(time_us);
     if (kind == Kind::sync) {
       map(4).text("did").text(did_).text("rev").text(rev_).text("seq");
       cbor_ += '\x01';
       text("time").text(time_);
     } else {
-      add_key(rkey_, record);
+      add_key(rkey_, events_, record);
     }
     if (kind == Kind::create) {
       add_record(seq, collection);
@@ -140,33 +236,40 @@ class EventMaker {
   }
 
   void add_record(std::uint64_t seq, std::string_view collection) {
-    // Some recent subjects are far more popular than others.
-    const std::uint64_t lot = mix(seq, k_subject);
-    const std::uint64_t subject = (seq & ~std::uint64_t{0xFFFF}) - (lot >> 44 >> lot % 14);
-    map(3);
+    const bool replies = collection == k_post && is_reply(seq);
+    map(replies ? 4 : 3);
     if (collection == k_post) {
-      for (std::uint64_t i = 0; i < 4 + lot % 24; ++i) {
+      for (std::uint64_t i = 0, words = 4 + mix(seq, k_subject) % 24; i < words; ++i) {
         const std::uint64_t rank = mix(seq * 32 + i, k_text);
         const std::uint64_t word = mix(rank >> 50 >> rank % 12, k_text);
         add_digits(value_ += i == 0 ? "" : " ", word, 2 + word % 7);
       }
       text("text").text(value_).text("$type").text(collection);
     } else if (collection == k_follow) {
-      add_did(value_, author_of(subject));
+      add_did(value_, author_of(subject_of(seq)));
       text("$type").text(collection).text("subject").text(value_);
     } else {
-      value_ = "bafyreiaaaa";
-      for (std::uint64_t part = 2; part < 6; ++part) {
-        add_digits(value_, mix(subject, k_digits + part), 12);
-      }
-      text("$type").text(collection).text("subject").map(2).text("cid").text(value_);
-      add_did(value_ = "at://", author_of(subject));
-      add_key(value_.append("/").append(k_post).append("/"), subject);
-      text("uri").text(value_);
+      text("$type").text(collection).text("subject").reference(subject_of(seq));
+    }
+    if (replies) {
+      const std::uint64_t root = root_of(seq, events_.per_week);
+      const bool direct = mix(seq, k_reply) % 10 < 3;
+      text("reply").map(2).text("root").reference(root);
+      text("parent").reference(direct ? root : root_before(subject_of(seq - 1)));
     }
     text("createdAt").text(time_);
   }
 
+  EventMaker& reference(std::uint64_t post) {
+    value_ = "bafyreiaaaa";
+    for (std::uint64_t part = 2; part < 6; ++part) {
+      add_digits(value_, mix(post, k_digits + part), 12);
+    }
+    map(2).text("cid").text(value_);
+    value_.clear();
+    add_post_uri(value_, events_, post);
+    return text("uri").text(value_);
+  }
   EventMaker& map(int members) {
     cbor_ += static_cast<char>(0xA0 + members);
     return *this;
@@ -181,15 +284,9 @@ class EventMaker {
     return *this;
   }
 
-  std::uint64_t per_week_;
+  Events events_;
   std::time_t second_ = 0;
   std::string did_, rkey_, rev_, time_, cbor_, value_;
-};
-
-struct Events {
-  std::uint64_t first = 0;
-  std::uint64_t end = 0;
-  std::uint64_t per_week = 0;
 };
 
 // By seq, the records that a later one of these events ends.
@@ -209,10 +306,8 @@ std::vector<bool> superseded(const Events& events) {
 }
 
 // Seals as a recorder does by default: at 64 MiB, or after an hour.
-Result<void> write_past(jss::Writer& writer, const Events& events, std::int64_t start_us,
-                        const std::vector<bool>& gone) {
-  EventMaker maker(events.per_week);
-  const double step_us = 604'800e6 / static_cast<double>(events.per_week);
+Result<void> write_past(jss::Writer& writer, const Events& events, const std::vector<bool>& gone) {
+  EventMaker maker(events);
   std::uint64_t begun = events.first;
   std::size_t segments = 0;
   for (std::uint64_t seq = events.first; seq < events.end; ++seq) {
@@ -224,28 +319,78 @@ Result<void> write_past(jss::Writer& writer, const Events& events, std::int64_t 
       begun = seq;
     }
     if (gone.empty() || !gone[seq]) {
-      const auto after_us =
-          static_cast<std::int64_t>(static_cast<double>(seq - events.first) * step_us);
-      VARVE_TRY(writer.append(maker.make(seq, start_us + after_us)));
+      VARVE_TRY(writer.append(maker.make(seq)));
     }
   }
-  VARVE_TRY(writer.seal());
-  return writer.close();
+  return {};
 }
 
-Result<void> write_live(jss::Writer& writer, const Events& events, std::int64_t per_second) {
-  EventMaker maker(events.per_week);
-  const std::int64_t start_us = io::system_environment().now_us();
+Result<void> write_live(jss::Writer& writer, const Events& events) {
+  EventMaker maker(events);
   for (std::uint64_t seq = events.first; seq < events.end; ++seq) {
-    const std::int64_t due_us =
-        start_us + static_cast<std::int64_t>(seq - events.first) * 1'000'000 / per_second;
-    if (due_us > io::system_environment().now_us()) {
+    if (events.witnessed_us(seq) > io::system_environment().now_us()) {
       VARVE_TRY(writer.flush());
       std::this_thread::sleep_for(std::chrono::milliseconds(50));
     }
-    VARVE_TRY(writer.append(maker.make(seq, due_us)));
+    VARVE_TRY(writer.append(maker.make(seq)));
   }
-  return writer.close();
+  return {};
+}
+
+// Prints lines of a kind, a URI or DID, and how many live posts have it. The posts are spread
+// evenly over the events.
+void print_samples(const Events& events) {
+  constexpr std::uint64_t k_places = 5;
+  const std::vector<bool> gone = superseded(events);
+  const auto print_post = [&](std::string_view kind, std::uint64_t seq, std::uint64_t count) {
+    std::string uri;
+    add_post_uri(uri, events, seq);
+    fmt::print("{}\t{}\t{}\n", kind, uri, count);
+  };
+  std::map<std::uint64_t, std::uint64_t> posts = {{0, 0}, {30, 0}, {3000, 0}};  // by account
+  std::map<std::uint64_t, std::uint64_t> replies;                               // by root
+  for (std::uint64_t place = 0; place < k_places; ++place) {
+    const auto find = [&](std::string_view kind, const auto& fits) {
+      std::uint64_t seq = events.first + (events.end - events.first) / k_places * place;
+      while (seq < events.end && !(is_post(seq) && fits(seq))) {
+        ++seq;
+      }
+      if (seq < events.end) {
+        print_post(kind, seq, gone[seq] ? 0 : 1);
+      }
+      return seq;
+    };
+    find("post of the busiest account", [](std::uint64_t seq) { return author_of(seq) == 0; });
+    find("post with a late key", [](std::uint64_t seq) { return delay_us(seq) > 60'000'000; });
+    find("post with an early key", [](std::uint64_t seq) { return delay_us(seq) < -60'000'000; });
+    find("deleted post", [&](std::uint64_t seq) { return gone[seq]; });
+    const std::uint64_t ordinary =
+        find("ordinary post", [](std::uint64_t seq) { return author_of(seq) > 100'000; });
+    posts[author_of(ordinary)] = 0;
+    replies[root_before((ordinary | 0xFFFF) + 1)] = 0;  // the most popular of its time
+  }
+  replies[long_thread(events.per_week)] = replies[slow_thread(events.per_week)] = 0;
+  for (std::uint64_t seq = events.first; seq < events.end; ++seq) {
+    if (!is_post(seq) || gone[seq]) {
+      continue;
+    }
+    if (const auto account = posts.find(author_of(seq)); account != posts.end()) {
+      ++account->second;
+    }
+    if (const auto thread =
+            is_reply(seq) ? replies.find(root_of(seq, events.per_week)) : replies.end();
+        thread != replies.end()) {
+      ++thread->second;
+    }
+  }
+  for (const auto& [account, count] : posts) {
+    std::string did;
+    add_did(did, account);
+    fmt::print("account\t{}\t{}\n", did, count);
+  }
+  for (const auto& [root, count] : replies) {
+    print_post("thread", root, count);
+  }
 }
 
 // Prints the number of blocks, and the processor seconds that libzstd needs to decompress them all
@@ -291,17 +436,30 @@ Result<void> run(const std::vector<std::string>& words) {
   if (words.size() == 2 && words[0] == "zstd") {
     return print_zstd_times(words[1]);
   }
-  if (words.size() != 6) {
+  const bool live = !words.empty() && words[0] == "live";
+  if (words.size() != (live ? 7 : 6)) {
     return fail(ErrorCode::invalid_argument, "usage", "run this through `scripts/bench week`");
   }
-  const Events events{std::stoull(words[2]), std::stoull(words[3]), std::stoull(words[4])};
+  Events events{std::stoull(words[2]), std::stoull(words[3]), std::stoull(words[4]),
+                std::stoll(words[5])};
+  if (words[0] == "samples") {
+    print_samples(events);
+    return {};
+  }
   VARVE_ASSIGN(const auto writer, jss::Writer::open(io::posix_file_system(), words[1],
                                                     {.rotation_bytes = std::uint64_t{64} << 20}));
-  if (words[0] == "live") {
-    return write_live(*writer, events, std::stoll(words[5]));
+  if (live) {
+    events.live_start_us = io::system_environment().now_us();
+    events.live_per_second = std::stoll(words[6]);
+    VARVE_TRY(write_live(*writer, events));
+    return writer->close();
   }
-  return write_past(*writer, events, std::stoll(words[5]),
-                    words[0] == "history" ? superseded(events) : std::vector<bool>());
+  VARVE_TRY(write_past(*writer, events,
+                       words[0] == "history" ? superseded(events) : std::vector<bool>()));
+  if (words[0] != "active") {
+    VARVE_TRY(writer->seal());
+  }
+  return writer->close();
 }
 
 }  // namespace

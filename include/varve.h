@@ -296,7 +296,8 @@ varve_code varve_compact(const char* path, const varve_write_options* options, c
 
 /* Backup: copies the store, which may be in use, into the new directory `target`, with a catalogue
  * of hashes. The store is neither locked nor written to: a target inside it is
- * VARVE_INVALID_ARGUMENT. Since 0.1. */
+ * VARVE_INVALID_ARGUMENT. The setting "since" names an earlier backup whose unchanged files are
+ * shared; an archive then also takes "reuse-compacted". Since 0.1. */
 varve_code varve_backup(const char* path, const char* target, const varve_write_options* options,
                         char** json, varve_error** error);
 

@@ -92,22 +92,26 @@ char* copy_text(std::string_view text) {
   return copy;
 }
 
-Result<WriteRequest> write_request(const Format& format, const varve_write_options& options) {
+Result<WriteRequest> write_request(const Format& format, const varve_write_options& options,
+                                   std::string_view also) {
   WriteRequest request;
   request.threads = options.threads;
   request.dry_run = options.dry_run != 0;
-  VARVE_ASSIGN(request.options, read_settings(format, options.settings, options.setting_count));
+  VARVE_ASSIGN(request.options,
+               read_settings(format, options.settings, options.setting_count, also));
   return request;
 }
 
 Result<std::map<std::string, std::string>> read_settings(const Format& format,
                                                          const varve_setting* settings,
-                                                         std::size_t count) {
+                                                         std::size_t count, std::string_view also) {
   std::map<std::string, std::string> out;
   VARVE_TRY(require(settings != nullptr || count == 0, "settings (setting_count is not 0)"));
   for (std::size_t i = 0; i < count; ++i) {
     const std::string name = settings[i].name != nullptr ? settings[i].name : "";
-    VARVE_TRY(require_known(format, "option", format.options(), name));
+    if (also.empty() || name != also) {
+      VARVE_TRY(require_known(format, "option", format.options(), name));
+    }
     out[name] = settings[i].value != nullptr ? settings[i].value : "1";
   }
   return out;

@@ -97,13 +97,15 @@ inline Result<store::Located> locate(const char* format, const char* path) {
   return store::locate(formats(), io::posix_file_system(), path, format != nullptr ? format : "");
 }
 
-// The settings as the library takes them; names must be of the format's options().
+// The settings as the library takes them; names must be of the format's options(), or `also`.
 Result<std::map<std::string, std::string>> read_settings(const Format& format,
                                                          const varve_setting* settings,
-                                                         std::size_t count);
+                                                         std::size_t count,
+                                                         std::string_view also = {});
 
 // The options of a writing call on a store of that format.
-Result<WriteRequest> write_request(const Format& format, const varve_write_options& options);
+Result<WriteRequest> write_request(const Format& format, const varve_write_options& options,
+                                   std::string_view also = {});
 
 // Hands findings to a C callback, which may be NULL.
 class CallbackFindings final : public FindingSink {

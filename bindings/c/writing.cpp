@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "encoders/report_json.hpp"
+#include "engine/copy_catalogue.hpp"
 #include "handles.hpp"
 #include "io/fork.hpp"
 #include "store/output_place.hpp"
@@ -19,7 +20,7 @@ namespace {
 
 // One of the calls that take the store's lock, write and let go.
 varve_code keep_up(const char* verb, const char* path, const varve_write_options* given,
-                   char** json, varve_error** error, auto&& call) {
+                   char** json, varve_error** error, auto&& call, std::string_view also = {}) {
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(path != nullptr, "path"));
     if (json != nullptr) {
@@ -27,7 +28,7 @@ varve_code keep_up(const char* verb, const char* path, const varve_write_options
     }
     VARVE_ASSIGN(const varve_write_options options, c::read_options(given));
     VARVE_ASSIGN(const store::Located at, c::locate(options.format, path));
-    VARVE_ASSIGN(const WriteRequest request, c::write_request(*at.format, options));
+    VARVE_ASSIGN(const WriteRequest request, c::write_request(*at.format, options, also));
     VARVE_ASSIGN(const WriteReport report, call(*at.format, at.path, request));
     if (json != nullptr) {
       *json = c::copy_text(output::write_json(verb, at.path, at.format->name(), report).text());
@@ -82,14 +83,16 @@ varve_code varve_compact(const char* path, const varve_write_options* options, c
 
 varve_code varve_backup(const char* path, const char* target, const varve_write_options* options,
                         char** json, varve_error** error) {
-  return keep_up("backup", path, options, json, error,
-                 [target](const Format& format, const std::string& at,
-                          const WriteRequest& request) -> Result<WriteReport> {
-                   VARVE_TRY(c::require(target != nullptr, "target"));
-                   io::FileSystem& files = io::posix_file_system();
-                   VARVE_TRY(store::keep_output_outside(formats(), files, at, target));
-                   return format.backup(files, at, target, request);
-                 });
+  return keep_up(
+      "backup", path, options, json, error,
+      [target](const Format& format, const std::string& at,
+               const WriteRequest& request) -> Result<WriteReport> {
+        VARVE_TRY(c::require(target != nullptr, "target"));
+        io::FileSystem& files = io::posix_file_system();
+        VARVE_TRY(store::keep_output_outside(formats(), files, at, target));
+        return format.backup(files, at, target, request);
+      },
+      model::k_since_option);
 }
 
 varve_code varve_writer_open(const char* path, const varve_write_options* given,

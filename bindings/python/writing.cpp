@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Making stores, appending to them, keeping them up.
+#include <algorithm>
+#include <iterator>
 #include <memory>
 
 #include "encoders/report_json.hpp"
+#include "engine/copy_catalogue.hpp"
 #include "io/writer_guard.hpp"
 #include "requests.hpp"
 #include "store/output_place.hpp"
@@ -82,7 +85,7 @@ class Writer {
 };
 
 std::string keep_up(const std::string& verb, const std::string& path, const std::string& format,
-                    const std::string& target, unsigned threads, bool dry_run, const Words& words) {
+                    const std::string& target, unsigned threads, bool dry_run, Words words) {
   io::FileSystem& files = io::posix_file_system();
   store::Located at;
   if (verb == "init") {
@@ -94,10 +97,15 @@ std::string keep_up(const std::string& verb, const std::string& path, const std:
   } else {
     at = locate(path, format);
   }
+  Words shared;  // the options of every format
   if (verb == "backup") {
     unwrap(store::keep_output_outside(formats(), files, at.path, target));
+    const auto is_since = [](const auto& word) { return word.first == model::k_since_option; };
+    std::ranges::copy_if(words, std::back_inserter(shared), is_since);
+    std::erase_if(words, is_since);
   }
-  const WriteRequest request = write_request_of(*at.format, threads, dry_run, words);
+  WriteRequest request = write_request_of(*at.format, threads, dry_run, words);
+  request.options.insert(shared.begin(), shared.end());
   const WriteReport report =
       unwrap(verb == "init"      ? at.format->init(files, at.path, request)
              : verb == "seal"    ? at.format->seal(files, at.path, request)

@@ -90,9 +90,14 @@ bool read_listed_files(CatalogueValue list, Catalogue& out) {
     }
     file.mark = catalogue_string(entry["mark"]);
     file.stamp = catalogue_string(entry["stamp"]);
-    const auto hole = entry["hole_bytes"].get_uint64().get(file.hole_bytes);
-    if ((hole != simdjson::SUCCESS && hole != simdjson::NO_SUCH_FIELD) ||
-        file.hole_bytes > UINT32_MAX) {
+    const auto read_optional = [&entry](const char* key, auto& to) {
+      const auto outcome = entry[key].get(to);
+      return outcome == simdjson::SUCCESS || outcome == simdjson::NO_SUCH_FIELD;
+    };
+    file.copied_us = out.created_us;
+    if (!read_optional("hole_bytes", file.hole_bytes) || file.hole_bytes > UINT32_MAX ||
+        !read_optional("copied_us", file.copied_us) ||
+        !read_optional("before_compaction", file.before_compaction)) {
       return false;
     }
     out.files.push_back(std::move(file));
@@ -218,6 +223,9 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
   }
   if (restart()) {
     out.format = catalogue_string(document["format"]);
+  }
+  if (restart() && document["created_us"].get_uint64().get(out.created_us) != simdjson::SUCCESS) {
+    out.created_us = 0;
   }
   out.valid = restart() && read_listed_files(document["files"], out);
   if (std::uint64_t epoch = 0;

@@ -27,6 +27,10 @@ struct ListedFile {
   std::string mark;              // see CopyRequest::mark; empty in catalogues of release 0.1
   std::string stamp = {};        // see backup_stamp(); empty unless the file is final
   std::uint64_t hole_bytes = 0;  // see CopyMember::hole_bytes
+  // When the first of the backups that share this file was made. Earlier releases recorded only the
+  // time of each backup, at which the store had these bytes too.
+  std::uint64_t copied_us = 0;
+  bool before_compaction = false;  // the store had only a compacted version of it
 };
 
 struct Catalogue {
@@ -38,6 +42,7 @@ struct Catalogue {
   // By path relative to the store, which is "" itself. Empty in catalogues of earlier releases.
   std::map<std::string, io::Access> access = {};
   std::string origin = {};  // see absolute_origin(); likewise
+  std::uint64_t created_us = 0;
 };
 
 // Reads the catalogue in `directory`; nullopt if there is none of schema varve.backup/1 that names

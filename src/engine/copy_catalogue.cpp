@@ -15,6 +15,7 @@
 #include "io/join.hpp"
 #include "io/publish.hpp"
 #include "io/same_state.hpp"
+#include "model/options.hpp"
 
 namespace varve::model {
 
@@ -25,6 +26,14 @@ struct CataloguedFile : CopiedFile {
   std::string stamp = {};
   const char* how = "copy";
   std::uint64_t hole_bytes = 0;
+  std::optional<std::uint64_t> copied_us = {};  // of a shared file
+  bool before_compaction = false;
+};
+
+// What a new backup may take from an earlier one.
+struct Sharing {
+  std::optional<EarlierBackup> earlier;
+  Reusable reusable;
 };
 
 std::string target_path_of(const CopyRequest& request, const CopyMember& member) {
@@ -80,6 +89,12 @@ std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
     }
     if (file.hole_bytes != 0) {
       entry.set("hole_bytes", file.hole_bytes);
+    }
+    if (file.copied_us) {
+      entry.set("copied_us", *file.copied_us);
+    }
+    if (file.before_compaction) {
+      entry.set("before_compaction", true);
     }
     entries.push(std::move(entry));
     total += file.bytes;
@@ -152,8 +167,7 @@ Result<void> add_later_members(CopyRequest& request, Omissions& omissions) {
 
 // Shares or copies one member; nullopt if it is a foreign file that has gone.
 Result<std::optional<CataloguedFile>> add_member(io::FileSystem& files, const CopyRequest& request,
-                                                 CopyMember& member,
-                                                 const std::optional<EarlierBackup>& earlier,
+                                                 CopyMember& member, const Sharing& sharing,
                                                  io::Directory& root, TreeCopy& tree) {
   const std::string path = target_path_of(request, member);
   const auto source = open_member(files, request, member);
@@ -162,15 +176,18 @@ Result<std::optional<CataloguedFile>> add_member(io::FileSystem& files, const Co
   if (source && *source) {
     VARVE_ASSIGN(before, (*source)->identity());
   }
-  if (before && earlier) {
+  if (const auto& earlier = sharing.earlier; before && earlier) {
     if (!request.single_file) {
       VARVE_TRY(tree.make_directories(io::split_path(path).parent));
     }
-    VARVE_ASSIGN(shared, earlier->share(request, member, **source, root, path));
+    const std::string listed = request.single_file ? std::string() : member.path;
+    VARVE_ASSIGN(shared, sharing.reusable.paths.contains(listed)
+                             ? earlier->reuse(listed, root, path)
+                             : earlier->share(request, member, **source, root, path));
   }
   CataloguedFile out;
   if (shared) {
-    out = {shared->file, {}, {}, shared->how};
+    out = {shared->file, {}, {}, shared->how, 0, shared->copied_us, shared->before_compaction};
   } else {
     VARVE_ASSIGN(auto file, tree.copy(source, member, path));
     if (!file) {
@@ -183,7 +200,8 @@ Result<std::optional<CataloguedFile>> add_member(io::FileSystem& files, const Co
   if (request.mark && !member.foreign) {
     VARVE_ASSIGN(out.mark, request.mark(*copy));
   }
-  if (before && is_final(request, member, out.mark)) {
+  // A stamp says that the copy has the source's bytes.
+  if (before && !out.before_compaction && is_final(request, member, out.mark)) {
     VARVE_ASSIGN(const io::FileIdentity made, copy->identity());
     out.stamp = backup_stamp(*before, made);
   }
@@ -192,9 +210,9 @@ Result<std::optional<CataloguedFile>> add_member(io::FileSystem& files, const Co
 
 // Writes everything into `root` and makes it durable.
 Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& request,
-                                         const std::optional<EarlierBackup>& earlier,
-                                         const WriteRequest& write, std::int64_t now_us,
-                                         io::Directory& root, Omissions& omissions) {
+                                         Sharing& sharing, const WriteRequest& write,
+                                         std::int64_t now_us, io::Directory& root,
+                                         Omissions& omissions) {
   AccessByPath access;
   add_access(files, request, access);  // before a writer renames or removes the files
   TreeCopy tree(root, omissions);
@@ -212,7 +230,11 @@ Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& req
     if (next == request.members.size()) {
       break;
     }
-    VARVE_ASSIGN(auto file, add_member(files, request, request.members[next], earlier, root, tree));
+    if (request.find_reusable && sharing.earlier && sharing.earlier->allows_reuse()) {
+      VARVE_ASSIGN(sharing.reusable,
+                   std::exchange(request.find_reusable, nullptr)(*sharing.earlier, write));
+    }
+    VARVE_ASSIGN(auto file, add_member(files, request, request.members[next], sharing, root, tree));
     if (file) {
       copied.push_back(*std::move(file));
     }
@@ -227,20 +249,53 @@ Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& req
 }
 
 Result<std::vector<CataloguedFile>> copy_and_publish(io::FileSystem& files, CopyRequest& request,
-                                                     const std::optional<EarlierBackup>& earlier,
-                                                     const WriteRequest& write,
+                                                     Sharing& sharing, const WriteRequest& write,
                                                      io::Environment& environment,
                                                      Omissions& omissions) {
   VARVE_ASSIGN(const auto staging, StagingDirectory::create(files, environment, request.target));
   VARVE_TRY(staging->directory().make_directory(k_staged_backup, 0700));
   VARVE_ASSIGN(const auto root, staging->directory().open_directory(k_staged_backup));
   VARVE_ASSIGN(auto copied,
-               fill(files, request, earlier, write, environment.now_us(), *root, omissions));
+               fill(files, request, sharing, write, environment.now_us(), *root, omissions));
   if (request.confirm) {
     VARVE_TRY(request.confirm());
   }
   VARVE_TRY(staging->publish(k_staged_backup));
   return copied;
+}
+
+Result<Sharing> open_sharing(io::FileSystem& files, const CopyRequest& request,
+                             const WriteRequest& write, io::Environment& environment,
+                             Json& detail) {
+  const auto since = write.options.find(k_since_option);
+  const auto reuse = write.options.find(k_reuse_compacted_option);
+  const bool checks = write.options.contains(k_check_earlier_option);
+  VARVE_ASSIGN(const std::uint64_t max_age_ms,
+               reuse == write.options.end()
+                   ? 0
+                   : parse_duration_ms(reuse->first, reuse->second, std::chrono::seconds(1)));
+  Sharing out;
+  if (since == write.options.end()) {
+    // A series always checks, and its first backup has no earlier one.
+    if (reuse != write.options.end() && !checks) {
+      return fail(ErrorCode::invalid_argument, reuse->first,
+                  "--reuse-compacted needs an earlier backup; name it with --since, or use --into");
+    }
+    return out;
+  }
+  VARVE_ASSIGN(out.earlier, EarlierBackup::open(files, since->second, request.format, !checks));
+  VARVE_ASSIGN(const io::FileIdentity there, files.identity_of(since->second));
+  VARVE_ASSIGN(const io::FileIdentity here,
+               files.identity_of(io::split_path(request.target).parent));
+  if (here.device != there.device) {
+    detail.set("note", "the earlier backup is on another file system, so nothing is linked");
+  } else if (max_age_ms != 0) {
+    out.earlier->allow_reuse(static_cast<std::uint64_t>(environment.now_us()), max_age_ms);
+    if (!out.earlier->allows_reuse()) {
+      out.reusable.obstacle = "the clock has gone back since the earlier backup";
+    }
+  }
+  return out;
 }
 
 }  // namespace
@@ -311,18 +366,7 @@ Result<WriteReport> copy_with_catalogue(io::FileSystem& files, CopyRequest reque
   WriteReport report;
   report.dry_run = write.dry_run;
   Omissions omissions{request.left_behind, {}};
-  std::optional<EarlierBackup> earlier;
-  if (const auto since = write.options.find(k_since_option); since != write.options.end()) {
-    VARVE_ASSIGN(earlier, EarlierBackup::open(files, since->second, request.format,
-                                              !write.options.contains(k_check_earlier_option)));
-    VARVE_ASSIGN(const io::FileIdentity there, files.identity_of(since->second));
-    VARVE_ASSIGN(const io::FileIdentity here,
-                 files.identity_of(io::split_path(request.target).parent));
-    if (here.device != there.device) {
-      report.detail.set("note",
-                        "the earlier backup is on another file system, so nothing is linked");
-    }
-  }
+  VARVE_ASSIGN(Sharing sharing, open_sharing(files, request, write, environment, report.detail));
   if (write.dry_run) {
     VARVE_TRY(files.open_directory(io::split_path(request.target).parent));
     VARVE_TRY(add_later_members(request, omissions));
@@ -337,9 +381,13 @@ Result<WriteReport> copy_with_catalogue(io::FileSystem& files, CopyRequest reque
       report.detail.set("unfinished_copies", Json::Array(stuck.begin(), stuck.end()));
     }
     VARVE_ASSIGN(const auto copied,
-                 copy_and_publish(files, request, earlier, write, environment, omissions));
+                 copy_and_publish(files, request, sharing, write, environment, omissions));
     for (const CataloguedFile& file : copied) {
       report.actions.push_back({file.path, file.how, 0, file.bytes});
+    }
+    if (!sharing.reusable.obstacle.empty()) {
+      report.detail.set("note",
+                        "--reuse-compacted was limited, because " + sharing.reusable.obstacle);
     }
   }
   report.detail.set("target", request.target).set("store", request.store_name);

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -33,10 +34,20 @@ inline constexpr std::string_view k_staged_backup = "backup";
 inline constexpr const char* k_since_option = "since";
 // The option to read each file of that backup before it is linked.
 inline constexpr const char* k_check_earlier_option = "check-earlier";
+// The option with the time for which its copies may stand in for files that were compacted since.
+inline constexpr const char* k_reuse_compacted_option = "reuse-compacted";
 
 // The options that state the store's Placement (catalogue_check.hpp) for the catalogue.
 inline constexpr const char* k_birth_option = "origin-birth";
 inline constexpr const char* k_last_repair_option = "origin-last-repair";
+
+class EarlierBackup;
+
+// The members whose earlier copies have the same live records, and only more superseded ones.
+struct Reusable {
+  std::set<std::string> paths;  // relative to the store; empty if the store is the file
+  std::string obstacle;         // why others have to be copied, if that is worth saying
+};
 
 struct CopyRequest {
   std::string format;
@@ -60,6 +71,10 @@ struct CopyRequest {
   std::vector<LeftBehind> left_behind = {};
   // If set: whether a file with this mark is final, as in CopyMember::is_final.
   bool (*is_final_mark)(std::string_view mark) = nullptr;
+  // Called with k_reuse_compacted_option, before the members that it may name are copied.
+  // `add_later` may set it.
+  std::function<Result<Reusable>(const EarlierBackup& earlier, const WriteRequest& write)>
+      find_reusable = {};
 
   // Adds what a survey of `source_directory` found, foreign files first, before the other members.
   void add(TreeSurvey survey);

@@ -17,6 +17,11 @@ std::string source_stamp(const io::FileIdentity& source) {
   return fmt::format("{}:{}:{}:", source.inode, source.modified_ns, source.changed_ns);
 }
 
+// The directory of the file `path`, or null if that is `root` itself.
+Result<std::unique_ptr<io::Directory>> folder_below(io::Directory& root, const std::string& path) {
+  return path.contains('/') ? open_directory_below(root, io::split_path(path).parent) : nullptr;
+}
+
 }  // namespace
 
 std::string backup_stamp(const io::FileIdentity& source, const io::FileIdentity& copy) {
@@ -41,6 +46,7 @@ Result<EarlierBackup> EarlierBackup::open(io::FileSystem& files, const std::stri
                 directory);
   }
   out.store_ = catalogue->store;
+  out.created_us_ = catalogue->created_us;
   for (const ListedFile& file : catalogue->files) {
     out.files_.emplace(file.path, file);
     if (!file.stamp.empty()) {
@@ -48,6 +54,51 @@ Result<EarlierBackup> EarlierBackup::open(io::FileSystem& files, const std::stri
     }
   }
   return out;
+}
+
+std::string EarlierBackup::place_of(const ListedFile& listed) const {
+  return listed.path.empty() ? store_ : io::join(store_, listed.path);
+}
+
+Result<bool> EarlierBackup::link(const ListedFile& listed, io::Directory& root,
+                                 const std::string& to) const {
+  const std::string from = place_of(listed);
+  VARVE_ASSIGN(const auto old_folder, folder_below(*root_, from));
+  VARVE_ASSIGN(const auto folder, folder_below(root, to));
+  // Another user could change a file that is theirs.
+  const bool same_owner = io::access_of(*root_, from).value_or(io::Access()).user ==
+                          io::access_of(root, ".").value_or(io::Access()).user;
+  return same_owner && io::hard_link(old_folder ? *old_folder : *root_, io::split_path(from).name,
+                                     folder ? *folder : root, io::split_path(to).name);
+}
+
+void EarlierBackup::allow_reuse(std::uint64_t now_us, std::uint64_t max_age_ms) {
+  now_us_ = now_us;
+  max_age_ms_ = now_us >= created_us_ ? max_age_ms : 0;
+}
+
+std::unique_ptr<io::File> EarlierBackup::open_recent(const std::string& path) const {
+  const auto found = files_.find(path);
+  if (found == files_.end() || found->second.copied_us > now_us_ ||
+      (now_us_ - found->second.copied_us) / 1000 >= max_age_ms_) {
+    return nullptr;
+  }
+  return open_file_below(*root_, place_of(found->second), io::OpenMode::read).value_or(nullptr);
+}
+
+Result<std::optional<EarlierBackup::Shared>> EarlierBackup::reuse(const std::string& path,
+                                                                  io::Directory& root,
+                                                                  const std::string& to) const {
+  const auto file = open_recent(path);
+  const ListedFile& listed = files_.at(path);
+  const bool intact = file &&
+                      file->identity().value_or(io::FileIdentity()).size_bytes == listed.bytes &&
+                      sha256_of_prefix(*file, listed.bytes).value_or("") == listed.sha256;
+  VARVE_ASSIGN(const bool linked, intact ? link(listed, root, to) : false);
+  if (!linked) {
+    return std::nullopt;
+  }
+  return Shared{{to, listed.bytes, listed.sha256}, "reuse", listed.copied_us, true};
 }
 
 const ListedFile* EarlierBackup::candidate(const std::string& path, const CopyMember& member,
@@ -76,8 +127,7 @@ Result<std::optional<EarlierBackup::Shared>> EarlierBackup::share(const CopyRequ
     return std::nullopt;
   }
   const ListedFile& listed = *found;
-  const std::string from = listed.path.empty() ? store_ : io::join(store_, listed.path);
-  const auto earlier = open_file_below(*root_, from, io::OpenMode::read);
+  const auto earlier = open_file_below(*root_, place_of(listed), io::OpenMode::read);
   if (!earlier) {
     return std::nullopt;
   }
@@ -93,15 +143,6 @@ Result<std::optional<EarlierBackup::Shared>> EarlierBackup::share(const CopyRequ
   const auto source_matches = [&] {
     return sha256.empty() ? matches(source) : sha256 == listed.sha256;
   };
-  const io::SplitPath old_place = io::split_path(from);
-  const io::SplitPath place = io::split_path(to);
-  std::unique_ptr<io::Directory> old_folder;
-  std::unique_ptr<io::Directory> folder;
-  if (!request.single_file) {
-    VARVE_ASSIGN(old_folder, open_directory_below(*root_, old_place.parent));
-    VARVE_ASSIGN(folder, open_directory_below(root, place.parent));
-  }
-  io::Directory& home = folder ? *folder : root;
   const CopiedFile shared{to, listed.bytes, listed.sha256};
   // The earlier backup has a stamp only if the file was final there too.
   if (is_final(request, member, listed.mark) && (!listed.stamp.empty() || !listed.mark.empty())) {
@@ -109,18 +150,18 @@ Result<std::optional<EarlierBackup::Shared>> EarlierBackup::share(const CopyRequ
     if ((!stamped && !source_matches()) || (!(stamped && trusts_stamps_) && !matches(**earlier))) {
       return std::nullopt;
     }
-    // Another user could change a file that is theirs.
-    const bool same_owner = io::access_of(*root_, from).value_or(io::Access()).user ==
-                            io::access_of(root, ".").value_or(io::Access()).user;
-    if (same_owner &&
-        io::hard_link(old_folder ? *old_folder : *root_, old_place.name, home, place.name)) {
-      return Shared{shared, "link"};
+    VARVE_ASSIGN(const bool linked, link(listed, root, to));
+    if (linked) {
+      return Shared{shared, "link", listed.copied_us};
     }
   }
+  const io::SplitPath place = io::split_path(to);
+  VARVE_ASSIGN(const auto folder, folder_below(root, to));
+  io::Directory& home = folder ? *folder : root;
   VARVE_ASSIGN(auto clone, home.open_file(place.name, io::OpenMode::create_exclusive));
   if (io::clone_file(**earlier, *clone) && source_matches() && matches(*clone)) {
     VARVE_TRY(clone->sync());
-    return Shared{shared, "clone"};
+    return Shared{shared, "clone", listed.copied_us};
   }
   clone.reset();
   VARVE_TRY(home.remove_file(place.name));

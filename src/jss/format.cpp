@@ -89,6 +89,12 @@ constexpr OptionSpec k_options[] = {
      "maximum tombstones that a pass keeps in memory (default 4194304)",
      "compact",
      {}},
+    {"reuse-compacted",
+     "DURATION",
+     "link the earlier backup's copy of a segment that was only compacted since, until that copy "
+     "is this old",
+     "backup",
+     {}},
     {"lexicon",
      "PATH...",
      "a lexicon or a directory of them; adds a table for each record type",

@@ -149,8 +149,8 @@ class SeriesBackup {
     }
     if (!earlier_.empty()) {
       copying.options[model::k_since_option] = place_of(earlier_.front().name);
-      copying.options[model::k_check_earlier_option] = "1";
     }
+    copying.options[model::k_check_earlier_option] = "1";
     io::read_meter().expect_passes(2);  // the copy's records, and its hashes
     auto report = format_.backup(files_, path_, place_of(name), copying);
     if (!report && io::is_out_of_space(report.error()) && series_.keep_last) {

@@ -382,6 +382,14 @@ class Restorer {
                           "whatever was written after the backup stays only in the original, and "
                           "new records will take its numbers"});
     }
+    if (const auto older = static_cast<std::uint64_t>(
+            std::ranges::count(catalogue_.files, true, &model::ListedFile::before_compaction))) {
+      model::add_consequence(
+          consequences_,
+          {"follow_up", model::Harm::none, model::Bound::exact, older,
+           "a compaction is due: deleted records remain in " + model::count_of(older, "segment") +
+               " until you run `varve compact`"});
+    }
     if (request_.announce && !request_.write.dry_run) {
       request_.announce(consequences_);
     }

@@ -115,6 +115,17 @@ static void keep_all_up(const struct sample* sample, const char* path, const cha
   keep_up(code, true, json, &error, "backup");
   CHECK(varve_backup(path, copy, NULL, &json, NULL) != VARVE_OK && json == NULL);
   CHECK(varve_backup(path, NULL, NULL, NULL, NULL) == VARVE_INVALID_ARGUMENT);
+
+  char later[700];
+  snprintf(later, sizeof later, "%s-later", copy);
+  const varve_setting settings[] = {{"since", copy}, {"reuse-compacted", "7d"}};
+  varve_write_options sharing = {.size = sizeof sharing, .settings = settings, .setting_count = 2};
+  if (strcmp(sample->format, "jss") != 0) {
+    CHECK(varve_backup(path, later, &sharing, NULL, NULL) == VARVE_INVALID_ARGUMENT);
+    sharing.setting_count = 1;
+  }
+  code = varve_backup(path, later, &sharing, &json, &error);
+  keep_up(code, true, json, &error, "backup");
 }
 
 static void read_face(varve_store* store, const struct sample* sample, varve_face face) {

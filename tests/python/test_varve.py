@@ -125,6 +125,31 @@ class Writing(Scratch):
                     self.assertEqual(len(list(store.state())), 5)
                     self.assertEqual(store.info()["format"], name)
 
+    def test_a_backup_reuses_a_compacted_segment(self):
+        def append(kind, rkey, **more):
+            with varve.writer(feed) as writer:
+                writer.append({"kind": kind, "did": "did:plc:a", "collection": "org.example.note",
+                               "rkey": rkey, **more})
+
+        feed, first, second = (self.scratch / name for name in ("feed", "first", "second"))
+        feed.mkdir()
+        varve.create(feed, "jss")
+        append("create", "1", record={"n": 1})
+        append("create", "2", record={"n": 2})
+        varve.compact(feed)
+        varve.backup(feed, first)
+        append("delete", "1")
+        varve.compact(feed)
+        report = varve.backup(feed, second, since=first, reuse_compacted="7d")
+        self.assertEqual([one["file"] for one in report["actions"] if one["what"] == "reuse"],
+                         ["feed/seg_0000000000.jss"])
+        self.assertEqual([row["rkey"] for row in varve.open(second).state()], ["2"])
+        queue = self.filled("tay")
+        varve.backup(queue, self.scratch / "queue")
+        varve.backup(queue, self.scratch / "again", since=self.scratch / "queue")
+        with self.assertRaisesRegex((TypeError, varve.Error), "reuse.compacted"):
+            varve.backup(queue, self.scratch / "never", reuse_compacted="7d")
+
     def test_nothing_is_put_into_a_store_that_it_would_hurt(self):
         path = self.filled("tay")
         for write, code in ((varve.backup, "invalid_argument"), (varve.salvage, "invalid_argument"),

@@ -375,7 +375,9 @@ def compact(path, format="", **options):
 
 
 def backup(path, target, format="", **options):
-    """Copies a store, which may be in use, into the new directory `target`."""
+    """Copies a store, which may be in use, into the new directory `target`. `since` names an
+    earlier backup whose unchanged files are shared. For an archive, `reuse_compacted="7d"` also
+    shares the segments that were only compacted since, until their copies are that old."""
     return _keep_up("backup", path, format, target, **options)
 
 

@@ -12,6 +12,7 @@
 #include "jss/codec/encode.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
+#include "jss/commands/backup_reuse.hpp"
 #include "jss/read/archive.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/server_directory.hpp"
@@ -145,6 +146,11 @@ Result<void> add_segments(io::FileSystem& files, model::CopyRequest& copy) {
   for (auto& opened : logs) {
     const std::shared_ptr<Archive> log = std::move(opened);
     VARVE_ASSIGN(const model::Snapshot held, log->pin());
+    if (!copy.find_reusable) {  // only the first log is compacted
+      copy.find_reusable = [log](const model::EarlierBackup& earlier, const WriteRequest& write) {
+        return find_reusable_copies(*log, earlier, write);
+      };
+    }
     for (std::size_t i = 0; i < log->members().size(); ++i) {
       VARVE_ASSIGN(model::CopyMember member, copy_member_of(*log, i, copy.left_behind));
       member.open = [log, held, i](model::CopyMember& own) { return open_to_copy(*log, i, own); };

@@ -195,11 +195,17 @@ Result<SegmentVersions> compare_versions(const model::FillWork& work, const mode
   return out;
 }
 
-Result<std::uint64_t> compacted_to(io::FileSystem& files, const std::string& path) {
+Result<CompactionNote> compaction_note_of(io::FileSystem& files, const std::string& path) {
   VARVE_ASSIGN(const StorePlace place, open_place(files, path));
-  VARVE_ASSIGN(const CompactionNote note,
-               place.is_archive() ? read_compaction_note(*place.directory) : CompactionNote());
-  return note.watermark;
+  return place.is_archive() ? read_compaction_note(*place.directory) : CompactionNote();
+}
+
+// Whether a copy's segment is older than the copy's own note, as after `--reuse-compacted`.
+bool predates(const CompactionNote& note, const model::LogFile& log, const Header& header) {
+  const std::string name = io::split_path(log.from).name;
+  const CompactedSegment segment{name, header};
+  return !note.rows.empty() && header.event_count != 0 && header.max_seq <= note.watermark &&
+         note.watermark_for({&segment, 1}) == 0;
 }
 
 // Whether the store has the copy's history up to the end of `logs[at]`, and up to `seq`. Nullopt if
@@ -241,8 +247,10 @@ Result<void> take_older_segments(model::FillWork& work) {
   VARVE_ASSIGN(const StorePlace place, open_place(work.files, work.store));
   VARVE_ASSIGN(const auto gaps,
                place.is_archive() ? read_gaps(*place.directory) : std::vector<model::Gap>());
-  VARVE_ASSIGN(const std::uint64_t own_watermark, compacted_to(work.files, work.store));
-  VARVE_ASSIGN(const std::uint64_t copy_watermark, compacted_to(work.copy_files, work.copy));
+  VARVE_ASSIGN(const CompactionNote own_note, compaction_note_of(work.files, work.store));
+  VARVE_ASSIGN(const CompactionNote copy_note, compaction_note_of(work.copy_files, work.copy));
+  const std::uint64_t own_watermark = own_note.watermark;
+  const std::uint64_t copy_watermark = copy_note.watermark;
   // A server, and so its mirror, compacts without a note.
   const bool may_be_compacted = own_watermark != copy_watermark || !place.is_archive() ||
                                 !place.prefix.empty() ||
@@ -282,6 +290,7 @@ Result<void> take_older_segments(model::FillWork& work) {
       continue;
     }
     const Header& header = versions.copied.header;
+    const bool may_be_older = may_be_compacted || predates(copy_note, log, header);
     // What the copy's own compaction has dropped must have been superseded in the store too.
     VARVE_ASSIGN(const auto shared, versions.rows_agree
                                         ? shares_history(work, logs, i, versions, copy_watermark)
@@ -295,14 +304,14 @@ Result<void> take_older_segments(model::FillWork& work) {
     };
     if (!shared || !*shared) {
       offer.doubt = shared ? model::k_no_witness : model::k_other_records;
-    } else if (may_be_compacted && (loses_later || std::ranges::any_of(gaps, is_later))) {
+    } else if (may_be_older && (loses_later || std::ranges::any_of(gaps, is_later))) {
       offer.doubt = "later events are lost, so this older segment could revive deleted records";
     }
     if (offer.doubt.empty() && !work.files.identity_of(model::path_in(work.store, logs[0].file)) &&
         work.survey.damaged.empty()) {
       offer.doubt = "an archive's oldest segments may have been removed on purpose";
     }
-    if (may_be_compacted) {
+    if (may_be_older) {
       offer.note = "an older segment may bring back superseded rows; `varve compact` removes them";
     }
     std::erase_if(work.offers, [&](const model::Offer& one) { return one.file == log.file; });

@@ -76,6 +76,8 @@ const Registration k_backup({
     .operands = {{"STORE", "file or directory of any format"}},
     .examples = {{"backup events.jss -o copy", "copy a store that may be in use"},
                  {"backup archive --into backups --keep-last 7", "make a nightly backup"},
+                 {"backup archive --into backups --keep-last 7 --reuse-compacted 7d",
+                  "add only the new segments of a compacted archive"},
                  {"verify copy", "check the copy and compare it with its catalogue"}},
     .options = {{"output", "DIR", "the new directory", 'o', false, "", false, true},
                 {"since", "EARLIER", "link or clone the files that are unchanged since this backup",

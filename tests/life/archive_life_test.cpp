@@ -321,9 +321,15 @@ class ArchiveLife final : public ProductLife {
   void back_up() {
     environment.advance_ns(2'000'000'000);
     const std::set<std::string> before = last_copies();
-    const Printed done =
-        varve({"backup", k_life_archive, "--into", "/backups", "--keep-last", "2"});
+    const Printed done = varve({"backup", k_life_archive, "--into", "/backups", "--keep-last", "2",
+                                "--reuse-compacted", ++backups_made_ % 4 == 0 ? "0" : "7d"});
     tell(fmt::format("-> {}", done.exit_code));
+    if (done.says("  reuse ") && !during("damage")) {
+      note("reused copy");
+      VARVE_RULE(copy_is_honest,
+                 varve({"state", backups().back()}).out == varve({"state", k_life_archive}).out,
+                 "the backup has other live records\n" + done.text());
+    }
     VARVE_RULE(model, done.exit_code <= 1 || during("damage"),
                done.text() + varve({"verify", backups().back()}).text());
     if (done.exit_code == 0 && is_loss_visible_ && !keep_.age) {
@@ -458,6 +464,7 @@ class ArchiveLife final : public ProductLife {
   bool has_lost_start_ = false;
   bool has_lost_note_ = false;
   bool needs_key_ = false;
+  unsigned backups_made_ = 0;
 };
 
 LifePlan archive_plan(const std::string& url) {
@@ -469,7 +476,7 @@ LifePlan archive_plan(const std::string& url) {
                      "refetch", "compact"},
           .also = {"recorder's gap", "retention", "refetched row", "guarded reconcile",
                    "foretold removal", "filled column during a listed gap", "salvage", "filled row",
-                   "spared last copy", "follow starts again", "true database"}};
+                   "spared last copy", "follow starts again", "true database", "reused copy"}};
 }
 
 TEST(ArchiveLife, KeepsTheRulesWithSqlite) {

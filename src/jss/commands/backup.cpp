@@ -242,10 +242,12 @@ Result<void> explain_backup_differences(model::ChangedBackup& backup) {
   }
   for (model::Difference& difference : backup.differences) {
     const std::string& path = difference.listed.path;
-    // A compaction or a mirror may update its notes without changing a segment.
+    // A compaction or a mirror may update its notes without changing a segment. Varve 0.4 copied
+    // the side index into its backups.
     if (!is_segment(path)) {
-      difference.by_writer =
-          written || path.ends_with(k_compaction_note_name) || path.starts_with(".varve-mirror/");
+      difference.by_writer = written || path.ends_with(k_compaction_note_name) ||
+                             path.starts_with(".varve-mirror/") ||
+                             model::kind_of(k_entries, path) == model::EntryKind::cache;
     }
   }
   return {};

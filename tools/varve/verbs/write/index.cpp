@@ -1,35 +1,16 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve index`: builds or removes the side index of an archive.
-#include "jss/index/index_upkeep.hpp"
-#include "remote/remote_http.hpp"
+#include "record/index_archive.hpp"
 #include "verbs/write/write_report.hpp"
 
 namespace varve::cli {
 
 namespace {
 
-Result<WriteReport> index_archive(Session& session, const Target& target,
-                                  const WriteRequest& request) {
-  if (target.format->name() != "jss" || serve::is_remote(target.path)) {
-    return fail(ErrorCode::invalid_argument, "usage", "only a local jss archive can be indexed");
-  }
-  VARVE_ASSIGN(jss::IndexReport done, jss::update_index(session.context().files, target.path,
-                                                        {.remove = session.has("remove"),
-                                                         .dry_run = request.dry_run,
-                                                         .threads = request.threads}));
-  WriteReport report{std::move(done.actions), request.dry_run};
-  report.detail.set("built", done.built)
-      .set("current", done.current)
-      .set("removed", done.removed)
-      .set("skipped", done.skipped)
-      .set("index_bytes", done.index_bytes)
-      .set("segment_bytes", done.segment_bytes);
-  return report;
-}
-
 int run_index(Session& session) {
   return run_write(session, [&](const Target& target, const WriteRequest& request) {
-    return index_archive(session, target, request);
+    return serve::index_archive(*target.format, session.context().files, target.path, request,
+                                session.has("remove"));
   });
 }
 

@@ -131,7 +131,7 @@ constexpr std::string_view k_state_key[] = {"did", "collection", "rkey"};
 constexpr std::string_view k_fingerprint[] = {"witnessed_at", "kind", "did",    "collection",
                                               "rkey",         "rev",  "payload"};
 
-// Its views share at most 128 MiB of what they learn about an archive.
+// Its views share at most 192 MiB of what they learn about an archive.
 std::unique_ptr<const Format> remembering_format();
 
 // True if the file begins with the magic. Files that cannot be read answer no.

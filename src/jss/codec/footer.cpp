@@ -65,6 +65,7 @@ class FooterLoader {
       return {};
     }
     const bool hold =
+        !options_.few_blocks &&
         file_.size() - h_.footer_offset <= std::min(k_most_held_bytes, options_.max_memory_bytes);
     VARVE_ASSIGN(const std::uint64_t computed,
                  metadata_checksum(file_, head_, hold ? &held_ : nullptr));
@@ -165,7 +166,7 @@ class FooterLoader {
   // Step 16.
   Result<void> load_segment_bloom() {
     const std::uint64_t bytes = h_.block_did_bloom_offset - h_.did_bloom_offset;
-    if (stop() || bytes == 0) {
+    if (stop() || bytes == 0 || options_.few_blocks) {
       return {};
     }
     if (bytes > options_.max_memory_bytes) {

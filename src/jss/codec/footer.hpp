@@ -76,6 +76,7 @@ struct FooterOptions {
   bool check_hash = true;   // false where this generation's was compared before
   bool first_only = false;  // stop at the first failing check
   bool keep_bytes = false;  // for who looks at the blocks' blooms next
+  bool few_blocks = false;  // the caller knows its blocks, so the segment's bloom is not loaded
   std::uint64_t max_memory_bytes = std::uint64_t{1} << 30;
 };
 

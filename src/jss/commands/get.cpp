@@ -14,6 +14,7 @@
 #include "jss/read/walker.hpp"
 #include "jss/state/fold.hpp"
 #include "jss/state/tombstones.hpp"
+#include "model/uri_option.hpp"
 
 namespace varve::jss {
 
@@ -219,6 +220,7 @@ Result<GetResult> View::get(const std::string& key, const RenderOptions& options
   request.max_memory_bytes = options_.max_memory_bytes;
   if (path) {
     request.predicate.terms = {{"did", path->did}, {"collection", path->collection}};
+    model::want_uri(request, key);
   } else {
     request.predicate.seq_first = request.predicate.seq_last = *seq;
     request.limit = 1;  // a seq stands once; what lies behind need not be read

@@ -6,6 +6,7 @@
 #include "base/whole_number.hpp"
 #include "jss/commands/partitions.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/read/lookup.hpp"
 #include "jss/read/scan_plan.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/snapshot_plan.hpp"
@@ -46,7 +47,7 @@ const char* how_text(const MemberPlan& plan) {
     return "not read: this build does not support the version";
   }
   if (plan.segment->trusted()) {
-    return "by the block index";
+    return plan.by_side_index ? "by the side index" : "by the block index";
   }
   return plan.segment->head.state == SegmentState::active
              ? "all frames: an active segment has no index"
@@ -60,6 +61,8 @@ Json member_plan_json(const Member& member, const MemberPlan& plan, std::uint64_
     out.set("read", false);
     out.set("why", plan.skip == SkipReason::bloom
                        ? std::string("the segment bloom filter excludes every requested DID")
+                   : plan.skip == SkipReason::keys
+                       ? std::string("the side index excludes it")
                        : "the header excludes it: " + std::string(to_text(plan.skip)));
     return out;
   }
@@ -73,7 +76,7 @@ Json member_plan_json(const Member& member, const MemberPlan& plan, std::uint64_
   out.set("blocks", std::uint64_t{plan.walk.frames.size()});
   out.set("blocks_to_read", std::uint64_t{plan.frames.size()});
   out.set("bytes_to_read", bytes);
-  if (plan.segment->trusted()) {
+  if (plan.segment->trusted() && !plan.by_side_index) {
     out.set("skipped", skipped_json(plan.selection));
   }
   out.set("ranges", runs_json(plan.frames));
@@ -93,6 +96,8 @@ Result<Json> View::plan(const ScanRequest& request) {
     return plan_partitions(*archive_, query, options,
                            base::whole_number<std::uint64_t>(size->second).value_or(0));
   }
+  const auto lookup = Lookup::of(*archive_, request, query);
+  options.lookup = lookup.get();
   Json segments = Json::array();
   std::uint64_t blocks = 0;
   std::uint64_t bytes = 0;

@@ -11,6 +11,7 @@
 #include "jss/read/displaced_rows.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/log_scan.hpp"
+#include "jss/read/lookup.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/state/active_accounts.hpp"
 #include "model/cursor.hpp"
@@ -144,6 +145,9 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
   }
   VARVE_TRY(warn_of_gaps(*archive_, request.predicate, findings));
   ArchiveSegments::Options wanted{.plan = log.plan_options, .reverse = request.reverse};
+  // A follower reads each block once, and must see where the log ends.
+  const auto lookup = follower == nullptr ? Lookup::of(*archive_, request, log.row_query) : nullptr;
+  wanted.plan.lookup = lookup.get();
   LogOrder order(*archive_, request.reverse);
   if (follower != nullptr) {
     wanted.holes = ArchiveSegments::Holes::none;  // the sink has the extent instead

@@ -14,12 +14,14 @@
 #include "engine/json_line.hpp"
 #include "engine/scan_delivery.hpp"
 #include "jss/commands/deletions.hpp"
+#include "jss/commands/view.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/table_rows.hpp"
 #include "jss/read/filter.hpp"
 #include "jss/state/account_table.hpp"
 #include "jss/state/batch_conversion.hpp"
 #include "jss/state/live_table.hpp"
+#include "jss/state/wanted_records.hpp"
 #include "model/json_column.hpp"
 #include "model/table_options.hpp"
 
@@ -125,16 +127,22 @@ class TableView final : public ColumnView, public model::ChangingTable {
     }
     const TableRowMaker maker(earlier ? *earlier : table_, columns, request.columns);
     if (request.face == Face::state) {
-      return scan_live_table(inner(), maker, request, log, sink, findings);
+      const bool is_local = dynamic_cast<const View*>(&inner()) != nullptr;
+      return scan_live_table(inner(), is_local, maker, request, log, sink, findings);
     }
     model::ScanDelivery delivery(request, sink, findings, summary);
     const bool with_deletes = request.options.contains(k_with_deletes_option);
+    const WantedRecords wanted(log.options.contains(model::k_with_neighbours_option) ? ScanRequest()
+                                                                                     : log);
     BatchConversion conversion(
-        std::bind_front(with_deletes ? &TableRowMaker::changes_table : &TableRowMaker::is_version,
-                        &maker),
+        [&](const Batch& batch, std::size_t row) {
+          return with_deletes ? maker.changes_table(batch, row)
+                              : maker.is_version(batch, row) && wanted.contains(batch, row);
+        },
         std::bind_front(&TableRowMaker::make, &maker), request.mapper, delivery,
         sink.resumable_sink());
     log.columns = maker.log_columns();
+    wanted.add_columns(log.columns);
     if (with_deletes) {
       log.columns.emplace_back("payload");
     }
@@ -153,6 +161,9 @@ class TableView final : public ColumnView, public model::ChangingTable {
     log.limit = ScanRequest().limit;
     log.mapper = nullptr;
     log.options.erase("unordered");
+    if (table_.name != "posts") {  // a lexicon's column of the same name may mean anything
+      log.options.erase(model::k_threads_option);
+    }
     std::vector<FilterTerm>& terms = log.predicate.terms;
     VARVE_ASSIGN(const RowFilter asked,
                  RowFilter::compile({}, {}, model::filter_values(request.predicate, "collection")));

@@ -16,6 +16,7 @@
 
 #include "base/mutex.hpp"
 #include "jss/read/block_scan.hpp"
+#include "jss/read/learned_keys.hpp"
 
 namespace varve::jss {
 
@@ -26,6 +27,8 @@ class ActiveBounds {
 
   std::optional<IndexEntry> find(const Key& frame) const;
   void keep(const Key& frame, const IndexEntry& bounds) const;
+
+  mutable LearnedKeys keys;
 
  private:
   mutable base::Mutex mutex_;

@@ -518,7 +518,7 @@ Result<std::shared_ptr<OpenSegment>> Archive::open_segment(std::size_t index,
     VARVE_TRY(segment->file->still_whole());
   }
   member.hash_holds = segment->footer->trusted;
-  if (memory_ != nullptr && member.hash_holds) {
+  if (memory_ != nullptr && member.hash_holds && !options.few_blocks) {
     memory_->keep_footer(member, segment->footer);
   }
   return segment;

@@ -13,6 +13,7 @@
 #include "base/mutex.hpp"
 #include "io/per_process.hpp"
 #include "jss/read/archive.hpp"
+#include "jss/read/learned_keys.hpp"
 #include "jss/read/select.hpp"
 #include "jss/read/walker.hpp"
 
@@ -51,6 +52,8 @@ class ArchiveMemory {
   // time; others who ask wait for it. Errors: of reading; what was learned until then is kept.
   Result<FrameList> frames(const OpenSegment& segment, const SegmentWalk& walk,
                            std::uint64_t max_memory_bytes);
+
+  LearnedKeys keys;
 
  private:
   struct KeptFooter {

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "jss/read/active_bounds.hpp"
+#include "jss/read/lookup.hpp"
 #include "jss/read/segment_gap.hpp"
 
 namespace varve::jss {
@@ -89,6 +90,9 @@ Result<std::optional<SegmentBlocks>> ArchiveSegments::next() {
   out.label_dictionary = members[member].label_dictionary;
   VARVE_TRY(select(member, out));
   skip_active_blocks(archive_, member, query_, out);
+  if (options_.plan.lookup != nullptr) {
+    options_.plan.lookup->make_do_without_index(member, out);
+  }
   const MemberPlan& plan = out.plan;
   if (!options_.reverse && !plan.frames.empty() &&
       plan.frames.back() + 1 < plan.walk.frames.size()) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "jss/read/archive_memory.hpp"
+#include "jss/read/lookup.hpp"
 
 namespace varve::jss {
 
@@ -40,15 +41,30 @@ Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQu
       plan.skip = SkipReason::none;
     }
   }
+  std::optional<std::vector<std::uint32_t>> nominated;
+  if (options.lookup != nullptr && head.state == SegmentState::sealed) {
+    nominated = options.lookup->nominate(member);
+    if (options.lookup->excludes(archive.members()[member], nominated)) {
+      plan.skip = SkipReason::keys;
+      return plan;
+    }
+  }
+  const auto nominated_in = head.raw;  // a member that is not pinned can be replaced at any time
   VARVE_ASSIGN(plan.segment,
                archive.open_segment(member, {.first_only = options.strict,
                                              .keep_bytes = query.filter.has_dids(),
+                                             .few_blocks = nominated.has_value(),
                                              .max_memory_bytes = options.walk.max_memory_bytes}));
   if (unreadable(plan.segment->head)) {
     return plan;
   }
   VARVE_ASSIGN(plan.walk, walk_segment(*plan.segment->file, plan.segment->head,
                                        plan.segment->footer.get(), options.walk));
+  if (nominated && plan.segment->trusted() && plan.segment->head.raw == nominated_in) {
+    VARVE_ASSIGN(plan.frames, options.lookup->blocks(*plan.segment, *nominated));
+    plan.by_side_index = true;
+    return plan;
+  }
   if (archive.memory() != nullptr && plan.segment->head.state == SegmentState::active &&
       !query.takes_all()) {
     VARVE_ASSIGN(const FrameList known,
@@ -56,7 +72,7 @@ Result<MemberPlan> plan_member(Archive& archive, std::size_t member, const RowQu
     plan.frames = select_frames(known, query);
     return plan;
   }
-  VARVE_TRY(choose_frames(plan, query));
+  VARVE_TRY(choose_frames(plan, options.lookup != nullptr ? options.lookup->block_query() : query));
   return plan;
 }
 

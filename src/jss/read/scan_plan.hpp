@@ -12,6 +12,8 @@
 
 namespace varve::jss {
 
+class Lookup;
+
 // True if nothing can be read although there are bytes: another version of the format.
 bool unreadable(const SegmentHead& head);
 
@@ -22,11 +24,13 @@ struct MemberPlan {
   BlockSelection selection;  // of a trusted segment; else all frames are read
   // Ordinals in walk.frames of the frames to read, ascending.
   std::vector<std::uint32_t> frames;
+  bool by_side_index = false;  // it chose the frames, and `selection` is empty
 };
 
 struct PlanOptions {
   WalkOptions walk;
   bool strict = false;
+  Lookup* lookup = nullptr;  // of the query; may be null
 };
 
 // Sets the frames of a plan that has its segment and walk.

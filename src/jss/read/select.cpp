@@ -74,6 +74,8 @@ std::string_view to_text(SkipReason reason) {
       return "collections";
     case SkipReason::bloom:
       return "bloom";
+    case SkipReason::keys:
+      return "keys";
   }
   return "none";
 }

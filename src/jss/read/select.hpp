@@ -44,7 +44,7 @@ struct RowQuery {
 };
 
 // Why something need not be read; also the words of `cat --plan`.
-enum class SkipReason : std::uint8_t { none, empty, seq, time, names, bloom };
+enum class SkipReason : std::uint8_t { none, empty, seq, time, names, bloom, keys };
 std::string_view to_text(SkipReason reason);
 
 // Whether the header of a sealed segment excludes it. Valid only if Archive::bounds_verified().

@@ -19,6 +19,7 @@
 #include "jss/state/kept_rows.hpp"
 #include "jss/state/live_records.hpp"
 #include "jss/state/state.hpp"
+#include "jss/state/wanted_records.hpp"
 #include "model/options.hpp"
 #include "model/snapshot.hpp"
 #include "model/state_census.hpp"
@@ -33,6 +34,11 @@ constexpr std::uint64_t k_max_backward_bytes = std::uint64_t{32} << 20;
 // More accounts than this occur in most blocks.
 constexpr std::uint64_t k_max_rows_by_accounts = 128;
 constexpr unsigned k_max_rounds_by_accounts = 3;
+// So many scattered posts fit in the memory of a backward pass, with a batch for each.
+constexpr std::uint64_t k_max_posts_of_round = 4096;
+constexpr std::uint64_t k_spare_posts = 8;
+// Without an index each round may cost a pass. With one, so many posts lie in many of the blocks.
+constexpr unsigned k_max_rounds_of_thread = 6;
 
 // A set of seqs in about two bytes each.
 class LiveSeqs final : public BatchSink {
@@ -112,10 +118,20 @@ class EndedPaths {
   std::uint64_t bytes_ = 0;
 };
 
-// Replaces the content of `out`, and returns it.
-const std::string& record_uri(const FoldFields& row, std::string& out) {
-  out.assign("at://").append(row.did).append("/");
-  return out.append(row.collection).append("/").append(row.rkey);
+// The fold's request, which needs only the rows that decide about the wanted URIs, if there are
+// any.
+ScanRequest lookup_request(const ScanRequest& request) {
+  ScanRequest log = fold_request(request);
+  if (const auto uris = request.options.find(model::k_uris_option); uris != request.options.end()) {
+    log.options.insert(*uris);
+  }
+  return log;
+}
+
+// How many posts of a thread to look up at once, for a caller that expects `rows` of them.
+std::uint64_t posts_of_round(std::uint64_t rows, unsigned round) {
+  const std::uint64_t expected = std::min(rows, k_max_posts_of_round);
+  return std::min((expected + expected / 8 + k_spare_posts) << (2 * round), k_max_posts_of_round);
 }
 
 // The records that a scan asks for by URI, if it does. Takes rows from the newest on.
@@ -125,9 +141,9 @@ class SoughtRecords {
       : undecided_(model::wanted_uris(request)), all_(undecided_.empty()) {}
 
   // False if the row cannot matter.
-  bool add(const FoldFields& row) {
-    return all_ || row.role == FoldRole::account_end ||
-           undecided_.erase(record_uri(row, uri_)) != 0;
+  bool add(const Batch& log, std::size_t row, FoldRole role) {
+    return all_ || role == FoldRole::account_end ||
+           undecided_.erase(record_uri(log, row, uri_)) != 0;
   }
   bool are_decided() const { return !all_ && undecided_.empty(); }
 
@@ -141,14 +157,15 @@ class SoughtRecords {
 class LiveTableScan final : private FindingSink {
  public:
   LiveTableScan(StoreView& archive, const TableRowMaker& maker, const ScanRequest& request,
-                BatchSink& sink, FindingSink& findings)
+                const ScanRequest& versions, BatchSink& sink, FindingSink& findings)
       : archive_(archive),
         maker_(maker),
+        wanted_(versions),
         request_(request),
         findings_(findings),
         delivery_(request, sink, findings, summary_) {}
 
-  Result<ScanSummary> run(ScanRequest rest) {
+  Result<ScanSummary> run(ScanRequest rest, bool is_local) {
     VARVE_ASSIGN(const auto held, model::hold_snapshot(archive_));
     VARVE_ASSIGN(
         const std::uint64_t expected,
@@ -159,10 +176,15 @@ class LiveTableScan final : private FindingSink {
     const std::uint64_t span = asked.seq_last.value_or(UINT64_MAX) - asked.seq_first.value_or(0);
     const std::uint64_t rows = span < expected ? span + 1 : expected;
     bool done = false;
-    if (one_pass || rows <= k_max_rows_by_accounts) {
+    const bool by_candidates =
+        wanted_.only_threads() ? is_local : !one_pass && rows <= k_max_rows_by_accounts;
+    if (one_pass || by_candidates) {
       VARVE_ASSIGN(const bool in_order, check_order(rest));
-      if (in_order) {
-        VARVE_ASSIGN(done, one_pass ? read_backwards(rest) : read_by_accounts(rest, rows));
+      if (in_order && by_candidates) {
+        VARVE_ASSIGN(done, read_by_candidates(rest, rows));
+      }
+      if (in_order && one_pass && !done && wants_more_) {
+        VARVE_ASSIGN(done, read_backwards(rest));
       }
     }
     if (!done && wants_more_) {
@@ -190,9 +212,13 @@ class LiveTableScan final : private FindingSink {
     return !request_.strict && (whole || whole.error().reason != reasons::k_segment_overlap);
   }
 
+  bool is_wanted_version(const Batch& log, std::size_t row) const {
+    return maker_.is_version(log, row) && wanted_.contains(log, row);
+  }
+
   bool is_selected(const RowQuery& query, const Batch& log, std::size_t row) const {
     const std::vector<Column>& c = log.columns;
-    return maker_.is_version(log, row) &&
+    return is_wanted_version(log, row) &&
            query.wants(c[k_log_seq].value<std::uint64_t>(row),
                        c[k_log_witnessed_at].value<std::int64_t>(row),
                        c[k_log_kind].value<std::uint8_t>(row), c[k_log_did].bytes(row),
@@ -212,7 +238,7 @@ class LiveTableScan final : private FindingSink {
   Result<bool> read_backwards(ScanRequest& rest) {
     VARVE_ASSIGN(const RowQuery query, RowQuery::compile(rest.predicate));
     VARVE_ASSIGN(const HiddenAccounts hidden, HiddenAccounts::find(archive_, rest));
-    ScanRequest log = fold_request(rest);
+    ScanRequest log = lookup_request(rest);
     VARVE_TRY(skip_to_time(archive_, query.since_us, log));
     log.reverse = true;
     FoldWatch watch(*this);
@@ -241,8 +267,8 @@ class LiveTableScan final : private FindingSink {
       std::vector<std::uint32_t> rows;
       for (const std::size_t row : newest_first) {
         const auto key = fold_key_of(batch, row);
-        if (key && sought.add(*key) && ended.add(*key) && is_selected(query, batch, row) &&
-            !hidden.contains(key->did)) {
+        if (key && sought.add(batch, row, key->role) && ended.add(*key) &&
+            is_selected(query, batch, row) && !hidden.contains(key->did)) {
           rows.push_back(static_cast<std::uint32_t>(row));
           held_bytes += rest.reverse ? 0 : key->bytes() + c[k_log_payload].bytes(row).size();
         }
@@ -288,47 +314,89 @@ class LiveTableScan final : private FindingSink {
     return 2 * number(plan, "blocks_to_read") > blocks;
   }
 
-  // Delivers the first rows and advances `rest` past them. True if no row remains.
-  Result<bool> read_by_accounts(ScanRequest& rest, std::uint64_t rows) {
-    for (unsigned round = 0;
-         round < k_max_rounds_by_accounts && wants_more_ && summary_.rows < rows; ++round) {
-      std::uint64_t wanted = (rows - summary_.rows) << round;  // some are no longer live
-      ScanRequest window = rest;
-      ScanRequest probe = rest;
-      probe.options.erase(model::k_active_only_option);
-      probe.columns = fold_request(rest).columns;
+  // The next versions that a scan selects, in its direction.
+  struct Candidates {
+    ScanRequest lookup;  // the scan, narrowed to them
+    std::uint64_t count = 0;
+    bool usable = true;  // false if the log is damaged, or an account is not a valid filter
+  };
+
+  Result<Candidates> find_candidates(const ScanRequest& rest, std::uint64_t max_count) {
+    Candidates found{rest};
+    Predicate& range = found.lookup.predicate;
+    found.lookup.options.erase(model::k_uris_option);
+    ScanRequest probe = rest;
+    probe.options.erase(model::k_active_only_option);
+    probe.columns = fold_request(rest).columns;
+    probe.strict = false;  // a torn tail would end it
+    FindingList met(0);
+    FindingSink* findings = this;
+    if (!wanted_.only_threads()) {
       probe.threads = 1;  // more would read ahead
-      bool can_filter = true;
-      std::string uri;
-      FindingList met(0);
-      VARVE_TRY(scan_batches(archive_, probe, met, [&](const Batch& batch) {
-        for (const std::size_t row : rows_by_seq(batch)) {
-          if (wanted != 0 && maker_.is_version(batch, row)) {
-            --wanted;
-            const std::string_view did = batch.columns[k_log_did].bytes(row);
-            can_filter = can_filter && is_did(did);
-            window.predicate.terms.push_back({"did", std::string(did)});
-            model::want_uri(window, record_uri(*fold_key_of(batch, row), uri));
-            window.predicate.seq_last = batch.columns[k_log_seq].value<std::uint64_t>(row);
+      findings = &met;
+    }
+    std::string uri;
+    const auto take = [&](const Batch& batch) {
+      std::vector<std::size_t> rows = rows_by_seq(batch);
+      if (rest.reverse) {
+        std::ranges::reverse(rows);
+      }
+      for (const std::size_t row : rows) {
+        if (found.count != max_count && is_wanted_version(batch, row)) {
+          const std::string_view did = batch.columns[k_log_did].bytes(row);
+          const auto seq = batch.columns[k_log_seq].value<std::uint64_t>(row);
+          found.usable = found.usable && is_did(did);
+          range.terms.push_back({"did", std::string(did)});
+          model::want_uri(found.lookup, record_uri(batch, row, uri));
+          if (found.count++ == 0) {
+            range.seq_first = range.seq_last = seq;
           }
+          (rest.reverse ? range.seq_first : range.seq_last) = seq;
         }
-        return wanted != 0;
-      }));
-      if (!can_filter || met.errors() != 0) {
-        return false;
       }
-      if (window.predicate.terms.size() == rest.predicate.terms.size()) {
-        return true;
+      return found.count != max_count;
+    };
+    VARVE_ASSIGN(const ScanSummary read, scan_batches(archive_, probe, *findings, take));
+    if (findings == this) {
+      note(read);
+    }
+    found.usable = found.usable && met.errors() == 0 && read.verdict <= Verdict::torn;
+    return found;
+  }
+
+  // Delivers the first rows and advances `rest` past them. True if no row remains.
+  Result<bool> read_by_candidates(ScanRequest& rest, std::uint64_t rows) {
+    const bool is_thread = wanted_.only_threads();
+    for (unsigned round = 0;
+         wants_more_ && (is_thread ? round < k_max_rounds_of_thread
+                                   : round < k_max_rounds_by_accounts && summary_.rows < rows);
+         ++round) {
+      // Some candidates are no longer live.
+      const std::uint64_t count =
+          is_thread ? posts_of_round(rows, round) : (rows - summary_.rows) << round;
+      VARVE_ASSIGN(Candidates found, find_candidates(rest, count));
+      if (!found.usable || found.count == 0) {
+        return found.usable;
       }
-      if (wanted == 0 && reads_most_blocks(fold_request(window))) {
+      if (!is_thread && found.count == count && reads_most_blocks(lookup_request(found.lookup))) {
         return false;  // each further round would cost another pass
       }
-      VARVE_ASSIGN(const bool delivered, read_backwards(window));
-      if (!delivered || wanted != 0 ||
-          window.predicate.seq_last == rest.predicate.seq_last.value_or(UINT64_MAX)) {
+      const std::uint64_t first = *found.lookup.predicate.seq_first;
+      const std::uint64_t last = *found.lookup.predicate.seq_last;
+      VARVE_ASSIGN(const bool delivered, read_backwards(found.lookup));
+      if (!delivered && rest.reverse) {
+        rest.predicate.seq_last = found.lookup.predicate.seq_last;
+      }
+      if (!delivered || found.count != count ||
+          (rest.reverse ? first == rest.predicate.seq_first.value_or(0)
+                        : last == rest.predicate.seq_last.value_or(UINT64_MAX))) {
         return delivered;
       }
-      rest.predicate.seq_first = *window.predicate.seq_last + 1;
+      if (rest.reverse) {
+        rest.predicate.seq_last = first - 1;
+      } else {
+        rest.predicate.seq_first = last + 1;
+      }
     }
     return false;
   }
@@ -379,7 +447,7 @@ class LiveTableScan final : private FindingSink {
     if (wants_more_ && !log.reverse) {
       VARVE_TRY(read_again(log, live, kept.last_seq()));
     }
-    if (wants_more_ && summary_.rows < total &&
+    if (wants_more_ && summary_.rows < total && wanted_.takes_all() &&
         !(request_.strict && summary_.verdict != Verdict::clean)) {
       return fail(ErrorCode::locked, reasons::k_changed_while_reading,
                   "a compaction or retention removed records while the table was read; run the "
@@ -397,7 +465,7 @@ class LiveTableScan final : private FindingSink {
     io::read_meter().expect_passes(1);
     BatchConversion conversion(
         [&](const Batch& batch, std::size_t row) {
-          return maker_.is_version(batch, row) &&
+          return is_wanted_version(batch, row) &&
                  live.contains(batch.columns[k_log_seq].value<std::uint64_t>(row));
         },
         std::bind_front(&TableRowMaker::make, &maker_), request_.mapper, delivery_, nullptr);
@@ -405,6 +473,7 @@ class LiveTableScan final : private FindingSink {
     log.predicate.seq_first = std::max(live.first(), last_kept ? *last_kept + 1 : 0);
     log.predicate.seq_last = live.last();
     log.columns = maker_.log_columns();
+    wanted_.add_columns(log.columns);
     log.mapper = &conversion;
     FindingList repeated(0);  // the second scan meets the findings of the first
     VARVE_TRY(archive_.scan(log, conversion, repeated));
@@ -414,6 +483,7 @@ class LiveTableScan final : private FindingSink {
 
   StoreView& archive_;
   const TableRowMaker& maker_;
+  const WantedRecords wanted_;
   const ScanRequest& request_;
   FindingSink& findings_;
   ScanSummary summary_;
@@ -424,10 +494,10 @@ class LiveTableScan final : private FindingSink {
 
 }  // namespace
 
-Result<ScanSummary> scan_live_table(StoreView& archive, const TableRowMaker& maker,
+Result<ScanSummary> scan_live_table(StoreView& archive, bool is_local, const TableRowMaker& maker,
                                     const ScanRequest& request, const ScanRequest& versions,
                                     BatchSink& sink, FindingSink& findings) {
-  return LiveTableScan(archive, maker, request, sink, findings).run(versions);
+  return LiveTableScan(archive, maker, request, versions, sink, findings).run(versions, is_local);
 }
 
 }  // namespace varve::jss

@@ -4,7 +4,8 @@
 //
 //   backwards     one pass from the newest row, which remembers the paths that it has seen; a
 //                 lookup by URI ends at that record's newest row
-//   by accounts   for the first few rows: finds their accounts, and reads only those backwards
+//   by candidates for the first few rows, and for a thread: finds the next versions, and looks
+//                 their URIs up backwards
 //   by a fold     sorts the keys externally and keeps the wanted columns meanwhile; it reads again
 //                 only the part of the log whose rows did not fit in memory
 //
@@ -16,8 +17,9 @@
 
 namespace varve::jss {
 
-// `versions` asks the archive's log for the versions that `request` selects.
-Result<ScanSummary> scan_live_table(StoreView& archive, const TableRowMaker& maker,
+// `versions` asks the archive's log for the versions that `request` selects. A thread in an archive
+// that is not local is read in one pass, because a second one would download its blocks again.
+Result<ScanSummary> scan_live_table(StoreView& archive, bool is_local, const TableRowMaker& maker,
                                     const ScanRequest& request, const ScanRequest& versions,
                                     BatchSink& sink, FindingSink& findings);
 

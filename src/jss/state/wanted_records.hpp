@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The hints of model/uri_option.hpp as a condition on the versions of a typed table.
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "jss/payload/cbor_item.hpp"
+#include "jss/payload/log_schema.hpp"
+#include "model/uri_option.hpp"
+
+namespace varve::jss {
+
+// The URI of a commit. Replaces the content of `out`, and returns it.
+inline const std::string& record_uri(const Batch& log, std::size_t row, std::string& out) {
+  out.assign("at://").append(log.columns[k_log_did].bytes(row)).append("/");
+  out.append(log.columns[k_log_collection].bytes(row)).append("/");
+  return out.append(log.columns[k_log_rkey].bytes(row));
+}
+
+// Thread-safe.
+class WantedRecords {
+ public:
+  explicit WantedRecords(const ScanRequest& request)
+      : uris_(model::wanted_uris(request)),
+        threads_(model::wanted_uris(request, model::k_threads_option)) {}
+
+  bool takes_all() const { return uris_.empty() && threads_.empty(); }
+  bool only_threads() const { return uris_.empty() && !threads_.empty(); }
+  // Adds the columns of the log that contains() reads.
+  void add_columns(std::vector<std::string>& columns) const {
+    if (!takes_all()) {
+      columns.insert(columns.end(), {"did", "rkey", "payload"});
+    }
+  }
+
+  bool contains(const Batch& log, std::size_t row) const {
+    if (takes_all()) {
+      return true;
+    }
+    std::string uri;
+    record_uri(log, row, uri);
+    if (!uris_.empty() && !uris_.contains(uri)) {
+      return false;
+    }
+    if (threads_.empty() || threads_.contains(uri)) {
+      return true;
+    }
+    const CborItem record(base::as_bytes(log.columns[k_log_payload].bytes(row)));
+    const auto root = record.member("reply").member("root").member("uri").text();
+    return root && threads_.contains(std::string(*root));
+  }
+
+ private:
+  std::set<std::string> uris_;
+  std::set<std::string> threads_;
+};
+
+}  // namespace varve::jss

@@ -104,7 +104,20 @@ Result<std::optional<std::int64_t>> time_parameter(DuckdbHandle info, const char
   return time->microseconds;
 }
 
-Result<void> read_parameters(DuckdbHandle info, const Format& format, query::DuckdbTable& bound) {
+// The filter `uri` or `thread`, if `text` is one that the table has.
+std::optional<FilterTerm> lookup_term(const query::TableShape& shape, const std::string& table,
+                                      const std::string& text) {
+  const std::string name = text.substr(0, text.find('='));
+  const bool applies = name == "uri"
+                           ? std::ranges::count(shape.columns, query::Pushdown::uri,
+                                                &query::TableColumn::pushdown) != 0
+                           : name == "thread" && (table == "posts" || table == "posts_log");
+  return applies && name != text ? std::optional(FilterTerm{name, text.substr(name.size() + 1)})
+                                 : std::nullopt;
+}
+
+Result<void> read_parameters(DuckdbHandle info, const Format& format, const std::string& table,
+                             query::DuckdbTable& bound) {
   const auto seq = [&](const char* name) -> std::optional<std::uint64_t> {
     const auto value = integer(info, name);
     return value ? std::optional(static_cast<std::uint64_t>(std::max<std::int64_t>(*value, 0)))
@@ -115,11 +128,23 @@ Result<void> read_parameters(DuckdbHandle info, const Format& format, query::Duc
   VARVE_ASSIGN(bound.predicate.since_us, time_parameter(info, "since", k_since));
   VARVE_ASSIGN(bound.predicate.until_us, time_parameter(info, "until", k_until));
   const Value filters(duckdb().bind_get_named_parameter(info, k_filters));
+  const query::TableShape& shape = bound.opened->shape(bound.kind);
+  std::vector<std::string> uris;
   for (DuckdbIndex i = 0; filters.given() && i < filters.list_size(); ++i) {
     if (const Value filter(filters.child(i)); filter.given()) {
-      VARVE_ASSIGN(FilterTerm term, filter_term(format, filter.text()));
-      bound.predicate.terms.push_back(std::move(term));
+      const auto lookup = lookup_term(shape, table, filter.text());
+      VARVE_ASSIGN(FilterTerm term, lookup ? *lookup : filter_term(format, filter.text()));
+      if (lookup && term.name == "uri") {
+        uris.push_back(std::move(term.value));
+      } else {
+        bound.predicate.terms.push_back(std::move(term));
+      }
     }
+  }
+  if (!uris.empty()) {  // last, because it adds their accounts unless some are given
+    query::push_values(
+        *std::ranges::find(shape.columns, query::Pushdown::uri, &query::TableColumn::pushdown),
+        uris, bound.predicate);
   }
   if ((bound.predicate.seq_first || bound.predicate.seq_last) && !format.has_seq()) {
     return refuse(std::string(format.name()) + " records have no sequence numbers");
@@ -188,7 +213,7 @@ Result<query::DuckdbTable> bind_table(DuckdbHandle info, std::string name) {
       std::ranges::none_of(table.opened->shape(table.kind).schema->fields, &Field::on_request)) {
     return refuse("extra_columns: the table has none of these columns: " + extra);
   }
-  VARVE_TRY(read_parameters(info, *source.format, table));
+  VARVE_TRY(read_parameters(info, *source.format, name, table));
   return table;
 }
 

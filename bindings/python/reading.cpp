@@ -98,7 +98,7 @@ class Store {
     }
     return names;
   }
-  // For each column whose conditions can narrow a scan: "seq", "time", "uri" or a filter.
+  // For each column whose conditions can narrow a scan: "seq", "time", "uri", "thread" or a filter.
   std::map<std::string, std::string> pushdown(const ScanArguments& arguments) const {
     const Face face = request(arguments).face;
     const auto view = open();
@@ -113,6 +113,8 @@ class Store {
         columns[column.name] = "time";
       } else if (column.pushdown == query::Pushdown::uri) {
         columns[column.name] = "uri";
+      } else if (column.pushdown == query::Pushdown::thread) {
+        columns[column.name] = "thread";
       }
     }
     return columns;
@@ -417,6 +419,8 @@ void define_reading(py::module_& module) {
       .def_readwrite("columns", &ScanArguments::columns)
       .def_readwrite("schema_only", &ScanArguments::schema_only)
       .def_readwrite("empty_filters", &ScanArguments::empty_filters)
+      .def_readwrite("uris", &ScanArguments::uris)
+      .def_readwrite("thread_roots", &ScanArguments::thread_roots)
       .def_readwrite("words", &ScanArguments::words);
   py::class_<SharedFindings, std::shared_ptr<SharedFindings>>(module, "Findings")
       .def(py::init<>())

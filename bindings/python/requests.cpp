@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "encoders/report_json.hpp"
+#include "model/uri_option.hpp"
 #include "store/scan_settings.hpp"
 
 namespace varve::python {
@@ -100,6 +101,12 @@ ScanRequest request_of(const Format& format, const OpenOptions& options,
   // What the store was opened with counts for its scans, unless they say otherwise.
   request.options = options_of(format, settings);
   unwrap(store::settle_scan_options(format, options, request));
+  for (const std::string& uri : arguments.uris) {
+    model::want_uri(request, uri);
+  }
+  for (const std::string& root : arguments.thread_roots) {
+    model::want_uri(request, root, model::k_threads_option);
+  }
   return request;
 }
 

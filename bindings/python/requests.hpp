@@ -64,7 +64,8 @@ struct ScanArguments {
   std::string payload = "json";
   std::vector<std::string> columns;
   Words words;
-  std::vector<std::string> empty_filters;  // names of filters that were given no value
+  std::vector<std::string> uris, thread_roots;  // the hints of model/uri_option.hpp
+  std::vector<std::string> empty_filters;       // names of filters that were given no value
 
   bool selects_nothing() const { return schema_only || !empty_filters.empty(); }
 };

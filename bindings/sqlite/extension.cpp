@@ -11,6 +11,7 @@ SQLITE_EXTENSION_INIT1
 #include <vector>
 
 #include "model/extra_columns.hpp"
+#include "model/uri_option.hpp"
 #include "query/named_tables.hpp"
 #include "query/sqlite_text.hpp"
 #include "query/table_cursor.hpp"
@@ -74,6 +75,9 @@ class Observer final : public TableObserver {
  public:
   explicit Observer(bool skip_damage) : skip_damage_(skip_damage) {}
   Result<void> found(TableKind, Finding finding) override {
+    if (finding.code == model::k_no_index_code) {
+      sqlite3_log(SQLITE_WARNING, "varve: %s", finding.message.c_str());
+    }
     if (finding.severity != Severity::error) {
       return {};
     }

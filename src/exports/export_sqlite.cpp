@@ -88,7 +88,8 @@ class SqliteExport final : public Exporter {
     const query::TableShape shape = query::face_shape(job_.format, job_.face, *request.schema);
     for (const std::size_t at : columns_) {
       const query::Pushdown pushdown = shape.columns[at].pushdown;
-      if (pushdown != query::Pushdown::nothing && pushdown != query::Pushdown::uri) {
+      if (pushdown != query::Pushdown::nothing && pushdown != query::Pushdown::uri &&
+          pushdown != query::Pushdown::thread) {
         request.indexed.push_back(shape.columns[at].name);
       }
     }

@@ -275,6 +275,7 @@ class Compiler {
         add_ids(column, range);
         return true;
       case Pushdown::uri:
+      case Pushdown::thread:
       case Pushdown::nothing:
         return true;
     }

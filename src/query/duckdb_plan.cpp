@@ -144,6 +144,34 @@ Accepted accepted_by(PlanMember filter, const TableColumn& column) {
   return all;
 }
 
+// The threads that have all posts for which `uri = A or reply_root_uri = B or ...` holds. `read`
+// has the table's column for each place in the scan.
+Accepted threads_in(PlanNode filter, const std::vector<std::uint64_t>& read,
+                    const TableShape& shape) {
+  const auto thread_of = [&](PlanNode comparison) {
+    const std::vector<PlanNode> sides = plan_list(comparison["children"]);
+    if (plan_text(comparison["type"]) != "COMPARE_EQUAL" || sides.size() != 2) {
+      return Accepted();
+    }
+    const std::size_t column = plan_text(sides[0]["type"]) == "BOUND_REF" ? 0 : 1;
+    const auto index = plan_value<std::uint64_t>(sides[column]["index"]).value_or(UINT64_MAX);
+    const auto place =
+        plan_value<std::uint64_t>(filter["column_indexes"].at(index)).value_or(read.size());
+    if (plan_text(sides[column]["type"]) != "BOUND_REF" ||
+        plan_text(sides[1 - column]["type"]) != "VALUE_CONSTANT" || place >= read.size() ||
+        read[place] >= shape.columns.size()) {
+      return Accepted();
+    }
+    const Pushdown pushdown = shape.columns[read[place]].pushdown;
+    return pushdown == Pushdown::uri || pushdown == Pushdown::thread
+               ? compared("COMPARE_EQUAL", sides[1 - column]["value"])
+               : Accepted();
+  };
+  return plan_text(filter["expr"]["type"]) == "CONJUNCTION_OR"
+             ? any_of_list(plan_list(filter["expr"]["children"]), thread_of)
+             : Accepted();
+}
+
 // Marks the columns that a scan reads, and returns what it accepts in each.
 std::vector<Accepted> read_scan(PlanNode scan, const TableShape& shape, std::vector<bool>& used) {
   const std::size_t fields = shape.schema->fields.size();
@@ -164,6 +192,13 @@ std::vector<Accepted> read_scan(PlanNode scan, const TableShape& shape, std::vec
     const auto place = plan_value<std::uint64_t>(filter["key"]).value_or(read.size());
     if (place < read.size() && read[place] < fields) {
       accepted[read[place]].intersect(accepted_by(filter["value"], shape.columns[read[place]]));
+    }
+  }
+  for (const PlanNode filter : plan_list(scan["table_filters"]["multi_column_filters"])) {
+    for (std::size_t column = 0; column < fields; ++column) {
+      if (shape.columns[column].pushdown == Pushdown::thread) {
+        accepted[column].intersect(threads_in(filter, read, shape));
+      }
     }
   }
   return accepted;

@@ -6,6 +6,7 @@
 
 #include "query/sql_advice.hpp"
 #include "query/sql_connection.hpp"
+#include "query/sql_text.hpp"
 #include "query/time_comparison.hpp"
 
 namespace varve::query {
@@ -192,7 +193,7 @@ Result<std::string> complete_statement(const StoreSource& source, std::string_vi
                 "sql: the statement is longer than 1,000,000 bytes");
   }
   VARVE_ASSIGN(const std::string expanded, expand_listing(source, statement, engine));
-  return bind_parameters(expanded, engine, parameters);
+  return bind_parameters(with_thread_condition(expanded, engine), engine, parameters);
 }
 
 Result<Verdict> run_sql(StoreTables& tables, std::string_view statement, FindingSink& findings,

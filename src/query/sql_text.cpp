@@ -138,4 +138,36 @@ HiddenCollations hidden_collations(std::string_view statement) {
   return {in_result || (compares && tokens.has_name("or")), compares && has_row_list};
 }
 
+std::string with_thread_condition(std::string_view statement, SqlEngine engine) {
+  const SqlTokens tokens(statement, engine);
+  std::string out(statement);
+  if (tokens.has_name("between") || tokens.has_name("collate")) {
+    return out;  // they change what an AND or a comparison means
+  }
+  int depth = 0;
+  bool in_where = false;
+  for (std::size_t at = 0; at < tokens.size(); ++at) {
+    depth += int{tokens[at].is({"(", "case"})} - int{tokens[at].is({")", "end"})};
+    if (depth == 0 && tokens[at].is({"where", "select"})) {
+      in_where = tokens[at].is({"where"});
+    }
+    if (depth != 0 || !in_where || !tokens[at].is({"where", "and"})) {
+      continue;
+    }
+    std::size_t next = at + 1;
+    const SqlToken& root = tokens[next++];
+    const auto take = [&](std::string_view value) { return tokens[next++].is({value}); };
+    const bool repeatable = root.kind == SqlToken::Kind::text ||
+                            (root.kind == SqlToken::Kind::parameter && root.source != "?");
+    if (repeatable && take("in") && take("(") && take("uri") && take(",") &&
+        take("reply_root_uri") && take(")") &&
+        (next == tokens.size() || tokens[next].is({";", "and", "order", "group", "limit"}))) {
+      const std::string value(root.source);
+      return out.insert(static_cast<std::size_t>(root.source.data() - statement.data()),
+                        " (uri = " + value + " or reply_root_uri = " + value + ") and ");
+    }
+  }
+  return out;
+}
+
 }  // namespace varve::query

@@ -46,4 +46,8 @@ struct HiddenCollations {
 };
 HiddenCollations hidden_collations(std::string_view statement);
 
+// Neither engine shows a table the condition `X in (uri, reply_root_uri)`. Where it is a term of
+// the outermost WHERE, this adds the OR that it implies.
+std::string with_thread_condition(std::string_view statement, SqlEngine engine);
+
 }  // namespace varve::query

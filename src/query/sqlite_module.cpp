@@ -18,6 +18,7 @@ namespace {
 
 // For the planner, in rows. Starting a scan is dear, and a lookup in a copy is cheap.
 constexpr double k_start_cost = 1e4;
+constexpr double k_keyed_start_cost = 1e3;  // so that a scan for each side of an OR is preferred
 constexpr double k_lookup_cost = 20;
 constexpr double k_rows_per_lookup = 10;
 
@@ -188,7 +189,7 @@ double share_of(Operator op, const TableColumn& column) {
     return 1;
   }
   if (op == Operator::equal || op == Operator::one_of) {
-    return is_unique(column) ? 1e-5 : 0.02;
+    return is_unique(column) ? 1e-5 : column.pushdown == Pushdown::thread ? 1e-4 : 0.02;
   }
   return 0.3;
 }
@@ -223,6 +224,7 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   ScanPlan plan;
   plan.columns_used = info->colUsed;
   double share = 1;
+  double start_cost = k_start_cost;
   std::optional<double> looked_up;  // rows per lookup
   for (int i = 0; i < info->nConstraint; ++i) {
     const auto& constraint = info->aConstraint[i];
@@ -268,6 +270,9 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
     info->aConstraintUsage[i].argvIndex = static_cast<int>(plan.constraints.size());
     info->aConstraintUsage[i].omit = column.is_argument ? 1 : 0;
     share *= share_of(*op, column);
+    if (column.pushdown == Pushdown::uri || column.pushdown == Pushdown::thread) {
+      start_cost = k_keyed_start_cost;
+    }
     if (joins && op == Operator::equal) {
       looked_up = is_unique(column) ? 1 : looked_up.value_or(k_rows_per_lookup);
     }
@@ -277,7 +282,7 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   const double rows =
       share * std::max(k_start_cost, table.tables().estimated_rows(table.kind(), {}));
   // Of two lookups, the one with more conditions wins.
-  info->estimatedCost = looked_up ? k_lookup_cost + *looked_up + share : k_start_cost + rows;
+  info->estimatedCost = looked_up ? k_lookup_cost + *looked_up + share : start_cost + rows;
   info->estimatedRows = static_cast<sqlite3_int64>(std::max(1.0, looked_up.value_or(rows)));
   info->idxNum = table.number_plan();
   info->idxStr = sqlite3_mprintf("%s", plan.text().c_str());

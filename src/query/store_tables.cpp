@@ -68,8 +68,9 @@ std::vector<std::size_t> key_of(const Format& format, Face face, const Schema& s
   return key;
 }
 
-// Not a filter of any format: it becomes the hint of model/uri_option.hpp.
+// Not filters of any format: they become the hints of model/uri_option.hpp.
 constexpr std::string_view k_uri_term = "uri";
+constexpr std::string_view k_thread_term = "thread";
 
 std::string account_in_uri(const std::string& uri) {
   constexpr std::string_view k_scheme = "at://";
@@ -153,7 +154,10 @@ void push_values(const TableColumn& column, const std::vector<std::string>& valu
   if (column.pushdown == Pushdown::uri) {
     push(column.filter->name, account_in_uri);
   }
-  push(column.pushdown == Pushdown::uri ? k_uri_term : column.filter->name, std::identity());
+  push(column.pushdown == Pushdown::uri      ? k_uri_term
+       : column.pushdown == Pushdown::thread ? k_thread_term
+                                             : column.filter->name,
+       std::identity());
 }
 
 TableShape face_shape(const Format& format, Face face, const Schema& schema) {
@@ -183,8 +187,9 @@ TableShape face_shape(const Format& format, Face face, const Schema& schema) {
       const auto prefixes = format.descriptor().sql.prefix_filters;
       column.takes_prefix = std::ranges::find(prefixes, (*filter)->name) != prefixes.end();
       unused.erase(filter);
-    } else if (field.name == "uri" && account != format.filters().end()) {
-      column.pushdown = Pushdown::uri;
+    } else if ((field.name == "uri" || field.name == "reply_root_uri") &&
+               account != format.filters().end()) {
+      column.pushdown = field.name == "uri" ? Pushdown::uri : Pushdown::thread;
       column.filter = &*account;
     } else if (has_ranges && format.has_seq() && field.name == "seq") {
       column.pushdown = Pushdown::seq;
@@ -333,11 +338,14 @@ Result<ScanRequest> StoreTables::scan_request(TableKind kind, const TableRequest
   const Predicate own = own_predicate(out.face);
   VARVE_TRY(check_arguments(table, own, request.predicate));
   out.predicate = both(own, request.predicate);
-  for (const std::string& uri : model::filter_values(out.predicate, k_uri_term)) {
-    model::want_uri(out, uri);
+  for (const FilterTerm& term : std::exchange(out.predicate.terms, {})) {
+    if (term.name == k_uri_term || term.name == k_thread_term) {
+      model::want_uri(out, term.value,
+                      term.name == k_uri_term ? model::k_uris_option : model::k_threads_option);
+    } else {
+      out.predicate.terms.push_back(term);
+    }
   }
-  std::erase_if(out.predicate.terms,
-                [](const FilterTerm& term) { return term.name == k_uri_term; });
   out.mapper = request.mapper;
   out.reverse = request.reverse;
   if (request.expected_rows != 0 && source_.open.options.contains(model::k_table_option)) {

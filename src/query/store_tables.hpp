@@ -24,8 +24,9 @@ inline constexpr TableKind k_table_kinds[] = {TableKind::log, TableKind::state, 
                                               TableKind::segments, TableKind::findings};
 std::string_view to_text(TableKind kind);
 
-// What a condition on a column can be turned into. A record's `uri` names its account.
-enum class Pushdown : std::uint8_t { nothing, seq, time, filter, uri };
+// What a condition on a column can be turned into. A record's `uri` names its account, and a
+// post's `reply_root_uri` its thread.
+enum class Pushdown : std::uint8_t { nothing, seq, time, filter, uri, thread };
 
 // A column of a table. Those of the schema come first, in its order; then, hidden, one for each
 // filter of the format that no column stands for (a condition on it is that filter), and in the log
@@ -37,7 +38,7 @@ struct TableColumn {
   bool is_line = false;
   bool is_argument = false;  // a hidden filter
   Pushdown pushdown = Pushdown::nothing;
-  const FilterSpec* filter = nullptr;  // if pushdown is filter or uri
+  const FilterSpec* filter = nullptr;  // if pushdown is filter, uri or thread
   bool takes_prefix = false;           // the filter takes "text.*"
 };
 

@@ -191,8 +191,9 @@ bool Cursor::needs_copy(const Loop& loop, sqlite3_value** values) const {
   }
   // Lookups go on until the statement has read half as much as a scan would.
   constexpr std::uint64_t k_max_lookups = 256;
+  constexpr std::uint64_t k_bytes_per_lookup = std::uint64_t{16} << 20;  // scanned in as much time
   const std::uint64_t bytes = table_.tables().size().bytes;
-  return loop.scans > k_max_lookups ||
+  return loop.scans > std::max(k_max_lookups, bytes / k_bytes_per_lookup) ||
          ((bytes != 0 || loop.scans > 1) &&
           io::read_meter().bytes_read() - loop.first_bytes_read >= bytes / 2);
 }

@@ -226,7 +226,10 @@ class Answers(unittest.TestCase):
                 plain.execute(f"create table {name}({','.join(columns)})")
                 rows = [list(map(row.get, columns)) for row in expected_rows(events, name)]
                 plain.executemany(f"insert into {name} values (?,?,?,?,?,?,?)", rows)
-            for n in range(20 if SMALL else 120):
+            statements = 20 if SMALL else 120
+            for n in range(statements):
+                if n == statements // 2:
+                    run("index", path)
                 statement, engine = random_statement(chance), ENGINES[-1 if n % 5 == 0 else 0]
                 memory = chance.choice(["1G", "32K", "256K"])  # not all rows can be kept
                 with self.subTest(statement, seed=seed, engine=engine, memory=memory):

@@ -22,7 +22,7 @@ import typing
 import warnings
 
 from . import _arguments, _follow, _sql, _varve
-from ._damage import DamageWarning, _warn_caller
+from ._damage import DamageWarning, _warn_caller, advise
 from ._follow import Batch
 from ._job_client import JobClient
 from ._jobs import Job, JobFailure, JobStore, Schedule
@@ -251,7 +251,10 @@ class Store:
 
     def _get(self, key, payload):
         self._last.findings = _varve.Findings()
-        return self._native.get(str(key), payload, self._last.findings)
+        try:
+            return self._native.get(str(key), payload, self._last.findings)
+        finally:
+            advise(self.findings)
 
     @property
     def findings(self):

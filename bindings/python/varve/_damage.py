@@ -51,14 +51,16 @@ def _warn_caller(text: str, category: type[Warning]) -> None:
     warnings.warn(text, category, stacklevel=level)
 
 
-def report(path: str | bytes, findings: list[dict[str, Any]], strict: bool) -> bool:
-    """Raises the first loss if `strict`, else warns about it. Returns whether there was one.
-
-    An option that had no effect always gives a warning.
-    """
+def advise(findings: list[dict[str, Any]]) -> None:
+    """Warns of an option that had no effect, and of a lookup that lacked an index."""
     for finding in findings:
-        if finding["code"] == "unused-option":
+        if finding["code"] in ("unused-option", "no-index"):
             _warn_caller(finding["message"], UserWarning)
+
+
+def report(path: str | bytes, findings: list[dict[str, Any]], strict: bool) -> bool:
+    """Raises the first loss if `strict`, else warns about it. Returns whether there was one."""
+    advise(findings)
     error = first_loss(path, findings)
     if error is None:
         return False

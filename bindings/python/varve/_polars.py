@@ -72,7 +72,7 @@ def _with_filter(scan: Scan, name: str, values: list[Any]) -> Scan:
 
 
 def _with_condition(scan: Scan, target: str, operator: str, value: Any) -> Scan:
-    """`target` is "seq", "time", "uri" or the name of a filter. All bounds count as inclusive."""
+    """`target` is "seq", "time", "uri", "thread" or a filter. All bounds count as inclusive."""
     lower, upper = operator in ("Eq", "Gt", "GtEq"), operator in ("Eq", "Lt", "LtEq")
     if target == "seq":
         if type(value) is int and 0 <= value < 2**64:
@@ -83,7 +83,11 @@ def _with_condition(scan: Scan, target: str, operator: str, value: Any) -> Scan:
             return scan._within(time=(time if lower else None, time + 1 if upper else None))
     elif operator in ("Eq", "In"):
         values = value if operator == "In" else [value]
+        uris = tuple(value for value in values if isinstance(value, str))
+        if target == "thread":
+            return scan._with(thread_roots=uris)
         if target == "uri":  # it names its account
+            scan = scan._with(uris=uris)
             target, values = "did", [str(uri).removeprefix("at://").split("/")[0] for uri in values]
         return _with_filter(scan, target, values)
     return scan
@@ -134,8 +138,11 @@ def lazy_frame(scan: Scan) -> polars.LazyFrame:
             read = read._with(limit=rows if limit is None else min(rows, limit))
         if predicate is not None:
             read = narrowed(read, predicate)
-        parts = read.partitions() if read._request.face == "log" else [read]
-        if predicate is not None and read._request.face == "log":
+        # A partition is a single segment, which cannot use the archive's index.
+        request = read._request
+        in_parts = request.face == "log" and not (request.uris or request.thread_roots)
+        parts = read.partitions() if in_parts else [read]
+        if predicate is not None and in_parts:
             parts[:1] = parts[0].partitions(_PREVIEW_PARTS)
         for part in parts:
             frame = polars.DataFrame(part)

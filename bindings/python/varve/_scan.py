@@ -100,6 +100,8 @@ class Request:
     filters: dict[str, list[str]]  # and options of the format
     schema_only: bool = False
     dictionaries: bool = False
+    uris: tuple[str, ...] = ()  # if there are any, a table has only these records
+    thread_roots: tuple[str, ...] = ()  # likewise, only these posts and their replies
 
     def native(self) -> _varve.ScanArguments:
         arguments = _varve.ScanArguments()

@@ -172,6 +172,40 @@ class TypedTables(ArchiveTest):
             [*database.sql(posts + ")").columns, "mentions"],
         )
 
+    def test_lookups_by_uri_and_by_thread_use_the_index(self):
+        path, root = self.scratch / "indexed", "at://did:plc:a/app.bsky.feed.post/0"
+        post = {"kind": "create", "did": "did:plc:a", "collection": "app.bsky.feed.post"}
+        varve.create(path, "jss")
+        with varve.writer(path, block_rows=2) as writer:
+            for n in range(200):
+                reply = {"root": {"uri": root if n in (7, 90) else "other"}}
+                record = {"text": os.urandom(9000).hex(), "reply": reply}
+                writer.append(post | {"rkey": str(n), "record": record})
+        for verb in ("seal", "index"):
+            subprocess.run(["varve", verb, path], check=True, stdout=subprocess.DEVNULL)
+
+        def check(lookup, seqs):
+            lookup()  # loads what it needs
+            counters = pathlib.Path("/proc/self/io")
+            before = int(counters.read_text().split()[1])
+            self.assertEqual([seq for (seq,) in lookup()], seqs)
+            self.assertLess(int(counters.read_text().split()[1]) - before, 400_000)
+
+        for table in ("posts", "posts_log"):
+            frame = varve.open(path).table(table).to_polars()
+            for column, seqs in (("uri", [1]), ("reply_root_uri", [8, 91])):
+                found = frame.filter(polars.col(column) == root).select("seq")
+                check(lambda found=found: found.collect().rows(), seqs)
+            if "VARVE_DUCKDB_EXTENSION" not in os.environ:
+                continue
+            for filters, seqs in (
+                ([f"uri={root}", f"uri={root[:-1]}5"], [1, 6]),
+                ([f"thread={root}"], [1, 8, 91]),
+                ([f"uri={root}", "did=did:plc:b"], []),
+            ):
+                rows = f"SELECT seq FROM varve_table('{path}', '{table}', filters := {filters})"
+                check(lambda rows=rows, database=extended(): database.sql(rows).fetchall(), seqs)
+
     @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
     def test_a_recursive_query_does_not_read_the_store_for_each_step(self):
         counters, database = pathlib.Path("/proc/self/io"), extended()

@@ -3,7 +3,7 @@
 //
 // 1. The table's versions are read backwards from the cursor, until enough match or time is up.
 // 2. The later events of their accounts show which were deleted or replaced, and which accounts are
-//    hidden. Blocks without these accounts are not read.
+//    hidden. This is a lookup of their URIs (jss/read/lookup.hpp).
 //
 // A page may thus be short or empty although more follow. Unlike a scan of the live table, this
 // needs no scratch files, and a search shows its first matches while it continues.
@@ -26,6 +26,7 @@
 #include "jss/read/log_order.hpp"
 #include "jss/state/fold_scan.hpp"
 #include "jss/state/live_records.hpp"
+#include "jss/state/wanted_records.hpp"
 #include "model/descriptor.hpp"
 #include "model/snapshot.hpp"
 #include "query/text_search.hpp"
@@ -181,6 +182,10 @@ class TablePage {
     VARVE_ASSIGN(const std::string search, text_parameter(request, "q", k_longest_name));
     search_ = query::WordSearch(search);
     VARVE_ASSIGN(thread_, text_parameter(request, "thread", k_longest_name));
+    if (!thread_.empty()) {
+      model::want_uri(versions_, thread_, model::k_threads_option);
+      versions_.options[model::k_with_neighbours_option] = "1";  // for the deadline
+    }
     VARVE_ASSIGN(is_download_, flag_parameter(request, "download"));
     VARVE_ASSIGN(const auto soon, unsigned_parameter(request, "soon"));
     search_time_ =
@@ -268,10 +273,11 @@ class TablePage {
     }
     // By DID and by URI: the newest event that ends all earlier versions.
     std::unordered_map<std::string, std::uint64_t> ended_at;
+    ScanRequest request = backwards(store_, accounts_.wanted);
     for (const Match& match : matches_) {
       ended_at[match.did] = ended_at[match.uri] = 0;
+      model::want_uri(request, match.uri);
     }
-    ScanRequest request = backwards(store_, accounts_.wanted);
     request.predicate.seq_first = oldest_seq_;
     std::string name;
     VARVE_TRY(scan_events(archive_, request, findings_, [&](const Batch& log, std::size_t row) {
@@ -280,12 +286,7 @@ class TablePage {
         if (key->role == jss::FoldRole::account_end) {
           name = key->did;
         } else {
-          name.assign("at://")
-              .append(key->did)
-              .append("/")
-              .append(key->collection)
-              .append("/")
-              .append(key->rkey);
+          jss::record_uri(log, row, name);
         }
         if (const auto found = ended_at.find(name); found != ended_at.end()) {
           found->second = std::max(found->second, key->seq);
@@ -335,8 +336,10 @@ Result<Json> table_document(const ExploredStore& store, io::FileSystem& files,
                             const HttpRequest& request) {
   VARVE_TRY(require_archive(store));
   OpenOptions options = store.open_options();
-  // A view that remembers first indexes the whole active segment, which only an account repays.
-  VARVE_ASSIGN(auto view, request.parameter("did") != nullptr
+  // A view that remembers first decodes the whole active segment, which the newest rows do not
+  // need.
+  const auto is_given = [&](const char* name) { return request.parameter(name) != nullptr; };
+  VARVE_ASSIGN(auto view, is_given("did") || is_given("thread") || is_given("to")
                               ? store.open(files)
                               : store.format().open(files, store.path(), options));
   StoreView& archive = *view;

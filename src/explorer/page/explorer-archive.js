@@ -10,7 +10,7 @@ const tables = new Map([["app.bsky.feed.post", "posts"], ["app.bsky.feed.like", 
   ["app.bsky.feed.repost", "reposts"], ["app.bsky.graph.follow", "follows"], ["app.bsky.graph.block", "blocks"],
   ["app.bsky.actor.profile", "profiles"]]);
 const pageRows = 50;
-const threadRows = 1000;
+const threadRows = 100;
 const maxDownloadRows = 100_000;
 const colouredSeries = 6;
 // A reply can be recorded before the post that it answers, if that post's host lags.
@@ -89,6 +89,8 @@ class Reader {
 
   learn(told) {
     for (const one of told.accounts) this.accounts.set(one.did, { ...this.accounts.get(one.did), ...one });
+    const slow = told.findings.find((one) => one.code === "no-index");
+    if (slow) this.notices.set(slow.code, notice(textOf(slow.message)));
     if (told.verdict !== "clean" && told.verdict !== "torn") {
       this.notices.set("gaps", gaps(this.context, told)).set("effect", notice("The missing events may have deleted " +
         "some of these records, or hidden their accounts. Do not publish them."));

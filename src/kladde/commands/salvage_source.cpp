@@ -114,6 +114,10 @@ class CorrectedFile final : public io::ForwardingFile {
   using ForwardingFile::ForwardingFile;
   Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) const override {
     VARVE_ASSIGN(const std::size_t got, inner().read_at(buffer, offset));
+    const std::uint64_t from = std::max<std::uint64_t>(offset, k_first_free_page * k_page_bytes);
+    if (saved && from < offset + got) {
+      VARVE_TRY(saved->read_at(buffer.first(got).subspan(from - offset), from));
+    }
     for (auto at = bytes.lower_bound(offset); at != bytes.end() && at->first < offset + got; ++at) {
       buffer[at->first - offset] = at->second;
     }
@@ -128,16 +132,27 @@ class CorrectedFile final : public io::ForwardingFile {
     return {};
   }
   std::map<std::uint64_t, std::byte> bytes;
+  std::unique_ptr<io::File> saved;  // if set, it supplies the pages after the headers
 };
 
 // Corrects the pages of a typed file that have one flipped bit. Each round can reveal the pages
-// below a table page.
+// below a table page. A writer that has met the lost header may have reused its pages, but has
+// saved them first.
 Result<void> correct_bits(io::FileSystem& files, const std::string& path, const LoadRequest& load,
-                          SalvageSource& source) {
+                          bool came_back, SalvageSource& source) {
   constexpr unsigned k_max_rounds = 4;
   VARVE_ASSIGN(Slots slots, read_slots(*source.file));
+  std::unique_ptr<io::File> saved;
+  if (came_back && slots.governing) {
+    World shown;
+    shown.slots = slots;
+    shown.slot = *slots.governing;
+    saved =
+        files.open_file(path + hidden_state_suffix(shown), io::OpenMode::read).value_or(nullptr);
+  }
   mend_slots(slots);
-  if (!slots.governing || slots.slot[*slots.governing].header.schema_table == 0) {
+  const bool is_typed = slots.governing && slots.slot[*slots.governing].header.schema_table != 0;
+  if (!is_typed && !saved) {
     return {};
   }
   VARVE_ASSIGN(auto opened, files.open_file(path, io::OpenMode::read));
@@ -146,7 +161,8 @@ Result<void> correct_bits(io::FileSystem& files, const std::string& path, const 
     return changed_while_read(*source.file, 0);
   }
   auto file = std::make_unique<CorrectedFile>(std::move(opened));
-  for (unsigned round = 0; round < k_max_rounds; ++round) {
+  file->saved = std::move(saved);
+  for (unsigned round = 0; is_typed && round < k_max_rounds; ++round) {
     VARVE_ASSIGN(const auto seen, look_at_world(*file, load));
     if (!seen) {
       break;
@@ -183,7 +199,7 @@ Result<SalvageSource> open_salvage_source(io::FileSystem& files, const std::stri
   LoadRequest load = source.load;
   auto verified = view.take_world();
   if (!verified || came_back || !verified->bad_pages.empty()) {
-    VARVE_TRY(correct_bits(files, path, load, source));
+    VARVE_TRY(correct_bits(files, path, load, came_back, source));
   }
   const bool would_drop =
       request.options.contains("drop-damaged") && !request.options.contains("world");

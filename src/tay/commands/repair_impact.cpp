@@ -241,6 +241,7 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
     return holds;
   }
   AffectedJobs affected;
+  Json::Array held;
   for (std::size_t i = 0; i < jobs.size(); ++i) {
     const Job& job = jobs.jobs()[i];
     const auto found = traces_.find(job.id);
@@ -252,8 +253,12 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
       if (job.state == JobState::discarded && trace.left_out) {  // it had been retried
         affected.add_vanishing(item(), *trace.left_out);
       }
-    } else if (!is_on_hold(holds, job) && (doubts_all || trace.left_out || trace.is_bridged ||
-                                           (after_last_hole_ != 0 && !trace.is_current))) {
+    } else if (is_on_hold(holds, job)) {
+      if (trace.left_out) {  // such as its cancellation
+        held.push_back(item());
+      }
+    } else if (doubts_all || trace.left_out || trace.is_bridged ||
+               (after_last_hole_ != 0 && !trace.is_current)) {
       (trace.has_run ? affected.again : affected.perhaps_again).push_back(item());
       if (holds_jobs_) {
         holds[job.id] = job.inserted_at;
@@ -270,11 +275,12 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
     affected.schedules = std::max<std::uint64_t>(active_schedules(found_), has_left_out_schedules_);
   }
   const bool is_harmless = affected.again.empty() && affected.perhaps_again.empty();
-  if (holds_jobs_ && !is_harmless) {
-    const std::uint64_t known = affected.again.size();
-    Json::Array held = std::exchange(affected.again, {});
+  const std::uint64_t known = holds_jobs_ ? affected.again.size() : 0;
+  if (holds_jobs_) {
+    std::ranges::move(std::exchange(affected.again, {}), std::back_inserter(held));
     std::ranges::move(std::exchange(affected.perhaps_again, {}), std::back_inserter(held));
-    const std::uint64_t count = held.size();
+  }
+  if (const std::uint64_t count = held.size(); count != 0) {
     model::add_consequence(
         report.detail,
         {"jobs_held", Harm::delayed, Bound::exact, count,
@@ -399,6 +405,11 @@ void tell_restore_impact(io::FileSystem& files, const std::string& backup,
     affected.schedules = active_schedules(*saved);
   }
   tell_affected_jobs(std::move(affected), detail);
+  if (saved && saved->verdict() == Verdict::torn) {
+    model::add_consequence(detail, {"backup_torn", Harm::none, Bound::exact, 1,
+                                    "the backup ends in an unfinished write, which a job server or "
+                                    "`varve salvage --replace` then removes"});
+  }
 }
 
 }  // namespace varve::tay

@@ -156,17 +156,23 @@ bool explain_damaged_version(const Snapshot& snapshot, const Refusal& refusal, F
     unit.resize((*file)->read_at(unit, refusal.offset.value_or(0)).value_or(0));
   }
   constexpr std::size_t k_crc_bytes = 4;
-  if (unit.size() <= k_version_at + k_crc_bytes ||
-      std::exchange(unit[k_version_at], std::byte{k_version}) == std::byte{k_version}) {
+  // A later version may have another layout, but versions are counted from 1.
+  constexpr std::byte k_max_likely_version{7};
+  if (unit.size() <= k_version_at + k_crc_bytes || unit[k_version_at] == std::byte{k_version}) {
     return false;
   }
   const ByteSpan covered = ByteSpan(unit).first(unit.size() - k_crc_bytes);
-  if (base::crc32c(covered) != base::u32be(covered.data() + covered.size())) {
+  const std::uint32_t stored = base::u32be(covered.data() + covered.size());
+  const bool is_garbage =
+      unit[k_version_at] > k_max_likely_version && base::crc32c(covered) != stored;
+  unit[k_version_at] = std::byte{k_version};
+  const bool matches = base::crc32c(covered) == stored;
+  if (!matches && !is_garbage) {
     return false;
   }
-  finding.message =
-      "the version is damaged, since the checksum matches with version 1; `varve salvage` repairs "
-      "this";
+  finding.message = std::string("the version is damaged, since the checksum ") +
+                    (matches ? "matches with version 1" : "fails and no version is that high") +
+                    "; `varve salvage` repairs this";
   return true;
 }
 

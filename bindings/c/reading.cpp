@@ -4,7 +4,9 @@
 #include <memory>
 
 #include "base/time_text.hpp"
+#include "base/words.hpp"
 #include "encoders/report_json.hpp"
+#include "engine/fill.hpp"
 #include "engine/state_order.hpp"
 #include "handles.hpp"
 #include "store/backup_directory.hpp"
@@ -346,11 +348,21 @@ varve_code varve_salvage(const char* path, const varve_salvage_options* given,
     if (options.max_memory_bytes != 0) {
       request.max_memory_bytes = options.max_memory_bytes;
     }
-    VARVE_ASSIGN(request.options,
-                 c::read_settings(*at.format, options.settings, options.setting_count));
+    VARVE_TRY(c::require(options.settings != nullptr || options.setting_count == 0,
+                         "settings (setting_count is not 0)"));
+    for (const varve_setting& one : std::span(options.settings, options.setting_count)) {
+      if (one.name != nullptr &&
+          base::lists_word("fill-from fill-unproven skip-unreadable", one.name)) {
+        request.options[one.name] = one.value != nullptr ? one.value : "1";
+      } else {
+        VARVE_ASSIGN(const auto known, c::read_settings(*at.format, &one, 1));
+        request.options[one.name] = known.begin()->second;
+      }
+    }
     c::CallbackFindings findings(finding, user);
-    VARVE_ASSIGN(const SalvageReport report,
-                 at.format->salvage(io::posix_file_system(), at.path, request, findings));
+    VARVE_ASSIGN(const auto source,
+                 model::SalvageSource::open(*at.format, io::posix_file_system(), at.path, request));
+    VARVE_ASSIGN(const SalvageReport report, source->salvage(request, findings));
     *json = c::copy_text(to_json(report).text());
     return {};
   });

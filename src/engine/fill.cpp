@@ -7,14 +7,17 @@
 #include <ranges>
 #include <utility>
 
+#include "base/checksum.hpp"
 #include "base/words.hpp"
 #include "engine/fill_copies.hpp"
 #include "engine/other_reading.hpp"
+#include "engine/piece.hpp"
 #include "engine/store_guard.hpp"
 #include "io/join.hpp"
 #include "io/publish.hpp"
 #include "model/beyond_salvage.hpp"
 #include "model/consequences.hpp"
+#include "model/job_queue_format.hpp"
 #include "model/table_options.hpp"
 
 namespace varve::model {
@@ -37,11 +40,17 @@ bool announces_harm(const SalvageReport& report) {
                              [](const Consequence& one) { return one.harm != Harm::none; });
 }
 
-// A queue must then say which jobs may run again, and be able to hold them.
-bool doubts_jobs(const Format& format, const std::vector<Offer>& taken) {
-  return format.descriptor().job_queue != nullptr &&
-         std::ranges::any_of(
-             taken, [](const Offer& offer) { return !offer.doubt.empty() && offer.records != 0; });
+Result<std::uint64_t> digest_of(std::span<const Offer> offers) {
+  base::Xxh3Stream hash;
+  for (const Offer& offer : offers) {
+    hash.update(base::as_bytes(offer.file + ':' + std::to_string(offer.patch.offset)));
+    FileWindow bytes({offer.patch.offset + offer.patch.length, offer.patch.read}, k_piece_bytes);
+    for (std::uint64_t at = offer.patch.offset; at < bytes.file.size; at += k_piece_bytes) {
+      VARVE_ASSIGN(const base::ByteSpan piece, bytes.at(at, k_piece_bytes));
+      hash.update(piece);
+    }
+  }
+  return hash.digest();
 }
 
 bool loses_nothing(const FillSurvey& survey) {
@@ -96,6 +105,15 @@ Result<int> differing_bytes(FileWindow& one, FileWindow& other) {
     }
   }
   return std::min(count, 2);
+}
+
+void add_restore_consequences(const Format& format, io::FileSystem& files, const std::string& copy,
+                              const std::string& store, Json& detail) {
+  if (const JobQueueFormat* const queue = format.descriptor().job_queue) {
+    return queue->tell_restore(files, copy, store, detail);
+  }
+  add_consequence(detail, {"newer_changes_lost", Harm::lost, Bound::at_least, 0,
+                           "whatever was written after the backup stays only in the original"});
 }
 
 Json offer_json(const Offer& offer) {
@@ -166,7 +184,8 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
   VARVE_ASSIGN(survey_, survey());
   verdict_ = survey_.report ? survey_.report->verdict : Verdict::damaged;
   for (const std::string& copy : copies) {
-    VARVE_TRY(!taken_.empty() && survey_.damaged.empty() ? Result<void>() : fill_from(copy, false));
+    const bool is_done = !taken_.empty() && survey_.damaged.empty() && loses_nothing(survey_);
+    VARVE_TRY(is_done ? Result<void>() : fill_from(copy, false));
   }
   // Only now, so that no guess takes the place of what an older copy proves.
   for (const std::string& copy : copies) {
@@ -176,11 +195,17 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
   }
   // What is taken is read again when it is written, and must not change into filler meanwhile.
   copies_.admit_no_more_unreadable();
-  exact_ = loses_nothing(survey_) && !doubts_jobs(format_, taken_) &&
+  judge_end();
+  exact_ = loses_nothing(survey_) && !lost_end_bytes_ &&
            (!taken_.empty() || !store_.unreadable().empty()) &&
            std::ranges::none_of(format_.descriptor().other_readings, [&](const OtherReading& way) {
              return way.value.empty() && request.options.contains(std::string(way.option));
            });
+  if (loses_nothing(survey_)) {
+    restore_ = Json();
+  } else if (const Json* const from = restore_.find("from")) {
+    add_restore_consequences(format_, files_, std::string(*from->as_text()), path_, restore_);
+  }
   if (request.options.contains(k_skip_unreadable_option)) {
     return {};
   }
@@ -195,6 +220,26 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
     }
   }
   return {};
+}
+
+// An archive then records a gap. A queue says which jobs may run again, and can hold them.
+void SalvageSource::judge_end() {
+  const auto is_doubtful = [this](const Offer& offer) {
+    return format_.descriptor().job_queue != nullptr && !offer.doubt.empty() &&
+           offer.patch.length != 0 && !offer.patch.replaces_file;
+  };
+  if (std::ranges::any_of(taken_, is_doubtful) || std::ranges::any_of(taken_, &Offer::is_end)) {
+    lost_end_bytes_ = 0;
+  }
+  for (const Offer& offer : declined_) {
+    // A short end does not pass for a crash if a copy has records beyond it.
+    const bool is_short =
+        verdict_ == Verdict::torn || (verdict_ == Verdict::clean && taken_.empty());
+    if ((offer.is_end || (is_short && is_doubtful(offer))) &&
+        !is_filled(offer.file, offer.patch.offset, offer.patch.length)) {
+      lost_end_bytes_ = lost_end_bytes_.value_or(0) + offer.patch.length;
+    }
+  }
 }
 
 Result<FillSurvey> SalvageSource::survey() {
@@ -241,7 +286,9 @@ Result<void> SalvageSource::fill_from(const std::string& copy, bool takes_unprov
       filled = fill_log(work, takes_unproven);
     }
     if (!filled && !stops_the_fill(filled.error())) {
-      decline({"", copy, {}, 0, filled.error().message});
+      const bool is_foreign = filled.error().code == ErrorCode::invalid_argument;
+      decline({.file = "", .from = copy, .doubt = filled.error().message, .is_useless = is_foreign},
+              copy);
       return {};
     }
     VARVE_ASSIGN(progress, std::move(filled));
@@ -255,13 +302,20 @@ Result<bool> SalvageSource::fill_side_files(FillWork& work, bool takes_unproven)
   VARVE_ASSIGN(const auto sides,
                rules.side_files != nullptr ? rules.side_files(work) : std::vector<SideFile>());
   const bool has_fault = side_faults(survey_) != std::array<std::size_t, 3>{};
+  // No survey is spent on a file that merely differs while a segment is missing.
+  const bool has_side_fault =
+      !survey_.report || std::ranges::any_of(sides, [this](const SideFile& side) {
+        return std::ranges::count(survey_.faults, side.file, &Finding::file) != 0;
+      });
   bool of_another_store = false;
   for (const SideFile& side : sides) {
     const bool is_missing = !store_.identity_of(io::join(path_, side.file));
     // A file that changes may have been removed on purpose.
-    const bool may_be_faulty = side.proof == SideFile::changing
-                                   ? std::ranges::count(survey_.faults, side.file, &Finding::file)
-                                   : is_missing || has_fault;
+    const bool is_put_back = is_missing && !side.if_missing.empty() && !of_another_store;
+    const bool may_be_faulty =
+        side.proof == SideFile::changing
+            ? is_put_back || std::ranges::count(survey_.faults, side.file, &Finding::file) != 0
+            : is_missing || (has_fault && (side.proof != SideFile::checked || has_side_fault));
     if ((!may_be_faulty && side.proof != SideFile::identity) || is_filled(side.file, 0, 1) ||
         !store_.identity_of(io::split_path(io::join(path_, side.file)).parent)) {
       continue;
@@ -274,7 +328,9 @@ Result<bool> SalvageSource::fill_side_files(FillWork& work, bool takes_unproven)
       continue;
     }
     Offer offer{side.file, io::join(work.copy, from), {0, good.file.size, good.file.read, 0, true}};
-    if (side.proof == SideFile::changing && differing > 1) {
+    if (is_put_back) {
+      offer.note = side.if_missing;
+    } else if (side.proof == SideFile::changing && differing > 1) {
       offer.doubt = "the file may have changed since the copy was made";
     } else if (side.proof == SideFile::constant && differing > 1) {
       const std::size_t patches = store_.patch_count();
@@ -309,16 +365,14 @@ Result<bool> SalvageSource::fill_log(FillWork& work, bool takes_unproven) {
     VARVE_ASSIGN(const auto logs, rules.log_files(work));
     VARVE_TRY(compare_logs(rules, logs, work));
   }
-  if (rules.prove_more != nullptr && std::ranges::none_of(work.offers, is_proven)) {
-    VARVE_TRY(rules.prove_more(work));
-  }
+  VARVE_TRY(rules.prove_more != nullptr ? rules.prove_more(work) : Result<void>());
   std::vector<Offer> wanted;
   for (Offer& offer : work.offers) {
     if (offer.patch.read && (is_proven(offer) || takes_unproven) &&
         !is_filled(offer.file, offer.patch.offset, offer.patch.length)) {
       wanted.push_back(std::move(offer));
     } else {
-      decline(std::move(offer));
+      decline(std::move(offer), work.copy);
     }
   }
   return try_offers(std::move(wanted), true);
@@ -327,6 +381,11 @@ Result<bool> SalvageSource::fill_log(FillWork& work, bool takes_unproven) {
 // Takes the offers unless the store's checks speak against them. Returns whether it took any.
 Result<bool> SalvageSource::try_offers(std::vector<Offer> offers, bool of_log) {
   while (!offers.empty()) {
+    // Nightly backups mostly have the same bytes, and a survey reads the whole store.
+    VARVE_ASSIGN(const std::uint64_t known, in_vain_.empty() ? 0 : digest_of(offers));
+    if (in_vain_.contains(known)) {
+      return false;
+    }
     const std::size_t patches = store_.patch_count();
     const bool was_missing = !store_.identity_of(path_in(path_, offers.front().file));
     for (const Offer& offer : offers) {
@@ -352,10 +411,13 @@ Result<bool> SalvageSource::try_offers(std::vector<Offer> offers, bool of_log) {
     }
     if (refuted.empty()) {
       survey_ = std::move(after);
+      in_vain_.clear();
       taken_.insert(taken_.end(), offers.begin(), offers.end());
       return true;
     }
     store_.keep_patches(patches);
+    VARVE_ASSIGN(const std::uint64_t digest, digest_of(offers));
+    in_vain_.insert(digest);
     for (const std::string& file : refuted) {
       decline({file,
                std::ranges::find(offers, file, &Offer::file)->from,
@@ -363,13 +425,22 @@ Result<bool> SalvageSource::try_offers(std::vector<Offer> offers, bool of_log) {
                0,
                "the copy's bytes fail the store's checks"});
     }
-    std::erase_if(offers, [&](const Offer& offer) { return refuted.contains(offer.file); });
+    // A whole segment is proven only together with the later ones.
+    std::erase_if(offers, [&](const Offer& offer) {
+      return refuted.contains(offer.file) ||
+             (offer.patch.replaces_file && offer.file < *refuted.rbegin());
+    });
   }
   return false;
 }
 
 // A directory of backups would otherwise give each reason once per night.
-void SalvageSource::decline(Offer offer) {
+void SalvageSource::decline(Offer offer, const std::string& copy) {
+  const Json* const chosen = restore_.find("from");
+  if (!copy.empty() && !offer.patch.read && !offer.is_useless &&
+      (chosen == nullptr || chosen->as_text()->contains(".unverified/"))) {
+    restore_ = Json::object().set("from", copy);
+  }
   if (std::ranges::none_of(declined_, [&](const Offer& known) {
         return known.file == offer.file && known.patch.offset == offer.patch.offset &&
                known.doubt == offer.doubt;
@@ -413,10 +484,8 @@ Result<SalvageReport> SalvageSource::salvage(const SalvageRequest& request, Find
     report = salvage_by_copying(format_, store_, path_, request, planned);
   } else {
     SalvageRequest filled = request;
-    // A torn end does not pass for a crash if a copy has records beyond it.
-    if (doubts_jobs(format_, taken_) ||
-        (verdict_ == Verdict::torn && doubts_jobs(format_, declined_))) {
-      filled.options[k_end_unproven_option] = "1";
+    if (lost_end_bytes_) {
+      filled.options[k_end_unproven_option] = std::to_string(*lost_end_bytes_);
     }
     report = format_.salvage(store_, path_, filled, findings);
   }
@@ -465,6 +534,7 @@ void SalvageSource::describe(SalvageReport& report) const {
   Json::Array unfilled;
   std::set<std::string> notes;
   std::uint64_t unproven_bytes = 0;
+  std::uint64_t untaken_records = 0;
   for (const Offer& offer : taken_) {
     filled.push_back(offer_json(offer));
     unproven_bytes += offer.doubt.empty() ? 0 : offer.patch.length;
@@ -478,7 +548,14 @@ void SalvageSource::describe(SalvageReport& report) const {
         : offer.file.empty() ? !exact_
                              : survey_.damaged.contains(offer.file)) {
       unfilled.push_back(offer_json(offer).set("offered", is_offered));
+      untaken_records += is_offered ? offer.records : 0;
     }
+  }
+  if (untaken_records != 0 && !exact_ && !announces_harm(report)) {
+    add_consequence(report.detail,
+                    {"copy_has_more", Harm::lost, Bound::at_most, untaken_records,
+                     "the store lacks " + count_of(untaken_records, "record") +
+                         " of the copy; unless they were removed on purpose, they are lost"});
   }
   if (unproven_bytes != 0) {
     add_consequence(
@@ -492,7 +569,8 @@ void SalvageSource::describe(SalvageReport& report) const {
   report.detail.set("fill", Json::object()
                                 .set("complete", complete)
                                 .set("filled", std::move(filled))
-                                .set("unfilled", std::move(unfilled)));
+                                .set("unfilled", std::move(unfilled))
+                                .set("restore", restore_));
 }
 
 }  // namespace varve::model

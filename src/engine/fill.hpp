@@ -25,7 +25,8 @@ inline constexpr const char* k_fill_from_option = "fill-from";
 inline constexpr const char* k_fill_unproven_option = "fill-unproven";
 inline constexpr const char* k_skip_unreadable_option = "skip-unreadable";
 
-// Set for a queue's salvage if its log was filled without proof, so that its end may be missing.
+// Set for a format's salvage if a copy shows that the log's end may be missing. Its value is the
+// number of bytes that the copy has there and that were not taken.
 inline constexpr const char* k_end_unproven_option = "end-unproven";
 
 class SalvageSource {
@@ -55,7 +56,8 @@ class SalvageSource {
   Result<bool> fill_side_files(FillWork& work, bool takes_unproven);
   Result<bool> fill_log(FillWork& work, bool takes_unproven);
   Result<bool> try_offers(std::vector<Offer> offers, bool of_log);
-  void decline(Offer offer);
+  void decline(Offer offer, const std::string& copy = {});
+  void judge_end();
   bool is_filled(const std::string& file, std::uint64_t offset, std::uint64_t length) const;
   bool is_made_good(const UnreadableRange& range) const;
   void describe(SalvageReport& report) const;
@@ -71,6 +73,9 @@ class SalvageSource {
   FillSurvey survey_;
   std::vector<Offer> taken_;
   std::vector<Offer> declined_;
+  std::set<std::uint64_t> in_vain_;  // digests of the offers that were refuted since the last fill
+  Json restore_;                     // its consequences, if it may keep what no fill can
+  std::optional<std::uint64_t> lost_end_bytes_;  // see k_end_unproven_option
   bool exact_ = false;
 };
 

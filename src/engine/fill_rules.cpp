@@ -230,7 +230,8 @@ class LogComparison {
     offer.patch.length = unit.length;
     offer.patch.min_file_bytes = end > store.file.size ? blank_.patch.min_file_bytes : 0;
     offer.records = unit.records;
-    if (identified && unit.kind != FillUnit::witness) {
+    // A header that is cut short is the only sign that the records after it are lost.
+    if (identified && unit.kind != FillUnit::witness && end <= store.file.size) {
       append(work_.offers, std::move(offer));
     } else if (unit.kind == FillUnit::seal) {
       seal_ = std::move(offer);
@@ -306,7 +307,12 @@ Result<void> compare_logs(const FillRules& rules, std::span<const LogFile> logs,
     --present;
   }
   // A log can lose its end without a trace, so that is the suspect if there is no other.
-  const bool end_is_suspect = present != logs.size() || std::ranges::none_of(logs, is_suspect);
+  const auto is_longer_in_copy = [&](const LogFile& log) {
+    const auto copied = work.copy_files.identity_of(path_in(work.copy, log.from));
+    return copied && copied->size_bytes > in_store(log).value_or(*copied).size_bytes;
+  };
+  const bool end_is_suspect = present != logs.size() || std::ranges::none_of(logs, is_suspect) ||
+                              (!logs.back().from.empty() && is_longer_in_copy(logs.back()));
   LogComparison comparison(rules, work);
   Outcome outcome = Outcome::agrees;
   for (std::size_t i = 0; i < logs.size() && (i < present || outcome == Outcome::agrees); ++i) {
@@ -325,13 +331,11 @@ Result<void> compare_logs(const FillRules& rules, std::span<const LogFile> logs,
     }
     if (work.survey.damaged.contains(log.file) && work.offers.size() == offers &&
         !comparison.has_pending()) {
-      work.offers.push_back({log.file,
-                             work.copy,
-                             {},
-                             0,
-                             outcome == Outcome::conflict
-                                 ? k_other_records
-                                 : "the copy lacks the damaged part, or is damaged there too"});
+      const bool lacks_it = outcome != Outcome::conflict;
+      const char* const why =
+          lacks_it ? "the copy lacks the damaged part, or is damaged there too" : k_other_records;
+      work.offers.push_back(
+          {.file = log.file, .from = work.copy, .doubt = why, .is_useless = lacks_it});
     }
   }
   comparison.settle(k_no_witness);

@@ -78,6 +78,9 @@ struct SideFile {
   std::string file;
   Proof proof = constant;
   std::string from = {};  // empty: the same name
+  // Set for a file that no writer removes, and whose older content is better than none. It is then
+  // put back if it is missing, with this note.
+  std::string_view if_missing = {};
 };
 
 // What is wrong with the store, as far as it has been filled.
@@ -94,8 +97,10 @@ struct Offer {
   std::string from;  // the path of the copy's file
   Patch patch = {};  // without `read`, the offer cannot be taken
   std::uint64_t records = 0;
-  std::string doubt = {};  // why it is not proven; empty if it is
-  std::string note = {};   // what the user should do after it is taken
+  std::string doubt = {};   // why it is not proven; empty if it is
+  std::string note = {};    // what the user should do after it is taken
+  bool is_end = false;      // of an archive, which may have lost still later rows
+  bool is_useless = false;  // a restore of this copy would not bring the records back either
 };
 
 // The comparison of the store with one copy.
@@ -122,7 +127,7 @@ struct FillRules {
   Result<std::vector<LogFile>> (*log_files)(const FillWork& work) = nullptr;
   Result<std::optional<FillUnit>> (*unit_at)(FileWindow& file, std::uint64_t offset) = nullptr;
   Result<std::vector<SideFile>> (*side_files)(const FillWork& work) = nullptr;
-  // Adds or changes offers, when those from the log's units prove nothing more.
+  // Adds to or changes the offers from the log's units.
   Result<void> (*prove_more)(FillWork& work) = nullptr;
   // False if closed files are rewritten, so that an equal record says nothing of earlier files.
   bool later_files_prove = true;
@@ -130,6 +135,8 @@ struct FillRules {
   std::string_view thorough_option = {};
   // The findings, separated by spaces, about checks that cover a whole file.
   std::string_view covering_checks = {};
+  // Sentences on what a clean store may have lost without a trace.
+  std::string_view blind_spots = {};
 };
 
 inline constexpr const char* k_no_witness =

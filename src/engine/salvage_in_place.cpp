@@ -105,7 +105,7 @@ class InPlaceSalvage {
     request_.max_loss = {};  // the dry run has checked it
     VARVE_TRY(source_->is_copied_exactly() ? Result<void>() : check_damage(faults, given));
     if (approve) {
-      VARVE_TRY(approve(report_));
+      VARVE_TRY(approve(report_, *source_));
     }
     find_intact_files(faults);
     Replacement replacement{.target = path_,
@@ -219,7 +219,9 @@ class InPlaceSalvage {
     if (given.ambiguous(reading)) {
       return cannot_replace(path_, "it has other contents " + how + "; choose with --" + option);
     }
-    if (!chosen && report->missing_bytes() < report_.missing_bytes()) {
+    // A wrong reading loses less if it merely overlooks what refers to the damage.
+    if (!chosen && report->missing_bytes() < report_.missing_bytes() &&
+        report->kept.bytes > report_.kept.bytes) {
       return cannot_replace(path_, "less is lost " + how + "; choose with --" + option);
     }
     return {};

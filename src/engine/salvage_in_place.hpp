@@ -18,8 +18,11 @@
 
 namespace varve::model {
 
-// Sees the report of the dry run; an error stops the replacement. May be empty.
-using ApproveSalvage = std::function<Result<void>(const SalvageReport&)>;
+class SalvageSource;  // fill.hpp
+
+// Sees the report of the dry run, and its source for more of them. An error stops the replacement.
+// May be empty.
+using ApproveSalvage = std::function<Result<void>(const SalvageReport&, SalvageSource&)>;
 
 // `request.target` is ignored. The report's target is `path`, and its detail names the "original".
 // A clean store that a salvage would keep completely is left alone, and the target is empty.

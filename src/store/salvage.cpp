@@ -41,28 +41,23 @@ Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std:
                          const SalvageRequest& request, bool replace, FindingSink& findings,
                          const AnnounceSalvage& announce) {
   Salvaged out;
-  // A replacement opens its own source, once it has shut writers out.
-  const auto open_source = [&]() -> Result<void> {
-    VARVE_ASSIGN(out.source, out.source ? out.source
-                                        : model::SalvageSource::open(format, files, path, request));
-    return {};
-  };
-  const auto try_way = [&](const model::WayOptions& added) -> Result<Json> {
-    VARVE_TRY(open_source());
+  const auto try_way = [&](model::SalvageSource* source,
+                           const model::WayOptions& added) -> Result<Json> {
     SalvageRequest other = request;
     other.target.clear();
     other.max_loss = {};
     other.options.insert(added.begin(), added.end());
     FindingList ignored(0);
-    VARVE_ASSIGN(SalvageReport report, out.source->salvage(other, ignored));
+    VARVE_ASSIGN(SalvageReport report, source->salvage(other, ignored));
     return std::move(report.detail);
   };
   if (replace) {
-    const auto before_acting = [&](const SalvageReport& dry_run) -> Result<void> {
+    const auto before_acting = [&](const SalvageReport& dry_run,
+                                   model::SalvageSource& source) -> Result<void> {
       if (announce) {
         announce(dry_run);
       }
-      out.ways = model::compare_ways(dry_run.detail, try_way);
+      out.ways = model::compare_ways(dry_run.detail, std::bind_front(try_way, &source));
       return {};
     };
     VARVE_ASSIGN(out.report,
@@ -71,9 +66,9 @@ Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std:
     return out;
   }
   model::ReadingJudge given(&findings);
-  VARVE_TRY(open_source());
+  VARVE_ASSIGN(out.source, model::SalvageSource::open(format, files, path, request));
   VARVE_ASSIGN(out.report, out.source->salvage(request, given));
-  out.ways = model::compare_ways(out.report.detail, try_way);
+  out.ways = model::compare_ways(out.report.detail, std::bind_front(try_way, out.source.get()));
   model::set_ways(out.report.detail, out.ways);
   if (const auto* const required =
           model::required_reading(format, files, path, request, given).value_or(nullptr)) {

@@ -2,6 +2,7 @@
 """What `verify` counts and `salvage` lists when an archive loses its end or a whole segment."""
 
 import json
+import os
 import pathlib
 import time
 import unittest
@@ -106,6 +107,95 @@ class Salvaged(RecordTest):
         self.assertEqual(gaps(self.copy), [(last_seq(self.copy) + 1, None)])
         self.record(url, "--limit", 30 - last_seq(self.copy))
         self.assertEqual((rows(self.copy), gaps(self.copy)), (rows(self.source), []))
+
+    def make_recording(self) -> tuple[str, list[pathlib.Path]]:
+        """Three sealed segments and an active one. A backup has all but the last five of 55 rows."""
+        self.setUp()
+        append(self.source, 1, 60, start_us=int(time.time() - 60) * 10**6)
+        varve("seal", self.source)
+        url = self.serve(self.source).url
+        for part in range(5):
+            self.record(url, "--from", 1, "--limit", 10)
+            if part < 3:
+                varve("seal", self.copy)
+        varve("backup", self.copy, "--into", self.directory / "nights")
+        self.record(url, "--limit", 5)
+        self.export()
+        return url, segments(self.copy)
+
+    def export(self, code: int = 0) -> None:
+        varve("export", self.copy, "--follow", "--table", "posts", "-o", self.directory / "app.db",
+              "--idle-exit", 0, code=code)
+
+    def fill(self, code: int = 2) -> str:
+        said = varve("salvage", self.copy, "--replace", "--fill-from", self.directory / "nights",
+                     code=code).stdout
+        return " ".join(said.split())
+
+    def test_a_recording_gets_its_first_segments_back(self) -> None:
+        _, files = self.make_recording()
+        before = rows(self.copy)
+        for file in files[:2]:
+            file.unlink()
+        self.assertIn("missing-start", varve("verify", self.copy).stdout)
+        self.assertIn("stay missing", varve("salvage", self.copy, "--replace").stdout)
+        varve("backup", self.copy, "--into", self.directory / "nights")
+        self.assertIn("Nothing is lost", self.fill())
+        self.assertEqual((rows(self.copy), gaps(self.copy)), (before, []))
+        self.export()
+
+    def test_what_retention_removed_stays_away(self) -> None:
+        url, _ = self.make_recording()
+        self.record(url, "--limit", 1, "--keep", "2K")
+        kept = rows(self.copy)
+        self.assertLess(len(kept), 56)
+        self.assertNotIn("missing-start", varve("verify", self.copy).stdout)
+        self.assertIn("Nothing is taken", self.fill(code=0))
+        self.assertEqual(rows(self.copy), kept)
+
+    def test_a_recording_gets_its_end_back_and_lists_the_rest_as_a_gap(self) -> None:
+        for length in (None, 0, 256, 400):
+            with self.subTest(length):
+                url, files = self.make_recording()
+                os.truncate(files[3], length) if length is not None else files[3].unlink()
+                said = self.fill()
+                self.assertIn("exit code 66", said)
+                self.assertNotIn("Nothing is lost", said)
+                self.assertEqual((last_seq(self.copy), gaps(self.copy)), (50, [(51, None)]))
+                self.export(code=66)
+                self.record(url, "--limit", 10)
+                self.assertEqual((rows(self.copy), gaps(self.copy)), (rows(self.source), []))
+                self.export()
+
+    def test_the_end_of_a_copy_that_was_recorded_otherwise_is_not_taken(self) -> None:
+        _, files = self.make_recording()
+        files[3].unlink()
+        note = self.copy / "varve-record.json"
+        note.write_text(json.dumps(json.loads(note.read_text()) | {"seq_offset": 7}))
+        self.assertIn("--fill-unproven", self.fill())
+        self.assertEqual((last_seq(self.copy), gaps(self.copy)), (30, [(31, None)]))
+
+    def test_a_copy_or_a_compaction_shows_that_the_end_is_lost(self) -> None:
+        for by_copy in (True, False):
+            files = self.make(0)
+            if by_copy:
+                varve("backup", self.copy, "--into", self.directory / "nights")
+            else:
+                varve("compact", self.copy)
+            files[2].unlink()
+            self.assertEqual("missing-end" in varve("verify", self.copy).stdout, not by_copy)
+            self.fill() if by_copy else self.salvage()
+            ((first, last),) = gaps(self.copy)
+            self.assertEqual(first, 21)
+            self.assertGreaterEqual(last, 30)
+            self.assertNotIn("missing-end", varve("verify", self.copy).stdout)
+
+    def test_a_repair_says_what_it_cannot_know(self) -> None:
+        files = self.make(2)
+        os.truncate(files[3], 300)
+        for words, code in ((["salvage"], 1), (["recover", "--dry-run"], 0), (["recover"], 0)):
+            self.assertIn("as after a crash", varve(*words, self.copy, code=code).stdout)
+        self.assertIn("cannot always show", varve("salvage", self.copy, "--replace").stdout)
 
     def test_a_first_recorder_numbers_its_rows_after_a_lost_end(self) -> None:
         overwrite(self.make(2)[3], -20, b"rot")

@@ -139,7 +139,7 @@ class Drill(StoreTest):
         self.varve(*follow, "--limit", 3)
         os.truncate(store / last, 0)
         said = self.varve("salvage", "--replace", store, expect=2).stdout
-        self.assertIn("an unknown number of rows will be missing", said)
+        self.assertIn("an unknown number of rows may be missing", said)
         self.add("jss", store, 99)
         self.assertIn("records 7 to ", self.varve(*follow, expect=2).stderr)
         newest = json.loads(self.varve("cat", store).stdout.splitlines()[-1])

@@ -2,9 +2,14 @@
 // A compaction rewrites sealed segments, so an older copy may have other bytes for the same events.
 // Such a segment is taken whole. That brings back superseded rows, which is harmless only as long
 // as the events that superseded them are all there.
+//
+// No later row can prove an archive's lost end. But a recording has its server's rows under that
+// server's numbers, so a copy with the same notes has the very rows that would be fetched again.
 #include "jss/commands/fill.hpp"
 
 #include <algorithm>
+#include <functional>
+#include <ranges>
 #include <tuple>
 #include <utility>
 
@@ -14,10 +19,12 @@
 #include "io/join.hpp"
 #include "jss/codec/block.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/commands/salvage_gaps.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/segment_file.hpp"
 #include "jss/write/compaction_note.hpp"
+#include "jss/write/record_note.hpp"
 
 namespace varve::jss {
 
@@ -88,6 +95,15 @@ Result<std::optional<FillUnit>> archive_unit_at(FileWindow& file, std::uint64_t 
                   k_checksum_from - k_checksum_offset};
 }
 
+bool has_missing_start(const model::FillWork& work) {
+  return std::ranges::count(work.survey.faults, std::string_view(k_missing_start),
+                            &Finding::code) != 0;
+}
+
+bool is_in_store(const model::FillWork& work, const model::LogFile& log) {
+  return work.files.identity_of(model::path_in(work.store, log.file)).has_value();
+}
+
 Result<std::vector<model::LogFile>> archive_files(const model::FillWork& work) {
   VARVE_ASSIGN(const StorePlace own, open_place(work.files, work.store));
   if (!own.is_archive()) {
@@ -98,12 +114,12 @@ Result<std::vector<model::LogFile>> archive_files(const model::FillWork& work) {
     return segment_number(name).has_value();
   }));
   // Those before the store's first have most likely expired. They are offered only if retention has
-  // not noted that, and nothing else is wrong.
+  // not noted that, and the store misses them or nothing else is wrong.
   VARVE_ASSIGN(const auto removed, read_removed_segment(*own.directory));
   logs.erase(
       logs.begin(), std::ranges::find_if(logs, [&](const model::LogFile& log) {
-        return work.files.identity_of(io::join(work.store, log.file)) ||
-               (work.survey.damaged.empty() &&
+        return is_in_store(work, log) ||
+               ((work.survey.damaged.empty() || has_missing_start(work)) &&
                 (!removed || segment_number(io::split_path(log.file).name) > removed->number));
       }));
   return logs;
@@ -195,10 +211,33 @@ Result<SegmentVersions> compare_versions(const model::FillWork& work, const mode
   return out;
 }
 
-Result<CompactionNote> compaction_note_of(io::FileSystem& files, const std::string& path) {
-  VARVE_ASSIGN(const StorePlace place, open_place(files, path));
-  return place.is_archive() ? read_compaction_note(*place.directory) : CompactionNote();
-}
+// What the files next to an archive's segments say.
+struct ArchiveNotes {
+  CompactionNote compaction = {};
+  std::uint64_t removed_to = 0;  // a seq
+  std::vector<model::Gap> gaps = {};
+  RecordNote record = {};
+
+  static Result<ArchiveNotes> of(const StorePlace& place) {
+    if (!place.is_archive()) {
+      return ArchiveNotes();
+    }
+    VARVE_ASSIGN(const CompactionNote compaction, read_compaction_note(*place.directory));
+    VARVE_ASSIGN(const auto removed, read_removed_segment(*place.directory));
+    ArchiveNotes out{compaction, removed.value_or(RemovedSegment()).max_seq};
+    VARVE_ASSIGN(out.gaps, read_gaps(*place.directory));
+    VARVE_ASSIGN(out.record, read_record_note(*place.directory));
+    return out;
+  }
+
+  bool is_same_recording(const ArchiveNotes& other) const {
+    const auto numbering = [](const RecordNote& n) {
+      return std::tie(n.source, n.filters, n.ranges, n.exact_from_seq, n.seq_offset, n.unplaced);
+    };
+    return !record.source.empty() && record.exact_from_seq && gaps == other.gaps &&
+           numbering(record) == numbering(other.record);
+  }
+};
 
 // Whether a copy's segment is older than the copy's own note, as after `--reuse-compacted`.
 bool predates(const CompactionNote& note, const model::LogFile& log, const Header& header) {
@@ -239,32 +278,24 @@ Result<std::optional<bool>> shares_history(const model::FillWork& work,
   return shared && reached >= seq;
 }
 
-Result<void> take_older_segments(model::FillWork& work) {
-  if (!work.survey.report) {
-    return {};
-  }
-  VARVE_ASSIGN(const auto logs, archive_files(work));
-  VARVE_ASSIGN(const StorePlace place, open_place(work.files, work.store));
-  VARVE_ASSIGN(const auto gaps,
-               place.is_archive() ? read_gaps(*place.directory) : std::vector<model::Gap>());
-  VARVE_ASSIGN(const CompactionNote own_note, compaction_note_of(work.files, work.store));
-  VARVE_ASSIGN(const CompactionNote copy_note, compaction_note_of(work.copy_files, work.copy));
-  const std::uint64_t own_watermark = own_note.watermark;
-  const std::uint64_t copy_watermark = copy_note.watermark;
+Result<void> take_older_segments(model::FillWork& work, std::span<const model::LogFile> logs,
+                                 const StorePlace& place, const ArchiveNotes& own,
+                                 const ArchiveNotes& copied) {
   // A server, and so its mirror, compacts without a note.
-  const bool may_be_compacted = own_watermark != copy_watermark || !place.is_archive() ||
-                                !place.prefix.empty() ||
+  const bool may_be_compacted = own.compaction.watermark != copied.compaction.watermark ||
+                                !place.is_archive() || !place.prefix.empty() ||
                                 place.directory->identity_of(".varve-mirror");
+  const auto first = std::ranges::find_if(logs, std::bind_front(is_in_store, std::cref(work)));
   bool has_later_file = false;
   // A compaction has seen rows that the store no longer has.
   bool has_later_loss =
-      own_watermark != 0 &&
+      own.compaction.watermark != 0 &&
       std::ranges::none_of(work.survey.report->ranges, [&](const SalvageRange& range) {
-        return range.last_seq >= own_watermark;
+        return range.last_seq >= own.compaction.watermark;
       });
   for (std::size_t i = logs.size(); i-- > 0;) {
     const model::LogFile& log = logs[i];
-    const bool exists = work.files.identity_of(model::path_in(work.store, log.file)).has_value();
+    const bool exists = is_in_store(work, log);
     has_later_file = has_later_file || exists;
     // The finding about a missing segment names the next one.
     const bool is_faulty = exists ? std::ranges::any_of(work.survey.faults,
@@ -279,9 +310,8 @@ Result<void> take_older_segments(model::FillWork& work) {
     const bool follows_hole = std::ranges::any_of(work.survey.faults, [&](const Finding& one) {
       return one.file == log.file && one.code == "segment-gap";
     });
-    has_later_loss = has_later_loss || is_faulty ||
-                     (follows_hole && i > 0 &&
-                      work.files.identity_of(model::path_in(work.store, logs[i - 1].file)));
+    const bool follows_loss = (follows_hole && i > 0 && is_in_store(work, logs[i - 1]));
+    has_later_loss = has_later_loss || is_faulty || follows_loss;
     if (!is_faulty || (log.from.empty() && place.is_archive())) {
       continue;
     }
@@ -290,11 +320,12 @@ Result<void> take_older_segments(model::FillWork& work) {
       continue;
     }
     const Header& header = versions.copied.header;
-    const bool may_be_older = may_be_compacted || predates(copy_note, log, header);
+    const bool may_be_older = may_be_compacted || predates(copied.compaction, log, header);
     // What the copy's own compaction has dropped must have been superseded in the store too.
-    VARVE_ASSIGN(const auto shared, versions.rows_agree
-                                        ? shares_history(work, logs, i, versions, copy_watermark)
-                                        : std::nullopt);
+    VARVE_ASSIGN(const auto shared,
+                 versions.rows_agree
+                     ? shares_history(work, logs, i, versions, copied.compaction.watermark)
+                     : std::nullopt);
     model::Offer offer{log.file,
                        model::path_in(work.copy, log.from),
                        {0, versions.copy.size, shared ? versions.copy.read : nullptr, 0, true},
@@ -304,33 +335,97 @@ Result<void> take_older_segments(model::FillWork& work) {
     };
     if (!shared || !*shared) {
       offer.doubt = shared ? model::k_no_witness : model::k_other_records;
-    } else if (may_be_older && (loses_later || std::ranges::any_of(gaps, is_later))) {
+    } else if (may_be_older && (loses_later || std::ranges::any_of(own.gaps, is_later))) {
       offer.doubt = "later events are lost, so this older segment could revive deleted records";
     }
-    if (offer.doubt.empty() && !work.files.identity_of(model::path_in(work.store, logs[0].file)) &&
-        work.survey.damaged.empty()) {
+    // The store may have lost its note of what has expired.
+    if (offer.doubt.empty() && std::cmp_less(i, first - logs.begin()) &&
+        (!has_missing_start(work) || copied.removed_to > own.removed_to)) {
       offer.doubt = "an archive's oldest segments may have been removed on purpose";
     }
     if (may_be_older) {
       offer.note = "an older segment may bring back superseded rows; `varve compact` removes them";
     }
     std::erase_if(work.offers, [&](const model::Offer& one) { return one.file == log.file; });
+    has_later_loss = offer.doubt.empty() ? loses_later || follows_loss : has_later_loss;
     work.offers.push_back(std::move(offer));
-    if (work.offers.back().doubt.empty()) {
-      return {};  // the earlier ones depend on whether this one is taken
+  }
+  return {};
+}
+
+// Marks the offers past the store's last row, and proves them if the copy is the same recording.
+Result<void> take_lost_end(model::FillWork& work, std::span<const model::LogFile> logs,
+                           const ArchiveNotes& own, const ArchiveNotes& copied) {
+  const auto& ranges = work.survey.report->ranges;
+  const auto place_of = [&](const std::string& file) {
+    return std::ranges::find(logs, file, &model::LogFile::file);
+  };
+  const auto kept = std::find_if(ranges.rbegin(), ranges.rend(), [&](const SalvageRange& range) {
+    return range.fate == Fate::kept && range.records != 0 && place_of(range.file) != logs.end();
+  });
+  const auto last = kept != ranges.rend() ? place_of(kept->file) : logs.begin();
+  const auto is_past_end = [&](const model::Offer& offer) {
+    return offer.doubt == model::k_no_witness &&
+           (kept == ranges.rend() || place_of(offer.file) > last ||
+            (offer.file == kept->file &&
+             offer.patch.offset + offer.patch.length > kept->offset + kept->length));
+  };
+  const bool has_offers = std::ranges::any_of(work.offers, is_past_end);
+  bool is_related = false;
+  if (kept != ranges.rend() && !last->from.empty() &&
+      (has_offers || (last + 1 != logs.end() && !is_in_store(work, logs.back())))) {
+    VARVE_ASSIGN(const SegmentVersions versions, compare_versions(work, *last));
+    is_related = versions.rows_agree && versions.shares_a_row;
+    // The comparison of bytes has stopped at a segment that was compacted since.
+    if (!has_offers && is_related && versions.own_is_intact && !is_in_store(work, last[1])) {
+      VARVE_TRY(model::compare_logs(fill_rules(), {last + 1, logs.end()}, work));
+    }
+  }
+  for (model::Offer& offer : work.offers | std::views::filter(is_past_end)) {
+    VARVE_ASSIGN(FileWindow file, work.in_store(offer.file));
+    VARVE_ASSIGN(const SegmentHead head, head_in(file));
+    if (head.state == SegmentState::sealed) {
+      continue;  // its header says where it ended
+    }
+    const auto log = place_of(offer.file);
+    offer.is_end = !log->closed || !is_in_store(work, log[1]);
+    if (is_related && own.is_same_recording(copied)) {
+      offer.doubt.clear();
+    } else if (own.gaps.size() > copied.gaps.size()) {
+      offer.note = "if varve-gaps.jsonl lists these rows, raise `first` in that line past them";
     }
   }
   return {};
 }
 
+Result<void> prove_segments(model::FillWork& work) {
+  if (!work.survey.report) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto logs, archive_files(work));
+  VARVE_ASSIGN(const StorePlace place, open_place(work.files, work.store));
+  VARVE_ASSIGN(const StorePlace copy, open_place(work.copy_files, work.copy));
+  VARVE_ASSIGN(const ArchiveNotes own, ArchiveNotes::of(place));
+  VARVE_ASSIGN(const ArchiveNotes copied, ArchiveNotes::of(copy));
+  if (std::ranges::none_of(work.offers, [](const auto& one) { return one.doubt.empty(); })) {
+    VARVE_TRY(take_older_segments(work, logs, place, own, copied));
+  }
+  return place.is_archive() ? take_lost_end(work, logs, own, copied) : Result<void>();
+}
+
 }  // namespace
 
 const model::FillRules& fill_rules() {
-  static const model::FillRules rules{.log_files = archive_files,
-                                      .unit_at = archive_unit_at,
-                                      .prove_more = take_older_segments,
-                                      .later_files_prove = false,
-                                      .covering_checks = k_verify_mismatch};
+  static const model::FillRules rules{
+      .log_files = archive_files,
+      .unit_at = archive_unit_at,
+      .prove_more = prove_segments,
+      .later_files_prove = false,
+      .covering_checks = k_verify_mismatch,
+      .blind_spots =
+          "An archive cannot always show that its newest rows or its oldest segments were deleted. "
+          "An exporter that had read the newest then stops with exit code 66, until a recorder "
+          "has fetched them again."};
   return rules;
 }
 

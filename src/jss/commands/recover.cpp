@@ -8,6 +8,7 @@
 
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
+#include "jss/commands/salvage_gaps.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/write/cut_tail.hpp"
@@ -115,6 +116,9 @@ Result<Json> recover_segment(const StorePlace& place, const std::string& name,
                decide_recovery(*segment, {.threads = request.threads, .complete_seals = true}));
   if (writing) {
     VARVE_TRY(apply_recovery(*place.directory, *segment, *writing, decision));
+  }
+  if (decision.tail == TailState::torn && place.is_archive()) {
+    add_unfinished_end(report.detail);
   }
   const std::string shown = place.is_archive() ? place.prefix + name : std::string();
   std::ranges::move(actions_of(name, shown, decision), std::back_inserter(report.actions));

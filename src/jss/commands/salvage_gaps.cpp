@@ -8,10 +8,12 @@
 #include <ranges>
 
 #include "jss/commands/salvage_bounds.hpp"
+#include "jss/read/deep_verify.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/server_database.hpp"
+#include "jss/write/compaction_note.hpp"
 #include "jss/write/record_note.hpp"
 #include "model/consequences.hpp"
 
@@ -70,6 +72,11 @@ bool is_recording(const Archive& log) {
           !read_record_note(*log.directory()).value_or(RecordNote()).source.empty());
 }
 
+bool lists_seq(const Archive& log, std::uint64_t seq) {
+  return std::ranges::any_of(
+      log.gaps(), [seq](const model::Gap& gap) { return gap.first && gap.overlaps(seq, seq); });
+}
+
 class GapFinder {
  public:
   GapFinder(Archive& log, std::span<const SalvageRange> ranges) : log_(log), ranges_(ranges) {
@@ -86,11 +93,11 @@ class GapFinder {
     }
   }
 
-  Result<std::vector<model::Gap>> run() {
+  Result<std::vector<model::Gap>> run(std::optional<std::uint64_t> absent_bytes) {
     VARVE_ASSIGN(const model::LogExtent extent, log_extent(log_));
     std::ranges::for_each(extent.holes, [this](const model::Gap& hole) { add_hole(hole); });
     VARVE_TRY(add_lost_ranges(extent.first));
-    VARVE_TRY(add_segment_ends());
+    VARVE_TRY(add_segment_ends(absent_bytes));
     return std::move(found_);
   }
 
@@ -157,7 +164,7 @@ class GapFinder {
   }
 
   // The rows that segments have lost together with their indexes.
-  Result<void> add_segment_ends() {
+  Result<void> add_segment_ends(std::optional<std::uint64_t> absent_bytes) {
     const std::vector<Member>& members = log_.members();
     std::uint64_t last_seq = 0;    // of the rows and bounds so far
     std::uint64_t lost_bytes = 0;  // since that seq
@@ -204,6 +211,9 @@ class GapFinder {
         }
       }
     }
+    if (absent_bytes && !lists_seq(log_, last_seq + 1)) {
+      lost_bytes += *absent_bytes + largest_bytes;
+    }
     if (lost_bytes != 0) {
       add_lost_end(last_seq, lost_bytes);
     }
@@ -238,8 +248,47 @@ class GapFinder {
 
 }  // namespace
 
-Result<std::vector<model::Gap>> find_new_gaps(Archive& log, std::span<const SalvageRange> ranges) {
-  return GapFinder(log, ranges).run();
+Result<std::vector<Finding>> missing_ends(Archive& log) {
+  std::vector<Finding> out;
+  const std::vector<Member>& members = log.members();
+  if (!log.is_directory() || members.empty()) {
+    return out;
+  }
+  // Only a recorder notes what its retention removes.
+  const auto removed = read_removed_segment(*log.directory());
+  const std::uint64_t expected = removed && *removed ? (*removed)->number + 1 : 0;
+  if (const std::uint64_t number = members.front().number.value_or(0);
+      removed && number > expected && is_recording(log)) {
+    VARVE_ASSIGN(const model::LogExtent extent, outer_extent(log));
+    if (!lists_seq(log, extent.first - 1)) {
+      out.push_back(strict_finding(
+          Severity::warning, k_missing_start, members.front().name, 0, 0, "segment",
+          "earlier segments are missing, and the recorder's --keep has not removed them; unless "
+          "that is intended, `varve salvage --fill-from COPY` puts them back",
+          expected, number));
+    }
+  }
+  const std::uint64_t seen =
+      read_compaction_note(*log.directory()).value_or(CompactionNote()).watermark;
+  if (std::ranges::all_of(members,
+                          [&](const Member& one) { return one.head.header.max_seq < seen; })) {
+    VARVE_ASSIGN(const auto end, find_row_gap(members.size(), members.size(), [&](std::size_t at) {
+                   return log.open_segment(at, {});
+                 }));
+    if (end && end->last_seq_before < seen && !lists_seq(log, end->last_seq_before + 1)) {
+      out.push_back(
+          strict_finding(Severity::warning, k_missing_end, members.back().name, 0, 0, "segment",
+                         "the newest rows are missing, since a compaction has seen a "
+                         "higher seq; run `varve salvage`, if possible with --fill-from COPY",
+                         seen, end->last_seq_before));
+    }
+  }
+  return out;
+}
+
+Result<std::vector<model::Gap>> find_new_gaps(Archive& log, std::span<const SalvageRange> ranges,
+                                              std::optional<std::uint64_t> absent_bytes) {
+  return GapFinder(log, ranges).run(absent_bytes);
 }
 
 Result<void> record_new_gaps(const Archive& log, std::span<const model::Gap> gaps,
@@ -274,9 +323,12 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
     model::add_consequence(
         report.detail,
         {"records_lost", Harm::lost, is_unknown ? Bound::at_least : Bound::exact, lost,
-         fmt::format("{}{} will be missing; if one is a deletion, its record stays live",
+         fmt::format("{}{} {} be missing; if one is a deletion, its record stays live",
                      is_unknown && lost != 0 ? "at least " : "",
-                     lost != 0 ? model::count_of(lost, "row") : "an unknown number of rows")});
+                     lost != 0 ? model::count_of(lost, "row") : "an unknown number of rows",
+                     lost != 0 || report.unknown_records != 0 ? "will" : "may")});
+  } else if (report.verdict == Verdict::torn && gaps.empty() && log.is_directory()) {
+    add_unfinished_end(report.detail);
   }
   Json::Array closed;
   Json::Array open;
@@ -299,10 +351,20 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
         report.detail,
         {"end_lost", Harm::delayed, Bound::exact, count,
          is_recording(log) ? "the archive will list its end as a gap, until the next `varve "
-                             "record` fetches those events again"
+                             "record` fetches those events again; an exporter that had read them "
+                             "stops with exit code 66 until then"
                            : "the archive will list its end as a gap of unknown length",
          std::move(open)});
   }
+}
+
+void add_unfinished_end(Json& detail) {
+  model::add_consequence(
+      detail,
+      {"end_unfinished", model::Harm::none, model::Bound::at_least, 0,
+       "the archive ends as after a crash, which loses no acknowledged row; if something "
+       "else shortened it, later rows are lost without a gap, and an exporter that had read "
+       "them stops with exit code 66 until a recorder has fetched them again"});
 }
 
 }  // namespace varve::jss

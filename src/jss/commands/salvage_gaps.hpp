@@ -3,6 +3,7 @@
 // work of a compaction, and its readers would pass a lost deletion.
 #pragma once
 
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -12,8 +13,16 @@
 
 namespace varve::jss {
 
+inline constexpr const char* k_missing_start = "missing-start";
+inline constexpr const char* k_missing_end = "missing-end";
+
+// Those warnings, if the archive's notes show that it has lost segments at either end.
+Result<std::vector<Finding>> missing_ends(Archive& log);
+
 // The gaps that `log` does not list yet, given the ranges of its salvage. It writes nothing.
-Result<std::vector<model::Gap>> find_new_gaps(Archive& log, std::span<const SalvageRange> ranges);
+// `absent_bytes` is set if a note or a copy shows that the end is missing, with at least that size.
+Result<std::vector<model::Gap>> find_new_gaps(Archive& log, std::span<const SalvageRange> ranges,
+                                              std::optional<std::uint64_t> absent_bytes);
 
 // Gives the salvaged archive in `out` the gaps of `log`, and these.
 Result<void> record_new_gaps(const Archive& log, std::span<const model::Gap> gaps,
@@ -22,5 +31,7 @@ Result<void> record_new_gaps(const Archive& log, std::span<const model::Gap> gap
 // Adds the lost records and the new gaps to the report's consequences.
 void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
                           SalvageReport& report);
+// Adds what the repair of a torn tail cannot know.
+void add_unfinished_end(Json& detail);
 
 }  // namespace varve::jss

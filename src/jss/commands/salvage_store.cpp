@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/fill.hpp"
 #include "io/join.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
@@ -15,6 +16,8 @@
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/server_database.hpp"
 #include "jss/read/server_directory.hpp"
+#include "model/consequences.hpp"
+#include "model/options.hpp"
 
 namespace varve::jss {
 
@@ -37,6 +40,31 @@ Result<void> keep_replayable(const Archive& log, io::Directory* out, model::Verd
     return {};
   }
   return cover_gaps(log.files(), *out, database->last_seq);
+}
+
+// Reports the ends that the notes show to be missing. Returns the `absent_bytes` of
+// find_new_gaps().
+Result<std::optional<std::uint64_t>> judge_ends(Archive& log, const SalvageRequest& request,
+                                                SalvageReport& report, FindingSink& findings) {
+  std::optional<std::uint64_t> absent_bytes;
+  if (request.options.contains(model::k_end_unproven_option)) {
+    VARVE_ASSIGN(absent_bytes,
+                 model::number_option(request.options, model::k_end_unproven_option, 0));
+  }
+  VARVE_ASSIGN(const auto ends, missing_ends(log));
+  for (const Finding& end : ends) {
+    findings.add(end);
+    if (end.code == k_missing_end) {
+      absent_bytes = absent_bytes.value_or(0);
+      continue;
+    }
+    model::add_consequence(report.detail,
+                           {"start_lost", model::Harm::lost, model::Bound::at_least, 0,
+                            "the rows before " + end.file +
+                                " stay missing, as after retention: a reader that still needs them "
+                                "stops, and a new database lacks their records"});
+  }
+  return absent_bytes;
 }
 
 Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& path,
@@ -73,8 +101,16 @@ Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& pat
     emptied_blocks += emptied;
     segments += log->members().size();
     if (log->is_directory()) {
-      VARVE_ASSIGN(const auto found,
-                   find_new_gaps(*log, std::span(report.ranges).subspan(first_range)));
+      VARVE_ASSIGN(const auto absent_bytes, log == logs.front()
+                                                ? judge_ends(*log, request, report, findings)
+                                                : std::nullopt);
+      VARVE_ASSIGN(
+          const auto found,
+          find_new_gaps(*log, std::span(report.ranges).subspan(first_range), absent_bytes));
+      if (absent_bytes && !found.empty()) {
+        findings.worsen(Verdict::damaged);
+        report.absent_unknown = true;
+      }
       VARVE_TRY(directory ? record_new_gaps(*log, found, *directory) : Result<void>());
       gaps.insert(gaps.end(), found.begin(), found.end());
     }

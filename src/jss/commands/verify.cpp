@@ -12,6 +12,7 @@
 #include "engine/verdict_sink.hpp"
 #include "engine/verify_progress.hpp"
 #include "jss/commands/salvage_bounds.hpp"
+#include "jss/commands/salvage_gaps.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/index/side_index.hpp"
 #include "jss/read/block_reader.hpp"
@@ -389,6 +390,8 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
     }
     VARVE_TRY(log->is_directory() ? read_side_files(*log->directory()) : Result<void>());
   }
+  VARVE_ASSIGN(const auto ends, missing_ends(*archive_));
+  std::ranges::for_each(ends, [&](const Finding& end) { all.add(end); });
   model::VerifyProgress progress(request, total);
   model::ReceiptWork receipt(request, "", options_.options, report, all);
   for (Archive* log : logs) {

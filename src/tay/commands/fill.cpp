@@ -100,7 +100,9 @@ Result<std::vector<model::SideFile>> queue_side_files(const model::FillWork& wor
   // Every segment has the store's id, and CURRENT has the manifest's digest.
   std::vector<SideFile> out = {
       {std::string(epochs.empty() ? k_store_name : k_store_v2_name), SideFile::identity},
-      {std::string(k_policies_name), SideFile::changing},
+      {std::string(k_policies_name), SideFile::changing, "",
+       "the policies are those of the copy, so a later pause or limit is lost; check them with "
+       "`varve job policy` before you start a worker"},
       {std::string(k_holds_name), SideFile::changing}};
   // The copy's CURRENT must not lead back to an epoch that was superseded since.
   std::vector<std::string> latest = epochs;
@@ -137,11 +139,16 @@ Result<void> prove_base_segments(model::FillWork& work) {
 }  // namespace
 
 const model::FillRules& fill_rules() {
-  static const model::FillRules rules{.log_files = segments_to_fill,
-                                      .unit_at = segment_unit_at,
-                                      .side_files = queue_side_files,
-                                      .prove_more = prove_base_segments,
-                                      .covering_checks = "mismatch_segment_crc store_id"};
+  static const model::FillRules rules{
+      .log_files = segments_to_fill,
+      .unit_at = segment_unit_at,
+      .side_files = queue_side_files,
+      .prove_more = prove_base_segments,
+      .covering_checks = "mismatch_segment_crc store_id",
+      .blind_spots =
+          "A queue cannot show that its newest records, its policies or its holds were deleted. "
+          "Jobs then vanish or run again, and paused or limited queues run at full speed; `varve "
+          "job policy` prints the policies that remain."};
   return rules;
 }
 

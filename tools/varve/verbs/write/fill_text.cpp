@@ -3,8 +3,13 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
+#include "store/backup_directory.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
+#include "verbs/inspect/verify_text.hpp"
+#include "verbs/write/consequence_text.hpp"
 
 namespace varve::cli {
 
@@ -38,6 +43,20 @@ std::string offers_text(const Session& session, const char* heading, const Json&
   return out.empty() ? out : session.style().bold(heading) + '\n' + out;
 }
 
+// Nobody can count what is newer than the copy, so a restore is not ranked among the ways.
+std::string restore_text(const Session& session, const Json& restore, const std::string& store) {
+  if (restore.is_null()) {
+    return "A restore would bring back nothing more than a fill can, and lose all that is newer.\n";
+  }
+  const std::string& copy = *restore.find("from")->as_text();
+  const bool is_backup =
+      store::store_in_backup(session.context().files, io::split_path(copy).parent).has_value();
+  return "A restore may keep what cannot be filled, but loses all that is newer than the copy:\n" +
+         ways_text(session, {{{}, model::consequences_in(restore)}},
+                   (is_backup ? "varve restore --replace " : "cp -a ") + shell_word(copy),
+                   is_backup ? "-o " + shell_word(store) : "NEW");
+}
+
 }  // namespace
 
 std::string fill_text(const Session& session, const SalvageReport& report) {
@@ -51,10 +70,20 @@ std::string fill_text(const Session& session, const SalvageReport& report) {
   if (const Json* const fill = report.detail.find("fill")) {
     out += offers_text(session, "filled", *fill->find("filled"), report.path) +
            offers_text(session, "not filled", *fill->find("unfilled"), report.path);
+    const bool has_more =
+        std::ranges::any_of(*fill->find("unfilled")->as_array(), [](const Json& one) {
+          return *one.find("offered")->as_bool() && *one.find("records")->as_uint64() != 0;
+        });
     if (*fill->find("complete")->as_bool()) {
-      out += "Nothing is lost, and every record keeps its number.\n";
+      out += has_more
+                 ? "The damage is filled, but the store lacks the records under `not filled`.\n"
+                 : "Nothing is lost, and every record keeps its number.\n";
     } else if (fill->find("filled")->as_array()->empty()) {
       out += "Nothing is taken from the copy.\n";
+    }
+    if (!*fill->find("complete")->as_bool() && report.verdict == Verdict::damaged &&
+        !fill->find("unfilled")->as_array()->empty()) {
+      out += restore_text(session, *fill->find("restore"), report.path);
     }
   }
   return out.empty() ? out : out + '\n';

@@ -179,7 +179,7 @@ std::string better_way_hint(const Session& session, const store::Salvaged& salva
          "To take it, put NEW in the store's place before you start its writer.\n";
 }
 
-std::string report_text(const Session& session, const SalvageReport& report) {
+std::string report_text(const Session& session, const Format& format, const SalvageReport& report) {
   const auto total = [](const SalvageTotals& totals) {
     return fmt::format("{} in {}", counted(totals.records, "record"),
                        counted(totals.bytes, "byte"));
@@ -221,10 +221,19 @@ std::string report_text(const Session& session, const SalvageReport& report) {
                      printable(report.target), printable(*original->as_text()),
                      printable(report.lost_and_found));
   }
+  out += consequences_text(session, report.detail);
+  if (const model::FillRules* const rules = format.descriptor().fill;
+      report.verdict == Verdict::clean && report.target.empty() && rules != nullptr &&
+      !rules->blind_spots.empty()) {
+    const char* const advice = session.has("fill-from")
+                                   ? ""
+                                   : " To compare the store with a backup, add --fill-from COPY.";
+    out +=
+        terminal::wrap_words(std::string(rules->blind_spots) + advice, session.width(), 0) + '\n';
+  }
   if (replaces(session)) {
     return out;
   }
-  out += consequences_text(session, report.detail);
   if (report.target.empty()) {
     const bool may_fill = report.verdict == Verdict::damaged && !session.has("fill-from");
     return out + fmt::format("{}\n{}  varve salvage{} {} -o NEW  # write the new store\n",
@@ -294,7 +303,7 @@ int run_salvage(Session& session) {
   if (session.json()) {
     session.print_json(to_json(*report));
   } else {
-    session.print_report(report_text(session, *report));
+    session.print_report(report_text(session, *target->format, *report));
     if (replace) {
       session.print_report(better_way_hint(session, *salvaged));
     } else if (const std::string hints =

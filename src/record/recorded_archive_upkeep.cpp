@@ -11,7 +11,6 @@
 #include "jss/commands/set_aside.hpp"
 #include "jss/index/index_upkeep.hpp"
 #include "jss/read/gap_notes.hpp"
-#include "jss/read/note_file.hpp"
 #include "jss/write/recovery.hpp"
 #include "record/recorded_archive.hpp"
 #include "record/resyncs.hpp"
@@ -26,7 +25,6 @@ constexpr std::int64_t k_retention_interval_us = 10'000'000;
 constexpr std::int64_t k_index_interval_us = in_us(std::chrono::minutes(10));
 // About 200 MiB, or a day of the whole network. A pass with more tombstones takes several rounds.
 constexpr std::uint64_t k_max_recorder_tombstones = 2'097'152;
-constexpr std::size_t k_max_listed_gaps_bytes = std::size_t{64} << 20;
 // Longer than any known resync.
 constexpr std::int64_t k_max_postponement_us = in_us(std::chrono::hours(1));
 
@@ -68,30 +66,18 @@ void RecordedArchive::announce_retention() {
 // it, so it either fetches those events again or has recorded a gap of its own. Where a segment
 // is missing, the numbers that it then skips must stay listed, or they would be damage again.
 Result<void> RecordedArchive::forget_lost_end(std::uint64_t next_seq) {
-  io::Directory& directory = *place_->directory;
-  VARVE_ASSIGN(const std::string text,
-               jss::read_note_file(directory, jss::k_gaps_note_name, k_max_listed_gaps_bytes));
-  std::string kept;
-  for (std::size_t at = 0; at < text.size();) {
-    const std::string line = text.substr(at, std::min(text.find('\n', at), text.size()) + 1 - at);
-    model::Gap gap = jss::parse_gap(line);
+  VARVE_ASSIGN(const auto segments, jss::list_segments(*place_->directory));
+  const std::size_t count = segments.size();
+  const bool follows_hole = count > 1 && segments[count - 2].number + 1 != segments.back().number;
+  const auto revise = [&](model::Gap& gap) {
     if (!gap.source.empty() || gap.last || gap.first <= counters_.last_seq.load()) {
-      kept += line;
-    } else if (gap.first < next_seq) {
-      VARVE_ASSIGN(const auto segments, jss::list_segments(directory));
-      const std::size_t count = segments.size();
-      gap.last = next_seq - 1;
-      if (count > 1 && segments[count - 2].number + 1 != segments.back().number) {
-        kept += gap.json().text() + '\n';
-      }
+      return true;
     }
-    at += line.size();
-  }
-  if (kept == text) {
-    return {};
-  }
-  VARVE_ASSIGN(const std::string segment, last_segment());
-  return jss::write_note_file(directory, jss::k_gaps_note_name, kept, segment);
+    gap.last = next_seq - 1;
+    return follows_hole && gap.first < next_seq;
+  };
+  return count == 0 ? Result<void>()
+                    : jss::revise_gaps(*place_->directory, revise, segments.back().name);
 }
 
 bool RecordedArchive::free_space() {

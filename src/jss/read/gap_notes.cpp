@@ -32,6 +32,22 @@ model::Gap with_times(model::Gap gap, std::span<const model::SegmentBounds> seal
   return gap;
 }
 
+// Without their line feeds.
+Result<std::vector<std::string>> read_gap_lines(const io::Directory& directory) {
+  VARVE_ASSIGN(const std::string text,
+               read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes));
+  std::vector<std::string> lines;
+  // An editor may have added a byte order mark.
+  for (std::size_t at = text.starts_with("\xef\xbb\xbf") ? 3 : 0; at < text.size();) {
+    const std::size_t end = std::min(text.find('\n', at), text.size());
+    if (end != at) {
+      lines.push_back(text.substr(at, end - at));
+    }
+    at = end + 1;
+  }
+  return lines;
+}
+
 }  // namespace
 
 model::Gap parse_gap(std::string_view line) {
@@ -77,18 +93,25 @@ void report_extent(model::LogExtent extent, std::span<const model::Gap> recorded
 }
 
 Result<std::vector<model::Gap>> read_gaps(const io::Directory& directory) {
-  VARVE_ASSIGN(const std::string text,
-               read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes));
+  VARVE_ASSIGN(const auto lines, read_gap_lines(directory));
   std::vector<model::Gap> gaps;
-  // An editor may have added a byte order mark.
-  for (std::size_t at = text.starts_with("\xef\xbb\xbf") ? 3 : 0; at < text.size();) {
-    const std::size_t end = std::min(text.find('\n', at), text.size());
-    if (end != at) {
-      gaps.push_back(parse_gap(std::string_view(text).substr(at, end - at)));
-    }
-    at = end + 1;
-  }
+  std::ranges::transform(lines, std::back_inserter(gaps), parse_gap);
   return gaps;
+}
+
+Result<void> revise_gaps(io::Directory& directory, const std::function<bool(model::Gap&)>& revise,
+                         std::string_view segment) {
+  VARVE_ASSIGN(const auto lines, read_gap_lines(directory));
+  std::string before;
+  std::string after;
+  for (const std::string& line : lines) {
+    before += line + '\n';
+    if (model::Gap gap = parse_gap(line); revise(gap)) {
+      after += (gap == parse_gap(line) ? line : gap.json().text()) + '\n';
+    }
+  }
+  return after == before ? Result<void>()
+                         : write_note_file(directory, k_gaps_note_name, after, segment);
 }
 
 Result<void> record_gap(io::Directory& directory, const model::Gap& gap, std::string_view segment) {

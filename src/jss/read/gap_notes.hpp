@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string_view>
@@ -41,6 +42,11 @@ Result<std::vector<model::Gap>> read_gaps(const io::Directory& directory);
 // Adds a gap, atomically and durably, unless it is already recorded. Call it before any row after
 // the gap is written. The note gets the permissions of the file `segment`.
 Result<void> record_gap(io::Directory& directory, const model::Gap& gap, std::string_view segment);
+
+// Removes the gaps for which `revise` returns false, and stores its changes to the others. All
+// other lines stay as they are. Atomic and durable.
+Result<void> revise_gaps(io::Directory& directory, const std::function<bool(model::Gap&)>& revise,
+                         std::string_view segment);
 
 // Gives the archive in `to` the list of `from`, if that has one.
 Result<void> copy_gaps(const io::Directory& from, io::Directory& to, std::string_view segment);

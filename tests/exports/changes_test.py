@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The change feed in `follow --table` and Python, and datasets that outlive their archive."""
 
+import itertools
 import json
 import os
 import random
@@ -10,7 +11,7 @@ import unittest
 
 import varve
 from changing import SEEDS, ChangingArchive, bytes_read, status
-from query_support import ENGINES, LIKE, commit, marker, printed, run, sql, uri
+from query_support import ENGINES, LIKE, VARVE, commit, marker, printed, run, sql, uri
 
 
 class Feed(ChangingArchive):
@@ -51,21 +52,43 @@ class Feed(ChangingArchive):
         rows = self.follow("--active-only", "--limit", 3) + self.follow("--active-only")
         self.assertEqual([row["uri"] for row in rows if "uri" in row], [uri(0, 0), uri(0, 1)])
 
-    def test_many_returns_cost_no_more_reads_than_few(self):
-        passes = []
-        for returns in (2, 60):
+    def test_returns_cost_no_pass_while_the_records_fit_and_one_otherwise(self):
+        for accounts, seal in (40, False), (160, False), (160, True):
             self.setUp()
-            chance = random.Random(1)
-            for account in range(60):
-                texts = (chance.randbytes(2000).hex() for _ in range(10))
-                posts = [commit(account, n) | {"record": {"text": t}} for n, t in enumerate(texts)]
-                turns = [status(account, "deactivated"), status(account)] * (account < returns)
-                self.append(*posts, *turns)
-            before = bytes_read()
-            rows = self.follow("--active-only", "--columns", "langs")
-            passes.append(bytes_read() - before)
-            self.assertEqual([row["kind"] for row in rows].count("create_resync"), 10 * returns)
-        self.assertLess(passes[1], 1.5 * passes[0])
+            chance, events = random.Random(1), []
+            for account in range(accounts):
+                texts = (chance.randbytes(2000).hex() for _ in range(20))
+                events += [commit(account, n) | {"record": {"text": t}} for n, t in enumerate(texts)]
+                if account % 10 == 9:
+                    events += [status(account - 9, "deactivated"), status(account - 9)]
+            self.append(*events, seal=seal)
+            size = sum(file.stat().st_size for file in self.feed.glob("*.jss"))
+            # An unsealed segment has no index, so looking ahead also reads its earlier blocks.
+            for memory, most in ("1GiB", 1.2), ("8MiB", 2.3 if seal else 3.1):
+                before = bytes_read()
+                words = "--active-only", "--idle-exit", 0, "--threads", 1, "--max-memory", memory
+                with (self.home / "rows").open("w+") as rows:
+                    command = VARVE, "follow", self.feed, "--table", "posts", *words
+                    subprocess.run(list(map(str, command)), stdout=rows, check=True)
+                    self.assertLess(bytes_read() - before, most * size + 200_000, (seal, memory))
+                    rows.seek(0)
+                    self.assertEqual(rows.read().count("create_resync"), 2 * accounts)
+
+    def test_a_return_restates_the_live_records_wherever_a_run_starts(self):
+        for seed, memory in itertools.product(SEEDS, ("1GiB", "4MiB")):
+            self.setUp()
+            chance, table = random.Random(seed), {}
+            for turn in range(6):
+                self.append(*(commit(9, n, text="x" * 8000) for n in range(40 * turn)))
+                self.churn(chance, seal=turn % 2 == 0)
+                for row in self.follow("--active-only", "--max-memory", memory, "--threads", 1):
+                    if row["kind"] in ("account", "sync"):
+                        table = {k: v for k, v in table.items() if row["did"] not in k}
+                    elif row["kind"] == "delete":
+                        table.pop(row["uri"], None)
+                    elif "uri" in row:
+                        table[row["uri"]] = row["text"]
+                self.assertEqual(sorted(table.items()), self.model(active_only=True))
 
     def test_returns_are_the_same_when_their_records_exceed_the_memory(self):
         sizes = {0: 2, 1: 300, 2: 3, 3: 40, 4: 40}

@@ -133,24 +133,25 @@ std::optional<Error> refusal_of(const SegmentFile& file, const SegmentWalk& walk
   if (walk.too_many) {
     return damage(file, walk.frames_end, 0, "block", k_corrupt_segment, "more than 2^20 blocks");
   }
-  if (walk.tail == TailState::unreadable) {
-    return damage(file, walk.frames_end, file.size() - walk.frames_end, "block", k_corrupt_segment,
-                  "a crash cannot explain the bytes after the last intact frame");
-  }
   return std::nullopt;
 }
 
-// Whether the file goes on behind `offset` with exactly these bytes and then ends.
-Result<bool> ends_with(const SegmentFile& file, std::uint64_t offset, base::ByteSpan bytes) {
-  if (file.size() - offset != bytes.size()) {
+// Whether the file ends with these bytes from `offset` on. Of a write that `may_be_torn`, the end
+// may be missing, and any byte may be zero.
+Result<bool> ends_with(const SegmentFile& file, std::uint64_t offset, base::ByteSpan bytes,
+                       bool may_be_torn) {
+  if (may_be_torn ? file.size() - offset > bytes.size() : file.size() - offset != bytes.size()) {
     return false;
   }
+  bytes = bytes.first(file.size() - offset);
+  const auto agrees = [&](std::byte found, std::byte written) {
+    return found == written || (may_be_torn && found == std::byte{0});
+  };
   base::Bytes buffer;
   for (std::size_t at = 0; at < bytes.size(); at += buffer.size()) {
     buffer.resize(std::min(k_compare_bytes, bytes.size() - at));
     VARVE_TRY(file.read(buffer, offset + at));
-    if (!std::equal(buffer.begin(), buffer.end(),
-                    bytes.begin() + static_cast<std::ptrdiff_t>(at))) {
+    if (!std::ranges::equal(buffer, bytes.subspan(at, buffer.size()), agrees)) {
       return false;
     }
   }
@@ -211,12 +212,19 @@ Result<RecoveryDecision> decide_recovery(SegmentFile& file, const RecoveryOption
     return decision;
   }
   decision.step = RecoveryStep::truncate;
-  if (walk.tail == TailState::orphaned_footer && options.complete_seals) {
+  const bool is_unreadable = walk.tail == TailState::unreadable;
+  if (is_unreadable || (walk.tail == TailState::orphaned_footer && options.complete_seals)) {
     base::ZstdEncoder encoder(k_compression_level);
     VARVE_ASSIGN(SealedParts parts, encode_footer(decision.summary, walk.frames_end,
                                                   envelope_of(decision.summary), encoder));
-    VARVE_ASSIGN(const bool whole, ends_with(file, walk.frames_end, parts.footer));
-    if (whole) {
+    VARVE_ASSIGN(const bool matches, ends_with(file, walk.frames_end, parts.footer, is_unreadable));
+    // A power cut during a seal may keep only some sectors of the footer.
+    if (is_unreadable && !matches) {
+      return std::unexpected(
+          damage(file, walk.frames_end, file.size() - walk.frames_end, "block", k_corrupt_segment,
+                 "a crash cannot explain the bytes after the last intact frame"));
+    }
+    if (matches && !is_unreadable) {
       decision.step = RecoveryStep::complete_seal;
       decision.sealed = std::move(parts);
       decision.saves_header = !head.oddities.empty();

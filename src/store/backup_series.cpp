@@ -185,6 +185,7 @@ class SeriesBackup {
     if (!lost && (report.verdict == Verdict::clean || report.verdict == Verdict::torn)) {
       return {};
     }
+    VARVE_TRY(home_->sync());  // or a crash could leave it under its staging name too
     std::string message =
         "the new backup does not verify, so no earlier one was removed; run `varve verify` on it "
         "and on the store";

@@ -8,7 +8,7 @@
 #include "engine/swap_note.hpp"
 #include "io/access.hpp"
 #include "io/join.hpp"
-#include "model/cursor.hpp"
+#include "model/gap_list.hpp"
 
 namespace varve::store {
 
@@ -69,14 +69,9 @@ class CopyComparison {
           now.truncations.count() > pair_.then.truncations.count() + k_max_known_truncations;
       return may_be_cut && has_number ? Succession::plausible : Succession::lost;
     }
-    for (const model::Gap& hole : now.holes) {
-      if (hole.first <= last && !std::ranges::count(pair_.then.holes, hole)) {
-        VARVE_ASSIGN(const bool fewer,
-                     has_fewer(hole.first.value_or(0), std::min(hole.last.value_or(last), last)));
-        if (fewer) {
-          return Succession::lost;
-        }
-      }
+    VARVE_ASSIGN(const bool has_gap, has_new_gap(last));
+    if (has_gap) {
+      return Succession::lost;
     }
     if (last < now.first) {
       // A compaction states how many records it replaced.
@@ -86,15 +81,34 @@ class CopyComparison {
       return has_number ? Succession::contained : Result<Succession>(unreadable());
     }
     // The salvage of a sparse log keeps the numbers, so its last record vouches for no other.
-    VARVE_ASSIGN(const bool fewer, has_fewer(pair_.replaced ? 0 : last, last));
+    VARVE_ASSIGN(const bool fewer, has_fewer({pair_.replaced ? 0 : last, last}));
     return fewer ? Succession::plausible : Succession::contained;
   }
 
-  // Whether the later copy has fewer records with these sequence numbers.
-  Result<bool> has_fewer(std::uint64_t first, std::uint64_t last) const {
+  // Whether the later copy has a gap in place of records up to this number.
+  Result<bool> has_new_gap(std::uint64_t last) const {
+    VARVE_ASSIGN(const auto known, model::list_gaps(before_));
+    VARVE_ASSIGN(const auto gaps, model::list_gaps(after_));
+    for (const model::LogGap& gap : gaps) {
+      // A recorder lists what it could not fetch again, but under its source's numbers.
+      const model::Gap range =
+          gap.origin == model::GapOrigin::source
+              ? model::Gap{0, last, std::min(gap.since_us.value_or(INT64_MAX), INT64_MAX - 1) + 1,
+                           gap.until_us}
+              : model::Gap{gap.first, std::min(gap.last.value_or(last), last)};
+      const bool is_new = range.first <= last && std::ranges::count(known, gap) == 0 &&
+                          (!range.since_us || range.since_us < range.until_us);
+      if (const Result<bool> fewer = is_new ? has_fewer(range) : false; fewer.value_or(true)) {
+        return fewer;
+      }
+    }
+    return false;
+  }
+
+  // Whether the later copy has fewer records in this range, whose `until_us` is exclusive.
+  Result<bool> has_fewer(const model::Gap& range) const {
     ScanRequest request;
-    request.predicate.seq_first = first;
-    request.predicate.seq_last = last;
+    request.predicate = {range.first, range.last, range.since_us, range.until_us, {}};
     VARVE_ASSIGN(const ScanSummary then, count(before_, request));
     VARVE_ASSIGN(const ScanSummary now, count(after_, request));
     if (now.verdict > Verdict::torn) {

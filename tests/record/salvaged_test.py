@@ -9,7 +9,7 @@ import unittest
 from collections.abc import Callable
 from typing import Any
 
-from recording import RecordTest, append, last_seq, rows, segments, varve
+from recording import RecordTest, append, event, last_seq, rows, segments, varve
 
 
 def overwrite(file: pathlib.Path, offset: int, data: bytes) -> None:
@@ -42,6 +42,30 @@ class Salvaged(RecordTest):
         self.assertEqual(found[0], found[1])
         self.assertNotIn("active-not-last", varve("verify", self.copy).stdout)
         return {one["code"]: one for one in found[0]}
+
+    def test_a_footer_that_a_power_cut_tore_is_recovered_but_no_other_bytes(self) -> None:
+        last = self.make(12)[-1]
+        active = last.read_bytes()
+        varve("seal", self.copy)
+        footer = last.read_bytes()[len(active):]
+        torn = footer[:100] + bytes(512) + footer[612:]
+        for tail, code in (torn[:-1] + bytes([footer[-1] ^ 255 or 1]), 2), (torn, 0):
+            last.write_bytes(active + tail)
+            varve("recover", self.copy, code=code)
+        self.assertEqual(last.read_bytes(), active)
+
+    def test_pruning_spares_the_rows_that_a_recorder_could_not_fetch_again(self) -> None:
+        self.make(0)
+        backups = self.directory / "backups"
+        varve("backup", self.copy, "--into", backups)
+        (first,) = backups.iterdir()
+        segments(self.copy)[2].unlink()
+        append(self.copy, 26, 31)
+        gap = {"first": 21, "last": 25, "since_us": event(20)["witnessed_at"],
+               "until_us": event(26)["witnessed_at"], "source": "http://a.example.org"}
+        (self.copy / "varve-gaps.jsonl").write_text(json.dumps(gap))
+        varve("backup", self.copy, "--into", backups, "--keep-last", 1)
+        self.assertTrue(first.exists())
 
     def test_no_loss_is_counted_as_none(self) -> None:
         damages: list[tuple[Callable[[list[pathlib.Path]], object], int]] = [

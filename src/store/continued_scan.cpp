@@ -48,12 +48,20 @@ Result<std::uint64_t> first_sequence(StoreView& view, const model::LogExtent& ex
 }  // namespace
 
 // One scan of the view.
-class ContinuedScan::Pass final : public model::ResumableSink {
+class ContinuedScan::Pass final : public model::ResumableSink, public FindingSink {
  public:
   // Unless the cursor was `checked`, the pass delivers only if the bookmark applies.
   Pass(ContinuedScan& scan, const model::CursorMaker& maker, const ScanRequest& request,
-       BatchSink& sink, bool checked)
-      : scan_(scan), maker_(maker), request_(request), sink_(sink), checked_(checked) {}
+       BatchSink& sink, FindingSink& met, bool checked)
+      : scan_(scan), maker_(maker), request_(request), sink_(sink), met_(met), checked_(checked) {}
+
+  void add(Finding finding) override {
+    if (finding.severity == Severity::error && finding.unit == "header" &&
+        !extent_.segments.empty()) {
+      scan_.doubted_segment_ = extent_.segments.back().id;
+    }
+    met_.add(std::move(finding));
+  }
 
   void set_extent(model::LogExtent extent) override {
     // The format may begin its scan again, as long as it has delivered nothing.
@@ -110,7 +118,8 @@ class ContinuedScan::Pass final : public model::ResumableSink {
     scan_.has_read_ = scan_.has_read_ || maker_.has_sequence();
     // A compaction may have dropped the last records of a closed segment.
     for (const model::SegmentBounds& segment : extent_.segments) {
-      if (segment.last <= limit && segment.last != UINT64_MAX) {
+      if (segment.last <= limit && segment.last != UINT64_MAX &&
+          segment.id > scan_.doubted_segment_) {
         end_ = std::max(end_, segment.last + 1);
         if (checked_ && segment.last > cursor.last) {
           cursor = model::cursor_before(segment.last + 1, extent_);
@@ -200,6 +209,7 @@ class ContinuedScan::Pass final : public model::ResumableSink {
   const model::CursorMaker& maker_;
   const ScanRequest& request_;
   BatchSink& sink_;
+  FindingSink& met_;
   bool checked_;
   // A new reader takes the log as it is, with the losses that it lists and warns about.
   bool is_first_ = !scan_.has_read_;
@@ -266,8 +276,8 @@ Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, Bat
   maker.add_columns(request);
   if (bookmark_.has_value()) {
     const ScanRequest rest = after_cursor(request, maker);
-    Pass pass(*this, maker, rest, sink, false);
-    VARVE_ASSIGN(const ScanSummary summary, view.scan(rest, pass, findings));
+    Pass pass(*this, maker, rest, sink, findings, false);
+    VARVE_ASSIGN(const ScanSummary summary, view.scan(rest, pass, pass));
     if (pass.applies()) {
       VARVE_TRY(pass.finish(summary, std::nullopt));
       return summary;
@@ -298,8 +308,8 @@ Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, Bat
                  model::cursor_up_to(filter.seq_last.value_or(UINT64_MAX), extent, format_, view));
   }
   const ScanRequest rest = after_cursor(request, maker);
-  Pass pass(*this, maker, rest, sink, true);
-  VARVE_ASSIGN(const ScanSummary summary, view.scan(rest, pass, findings));
+  Pass pass(*this, maker, rest, sink, findings, true);
+  VARVE_ASSIGN(const ScanSummary summary, view.scan(rest, pass, pass));
   if (!pass.applies()) {
     return fail(ErrorCode::locked, reasons::k_changed_while_reading,
                 "the log was rewritten while it was read; try again");

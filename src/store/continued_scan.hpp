@@ -53,6 +53,8 @@ class ContinuedScan {
   // Of the last complete run: how far it read, which with a filter can be past the cursor.
   std::optional<model::Cursor> passed_;
   std::any bookmark_;
+  // A header is damaged, so the bounds of the closed segments up to this one move no cursor.
+  std::optional<std::uint64_t> doubted_segment_;
   // Before its first record, the reader passes the recorded gaps up to this number.
   std::uint64_t known_gaps_end_ = cursor_ == model::Cursor() ? UINT64_MAX : 0;
   std::uint64_t bookmark_rows_ = 0;           // of the log, before the bookmark

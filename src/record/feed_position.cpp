@@ -63,8 +63,10 @@ Result<void> FeedPosition::load_last_rows() {
     // A compaction or retention may since have removed the rows that have the host's seqs.
     placed.seq_first = std::min(note_.exact_from_seq.value_or(0), last_placed());
   }
+  absent_seq_ = last_placed() != 0 ? std::optional(last_placed()) : std::nullopt;
   VARVE_TRY(
       archive_.scan(placed, jss::k_max_rows_between_chunks, true, [this](const jss::Event& row) {
+        absent_seq_ = absent_seq_ == row.seq ? std::nullopt : absent_seq_;
         if (!anchor_) {
           set_anchor(row);
           anchor_->seq -= static_cast<std::uint64_t>(note_.seq_offset);
@@ -255,8 +257,9 @@ Result<void> FeedPosition::append_unplaced(std::span<const jss::Event> rows) {
   std::int64_t time_us =
       has_rows() ? counters_.last_time_us.load()
                  : time().value_or(archive_.latest_plausible_us() - options_.rewind.count());
-  if (time_us == 0) {  // damage hides every row, and a time of 1970 would make these expire
-    time_us = std::ranges::max(rows, {}, &jss::Event::witnessed_at).witnessed_at;
+  // Where damage hides the last rows, these would precede their own events, and expire too early.
+  if (time_us == 0 || absent_seq_ == last_placed()) {
+    time_us = std::max(time_us, std::ranges::max(rows, {}, &jss::Event::witnessed_at).witnessed_at);
   }
   if (!note_.is_unplaced(next_row_ - 1)) {
     if (note_.unplaced.size() >= k_max_unplaced_ranges) {

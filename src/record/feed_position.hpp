@@ -135,6 +135,7 @@ class FeedPosition final : private Overlap::Target {
   std::string host_;
   std::uint64_t next_row_ = 1;  // the lowest seq that the archive can take
   std::uint64_t lost_end_ = 0;  // the seq after the archive's own losses, which readers may be past
+  std::optional<std::uint64_t> absent_seq_;  // last_placed() at the start, if it was not found
 
   std::optional<RowMark> anchor_;
   std::uint8_t anchor_kind_ = 0;

@@ -5,6 +5,7 @@
 
 #include "base/checksum.hpp"
 #include "base/reasons.hpp"
+#include "jss/state/fold_scan.hpp"
 #include "jss/state/tombstones.hpp"
 #include "record/download_signs.hpp"
 
@@ -187,13 +188,30 @@ Result<void> HistoryDiff::compare_recorded(const jss::Event& row, const FetchedL
     unknown_records += terms.is_partial ? 0 : 1;
     return keep();
   }
-  const std::string evidence = revision_text(is_deleted ? theirs.rev : std::max(listed, rev));
-  jss::Event removal = row;
-  removal.kind = static_cast<std::uint8_t>(jss::Kind::remove);
-  removal.witnessed_at = removal.indexed_at = 0;
-  removal.rev = evidence;
-  removal.payload = {};
-  return changes.add(removal);
+  return add_delete(row, is_deleted ? theirs.rev : std::max(listed, rev));
+}
+
+Result<void> HistoryDiff::add_delete(jss::Event record, Revision evidence) {
+  const std::string rev = revision_text(evidence);
+  record.kind = static_cast<std::uint8_t>(jss::Kind::remove);
+  record.witnessed_at = record.indexed_at = 0;
+  record.rev = rev;
+  record.payload = {};
+  return changes.add(record);
+}
+
+// The archive lacks this record, which its readers may still have. If a resync has dropped it, or
+// its account was deleted and has returned, only a delete can tell them.
+Result<void> HistoryDiff::add_missed_end(const jss::Event& row, FoldedLog::Subject theirs) {
+  if (theirs.value == 0) {
+    return changes.add(row);
+  }
+  VARVE_ASSIGN(const auto account, fetched_.account_of(row));
+  VARVE_ASSIGN(const auto our_account, recorded_.account_of(row));
+  theirs.time_us = row.display_time();
+  return account.is_deleted || our_account.ends(theirs)
+             ? Result<void>()
+             : add_delete(row, std::max(account.sync_rev, theirs.rev));
 }
 
 // At the archive's end, an old deletion of the account would also end the records that followed it.
@@ -213,7 +231,8 @@ Result<void> HistoryDiff::compare_fetched(const jss::Event& row) {
   if (!theirs.is_live) {
     const bool has_expired =
         ours.is_live && ours.seq < first_compared_seq_ && !ours.is_after(theirs);
-    return theirs.value == 0 && (ours.seq == 0 || has_expired) ? changes.add(row) : Result<void>();
+    return terms.adds_deletes && (ours.seq == 0 || has_expired) ? add_missed_end(row, theirs)
+                                                                : Result<void>();
   }
   // A newer revision counts unless a sync has ended its row.
   const bool is_newer = terms.is_partial
@@ -245,10 +264,22 @@ Result<void> HistoryDiff::fold_recorded(const std::function<bool()>& stop) {
   if (has_folded_) {
     return {};
   }
-  Predicate recorded = terms.scope.predicate();
-  recorded.seq_last = terms.last_seq;
-  VARVE_TRY(archive_.read(
-      recorded, each_row_until(stop, [&](const jss::Event& row) { return recorded_.add(row); })));
+  ScanRequest request;
+  request.predicate = terms.scope.predicate();
+  request.predicate.seq_last = terms.last_seq;
+  request.threads = 1;
+  FindingList ignored(0);
+  jss::FoldWatch watch(ignored);
+  VARVE_ASSIGN(const auto view, archive_.open_view());
+  VARVE_TRY(jss::scan_events(
+      *view, request, watch,
+      each_row_until(stop, [&](const jss::Event& row) { return recorded_.add(row); })));
+  // Damage is in no span until it is listed, so nothing shows what its rows have changed.
+  if (terms.is_partial && watch.refusal()) {
+    return fail(ErrorCode::damaged, watch.refusal()->reason,
+                "the archive is damaged; run `varve salvage --replace` first",
+                watch.refusal()->path);
+  }
   has_folded_ = true;
   return {};
 }

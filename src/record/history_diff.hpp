@@ -103,6 +103,8 @@ class HistoryDiff {
 
  private:
   Result<void> compare_recorded(const jss::Event& row, const FetchedLog& log);
+  Result<void> add_delete(jss::Event record, Revision evidence);
+  Result<void> add_missed_end(const jss::Event& row, FoldedLog::Subject theirs);
   Result<void> compare_marker(const jss::Event& row);
   Result<void> compare_fetched(const jss::Event& row);
 

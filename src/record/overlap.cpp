@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "jss/payload/row_identity.hpp"
 #include "jss/state/tombstones.hpp"
 
 namespace varve::serve {
@@ -106,7 +107,11 @@ Result<AccountFacts> Overlap::facts_of(const jss::Event& event, const RowMark& m
   } else {
     const bool began_after = first_repeat_seq_ != 0 ? first_repeat_seq_ > facts.deletion_seq
                                                     : plan_.cursor_us > facts.deletion_us;
-    facts.precedes_deletion = !facts.has_returned || (!began_after && awaited_.has_value());
+    // A gap may hide the account's return. A revision that lies in the future is no evidence.
+    const std::int64_t written_us = jss::tid_time_us(event.rev) - options_.rewind.count();
+    const bool is_later = written_us > facts.deletion_us && written_us < mark.time_us;
+    facts.precedes_deletion =
+        !is_later && (!facts.has_returned || (!began_after && awaited_.has_value()));
   }
   return facts;
 }

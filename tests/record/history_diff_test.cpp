@@ -103,6 +103,9 @@ TEST(RecordDifference, OfAPartialHistoryRespectsTheLaterRows) {
       {"ca1 ca9", "ua4 e-5", ""},
       {"ca1 cb2 cc9", "s-5 rb5", "da rb"},
       {"t-9", "e-5", ""},
+      {"cc9", "ca4 cb4 s-5 rb5", "da rb"},
+      {"s-5 rb5", "ca4 cb4 s-5 rb5", ""},
+      {"cb9", "ca4 e-5 t-6", "t- da"},
   };
   for (const auto& [recorded, fetched, wanted] : cases) {
     EXPECT_EQ(difference_of(recorded, fetched, true), wanted) << recorded << " | " << fetched;

@@ -189,6 +189,39 @@ class Refetches(Network):
         self.assertEqual([one["rkey"] for one in log(self.copy, "--kind", "delete")],
                          [rows[0]["rkey"]])
 
+    def test_a_record_that_a_resync_dropped_is_deleted_once_the_server_names_it(self) -> None:
+        rows = [row(0, 10), row(0, 11), row(1, 1000), row(0, 1950), *resync(0, 2000, 11),
+                row(1, 9000)]
+        url = self.host("source", rows[:-1], rows[-1:]).url
+        self.record_except(rows, (1900, 2100), first=1000)
+        for what, ended in ("gaps", [3]), ("gaps", [3]), (did(0), [3, 0]), (did(0), [3, 0]):
+            self.record(url, "--refetch", what, "--keep", "1G", *IDLE)
+            self.assertEqual([one["rkey"] for one in log(self.copy, "--kind", "delete")],
+                             [rows[at]["rkey"] for at in ended])
+            self.assertIn("recorded-gap", varve("verify", self.copy).stdout)
+        self.check()
+
+    def test_a_rewind_takes_the_records_of_an_account_that_returned_in_a_gap(self) -> None:
+        back = marker(0, 2000, "account", active=True)
+        rows = [row(1, 10), deletion(0, 1000), back, row(1, 3000), row(0, 4000)]
+        url = self.host("source", rows[:1], rows[1:]).url
+        write(self.copy, [one | {"seq": 100 + n} for n, one in enumerate(rows[:4]) if n != 2])
+        self.record(url, "--switch-source", *IDLE)
+        self.check()
+
+    def test_a_limited_refetch_concludes_nothing_from_unreadable_rows(self) -> None:
+        rows = [row(0, 10), row(0, 10, 1000, "update"), row(0, 10, 5000, "delete"), row(1, 9000)]
+        url = self.host("source", rows[:3], rows[3:]).url
+        self.record_except(rows[:3], (900, 1100))
+        varve("seal", self.copy)
+        write(self.copy, [rows[3] | {"seq": 4}])
+        varve("seal", self.copy)
+        data = bytearray(segments(self.copy)[0].read_bytes())
+        data[300] ^= 1
+        segments(self.copy)[0].write_bytes(data)
+        self.assertIn("salvage", self.record(url, "--refetch", "gaps", *IDLE, code=2)["log"])
+        self.assertEqual(log(self.copy, "--seq", "5.."), [])
+
     def test_an_unlimited_refetch_also_deletes_what_has_expired(self) -> None:
         rows = [row(0, 10), row(0, 10, 2000, "delete"), row(0, 9000)]
         url = self.host("source", rows[:2], rows[2:]).url

@@ -11,10 +11,12 @@ import shutil
 import sqlite3
 import subprocess
 import tempfile
+import time
 from collections.abc import Iterator
 from typing import Any
 
 INITDB = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None)
+PGBOUNCER = shutil.which("pgbouncer", path=os.environ["PATH"] + ":/usr/sbin")
 for _name in [name for name in os.environ if name.startswith("PG")]:
     del os.environ[_name]  # they could name another server
 
@@ -70,6 +72,25 @@ class Server:
     def close(self) -> None:
         self.crash()
         shutil.rmtree(self.home)
+
+    @contextlib.contextmanager
+    def pooler(self) -> Iterator[int]:
+        """Yields the port number of a pgbouncer in transaction mode, in the server's directory."""
+        home, port = pathlib.Path(self.home), 6432
+        (home / "users").write_text('"varve" ""\n')
+        (home / "pooler.ini").write_text(
+            f"[databases]\n* = host={home}\n[pgbouncer]\nunix_socket_dir = {home}\n"
+            f"listen_port = {port}\nauth_type = trust\nauth_file = users\n"
+            "pool_mode = transaction\nserver_round_robin = 1\n"
+        )
+        command = [str(PGBOUNCER), "-q", "pooler.ini"]
+        with subprocess.Popen(command, user=self.user, cwd=home) as child:
+            try:
+                while child.poll() is None and not (home / f".s.PGSQL.{port}").exists():
+                    time.sleep(0.05)
+                yield port
+            finally:
+                child.kill()
 
     def database(self) -> Postgres:
         self.databases += 1

@@ -6,10 +6,12 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 import time
 import unittest
 
 import database_test
+import databases
 from changing import ChangingArchive, status, wait_for
 from database_test import LIKES, fetch
 from query_support import LIKE, SMALL, START, commit, did, marker, run, uri
@@ -147,6 +149,37 @@ class AnyRepair(database_test.Exporting):
         self.db.run("delete from behind_varve_gaps")
         self.assertNotIn("ignores", self.export("--prefix", "behind_", "--reconcile"))
 
+    def test_a_reconcile_that_moves_the_cursor_back_remembers_what_it_kept(self):
+        self.append(commit(0, 0, text="old"))
+        self.back_up()
+        self.append(commit(0, 0, text="new"), commit(0, 1))
+        self.export()
+        self.restore()
+        gaps = self.feed / "varve-gaps.jsonl"
+        gaps.write_text('{"first": 2}\n')  # as a salvage lists a lost end
+        self.export("--reconcile")
+        gaps.unlink()
+        self.export("--reconcile")
+        self.expect_model()
+        self.accept_gap(2)
+        self.append(commit(0, 2))
+        for load in [], ["--reconcile"]:
+            self.export(*load)
+            self.expect_model()
+        self.export("--reconcile", "--trust-archive")
+        self.assertIn((uri(0, 0), "old"), self.posts())
+
+    def test_a_damaged_header_does_not_move_the_cursor(self):
+        self.append(commit(0, 0), seal=True)
+        segment = self.feed / "seg_0000000000.jss"
+        intact = segment.read_bytes()
+        segment.write_bytes(intact[:38] + b"\x08" + intact[39:])  # its last seq
+        self.export("--allow-gap", code=2)
+        segment.write_bytes(intact)
+        self.append(commit(0, 1))
+        self.export()
+        self.expect_model()
+
     def test_a_narrower_filter_removes_its_accounts_despite_a_gap(self):
         self.lose_what_the_database_has_read(numbered=True)
         self.append(commit(3, 0))
@@ -269,6 +302,47 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
             finally:
                 os.kill(pid, signal.SIGCONT)
             wait_for(lambda: fetch(health)[0] == 200)
+
+    def test_a_first_session_that_is_cut_waits_for_its_own_lock(self):
+        self.append(commit(0, 0))
+        self.export()
+        self.db.run(self.trigger("before update", "perform pg_sleep(600)"))
+        sleeping = "from pg_stat_activity where wait_event = 'PgSleep'"
+        with self.service("--columns", "*,record") as child:
+            wait_for(lambda: self.db.rows(f"select 1 {sleeping}"))
+            # This session stands in for one whose end the server has not noticed.
+            with subprocess.Popen(self.db.shell, stdin=subprocess.PIPE, text=True) as holder:
+                lock = "select pg_advisory_lock(hashtext('varve'), hashtext('public.'));"
+                print(lock, "drop trigger own on posts;", file=holder.stdin, flush=True)
+                wait_for(lambda: self.db.rows("select 1 from pg_locks where not granted"))
+                self.db.run(f"select pg_terminate_backend(pid) {sleeping}")
+                self.said("keeps this database")
+            wait_for(lambda: child.poll() or self.db.rows("select 1 from posts where record > '{}'"))
+            self.assertIsNone(child.poll())
+
+    @unittest.skipUnless(databases.PGBOUNCER, "pgbouncer is not installed")
+    def test_a_pooler_in_transaction_mode_keeps_the_lock_and_shares_nothing(self):
+        with self.server.pooler() as port:
+            url = self.db.target[-1] = f"{self.db.url}&port={port}"
+            other = databases.Postgres(self.server, "")
+            other.shell[-1] = url
+            self.append(commit(0, 0))
+            with self.service():
+                wait_for(lambda: "following" in self.log.read_text())
+                self.export(code=75)
+                for key in range(1, 4):
+                    self.assertEqual(other.run("show lock_timeout"), "0\n")
+                    self.append(commit(0, key), commit(0, key - 1, kind="delete"))
+                    wait_for(lambda: self.posts() == self.model())
+                # Its open transaction holds back neither a vacuum nor a migration.
+                wait_for(lambda: not self.db.rows(
+                    "select 1 from pg_stat_activity where application_name = 'varve' "
+                    "and (backend_xmin is not null or backend_xid is not null)"))
+                self.db.run("set lock_timeout = '1s'; alter table posts add column own int")
+            for load in ["--reconcile", "--dry-run"], ["--reconcile", "--columns", "*,record"]:
+                wait_for(lambda: not self.db.rows("select 1 from pg_locks where objsubid = 2"))
+                self.export(*load)
+            self.expect_model()
 
     def test_settings_of_the_server_are_named(self):
         self.append(commit(0, 0))

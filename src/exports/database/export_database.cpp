@@ -198,7 +198,8 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     }
     // A gap behind the cursor can also come from a restore, after the database had its changes.
     VARVE_ASSIGN(const model::GapPlace place, model::place_gap(gap, run_.format, view));
-    const bool is_ahead = (gap.first || gap.since_us) && place.after >= reached_.last;
+    const bool is_ahead = (gap.first || gap.since_us) && place.after >= reached_.last &&
+                          place.since_us >= session_.gaps.ahead_until_us();
     session_.gaps.note(gap, is_ahead ? GapState::missed : GapState::kept);
     session_.warn_of_gap(model::recorded_gap_finding(gap, "").message,
                          "; `varve record --refetch gaps` can repair them");
@@ -257,6 +258,7 @@ Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
   VARVE_TRY(run.layout.select_texts(options.containing));
   auto failing_since = DatabaseClock::now();
   std::string said;
+  bool has_connected = false;
   for (auto pause = k_first_reconnect;; pause = std::min(2 * pause, k_longest_reconnect)) {
     const std::int64_t transactions = counters.transactions;
     auto database = options.sqlite_path.empty()
@@ -272,9 +274,9 @@ Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
     }
     Error& error = done.error();
     // A server that has worked may refuse for a while, or still have this exporter's old session.
-    const Failure failure =
-        !database && transactions != 0 ? Failure::unavailable : failure_of(error);
+    const Failure failure = !database && has_connected ? Failure::unavailable : failure_of(error);
     if (database) {
+      has_connected = true;
       database->reset();
     }
     counters.connected = counters.loading = 0;

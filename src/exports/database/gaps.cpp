@@ -100,6 +100,20 @@ void GapLedger::note(const model::LogGap& gap, GapState state) {
   changed_.insert(key);
 }
 
+std::optional<std::int64_t> GapLedger::ahead_until_us() const {
+  std::optional<std::int64_t> until_us;
+  for (const auto& [key, entry] : entries_) {
+    if (entry.state == GapState::kept && !entry.bounds.first && !entry.bounds.since_us) {
+      until_us = std::max(until_us, entry.bounds.until_us);
+    }
+  }
+  return until_us;
+}
+
+void GapLedger::note_ahead_until(std::int64_t time_us) {
+  note({{.until_us = time_us}, model::GapOrigin::source}, GapState::kept);
+}
+
 // The entries stay, because an empty table is that of release 0.4.
 void GapLedger::forget_states() {
   for (auto& [key, entry] : entries_) {

@@ -39,6 +39,10 @@ class GapLedger {
   Result<void> read();
   GapState state_of(const model::LogGap& gap) const;
   void note(const model::LogGap& gap, GapState state);
+  // A reconcile can move the cursor back and still keep later changes, or rows of an abandoned
+  // history. This is the time up to which the database has read those.
+  std::optional<std::int64_t> ahead_until_us() const;
+  void note_ahead_until(std::int64_t time_us);
   // For a load, which may bring the rows of a gap that has been filled since.
   void forget_states();
   // False if the description awaits write() already.

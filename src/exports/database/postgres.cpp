@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Rows travel by binary COPY: a bulk load straight into its table, and an upsert through a
 // temporary one.
+//
+// The lock, the settings and the temporary tables belong to a session, which a pooler in
+// transaction mode gives to another client after each commit. Behind a pooler, each transaction
+// therefore starts the next one as it ends. The pooler then keeps the session for this client, and
+// closes it with it.
 #include <fmt/format.h>
 #include <poll.h>
 
@@ -8,6 +13,7 @@
 #include <array>
 #include <cerrno>
 #include <cstdlib>
+#include <functional>
 #include <map>
 #include <utility>
 
@@ -59,7 +65,16 @@ class PostgresDatabase final : public Database {
   explicit PostgresDatabase(const PostgresLibrary& pq) : pq_(pq), connection_(nullptr, pq.finish) {}
 
   Result<void> open(const std::string& url, const std::string& prefix) {
-    VARVE_TRY(connect(url));
+    url_ = url;
+    VARVE_TRY(connect());
+    // A pooler invents the process id that the client sees. Chains need PostgreSQL 12.
+    VARVE_ASSIGN(const Texts pid, run("select pg_backend_pid() where "
+                                      "current_setting('server_version_num')::int >= 120000",
+                                      {}));
+    if (!pid.empty() && pid[0] != std::to_string(pq_.backend_pid(connection_.get()))) {
+      VARVE_TRY(run(k_begin, {}));
+      is_pooled_ = true;
+    }
     // A statement that waits for a lock holds up the application's, so it is retried instead. The
     // keepalives end the session of an exporter that has vanished, and with it the advisory lock.
     for (const char* const setting :
@@ -77,14 +92,11 @@ class PostgresDatabase final : public Database {
         run("select pg_advisory_lock(hashtext('varve'), hashtext(current_schema || '.' || $1))",
             {prefix});
     if (!locked && locked.error().reason == "55P03") {
-      // A pooler invents the process id that the client sees.
-      VARVE_ASSIGN(const Texts pid, run("select pg_backend_pid()", {}));
-      const bool is_pooled = pid != Texts{std::to_string(pq_.backend_pid(connection_.get()))};
       return fail(ErrorCode::locked, k_second_exporter,
                   std::string("another `varve export --follow` keeps this database") +
-                      (is_pooled ? ", or the connection pooler has kept the lock of an earlier "
-                                   "one; connect directly, or use the pooler's session mode"
-                                 : ""),
+                      (is_pooled_ ? ", or the connection pooler has kept the lock of an earlier "
+                                    "one; in that case, restart the pooler"
+                                  : ""),
                   k_shown_as);
     }
     VARVE_TRY(locked);
@@ -95,7 +107,7 @@ class PostgresDatabase final : public Database {
   std::uint64_t take_replaced() override { return std::exchange(encoder_.replaced, 0); }
 
   Result<void> begin() override {
-    VARVE_TRY(run("begin isolation level read committed", {}));
+    VARVE_TRY(run(is_pooled_ ? "commit" : k_begin, {}));
     // A deferred constraint would otherwise fail the commit, where no row can be blamed.
     VARVE_TRY(run("set constraints all immediate", {}));
     return {};
@@ -114,7 +126,9 @@ class PostgresDatabase final : public Database {
       lengths.push_back(static_cast<int>(parameter.size()));
     }
     const std::vector<int> binary(values.size(), 1);
-    if (pq_.send(connection_.get(), text.c_str(), static_cast<int>(values.size()), nullptr,
+    const bool chains = is_pooled_ && (text == "commit" || text == "rollback");
+    const std::string statement = chains ? text + " and chain" : text;
+    if (pq_.send(connection_.get(), statement.c_str(), static_cast<int>(values.size()), nullptr,
                  values.data(), lengths.data(), binary.data(), 0) == 0) {
       return connection_error();
     }
@@ -163,8 +177,10 @@ class PostgresDatabase final : public Database {
  private:
   using Owned = std::unique_ptr<void, void (*)(void*)>;
   static constexpr const char* k_shown_as = "PostgreSQL";
+  static constexpr std::chrono::seconds k_ping_interval{30};
+  static constexpr const char* k_begin = "begin isolation level read committed";
 
-  Result<void> connect(const std::string& url) {
+  Result<void> connect() {
     // The address overrides the settings before it. An empty value leaves one to libpq.
     const char* const timeout_s = std::getenv("PGCONNECT_TIMEOUT") == nullptr ? "10" : "";
     // A vanished host is noticed after 30 s: by keepalives while waiting for an answer, and while
@@ -179,8 +195,9 @@ class PostgresDatabase final : public Database {
                                            "dbname",
                                            "client_encoding",
                                            nullptr};
-    const std::array<const char*, 9> values{"varve",           timeout_s,   "15",   "5",    "3",
-                                            unacknowledged_ms, url.c_str(), "UTF8", nullptr};
+    const std::array<const char*, 9> values{"varve",           timeout_s,    "15",   "5",    "3",
+                                            unacknowledged_ms, url_.c_str(), "UTF8", nullptr};
+    ping_ = [this, names, values] { return pq_.ping(names.data(), values.data(), 1); };
     // A server that is up and still refuses has a reason that waiting does not remove. It may have
     // started just after the first attempt.
     for (int attempt = 0; attempt < 2; ++attempt) {
@@ -188,7 +205,7 @@ class PostgresDatabase final : public Database {
       if (pq_.status(connection_.get()) == PostgresLibrary::k_connected) {
         return {};
       }
-      const int answer = pq_.ping(names.data(), values.data(), 1);
+      const int answer = ping_();
       if (answer == PostgresLibrary::k_bad_address) {  // libpq's message would quote it
         return fail(ErrorCode::invalid_argument, "url",
                     "--url: libpq rejects the address or one of its settings; expected "
@@ -228,9 +245,18 @@ class PostgresDatabase final : public Database {
 
   Result<Texts> results() {
     Result<Texts> found;
+    auto heard_at = std::chrono::steady_clock::now();
     for (;;) {
       while (pq_.is_busy(connection_.get()) != 0) {
         base::interruption_point();
+        // A proxy answers the keepalives for a server that has vanished.
+        if (std::chrono::steady_clock::now() - heard_at > k_ping_interval) {
+          if (ping_() == PostgresLibrary::k_no_response &&
+              ping_() == PostgresLibrary::k_no_response) {
+            return fail(ErrorCode::locked, "connection", "the server does not respond", k_shown_as);
+          }
+          heard_at = std::chrono::steady_clock::now();
+        }
         pollfd readable{pq_.socket(connection_.get()), POLLIN, 0};
         ::poll(&readable, 1, static_cast<int>(base::k_interrupt_interval.count()));
         if (pq_.consume_input(connection_.get()) == 0) {
@@ -281,9 +307,12 @@ class PostgresDatabase final : public Database {
   }
 
   const PostgresLibrary& pq_;
+  std::string url_;
+  std::function<int()> ping_;
   Owned connection_;
   PostgresEncoder encoder_;
   bool copying_ = false;
+  bool is_pooled_ = false;
   std::map<std::string, std::size_t> dead_rows_;  // by temporary table
 };
 

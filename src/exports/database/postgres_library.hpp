@@ -14,6 +14,7 @@ struct PostgresLibrary {
   static constexpr int k_connected = 0;    // CONNECTION_OK
   static constexpr int k_copy_in = 4;      // PGRES_COPY_IN; higher ones are errors
   static constexpr int k_accepts = 0;      // PQPING_OK
+  static constexpr int k_no_response = 2;  // PQPING_NO_RESPONSE
   static constexpr int k_bad_address = 3;  // PQPING_NO_ATTEMPT
 
   // Thread-safe. Null if the library is not installed.

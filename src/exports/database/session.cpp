@@ -21,7 +21,8 @@ Result<void> DatabaseSession::pass(const model::Continuity& how) {
   if ((how.kind == missing || how.kind == hole) && run.options.source.allow_gap) {
     const model::LogGap gap{how.gap, model::GapOrigin::own_loss};
     if (gaps.state_of(gap) == GapState::unknown) {
-      gaps.note(gap, GapState::missed);
+      const bool has_read = gaps.ahead_until_us() > run.counters.last_time_us.load();
+      gaps.note(gap, has_read ? GapState::kept : GapState::missed);
     }
     warn_of_gap(how.text());
     return {};

@@ -163,16 +163,40 @@ class DatabaseSetUp final : private FindingSink {
         reached_ = model::cursor_before(gap.last.value_or(0) + 1, extent);
       }
     }
-    if (run_.must_reconcile && is_restored && place_ && end_us < place_->time_us) {
+    const bool undoes = run_.must_reconcile && is_restored && place_ && end_us < place_->time_us;
+    if (undoes) {
       VARVE_TRY(meet_earlier_end(how, place_->time_us.value_or(0)));
     }
+    const auto ahead_us = guard_later_changes(is_restored, undoes);
     note_gaps(passed);
+    if (ahead_us) {
+      session_.gaps.note_ahead_until(*ahead_us);
+    }
     if (how.kind != Answer::continues && takes_all) {
       session_.warn_of_gap(how.text());
     } else if (how.kind != Answer::continues) {
       return session_.pass(how);
     }
     return {};
+  }
+
+  // Protects what an earlier reconcile has kept. Returns the next GapLedger::ahead_until_us().
+  std::optional<std::int64_t> guard_later_changes(bool is_restored, bool undoes) {
+    const auto ahead_us = session_.gaps.ahead_until_us();
+    if (options_.trust == Trust::archive || (undoes && !load_.guarded_seq)) {
+      return run_.must_reconcile ? std::nullopt : ahead_us;
+    }
+    if (!undoes && reached_.time_us < ahead_us) {
+      load_.guarded_seq = std::max<std::optional<std::uint64_t>>(
+          load_.guarded_seq, std::min(reached_.last.value_or(0), read_seq_));
+    }
+    if (ahead_us && !load_.has_other_filters) {
+      load_.removes_absent_rows = false;
+    }
+    const bool keeps = load_.guarded_seq || !load_.removes_absent_rows;
+    return run_.must_reconcile && is_restored && place_ && keeps
+               ? std::max(ahead_us, place_->time_us)
+               : ahead_us;
   }
 
   // Applies the gap's rule to the load, and returns the gap's state after it.
@@ -187,7 +211,9 @@ class DatabaseSetUp final : private FindingSink {
                       : at.after < place_->last;
     }
     const GapState known = session_.gaps.state_of(gap);
-    is_behind = is_behind || known == GapState::kept;  // a reconcile may have moved the cursor back
+    // A reconcile may have moved the cursor back.
+    is_behind = is_behind || known == GapState::kept ||
+                (at.since_us && at.since_us < session_.gaps.ahead_until_us());
     const GapRule rule = judge_gap({gap.origin, known, is_behind, cursor, options_.trust});
     if (rule == GapRule::refuse) {
       Error error = model::Continuity{Answer::missing, gap}.error(options_.source.path);

@@ -12,6 +12,7 @@
 #include <gtest/gtest.h>
 
 #include "base/bytes.hpp"
+#include "engine/fill_rules.hpp"
 #include "jss/write/record_note.hpp"
 #include "tests/life/archive_readers.hpp"
 
@@ -341,7 +342,8 @@ class ArchiveLife final : public ProductLife {
                  done.text());
     }
     VARVE_RULE(copy_is_honest, std::ranges::includes(last_copies(), before),
-               "pruning lost a row\n" + done.text());
+               fmt::format("pruning left {} of {} in {}\n{}", last_copies(), before, backups(),
+                           done.text()));
     if (!before.empty()) {
       note("spared last copy");
     }
@@ -397,7 +399,16 @@ class ArchiveLife final : public ProductLife {
     if (fills) {
       salvage.insert(salvage.end(), {"--fill-from", "/backups"});
     }
-    const Json foretold = varve(salvage).json();
+    Json foretold = varve(salvage).json();
+    // Nothing is left of the segment, and the backup has no later row, so only the operator knows
+    // that it is of this history.
+    if (fills && has_whole_copy() &&
+        text_at(foretold, "detail.fill.unfilled.0.doubt") == model::k_no_witness &&
+        number_at(foretold, "detail.fill.unfilled.0.offset") == 0U && lacks_witness()) {
+      salvage.emplace_back("--fill-unproven");
+      foretold = varve(salvage).json();
+      note("unproven fill");
+    }
     salvage.emplace_back("--replace");
     const Printed done = varve(salvage);
     tell(fmt::format("{}-> {}", fills ? "filling " : "", done.exit_code));
@@ -434,15 +445,28 @@ class ArchiveLife final : public ProductLife {
       }
     }
     std::erase_if(destroyed_, [&](const auto& lost) { return now_.rows.contains(lost.first); });
-    // One flipped bit or sector of a segment that the newest backup has unchanged.
-    if (fills && damaged_.size() == 1 && is_loss_visible_ &&
-        !backups().back().ends_with("unverified")) {
+    if (fills && has_whole_copy()) {
       const auto& [path, bytes] = *damaged_.begin();
-      const auto copy = disk.get(backups().back() + path.substr(5));
-      VARVE_RULE(repair_works,
-                 !copy || base::as_text(*copy) != bytes || disk.get(path).value_or(*copy) == *copy,
+      const auto filled = disk.get(path);
+      VARVE_RULE(repair_works, !filled || base::as_text(*filled) == bytes,
                  "the backup had " + path + '\n' + done.text());
     }
+  }
+  // Whether one segment is damaged, and the newest backup has it unchanged.
+  bool has_whole_copy() {
+    if (damaged_.size() != 1 || !is_loss_visible_ || backups().back().ends_with("unverified")) {
+      return false;
+    }
+    const auto copy = disk.get(backups().back() + damaged_.begin()->first.substr(5));
+    return copy && base::as_text(*copy) == damaged_.begin()->second;
+  }
+  // Whether the archive has no row of that backup from the damaged segment on.
+  bool lacks_witness() {
+    const ArchiveRows copy =
+        read_archive(disk, backups().back() + damaged_.begin()->first.substr(5));
+    const ArchiveRows all = read_archive(disk, backups().back() + "/feed");
+    return !copy.empty() &&
+           now_.rows.lower_bound(copy.begin()->first) == now_.rows.upper_bound(all.rbegin()->first);
   }
 
   struct LostRow {

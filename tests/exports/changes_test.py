@@ -58,7 +58,8 @@ class Feed(ChangingArchive):
             chance, events = random.Random(1), []
             for account in range(accounts):
                 texts = (chance.randbytes(2000).hex() for _ in range(20))
-                events += [commit(account, n) | {"record": {"text": t}} for n, t in enumerate(texts)]
+                records = ({"record": {"text": text}} for text in texts)
+                events += [commit(account, n) | record for n, record in enumerate(records)]
                 if account % 10 == 9:
                     events += [status(account - 9, "deactivated"), status(account - 9)]
             self.append(*events, seal=seal)

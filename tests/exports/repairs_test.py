@@ -317,7 +317,8 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
                 wait_for(lambda: self.db.rows("select 1 from pg_locks where not granted"))
                 self.db.run(f"select pg_terminate_backend(pid) {sleeping}")
                 self.said("keeps this database")
-            wait_for(lambda: child.poll() or self.db.rows("select 1 from posts where record > '{}'"))
+            filled = "select 1 from posts where record > '{}'"
+            wait_for(lambda: child.poll() or self.db.rows(filled))
             self.assertIsNone(child.poll())
 
     @unittest.skipUnless(databases.PGBOUNCER, "pgbouncer is not installed")

@@ -260,11 +260,11 @@ class Week:
         for kind in dict.fromkeys(kind for kind, _, _ in samples):
             keys = [(key, int(count)) for one, key, count in samples if one == kind]
             name = LOOKUPS[kind].name if kind in LOOKUPS else kind
-            goal = LOOKUPS.get(kind, POST).goal
-            for way in ways[kind in LOOKUPS:]:
+            for way in ways[1:] if kind in LOOKUPS else ways:
                 costs = [look_up(archive, way, kind, *key) for key in keys]
                 slowest = max(costs, key=lambda cost: cost.elapsed)
                 self.note_cost(f"{name}, {way}, slowest of {len(keys)}", slowest)
+                goal = LOOKUPS.get(kind, POST).goal + (" in DuckDB" if way == "duckdb" else "")
                 goals[goal] = max(goals.get(goal, 0), slowest.elapsed)
             # One of each is enough, because it may read the whole archive.
             if kind in LOOKUPS or "account" in kind or "ordinary" in kind:
@@ -290,8 +290,8 @@ class Week:
                 run(VARVE, "index", self.feed)
             recording = run(VARVE, "record", f"http://{self.server}", self.feed, *more,
                             "--idle-exit", "2s")
-            if more:  # the recorder may have ended before it indexed its last segments
-                recording.processor += run(VARVE, "index", self.feed).processor
+            if more and json.loads(run(VARVE, "index", "--json", self.feed).output)["actions"]:
+                raise SystemExit("the recorder has left a segment without an index")
             scale = week_bytes / self.size()
             compaction = run(VARVE, "compact", self.feed)
             self.note_cost(f"recording six hours {name}", recording)

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from measure import VARVE
 
-NOT_FOUND = 64  # the exit code of `get`
+NOT_FOUND = 64  # the exit code of `get` if no row has the URI
 
 
 @dataclasses.dataclass
@@ -29,8 +29,8 @@ class Cost:
     output: str
 
 
-def run(*words: object, quiet: bool = False, code: int = 0) -> Cost:
-    """Runs a command, which must exit with `code`."""
+def run(*words: object, quiet: bool = False, also: int = 0) -> Cost:
+    """Runs a command, which must exit with 0 or `also`."""
     command = list(map(str, words))
     with tempfile.TemporaryFile("w+") as out, tempfile.TemporaryFile("w+") as errors:
         began = time.monotonic()
@@ -43,7 +43,7 @@ def run(*words: object, quiet: bool = False, code: int = 0) -> Cost:
         child.returncode = os.waitstatus_to_exitcode(status)
         out.seek(0)
         errors.seek(0)
-        if child.returncode != code:
+        if child.returncode not in (0, also):
             raise SystemExit(f"{' '.join(command)}: exit {child.returncode}\n{errors.read()}")
         return Cost(elapsed, usage.ru_utime + usage.ru_stime, usage.ru_maxrss << 10,
                     int(counts[1]), int(counts[3]), out.read())
@@ -118,11 +118,14 @@ LOOKUPS = {  # by the kind of a sample; all others are posts
 
 def look_up(archive: pathlib.Path, way: str, kind: str, key: str, live_posts: int) -> Cost:
     """`way` is "get" or an SQL engine. The answer must have the posts that the generator made."""
-    if way == "get":
-        return run(VARVE, "get", archive, key, code=0 if live_posts else NOT_FOUND)
     lookup = LOOKUPS.get(kind, POST)
-    cost = run(VARVE, "sql", "--engine", way, "--csv", archive, lookup.query.format(key))
-    if (rows := cost.output.count("at://")) != min(live_posts, lookup.limit):
+    if way == "get":
+        cost = run(VARVE, "get", archive, key, also=NOT_FOUND)
+        rows = cost.output.count('"current":{')
+    else:
+        cost = run(VARVE, "sql", "--engine", way, "--csv", archive, lookup.query.format(key))
+        rows = cost.output.count("at://")
+    if rows != min(live_posts, lookup.limit):
         raise SystemExit(f"{way} found {rows} of the {live_posts} posts of {key} in {archive}")
     return cost
 

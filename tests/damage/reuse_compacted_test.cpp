@@ -315,13 +315,14 @@ TEST_F(ReuseCompacted, ACompactionAndRetentionAtAnyMomentLeaveTheLiveRecordsOfOn
         is_inside = false;
       }
     });
-    const auto made = run.format.backup(run.disk, k_path, "/backups/new",
-                                        run.writing({{"since", first}, {"reuse-compacted", "7d"}}));
+    const auto backup =
+        run.format.backup(run.disk, k_path, "/backups/new",
+                          run.writing({{"since", first}, {"reuse-compacted", "7d"}}));
     run.disk.set_hook(nullptr);
-    ASSERT_TRUE(made) << moment << ": " << made.error().text();
+    ASSERT_TRUE(backup) << moment << ": " << backup.error().text();
     states.push_back(run.live(k_path));
     EXPECT_THAT(states, ::testing::Contains(run.live("/backups/new/store"))) << moment;
-    with_reuse += reused(*made).empty() ? 0 : 1;
+    with_reuse += reused(*backup).empty() ? 0 : 1;
   }
   EXPECT_GT(with_reuse, 20U);
 }
@@ -354,18 +355,18 @@ TEST_F(ReuseCompacted, AStoreOfOneFileIsReusedToo) {
   done(disk.put("/one.jss", done(disk.get(own(5)))));
   done(format.backup(disk, "/one.jss", "/before", writing()));
   done(jss::compact(disk, "/one.jss", {.threads = 1}));
-  const WriteReport made = done(format.backup(
+  const WriteReport backup = done(format.backup(
       disk, "/one.jss", "/after", writing({{"since", "/before"}, {"reuse-compacted", "1h"}})));
-  EXPECT_EQ(made.actions.at(0).what, "reuse");
+  EXPECT_EQ(backup.actions.at(0).what, "reuse");
   EXPECT_EQ(live("/after/one.jss"), live("/one.jss"));
 }
 
 TEST_F(ReuseCompacted, ItNeedsADurationAndAnEarlierBackup) {
   for (const FillOptions& options : {FillOptions{{"reuse-compacted", "7d"}},
                                      FillOptions{{"since", first}, {"reuse-compacted", "soon"}}}) {
-    const auto made = format.backup(disk, k_path, "/backups/new", writing(options));
-    ASSERT_FALSE(made);
-    EXPECT_EQ(made.error().reason, "reuse-compacted");
+    const auto backup = format.backup(disk, k_path, "/backups/new", writing(options));
+    ASSERT_FALSE(backup);
+    EXPECT_EQ(backup.error().reason, "reuse-compacted");
   }
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/interrupt.hpp"
 #include "io/disk_reserve.hpp"
 #include "jss/codec/layout.hpp"
 #include "record/recorder.hpp"
@@ -130,7 +131,13 @@ Result<void> record(RecordWorld& world, const std::vector<std::string>& urls,
   is_stopping = stop();
   compactor.reset();
   if (outcome && !is_stopping) {
-    archive->index_if_due();  // a run that ends by itself leaves every sealed segment indexed
+    // A run that ends by itself leaves every sealed segment indexed, unless it is told to stop.
+    try {
+      const base::InterruptScope scope(stop);
+      archive->index_if_due();
+    } catch (const base::Interrupted&) {
+      return outcome;
+    }
   }
   return outcome;
 }

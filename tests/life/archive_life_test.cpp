@@ -14,6 +14,7 @@
 #include "base/bytes.hpp"
 #include "engine/fill_rules.hpp"
 #include "jss/write/record_note.hpp"
+#include "tests/life/archive_index.hpp"
 #include "tests/life/archive_readers.hpp"
 
 namespace varve::test {
@@ -24,6 +25,7 @@ class ArchiveLife final : public ProductLife {
   ArchiveLife(std::uint64_t seed, const std::string& url)
       : ProductLife(seed),
         database_(now_, url),
+        index_(now_, seed % 2 == 1),
         has_dataset_(url.empty() && seed % 8 == 0 && LifeDataset::has_duckdb()) {
     if (one_in(3)) {
       keep_.age = std::chrono::hours(4 + below(12));
@@ -70,6 +72,7 @@ class ArchiveLife final : public ProductLife {
       });
     });
     set_situation("a listed gap", disk.identity_of(path_of("varve-gaps.jsonl")).has_value());
+    index_.between_steps();
   }
 
   // The manual's recovery.
@@ -94,7 +97,7 @@ class ArchiveLife final : public ProductLife {
     }
     for (const std::string& path : files_below(k_life_archive)) {
       const auto bytes = disk.get(path).value_or(std::vector<std::byte>());
-      text += path + ' ' + (path.contains("/varve-") ? std::string(base::as_text(bytes)) : "\n");
+      text += path + ' ' + (path.contains(".json") ? std::string(base::as_text(bytes)) : "\n");
     }
     return text;
   }
@@ -146,6 +149,7 @@ class ArchiveLife final : public ProductLife {
     options.allow_gap = true;
     options.switch_source = switches;
     options.keep = keep_;
+    options.index = index_.is_recorded();
     options.seal_age = std::chrono::hours(6);
     options.idle_exit = std::chrono::seconds(1);
     options.threads = 1;
@@ -207,8 +211,13 @@ class ArchiveLife final : public ProductLife {
   }
   void crash_recorder() {
     change(1 + below(4));
-    crash(one_in(2), 12, [&] { std::ignore = run_recorder({}); }, [] {});
+    const bool power_fails = one_in(2);
+    crash(power_fails, 12, [&] { std::ignore = run_recorder({}); }, [] {});
     reread();
+    // A frame that has lost a sector, but not its end, cannot be distinguished from a damaged one.
+    if (power_fails && varve({"verify", k_life_archive}).says("Decode")) {
+      set_situation("damage", true);
+    }
   }
   void maintain(const char* verb) {
     const TableValues before = live_records();
@@ -216,6 +225,9 @@ class ArchiveLife final : public ProductLife {
     reread();
     VARVE_RULE(model, during("damage") || (done.exit_code <= 1 && live_records() == before),
                done.text());
+    if (verb == std::string_view("compact")) {
+      index_.after_compaction();
+    }
   }
   void get() {
     if (!now_.rows.empty()) {
@@ -253,7 +265,8 @@ class ArchiveLife final : public ProductLife {
   void harm() {
     std::vector<std::string> files = files_below(k_life_archive);
     std::erase_if(files, [&](const std::string& path) {
-      return damaged_.contains(path) || path.contains("/.") || path.contains("lost+found");
+      return damaged_.contains(path) || path.contains("/.") || path.contains("lost+found") ||
+             LifeIndex::owns(path);
     });
     if (files.empty()) {
       return;
@@ -477,6 +490,7 @@ class ArchiveLife final : public ProductLife {
   ArchiveNow now_{*this};
   LifeNetwork network_{*this, now_.truth};
   LifeDatabase database_;
+  LifeIndex index_;
   LifeFollower follower_{now_};
   LifeDataset dataset_{now_};
   bool has_dataset_;  // it takes ten times as long as the other readers
@@ -505,6 +519,8 @@ LifePlan archive_plan(const std::string& url) {
 
 TEST(ArchiveLife, KeepsTheRulesWithSqlite) {
   LifePlan plan = archive_plan("");
+  plan.also.insert(plan.also.end(),
+                   {"damaged index", "swapped index", "indexed get", "indexed sql"});
   if (LifeDataset::has_duckdb()) {
     plan.also.emplace_back("judged dataset");
   }

@@ -47,8 +47,8 @@ class Repositories {
     } else if (roll < 17) {
       resync(did);
     } else {
-      const std::string uri = fmt::format(
-          "at://{}/{}/k{}", did, life_.one_in(4) ? k_life_profiles : k_life_posts, life_.below(5));
+      const char* const collection = life_.one_in(4) ? k_life_profiles : k_life_posts;
+      const std::string uri = uri_at(fmt::format("at://{}/{}/", did, collection), life_.below(5));
       const bool exists = !latest(uri).empty();
       const bool removes = exists && life_.one_in(2);
       commit(uri,
@@ -76,15 +76,25 @@ class Repositories {
 
   std::vector<Event> events;                             // the server's seq is the index plus 1
   std::map<std::string, std::vector<Version>> versions;  // each begins with the empty value
+  bool has_tids_and_replies = false;
   std::set<std::string> unjudged;  // accounts that the recorder has called incomplete
 
  private:
   std::string status_of(const std::string& did) const { return latest(did); }
+  // Three of five record keys are TIDs: at their first use punctual, late or early for the index.
+  std::string uri_at(const std::string& folder, std::uint64_t slot) {
+    constexpr std::int64_t k_ahead_us[] = {0, -10'000'000, -10'000'001, 2'000'000, 2'000'001};
+    const std::string plain = fmt::format("{}k{}", folder, slot);
+    const std::string tid = revision(k_ahead_us[events.size() % std::size(k_ahead_us)]);
+    return slot < 2 || !has_tids_and_replies
+               ? plain
+               : tid_uris_.try_emplace(plain, folder + tid).first->second;
+  }
   // A TID.
-  std::string revision() const {
+  std::string revision(std::int64_t ahead_us = 0) const {
     std::string text;
     for (int shift = 60; shift >= 0; shift -= 5) {
-      text += "234567abcdefghijklmnopqrstuvwxyz"[((now_us_ << 10) >> shift) & 31];
+      text += "234567abcdefghijklmnopqrstuvwxyz"[(((now_us_ + ahead_us) << 10) >> shift) & 31];
     }
     return text;
   }
@@ -101,14 +111,17 @@ class Repositories {
   }
   void commit(const std::string& uri, const char* operation, const std::string& value) {
     set(uri, value);
-    send(
-        "commit", did_of(uri),
-        fmt::format(R"("operation":"{}","collection":"{}","rkey":"{}","rev":"{}"{})", operation,
-                    uri.contains(k_life_posts) ? k_life_posts : k_life_profiles,
-                    uri.substr(uri.rfind('/') + 1), revision(),
-                    value.empty()
-                        ? ""
-                        : fmt::format(R"(,"record":{{"text":"{0}","displayName":"{0}"}})", value)));
+    std::string record;
+    if (!value.empty()) {
+      const std::string reply = fmt::format(R"(,"reply":{{"root":{{"uri":"at://root/{}"}}}})",
+                                            value[value.size() - 2] % 2);
+      record = fmt::format(R"(,"record":{{"text":"{0}","displayName":"{0}"{1}}})", value,
+                           has_tids_and_replies ? reply : "");
+    }
+    send("commit", did_of(uri),
+         fmt::format(R"("operation":"{}","collection":"{}","rkey":"{}","rev":"{}"{})", operation,
+                     uri.contains(k_life_posts) ? k_life_posts : k_life_profiles,
+                     uri.substr(uri.rfind('/') + 1), revision(), record));
   }
   std::map<std::string, std::string> end_records(const std::string& did) {
     std::map<std::string, std::string> ended;
@@ -143,6 +156,7 @@ class Repositories {
 
   ProductLife& life_;
   std::int64_t now_us_ = 0;
+  std::map<std::string, std::string> tid_uris_;
 };
 
 // Its stream replays the events from `window` on. Its archive has those from `kept` on, and needs a

@@ -329,7 +329,7 @@ Result<void> DuckdbSession::copy_table(const Offered& table) {
 }
 
 // DuckDB cannot stop a scan below a sort. If conditions reject an unknown share of the rows, the
-// statement is tried on growing numbers of them.
+// statement is tried on growing numbers of them. The copy that suffices then answers it.
 Result<void> DuckdbSession::end_early(Offered& table, std::string_view statement) {
   constexpr std::uint64_t k_max_tried_rows = 100'000;
   constexpr std::uint64_t k_growth = 32;
@@ -345,6 +345,7 @@ Result<void> DuckdbSession::end_early(Offered& table, std::string_view statement
     return {};
   }
   for (; table.enough_rows <= k_max_tried_rows; table.enough_rows *= k_growth) {
+    VARVE_TRY(copy_table(table));
     VARVE_ASSIGN(
         const std::string enough,
         single_text(*database_, fmt::format("SELECT ({})::VARCHAR FROM query({})",
@@ -352,6 +353,7 @@ Result<void> DuckdbSession::end_early(Offered& table, std::string_view statement
     if (enough == "true" || scan_ended_) {
       return {};
     }
+    VARVE_TRY(database_->run("DROP TABLE temp.main." + base::in_quotes(table.name)));
   }
   table.reverse = false;
   table.enough_rows = 0;

@@ -11,6 +11,7 @@ const tables = new Map([["app.bsky.feed.post", "posts"], ["app.bsky.feed.like", 
   ["app.bsky.actor.profile", "profiles"]]);
 const pageRows = 50;
 const threadRows = 100;
+const maxRowsAfterPost = 1000;
 const maxDownloadRows = 100_000;
 const colouredSeries = 6;
 // A reply can be recorded before the post that it answers, if that post's host lags.
@@ -69,7 +70,10 @@ class Reader {
     const { context, selection } = this;
     const begun = Date.now();
     let soon;
-    while (this.next && this.rows.length < count) {
+    // A thread opens at the post that was clicked.
+    const { post: clicked } = context.parameters;
+    const lacksPost = () => clicked && this.rows.length < maxRowsAfterPost && !this.rows.some((row) => row.uri === clicked);
+    while (this.next && (this.rows.length < count || lacksPost())) {
       // Some rows turn out to be deleted, so asking for only a few would need many requests.
       const limit = Math.max(pageRows, count - this.rows.length) + 10;
       const told = await context.api.ask("table", { ...selection, to: this.next.to, limit, soon },

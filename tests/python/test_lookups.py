@@ -146,6 +146,7 @@ class Cost(unittest.TestCase):
 
     def test_sql_reads_the_blocks_of_its_rows(self) -> None:
         three = ", ".join(f"'{address(0, n)}'" for n in (100, 500, 900))
+        in_thread = f"'{self.ROOT}' in (uri, reply_root_uri)"
         for count, path in self.indexed.items():
             late = [n + 1 for n in range(count - 397, count, 40)]
             thread = [101, *range(124, 520, 40), *late]
@@ -153,10 +154,9 @@ class Cost(unittest.TestCase):
                 (f"select seq from posts where uri = '{self.ROOT}'", [101], 4, 2),
                 (f"select seq from posts_log where uri = '{self.ROOT}'", [101], 4, 2),
                 (f"select seq from posts where uri in ({three})", [101, 501, 901], 10, 4),
-                (NEWEST.format(f"did = '{did(0)}'", 2), [1001, 901], 24, 4),
-                (NEWEST.format(f"reply_root_uri = '{self.ROOT}'", 2), late[:-3:-1], 50, 30),
-                (f"select seq from posts where '{self.ROOT}' in (uri, reply_root_uri) order by +seq",
-                 thread, 60, 20),
+                (NEWEST.format(f"did = '{did(0)}'", 2), [1001, 901], 14, 3),
+                (NEWEST.format(f"reply_root_uri = '{self.ROOT}'", 2), late[:-3:-1], 30, 20),
+                (f"select seq from posts where {in_thread} order by seq", thread, 60, 20),
                 (f"select seq from accounts where did = '{did(0)}'", [3], 2, 1),
                 (f"select seq from posts where uri = '{address(0, 101)}'", [], 4, 2),
             ]
@@ -182,12 +182,12 @@ class Cost(unittest.TestCase):
             self.check(path, bytes_read() - before, 16, 3)
 
     def test_the_active_segment_is_decoded_once_for_a_thread(self) -> None:
-        noise = random.Random(1).randbytes
-        events = [post(n, n, root=address(0, 0) * (n < 9), text=noise(900).hex()) for n in range(900)]
+        noise, root = random.Random(1).randbytes, address(0, 0)
+        events = [post(n, n, root=root * (n < 9), text=noise(900).hex()) for n in range(900)]
         path = archive(events, 100, 1 << 30, seal=False)
         size = sum(file.stat().st_size for file in path.glob("*.jss"))
         costs = []
-        for condition in ("text = ''", f"reply_root_uri = '{address(0, 0)}'"):
+        for condition in ("text = ''", f"reply_root_uri = '{root}'"):
             before = bytes_read()
             sql(path, "sqlite", f"select seq from posts where {condition}")
             costs.append(bytes_read() - before)
@@ -264,7 +264,8 @@ def random_lookup(chance: random.Random, uris: list[str], roots: list[str], coun
             f"reply_root_uri = '{root}' and uri in ({some})",
         ]
     )
-    condition += chance.choice(["", "", f" and seq < {chance.randrange(count)}", " and seq % 9 = 0"])
+    last = chance.randrange(count)
+    condition += chance.choice(["", "", f" and seq < {last}", " and seq % 9 = 0"])
     table, order = chance.choice(["posts", "posts", "posts_log"]), chance.choice(["", "desc"])
     limit = chance.choice([1, 7, 30, count])
     return f"select seq, uri from {table} where {condition} order by seq {order} limit {limit}"
@@ -304,7 +305,7 @@ class Answers(unittest.TestCase):
         tables = {name: expected_rows(events, name) for name in ("posts", "posts_log")}
         for name, rows in tables.items():
             plain.execute(f"create table {name}(seq, uri, did, reply_root_uri)")
-            plain.executemany(f"insert into {name} values (:seq, :uri, :did, :reply_root_uri)", rows)
+            plain.executemany(f"insert into {name} values(:seq, :uri, :did, :reply_root_uri)", rows)
         uris = sorted({row["uri"] for row in tables["posts_log"]})
         roots = sorted({row["reply_root_uri"] for row in tables["posts_log"]} - {None})
         store, live = varve.open(path), {row["uri"]: row["seq"] for row in tables["posts"]}
@@ -338,8 +339,8 @@ class Answers(unittest.TestCase):
                 for page, told, _ in pages:
                     known = [accounts[d] for d in sorted({r["did"] for r in page} & set(accounts))]
                     self.assertEqual(
-                        [(one["did"], one.get("handle"), one.get("status") or None) for one in told],
-                        [(one["did"], one["handle"], one["status"]) for one in known],
+                        [(a["did"], a.get("handle"), a.get("status") or None) for a in told],
+                        [(a["did"], a["handle"], a["status"]) for a in known],
                     )
 
     def test_the_explorer_forgets_what_it_learned_of_other_bytes(self) -> None:

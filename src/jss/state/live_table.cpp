@@ -134,25 +134,6 @@ std::uint64_t posts_of_round(std::uint64_t rows, unsigned round) {
   return std::min((expected + expected / 8 + k_spare_posts) << (2 * round), k_max_posts_of_round);
 }
 
-// The records that a scan asks for by URI, if it does. Takes rows from the newest on.
-class SoughtRecords {
- public:
-  explicit SoughtRecords(const ScanRequest& request)
-      : undecided_(model::wanted_uris(request)), all_(undecided_.empty()) {}
-
-  // False if the row cannot matter.
-  bool add(const Batch& log, std::size_t row, FoldRole role) {
-    return all_ || role == FoldRole::account_end ||
-           undecided_.erase(record_uri(log, row, uri_)) != 0;
-  }
-  bool are_decided() const { return !all_ && undecided_.empty(); }
-
- private:
-  std::set<std::string> undecided_;
-  bool all_;
-  std::string uri_;
-};
-
 // Its scans overlap, so it passes each of their findings on once.
 class LiveTableScan final : private FindingSink {
  public:

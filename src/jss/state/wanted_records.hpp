@@ -7,6 +7,7 @@
 
 #include "jss/payload/cbor_item.hpp"
 #include "jss/payload/log_schema.hpp"
+#include "jss/state/fold_row.hpp"
 #include "model/uri_option.hpp"
 
 namespace varve::jss {
@@ -54,6 +55,25 @@ class WantedRecords {
  private:
   std::set<std::string> uris_;
   std::set<std::string> threads_;
+};
+
+// The records that a scan asks for by URI, if it does. Takes rows from the newest on.
+class SoughtRecords {
+ public:
+  explicit SoughtRecords(const ScanRequest& request)
+      : undecided_(model::wanted_uris(request)), all_(undecided_.empty()) {}
+
+  // False if the row cannot matter.
+  bool add(const Batch& log, std::size_t row, FoldRole role) {
+    return all_ || role == FoldRole::account_end ||
+           undecided_.erase(record_uri(log, row, uri_)) != 0;
+  }
+  bool are_decided() const { return !all_ && undecided_.empty(); }
+
+ private:
+  std::set<std::string> undecided_;
+  bool all_;
+  std::string uri_;
 };
 
 }  // namespace varve::jss

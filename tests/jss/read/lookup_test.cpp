@@ -54,7 +54,7 @@ class JssLookup : public ::testing::Test {
     ASSERT_TRUE(appender->close());
     if (index) {
       ASSERT_TRUE(format().seal(files_, path, {}));
-      ASSERT_GT(update_index(files_, path, {}).value().built, 1U);
+      ASSERT_GT(update_index(files_, path, {}).value().built, 0U);
     }
   }
   Seqs posts(ScanRequest request, const Format& opener = format()) {

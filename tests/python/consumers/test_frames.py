@@ -198,13 +198,14 @@ class TypedTables(ArchiveTest):
                 check(lambda found=found: found.collect().rows(), seqs)
             if "VARVE_DUCKDB_EXTENSION" not in os.environ:
                 continue
+            database = extended()
             for filters, seqs in (
                 ([f"uri={root}", f"uri={root[:-1]}5"], [1, 6]),
                 ([f"thread={root}"], [1, 8, 91]),
                 ([f"uri={root}", "did=did:plc:b"], []),
             ):
                 rows = f"SELECT seq FROM varve_table('{path}', '{table}', filters := {filters})"
-                check(lambda rows=rows, database=extended(): database.sql(rows).fetchall(), seqs)
+                check(lambda rows=rows, database=database: database.sql(rows).fetchall(), seqs)
 
     @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
     def test_a_recursive_query_does_not_read_the_store_for_each_step(self):

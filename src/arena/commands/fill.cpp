@@ -5,11 +5,10 @@
 #include "arena/commands/fill.hpp"
 
 #include <algorithm>
-#include <bit>
 #include <ranges>
 
 #include "arena/codec/generation_name.hpp"
-#include "arena/read/log_frames.hpp"
+#include "arena/log/record_index.hpp"
 #include "arena/read/store_map.hpp"
 #include "engine/fill_rules.hpp"
 #include "io/join.hpp"
@@ -59,49 +58,15 @@ std::uint64_t first_truncated(std::string_view one, std::string_view other) {
   return std::min(ours.lowest_since(shared), theirs.lowest_since(shared));
 }
 
-// Counts the copy's records up to `ordinal`, or as far as they are intact. The first seq of each
-// segment says which one to read.
+// Counts the copy's records as a reader does: up to `ordinal`, or as far as they have numbers.
 Result<RecordMark> seek_in_copy(const StoreMap& copy, std::uint64_t ordinal) {
-  RecordMark mark;
-  std::optional<std::uint32_t> first_seq;
-  base::Buffer data;
-  base::Buffer room;
-  // A salvage leaves a jump in the seqs where it has lost records, and renumbers from above this.
-  constexpr std::uint64_t k_min_renumbered = std::uint64_t{1} << 36;
-  const std::size_t usable =
-      first_record_number(copy.live_name) < k_min_renumbered ? copy.segments.size() : 0;
-  for (std::uint32_t i = 0; i < usable && copy.segments[i].number == i; ++i) {
-    VARVE_ASSIGN(const auto image, copy.open_segment(i));
-    VARVE_ASSIGN(const UnitCheck first, check_at(*image, 0, data, room));
-    first_seq = first_seq.value_or(first.header.seq);
-    const std::uint32_t before = first.header.seq - *first_seq;
-    if (first.kind != UnitKind::frame || before > ordinal || (i != 0 && before <= mark.ordinal)) {
-      break;
-    }
-    mark = {before, {i, 0}};
-  }
-  std::optional<std::uint32_t> next_seq;
-  const auto count = [&](const StoredFrame& frame) -> Result<void> {
-    // Only the end of a segment can be missing unseen. A writer may start the next at seq 0.
-    // Where the count ends anyway, a flipped bit in that seq is passed.
-    const int odd_bits = std::popcount(frame.header.seq ^ next_seq.value_or(frame.header.seq));
-    const bool follows = frame.place.offset != 0 || frame.header.seq == 0 || odd_bits == 0 ||
-                         (odd_bits == 1 && mark.ordinal == ordinal);
-    mark.place = follows ? frame.place : mark.place;
-    if (!follows || mark.ordinal == ordinal) {
-      return fail(ErrorCode::limit, "counted", "");  // ends the walk
-    }
-    next_seq = frame.header.seq + 1;
-    ++mark.ordinal;
-    mark.place.offset += frame.header.frame_bytes();
-    return {};
-  };
-  const auto walked = each_frame(*copy.live, copy.geometry, mark.place,
-                                 {copy.segments.back().number + 1, 0}, count);
-  if (!walked && walked.error().code == ErrorCode::io && !is_missing(walked.error())) {
-    return std::unexpected(walked.error());
-  }
-  return mark;
+  RecordIndex index = stored_index_of(copy);
+  const RecordMark target = RecordIndex::at_ordinal(ordinal);
+  auto mark =
+      index.seek({*copy.live, copy.geometry, copy.segments.back().number}, target, copy.start);
+  const bool is_lost =
+      !mark && (mark.error().code == ErrorCode::damaged || is_missing(mark.error()));
+  return is_lost ? index.nearest(target) : mark;
 }
 
 // The bytes [begin, end) of a copy's segment, as the drop that began a segment with them wrote

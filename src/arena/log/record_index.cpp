@@ -125,15 +125,6 @@ Error loss_error(const SegmentImage& image, const RunEnd& end, const Loss& loss)
       .error();
 }
 
-RecordIndex stored_index_of(const StoreMap& map) {
-  constexpr std::size_t k_max_missing_segments = 4096;
-  RecordIndex index;
-  index.load(*map.arena, generation_id(map.live_name),
-             std::min(map.segments.back().number + std::size_t{1},
-                      map.segments.size() + k_max_missing_segments));
-  return index;
-}
-
 }  // namespace
 
 void RecordIndex::note(const RecordMark& mark) {
@@ -331,6 +322,15 @@ Result<RecordMark> RecordIndex::count(const SegmentRun& run, RecordMark from,
     }
   }
   return from;
+}
+
+RecordIndex stored_index_of(const StoreMap& map) {
+  constexpr std::size_t k_max_missing_segments = 4096;
+  RecordIndex index;
+  index.load(*map.arena, generation_id(map.live_name),
+             std::min(map.segments.back().number + std::size_t{1},
+                      map.segments.size() + k_max_missing_segments));
+  return index;
 }
 
 std::optional<std::uint64_t> stored_start_of(const StoreMap& map, std::uint32_t segment) {

@@ -14,6 +14,7 @@
 #include "arena/commands/salvage.hpp"
 #include "arena/commands/tenants.hpp"
 #include "arena/commands/view.hpp"
+#include "arena/log/disk_space.hpp"
 #include "arena/read/engine_files.hpp"
 #include "engine/succession.hpp"
 #include "engine/writable_format.hpp"
@@ -215,7 +216,8 @@ class ArenaFormat final
         .other_readings = k_readings,
         .outside_key = {k_master_key_name, "key-file"},
         .compare_copies = compare_copies,
-        .fill = &fill_rules()};
+        .fill = &fill_rules(),
+        .make_reserve = make_reserve};
     return described;
   }
   std::string_view key_help() const override {

@@ -153,8 +153,12 @@ Result<SalvageReport> salvage_by_copying(const Format& format, io::FileSystem& f
   };
   FindingList none(0);
   const bool inside = root && !format.descriptor().owns_directory;
-  return salvage_with(files, request, inside ? LostAndFound::inside : LostAndFound::beside, others,
-                      none, pass);
+  auto copied = salvage_with(files, request, inside ? LostAndFound::inside : LostAndFound::beside,
+                             others, none, pass);
+  if (copied && !request.target.empty() && format.descriptor().make_reserve != nullptr) {
+    format.descriptor().make_reserve(files, request.target);
+  }
+  return copied;
 }
 
 }  // namespace varve::model

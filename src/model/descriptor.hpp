@@ -91,6 +91,8 @@ struct FormatDescriptor {
   Result<Succession> (*compare_copies)(const CopyPair& pair) = nullptr;
   // Null if a salvage cannot take bytes from a copy.
   const FillRules* fill = nullptr;
+  // Sets aside, if it can, the space that a restored or salvaged store needs on a full disk.
+  void (*make_reserve)(io::FileSystem& files, const std::string& path) = nullptr;
 };
 
 }  // namespace varve::model

@@ -108,11 +108,14 @@ class Restorer {
       return std::unexpected(
           io::explain_full_disk(std::move(replaced).error(), volume ? **volume : *parent_, bytes_));
     }
+    if (!request_.write.dry_run && format_->descriptor().make_reserve != nullptr) {
+      format_->descriptor().make_reserve(files_, request_.target);
+    }
     return Restored{format_, report(replaced->kept)};
   }
 
  private:
-  // No backup has the reserve, and the disk may be full before a writer makes one.
+  // No backup has the reserve. Only the old store shows whether a queue is one that keeps it.
   void renew_reserve(const std::string& staged) const {
     constexpr std::uint64_t k_most_bytes = 256 << 10;  // the next writer grows it
     const auto old = files_.identity_of(io::join(request_.target, io::k_reserve_name));

@@ -11,6 +11,7 @@
 #include "arena/commands/salvaged_log.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/log/consumer_file.hpp"
+#include "arena/log/disk_space.hpp"
 #include "arena/log/losses.hpp"
 #include "arena/read/engine_files.hpp"
 #include "arena/read/findings.hpp"
@@ -520,7 +521,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   walk.policy = Policy::salvage;
   walk.threads = request.threads;
   walk.max_unit_bytes = request.max_memory_bytes;
-  return model::salvage_with(
+  auto salvaged = model::salvage_with(
       files, request, model::LostAndFound::inside, others, findings,
       [&](model::SalvageOutput* output, FindingSink& sink) -> Result<SalvageReport> {
         SalvageReport report;
@@ -557,6 +558,10 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
             .set("bare", !map.schema.has_value());
         return report;
       });
+  if (salvaged && !request.target.empty()) {
+    make_reserve(files, request.target);
+  }
+  return salvaged;
 }
 
 }  // namespace varve::arena

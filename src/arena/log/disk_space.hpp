@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
 
 #include "varve/file_system.hpp"
 
@@ -17,6 +18,10 @@ bool lacks_only_space(const io::Directory& home, const Error& error);
 // as much of the reserve as still fits.
 Result<void> use_reserve(io::Directory& home, std::uint64_t record_bytes,
                          const std::function<Result<void>()>& step);
+
+// Gives a bare log that was restored or salvaged its first reserve, since the disk may be full
+// before a writer opens it. Does nothing to any other store.
+void make_reserve(io::FileSystem& files, const std::string& path);
 
 // False if so many bytes are known not to fit, even with the reserve. A log that drops lazily
 // `is_outbox`, and leaves some space to its consumer.

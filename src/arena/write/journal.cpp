@@ -16,6 +16,7 @@
 #include "arena/read/side_files.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "engine/caches.hpp"
+#include "io/disk_reserve.hpp"
 
 namespace varve::arena {
 
@@ -266,6 +267,11 @@ Result<void> Journal::Impl::open() {
   if (options.keep_valid_prefix && !map.committed_end && !recover_only &&
       !opening.frames_behind_end) {
     VARVE_TRY(writer->create_committed_end());
+    // On a full disk it has given up, and the log would lack the note for as long as it is open.
+    if (!map.live->identity_of(k_committed_end_name) &&
+        io::release_reserve(*map.store).value_or(0) != 0) {
+      VARVE_TRY(writer->create_committed_end());
+    }
   }
   set_generation(map.live_name);
   VARVE_TRY(resume_numbers(end, plan.tail.frames));

@@ -405,18 +405,29 @@ TEST(ArenaShortSegments, ASalvageRenewsALostEndMarker) {
   EXPECT_EQ(verify(files, "/log").words(Severity::warning), "");
 }
 
-TEST(ArenaShortSegments, ARestoredLogDrainsOnAFullDisk) {
-  io::SimulatedFileSystem files;
-  ASSERT_TRUE(extend_log(*Journal::open_or_create(files, "/log", restarting(1200)).value(), 9));
-  ASSERT_TRUE(format().backup(files, "/log", "/backup", {}));
-  store::RestoreRequest request;
-  request.backup = "/backup";
-  request.target = "/log";
-  request.replace = true;
-  const Format* const formats[] = {&format()};
-  ASSERT_TRUE(store::restore(formats, files, request));
-  files.limit_space(0);
-  EXPECT_TRUE(Journal::open(files, "/log", restarting(1200)).value()->drop_before_number(1));
+TEST(ArenaShortSegments, ARestoredOrSalvagedLogDrainsOnAFullDisk) {
+  for (const std::string target : {"/log", "/restored", "/salvaged"}) {
+    io::SimulatedFileSystem files;
+    ASSERT_TRUE(extend_log(*Journal::open_or_create(files, "/log", restarting(1200)).value(), 9));
+    ASSERT_TRUE(format().backup(files, "/log", "/backup", {}));
+    if (target == "/salvaged") {
+      SalvageRequest request;
+      request.target = target;
+      FindingList findings;
+      ASSERT_TRUE(format().salvage(files, "/backup/log", request, findings));
+    } else {
+      store::RestoreRequest request;
+      request.backup = "/backup";
+      request.target = target;
+      request.replace = true;
+      const Format* const formats[] = {&format()};
+      ASSERT_TRUE(store::restore(formats, files, request));
+    }
+    files.limit_space(0);
+    const auto journal = Journal::open(files, target, restarting(1200)).value();
+    EXPECT_TRUE(journal->drop_before_number(1)) << target;
+    EXPECT_TRUE(journal->drop_before_number(9)) << target;
+  }
 }
 
 TEST(ArenaShortSegments, ADropThatCopiesGivesNoLostNumberToALaterRecord) {
@@ -449,6 +460,23 @@ TEST(ArenaShortSegments, TheCountsOfLostSegmentsDoNotNumberTheirSuccessors) {
     const auto reader = LogReader::open(files, "/log").value();
     EXPECT_TRUE(reads_back(*reader, number) || !reader->read_number(number)) << number;
   }
+}
+
+TEST(ArenaShortSegments, AFillCountsTheRecordsOfACopyWithAnOddSeq) {
+  io::SimulatedFileSystem files;
+  put_seqs(files, {{2, 1, 2}, {3, 4}, {5, 6}});
+  for (const std::string name : {"/format.json", "/seg_0.bin", "/seg_1.bin", "/seg_2.bin"}) {
+    put(files, "/copy" + name, text_of_file(files, "/log" + name));
+  }
+  ASSERT_TRUE(Journal::open(files, "/log", restarting(1200)).value()->drop_before_number(3));
+  flip_bit_at(files, "/log/" + text_of_file(files, "/log/CURRENT") + "/seg_0.bin", k_header_bytes);
+  SalvageRequest request;
+  request.options["fill-from"] = "/copy";
+  FindingList findings;
+  ASSERT_TRUE(model::salvage_in_place(format(), files, "/log", request, findings, {}));
+  const auto reader = LogReader::open(files, "/log").value();
+  EXPECT_EQ(reader->first_number().value(), 3U);
+  EXPECT_TRUE(reads_back(*reader, 3));
 }
 
 TEST(ArenaShortSegments, AFillKeepsAnInterruptedDropRecognisable) {

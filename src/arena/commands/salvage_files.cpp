@@ -154,8 +154,11 @@ bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& repo
     return finding.severity == Severity::error && finding.verdict != Verdict::torn &&
            !io::split_path(finding.file).name.starts_with(k_manifest_name);
   });
+  // A generation that was never published is older than the log that went on without it.
   const bool may_be_superseded =
-      map.pointer != map.live_sub && map.generations.size() + (map.arena_has_segments ? 1 : 0) > 1;
+      map.pointer != map.live_sub &&
+      (map.generations.size() + (map.arena_has_segments ? 1 : 0) > 1 ||
+       map.arena->identity_of(staged_pointer_name(map.live_name)).has_value());
   if (may_be_superseded) {
     model::add_consequence(
         report.detail, {"other_generation", Harm::wrong, Bound::at_most, report.kept.records,

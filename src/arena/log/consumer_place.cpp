@@ -9,6 +9,7 @@
 #include "arena/log/position.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/walker.hpp"
+#include "base/reasons.hpp"
 #include "engine/pinning_view.hpp"
 #include "io/join.hpp"
 
@@ -33,6 +34,9 @@ Result<UnitCheck> unit_of_record(const NumberedLog& log, std::uint64_t number) {
   auto sought = log.seek(RecordIndex::at_ordinal(ordinal));
   if (!sought && sought.error().code == ErrorCode::damaged) {
     unit.kind = UnitKind::invalid;
+    return unit;
+  }
+  if (!sought && sought.error().reason == reasons::k_number_ahead) {
     return unit;
   }
   VARVE_ASSIGN(const RecordMark mark, std::move(sought));
@@ -99,9 +103,13 @@ NumberedLog NumberedLog::of(const StoreMap& map) {
   const SegmentRun run{*map.live, map.geometry,
                        map.segments.empty() ? 0 : map.segments.back().number,
                        first_record_number(map.live_name)};
-  return {
-      map.path, map.live_name, map.first_number(), run,
-      [index, run, &map](const RecordMark& target) { return index->seek(run, target, map.start); }};
+  return {map.path, map.live_name, map.first_number(), run,
+          [index, run, &map](const RecordMark& target) -> Result<RecordMark> {
+            if (map.segments.empty()) {  // a missing file would pass for a drop in progress
+              return number_ahead(run.first_number, run.first_number, map.path);
+            }
+            return index->seek(run, target, map.start);
+          }};
 }
 
 Result<Place> judge_place(const PlaceFile& file, const NumberedLog& log) {

@@ -358,10 +358,15 @@ Result<void> PositionReader::require_torn(const SegmentContext& segment, const R
 }
 
 // Once a segment's end is known to hide nothing, what follows its marker later is newly appended.
+// An end without a marker looks the same if frames were appended there and then lost.
 Result<void> PositionReader::require_true_end(const SegmentContext& segment, const RunEnd& at) {
+  const bool has_marker = at.kind == UnitKind::marker;
+  VARVE_ASSIGN(const io::FileIdentity file,
+               has_marker ? io::FileIdentity() : segment.image.file().identity());
   if (checked_end_ && checked_end_->segment == segment.position &&
-      (at.kind == UnitKind::marker ? checked_end_->offset <= at.offset
-                                   : checked_end_->offset == at.offset && segment.is_final())) {
+      (has_marker ? checked_end_->offset <= at.offset
+                  : checked_end_->offset == at.offset && segment.is_final() &&
+                        io::same_state(file, checked_file_))) {
     return {};
   }
   VARVE_ASSIGN(const auto findings, end_findings(segment, end_of_run(at), {}));
@@ -371,6 +376,7 @@ Result<void> PositionReader::require_true_end(const SegmentContext& segment, con
     }
   }
   checked_end_ = LogPlace{segment.file().number, at.offset};
+  checked_file_ = file;
   return {};
 }
 

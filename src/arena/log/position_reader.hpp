@@ -88,6 +88,7 @@ class PositionReader {
   std::uint64_t last_opened_ = 0;
   std::size_t batch_bytes_ = 0;  // of the frames that were read last
   std::optional<LogPlace> checked_end_;
+  io::FileIdentity checked_file_;  // if that end has no marker
   std::optional<LogPlace> checked_boundary_;
   std::optional<LogPlace> durable_end_;
   std::chrono::milliseconds wait_ = {};

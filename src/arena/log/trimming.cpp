@@ -325,15 +325,17 @@ Result<void> Journal::Impl::resume_numbers(LogPlace end, std::uint64_t last_segm
   if (options.lazy_drop) {
     writer->assume_unsynced();
   }
-  if (map.start.ordinal == 0) {
-    return {};
-  }
-  if (map.start.place > end) {
-    // The log has lost durable records, and the note would hide those that take their place.
+  // If the dropped records are lost too, the start says nothing about those that take their place.
+  if (map.start.place > end || (map.start_lost && end == LogPlace())) {
     put_hint(*map.arena, Hint::lazy_start);  // names no generation
     if (const auto hints = map.arena->open_file(k_counts_name, io::OpenMode::read)) {
       std::ignore = (*hints)->data_sync();  // else a power failure brings a false warning
     }
+  }
+  if (map.start.ordinal == 0) {
+    return {};
+  }
+  if (map.start.place > end) {
     VARVE_TRY(map.arena->remove_file(k_first_record_name));
     opening.written.actions.push_back(
         {map.arena_prefix + std::string(k_first_record_name), "remove", 0, 0});

@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A bare log lives through damage, crashes, a full disk, backups and repairs. log_program.hpp uses
-// it meanwhile, and log_model.hpp checks its readers after each step.
+// it meanwhile, log_mishaps.hpp harms it, and log_model.hpp checks its readers after each step.
 #include <fmt/ranges.h>
 
-#include "tests/life/log_program.hpp"
+#include "tests/life/log_coincidences.hpp"
 
 namespace varve::test {
 namespace {
 
-class LogLife final : public LogProgram {
+class LogLife final : public LogCoincidences {
  public:
-  using LogProgram::LogProgram;
+  LogLife(std::uint64_t seed, bool is_coincidence)
+      : LogCoincidences(seed), is_coincidence_(is_coincidence) {}
 
   std::vector<Step> steps() override {
+    if (is_coincidence_) {
+      return {coincidence()};
+    }
     return {{"append", 30, [this] { append(); }},
             {"drop", 9, [this] { drop(); }},
             {"truncate", 3, [this] { truncate(); }},
@@ -20,10 +24,11 @@ class LogLife final : public LogProgram {
             {"read", 6, [this] { read(); }},
             {"consume", 8, [this] { consume(); }},
             {"follow", 2, [this] { follow(); }},
-            {"harm", 9, [this] { harm(); }},
+            {"harm", 9, [this] { log_.damages >= 3 ? repair() : harm(); }},
             {"crash", 4, [this] { cut_off(); }},
-            {"fill or free", 3,
-             [this] { during("full disk") || one_in(3) ? free_disk() : fill_disk(); }},
+            {"fill or free", 3, [this] { fill_or_free(); }},
+            {"refuse a sync", 1, [this] { refuse_directory_sync(); }},
+            {"trouble the consumer", 2, [this] { trouble_consumer(); }},
             {"backup", 5, [this] { backup(); }},
             {"restore", 1, [this] { restore(); }},
             {"repair", 10, [this] { repair(); }}};
@@ -61,60 +66,6 @@ class LogLife final : public LogProgram {
   }
 
  private:
-  void harm() {
-    if (log_.damages >= 3) {
-      return repair();
-    }
-    const bool of_segment = !one_in(4);
-    std::vector<std::string> files = files_below(k_log);
-    std::erase_if(files, [&](const std::string& file) {
-      const io::SplitPath place = io::split_path(file);
-      return (place.parent != k_log && place.parent != live_directory() &&
-              !file.ends_with(".place")) ||
-             arena::segment_number(place.name).has_value() != of_segment ||
-             place.name == ".hms.lock" || place.name == ".varve-reserve";
-    });
-    if (files.empty()) {
-      return;
-    }
-    const std::string file = one_of(files);
-    const std::string before = segments_in(live_directory());
-    if (!(of_segment && one_in(4) ? flip_in_header(file) : damage(file).has_value())) {
-      return;
-    }
-    ++log_.damages;
-    if (file.ends_with(".place")) {
-      note("damage to a place");
-      may_repeat_ = taken_;
-    }
-    if (file.ends_with("committed_end")) {
-      log_.noted_end = 0;
-    }
-    find_hurt(before);
-  }
-  // The offsets of a segment's frames and of its end.
-  static std::vector<std::uint64_t> headers_in(const std::string& bytes) {
-    std::vector<std::uint64_t> headers{0};
-    while (headers.back() + arena::k_header_bytes <= bytes.size()) {
-      const std::uint32_t length = base::u32le(base::as_bytes(bytes).data() + headers.back() + 8);
-      headers.push_back(length == 0 ? bytes.size()
-                                    : headers.back() + arena::k_header_bytes + length);
-    }
-    headers.pop_back();
-    return headers;
-  }
-  // Seqs and end markers are few bytes, and no checksum covers them.
-  bool flip_in_header(const std::string& file) {
-    const std::vector<std::uint64_t> headers = headers_in(readable_bytes(disk, file));
-    if (headers.empty()) {
-      return false;
-    }
-    const std::uint64_t header = one_in(2) ? one_of(headers) : one_in(2) ? 0 : headers.back();
-    const std::uint64_t at =
-        header + (one_in(2) ? arena::k_seq_offset : below(arena::k_header_bytes));
-    return damage(file, {DamageKind::flipped_bit}, at + 1, at).has_value();
-  }
-
   // The directory of each backup's store, with the payloads in it.
   std::map<std::string, std::string> stored_backups() {
     std::erase_if(backups_, [&](const auto& one) { return !disk.identity_of(one.first); });
@@ -125,12 +76,9 @@ class LogLife final : public LogProgram {
     return contents;
   }
 
-  void backup() {
+  void backup() override {
     // Hashing the hole of a sparse segment takes as long as a hundred steps.
-    const auto is_long = [&](const std::string& file) {
-      return must(disk.identity_of(file)).size_bytes > 1 << 20;
-    };
-    if (std::ranges::any_of(files_below(k_log), is_long) && !one_in(16)) {
+    if (has_sparse_segment() && !one_in(16)) {
       return;
     }
     const auto before = stored_backups();
@@ -140,8 +88,12 @@ class LogLife final : public LogProgram {
       const std::vector<std::string> names = disk.paths("/backups");
       return names.empty() ? "" : names.back().substr(0, names.back().find('/'));
     };
-    VARVE_RULE(model, printed.exit_code == 0 || may_fail(),
-               printed.text() + '\n' + varve({"verify", "/backups/" + newest() + k_log}).text());
+    if (printed.exit_code != 0 && !may_fail()) {
+      const Printed verified = varve({"verify", "/backups/" + newest() + k_log});
+      VARVE_RULE(model, log_.harmless > 1 && verified.says("early-end"),
+                 printed.text() + '\n' + verified.text());
+      log_.damages = log_.harmless;
+    }
 
     for (const std::string& name : disk.paths("/backups")) {
       const std::string path = "/backups/" + name.substr(0, name.size() - 1);
@@ -202,19 +154,32 @@ class LogLife final : public LogProgram {
     free_disk();
     const auto& [path, model] = one_of(backups_);
     tell(path);
-    const Printed printed = varve({"restore", path, "-o", k_log, "--replace"});
+    Printed::Command command = {"restore", path, "-o", k_log, "--replace"};
+    if (model.healthy() && one_in(2)) {
+      must(disk.erase(k_log));
+      command.pop_back();
+    }
+    const Printed printed = varve(command);
     if (printed.exit_code != 0) {
       VARVE_RULE(repair_works, !model.healthy(), printed.text());
       return;
     }
     log_ = model;
+    log_.precedes_salvage = false;
     log_.durable_end = log_.crashed ? log_.durable_end : log_.end;
     note("restored");
     may_repeat_ = taken_;
     after_replacement();
+    if (one_in(3)) {
+      fill_disk(0);
+      note("first opening");
+      drop();
+    }
   }
   void after_replacement() {
     went_back_ = true;
+    may_lack_reserve_ = false;
+    doubt_place();
     forget_cursor();
     for (const std::string& name : disk.paths("/")) {
       if (name.starts_with("log.before-") && name.find('/') == name.size() - 1) {
@@ -245,7 +210,7 @@ class LogLife final : public LogProgram {
   }
 
   // The operator runs `verify`, and does what it says until the log works.
-  void repair() {
+  void repair() override {
     if (log_.healthy()) {
       return;
     }
@@ -255,9 +220,15 @@ class LogLife final : public LogProgram {
     if (one_in(2)) {
       replace_disk();
     }
+    was_salvaged_ = false;
     for (int round = 0;; ++round) {
       const Printed verified = varve({"verify", k_log});
       if (!follow_advice(verified)) {
+        // Unlike a drop, the renewal of a spare file waits for space.
+        if (was_salvaged_ && !verified.says("spare copy") && one_in(4)) {
+          fill_disk(0);
+          note("first opening");
+        }
         break;
       }
       VARVE_RULE(repair_works, round < 3, "the advice leads nowhere\n" + verified.text());
@@ -272,6 +243,7 @@ class LogLife final : public LogProgram {
     VARVE_RULE(repair_works, log_.hurt.lower_bound(log_.first) == log_.hurt.end(),
                "records are still missing");
     log_.hurt.clear();
+    log_.harmless += was_salvaged_ ? 0 : log_.damages;
     log_.damages = 0;
     note("repaired");
   }
@@ -370,11 +342,9 @@ class LogLife final : public LogProgram {
     return log_.damages == 1 && !log_.crashed && !log_.hurt.empty() &&
            log_.is_due(*log_.hurt.begin()) && log_.is_due(*log_.hurt.rbegin() + 1) &&
            std::ranges::any_of(backups_, [&](const auto& one) {
-             // A fill finds its place in another generation by the seqs, which a salvage lets jump.
-             const bool may_jump =
-                 log_.first > UINT32_MAX && one.second.generation != log_.generation;
-             return backups_kept_.contains(one.first) && one.second.healthy() && !may_jump &&
-                    !has_forked(one.second) && shares(one.second, *log_.hurt.begin()) &&
+             return backups_kept_.contains(one.first) && one.second.healthy() &&
+                    !one.second.precedes_salvage && !has_forked(one.second) &&
+                    shares(one.second, *log_.hurt.begin()) &&
                     shares(one.second, *log_.hurt.rbegin() + 1);
            });
   }
@@ -398,6 +368,11 @@ class LogLife final : public LogProgram {
     VARVE_RULE(repair_works, command, "no advice\n" + announced.text());
     tell(fmt::format("{}", fmt::join(*command, " ")));
     const Printed done = varve(*command);
+    // A dry run does not read the files that are only copied, apart from the places.
+    if (done.exit_code == 74 && done.advised("salvage", {"--skip-unreadable"}) &&
+        !done.says(".place") && std::ranges::count(*command, "--skip-unreadable") == 0) {
+      return salvage({"salvage", "--skip-unreadable", k_log});
+    }
     VARVE_RULE(repair_works, done.exit_code <= 2 && done.says("replaced: "), done.text());
 
     const LogModel old = std::exchange(log_, {});
@@ -448,15 +423,21 @@ class LogLife final : public LogProgram {
       log_.records.insert(old.records.begin(), old.records.lower_bound(log_.first));
       log_.first = std::clamp(old.first, log_.first, log_.end);
     }
+    was_salvaged_ = true;
+    for (auto& [path, copy] : backups_) {
+      copy.precedes_salvage = true;
+    }
     after_replacement();
   }
 
+  const bool is_coincidence_;
   std::map<std::string, LogModel> backups_;  // by directory
   std::set<std::string> backups_kept_;       // those that verified
+  bool was_salvaged_ = false;                // in this repair
 };
 
 LifePlan log_life_plan() {
-  return {[](std::uint64_t seed) { return std::make_unique<LogLife>(seed); }, 180, 100};
+  return {[](std::uint64_t seed) { return std::make_unique<LogLife>(seed, false); }, 180, 100};
 }
 
 TEST(LogLife, KeepsTheFiveRules) {
@@ -474,6 +455,11 @@ TEST(LogLife, KeepsTheFiveRules) {
                "damage to a place",
                "copy of damage",
                "damage skipped",
+               "first opening during full disk",
+               "foreign place",
+               "many truncations",
+               "busy backup",
+               "sync refused",
                "number used again",
                "pruning during damage",
                "records filled",
@@ -486,13 +472,26 @@ TEST(LogLife, KeepsTheFiveRules) {
   run_lives(plan);
 }
 
-TEST(RareLogLife, RecoverIsNotAdvisedWhereItIsRefused) {
-  run_life(log_life_plan(), 260, "torn without a manifest");
+TEST(LogLife, KeepsThemThroughCoincidences) {
+  const auto make = [](std::uint64_t seed) { return std::make_unique<LogLife>(seed, true); };
+  LifePlan plan = {make, 136, 1};
+  plan.also = {"torn without a manifest", "records filled", "busy backup"};
+  run_lives(plan);
 }
 
-TEST(RareLogLife, ADryRunMeetsAnUnreadablePlace) {
-  run_life(log_life_plan(), 1991, "damage to a place");
+TEST(RareLogLife, AForeignPlacePastTheEndIsVoided) {
+  run_life(log_life_plan(), 213, "foreign place");
 }
+
+TEST(RareLogLife, ASalvageRenewsALostEndMarker) {
+  run_life(log_life_plan(), 276, "shortened file");
+}
+
+TEST(RareLogLife, AnEmptyLogHasAReserve) {
+  run_life(log_life_plan(), 298, "truncate during full disk");
+}
+
+TEST(RareLogLife, ACutIsNotAdvisedWhereItIsRefused) { run_life(log_life_plan(), 319, "damage"); }
 
 }  // namespace
 }  // namespace varve::test

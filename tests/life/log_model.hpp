@@ -5,6 +5,8 @@
 //   - The loss of the last records shows only if committed_end is intact and covers them.
 //   - A corrupt first_record lets dropped records reappear, under their own numbers.
 //   - A corrupt format.json may name a later version. That is refused, and the file is restored.
+//   - A lost end marker next to a wrong seq looks like a loss in a backup, which has no counts.
+//   - A salvage may move records to other segments, so a backup from before it may prove no fill.
 #pragma once
 
 #include <fmt/format.h>
@@ -24,13 +26,16 @@ namespace varve::test {
 struct LogModel {
   std::map<std::uint64_t, std::string> records;  // also dropped and unacknowledged ones
   std::uint64_t first = 0;                       // earlier records were dropped
+  std::uint64_t durable_first = 0;               // no power failure brings earlier ones back
   std::uint64_t end = 0;
   std::uint64_t durable_end = 0;
-  std::uint64_t noted_end = 0;   // committed_end is known to cover the records before it
-  std::set<std::uint64_t> hurt;  // whose frames are no longer whole in the files
-  std::string generation;        // what CURRENT should contain
-  unsigned damages = 0;          // since the last repair
-  bool crashed = false;          // no writer has looked at the end since it was cut off
+  std::uint64_t noted_end = 0;    // committed_end is known to cover the records before it
+  std::set<std::uint64_t> hurt;   // whose frames are no longer whole in the files
+  std::string generation;         // what CURRENT should contain
+  unsigned damages = 0;           // since the last repair
+  unsigned harmless = 0;          // earlier damages that needed no salvage, and may still be there
+  bool precedes_salvage = false;  // of a backup
+  bool crashed = false;           // no writer has looked at the end since it was cut off
 
   bool healthy() const { return damages == 0 && !crashed; }
   bool is_due(std::uint64_t number) const { return number >= first && number < durable_end; }
@@ -55,6 +60,7 @@ struct LogModel {
     hurt.erase(hurt.lower_bound(number), hurt.end());
     end = number;
     first = std::min(first, end);
+    durable_first = std::min(durable_first, end);
     durable_end = std::min(durable_end, end);
     noted_end = std::min(noted_end, end);
   }
@@ -125,6 +131,7 @@ class LogInspection {
   }
 
   void read_by_number() const {
+    const std::size_t open_before = life_.disk.open_file_count();
     const auto reader = arena::LogReader::open(life_.disk, path_);
     if (!works(reader, "LogReader")) {
       return;
@@ -161,6 +168,11 @@ class LogInspection {
                fmt::format("LogReader ends at record {} as if no more were lost", number));
     VARVE_RULE(model, number == model_.end || !model_.healthy(),
                fmt::format("LogReader ends at record {}", number));
+    // The segments that an idle reader has open stay on the disk when they are dropped.
+    constexpr std::size_t k_max_open_files = 4;
+    const std::size_t open = life_.disk.open_file_count() - open_before;
+    VARVE_RULE(model, open <= k_max_open_files || !model_.healthy(),
+               fmt::format("LogReader keeps {} files open", open));
   }
 
   void scan(StoreView& view) const {

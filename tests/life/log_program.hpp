@@ -32,7 +32,10 @@ class LogProgram : public ProductLife {
 
  protected:
   // Whether a call of the writer may fail without a fault of the library.
-  bool may_fail() { return !log_.healthy() || during("full disk") || disk.died(); }
+  bool may_fail() { return !log_.healthy() || during("full disk") || is_failing(); }
+  bool is_failing() { return disk.died() || refuses_sync_; }
+  // A crash may have taken the reserve, which is not synced, and anyone may delete it.
+  bool is_out_of_space() const { return may_lack_reserve_ && during("full disk"); }
   template <class T>
   bool succeeded(const Result<T>& result) {
     if (!result) {
@@ -50,6 +53,12 @@ class LogProgram : public ProductLife {
     return log_.generation.empty() ? k_log : k_log + '/' + log_.generation;
   }
   std::string pointer() { return readable_bytes(disk, k_log + "/CURRENT"); }
+  bool has_sparse_segment() {
+    return std::ranges::any_of(files_below(k_log), [&](const std::string& file) {
+      return arena::segment_number(io::split_path(file).name) &&
+             disk.identity_of(file).value_or(io::FileIdentity()).size_bytes > 1 << 20;
+    });
+  }
   std::string segments_in(const std::string& directory) {
     std::string bytes;
     for (const std::string& name : disk.paths(directory)) {
@@ -92,7 +101,15 @@ class LogProgram : public ProductLife {
     if (writer_) {
       return true;
     }
-    auto opened = arena::Journal::open(disk, k_log, options_);
+    arena::JournalOptions options = options_;
+    const bool relies_on_stored_choice = options.standalone && one_in(2);
+    if (relies_on_stored_choice) {
+      options.standalone = options.keep_valid_prefix = false;
+      options.lazy_drop = options.without_holes = false;
+    }
+    auto opened = draining(arena::Journal::open(disk, k_log, options));
+    VARVE_RULE(model, !relies_on_stored_choice || !has_sparse_segment(),
+               "a standalone log has holes");
     if (!succeeded(opened) || (*opened)->opening().frames_behind_end) {
       VARVE_RULE(model, may_fail(), "frames behind the end of a healthy log");
       after_refusal();
@@ -108,6 +125,7 @@ class LogProgram : public ProductLife {
     }
     accept_end(numbers->end, told);
     log_.crashed = false;
+    may_lack_note_ = is_out_of_space();
     may_lack_reserve_ = may_lack_reserve_ && during("full disk");
     writer_ = *std::move(opened);
     return true;
@@ -147,7 +165,8 @@ class LogProgram : public ProductLife {
     log_.durable_end = durable ? log_.end : log_.durable_end;
     if (log_.damages != 0) {
       find_hurt();  // the file may have been removed under the writer
-    } else if (durable && options_.keep_valid_prefix && !during("full disk") && !disk.died()) {
+    } else if (durable && options_.keep_valid_prefix && !may_lack_note_ && !during("full disk") &&
+               !disk.died()) {
       log_.noted_end = log_.end;
     }
   }
@@ -181,15 +200,21 @@ class LogProgram : public ProductLife {
     if (has_consumer_ && !one_in(3) && log_.end - log_.first <= 30) {
       return drop_consumed();
     }
-    const std::uint64_t number = log_.first + below(log_.end - log_.first + 1);
+    drop_before(log_.first + (one_in(6) ? 0 : below(log_.end - log_.first + 1)));
+  }
+  void drop_before(std::uint64_t number) {
     tell(fmt::format("before {}", number));
-    trim([&] { return draining(writer_->drop_before_number(number)); },
-         [this, number](bool done, bool replaced) {
+    may_lose_place_ = may_lose_place_ || number > log_.first;
+    const bool overtakes = consumer_ && log_.healthy() && first_untaken() < number;
+    trim([&] { return dropping(writer_->drop_before_number(number)); },
+         [this, number, overtakes](bool done, bool replaced) {
            const auto reader = arena::LogReader::open(disk, k_log);
            // If the outcome cannot be read, the records are no longer due.
            if (done || !reader || must((*reader)->first_number()) == number) {
              log_.first = number;
            }
+           log_.durable_first = done ? number : log_.durable_first;
+           is_overtaken_ = is_overtaken_ || (done && overtakes);
            forget_removed(replaced);
          });
   }
@@ -200,29 +225,35 @@ class LogProgram : public ProductLife {
       log_.hurt.erase(log_.hurt.begin(), log_.hurt.lower_bound(base));
     }
   }
-  // A full disk stops nothing that an outbox needs to drain, unless a crash has just taken the
-  // reserve, which is not synced.
+  // A full disk stops nothing that an outbox needs to drain.
   template <class T>
   Result<T> draining(Result<T> result) {
-    VARVE_RULE(
-        model,
-        result || !log_.healthy() || disk.died() || (may_lack_reserve_ && during("full disk")),
-        result.error().text());
+    VARVE_RULE(model, result || !log_.healthy() || is_failing() || is_out_of_space(),
+               result.error().text());
     return result;
+  }
+  // Once first_record has its block, a drop does not even need the reserve.
+  template <class T>
+  Result<T> dropping(Result<T> result) {
+    const auto start = disk.identity_of(k_log + "/first_record");
+    VARVE_RULE(model, result || !log_.healthy() || is_failing() || !start || start->size_bytes == 0,
+               result.error().text());
+    return draining(std::move(result));
   }
 
   void drop_consumed() {
     tell("what was consumed");
     trim(
         [&]() -> Result<void> {
-          VARVE_TRY(draining(writer_->drop_consumed()));
+          VARVE_TRY(dropping(writer_->drop_consumed()));
           return {};
         },
         [this](bool, bool replaced) {
           const auto reader = arena::LogReader::open(disk, k_log);
+          // If the outcome cannot be read, the records that were taken are no longer due.
           const std::uint64_t first = reader    ? must((*reader)->first_number())
                                       : writer_ ? must(writer_->numbers()).first
-                                                : log_.first;
+                                                : std::min(first_untaken(), log_.end);
           require_taken_before(first, "dropped");
           if (first > log_.first) {
             note("consumed records dropped");
@@ -232,12 +263,24 @@ class LogProgram : public ProductLife {
         });
   }
 
-  void require_taken_before(std::uint64_t end, const char* what) {
-    for (std::uint64_t number = log_.first; number < std::min(end, log_.end); ++number) {
-      VARVE_RULE(
-          told_beforehand, taken_.contains(log_.records.at(number)),
-          fmt::format("record {} is {}, although the consumer has not taken it", number, what));
+  // UINT64_MAX if the consumer has taken all.
+  std::uint64_t first_untaken() const {
+    for (std::uint64_t number = log_.first; number < log_.end; ++number) {
+      if (!taken_.contains(log_.records.at(number))) {
+        return number;
+      }
     }
+    return UINT64_MAX;
+  }
+  void require_taken_before(std::uint64_t end, const char* what) const {
+    VARVE_RULE(told_beforehand, first_untaken() >= end,
+               fmt::format("record {} is {}, although the consumer has not taken it",
+                           first_untaken(), what));
+  }
+  // After this, the model cannot say whether the consumer continues or needs a rewind.
+  void doubt_place() {
+    may_lose_place_ = true;
+    is_overtaken_ = false;
   }
 
   void consume() {
@@ -256,6 +299,9 @@ class LogProgram : public ProductLife {
       return help_consumer(batch.error());
     }
     tell(fmt::format("{} from {}", batch->size(), consumer_->place()));
+    VARVE_RULE(told_beforehand, !is_overtaken_,
+               "the consumer is not told of a drop past its place");
+    may_lose_place_ = may_lose_place_ && log_.damages != 0;
     require_taken_before(batch->empty() && log_.healthy() ? log_.end : consumer_->place(),
                          "passed");
     for (const arena::NumberedRecord& record : *batch) {
@@ -280,6 +326,8 @@ class LogProgram : public ProductLife {
     }
     if (const auto rewind = Printed{{}, 0, "", error.text()}.advised("recover");
         rewind && error.reason == "consumer-place") {
+      VARVE_RULE(model, may_lose_place_, error.text());
+      doubt_place();
       const Printed done = varve(*rewind);
       VARVE_RULE(repair_works, done.exit_code == 0 || may_fail(), done.text());
       note("consumer rewound");
@@ -316,17 +364,27 @@ class LogProgram : public ProductLife {
     const std::uint64_t end =
         restarts ? log_.end - std::min<std::uint64_t>(log_.end, 10) + below(20)
                  : log_.end - below(std::min<std::uint64_t>(log_.end - log_.first, 8));
+    cut_log(restarts, end);
+  }
+  void cut_log(bool restarts, std::uint64_t end) {
     tell(fmt::format("{} at {}", restarts ? "restart" : "end", end));
-    trim([&] { return restarts ? writer_->restart_at(end) : writer_->truncate_after(end - 1); },
-         [this, restarts, end](bool, bool replaced) {
-           if (replaced) {
-             log_.cut_at(restarts ? 0 : end);
-             log_.first = restarts ? end : log_.first;
-             log_.end = log_.durable_end = end;
-             went_back_ = true;
-             forget_cursor();
-           }
-         });
+    if (restarts) {
+      doubt_place();
+    }
+    // A second log that keeps a reader's place is restarted for each batch.
+    trim(
+        [&] {
+          return restarts ? draining(writer_->restart_at(end)) : writer_->truncate_after(end - 1);
+        },
+        [this, restarts, end](bool, bool replaced) {
+          if (replaced) {
+            log_.cut_at(restarts ? 0 : end);
+            log_.first = restarts ? end : log_.first;
+            log_.end = log_.durable_end = end;
+            went_back_ = true;
+            forget_cursor();
+          }
+        });
   }
 
   void close() {
@@ -334,41 +392,6 @@ class LogProgram : public ProductLife {
       log_.durable_end = log_.end;
     }
     writer_.reset();
-  }
-
-  void cut_off() {
-    in_crash_ = true;
-    const bool power_fails = one_in(2);
-    crash(
-        power_fails, one_in(2) ? 4 : 30,
-        [this] {
-          one_in(2) ? append() : one_in(4) ? consume() : one_in(3) ? truncate() : drop();
-        },
-        [&] {
-          lose_writer();
-          reader_.reset();
-          consumer_.reset();
-        });
-    in_crash_ = false;
-    may_lack_reserve_ = true;
-    if (power_fails) {
-      log_.noted_end = 0;
-      forget_cursor();
-    }
-    if (settle_) {
-      std::exchange(settle_, nullptr)();
-    }
-    // The drop of consumed records is not synced.
-    if (const auto reader = arena::LogReader::open(disk, k_log);
-        reader && power_fails && has_consumer_ && log_.damages == 0) {
-      log_.first = std::min(log_.first, must((*reader)->first_number()));
-    }
-    find_hurt();
-    VARVE_RULE(
-        model,
-        log_.damages != 0 || log_.hurt.lower_bound(log_.first) ==
-                                 log_.hurt.lower_bound(std::max(log_.first, log_.durable_end)),
-        "a crash took a durable record");
   }
 
   // A reader that stays open.
@@ -382,7 +405,7 @@ class LogProgram : public ProductLife {
     }
     for (std::uint64_t calls = 1 + below(6); reader_ && calls != 0; --calls) {
       tell(std::to_string(next_));
-      const auto batch = reader_->read_batch(next_, 1 + below(2) * below(8));
+      const auto batch = reader_->read_batch(next_, one_in(2) ? 1 : 1 + below(8));
       if (!batch) {
         VARVE_RULE(model, !log_.healthy() || (went_back_ && batch.error().reason == "truncated"),
                    batch.error().text());
@@ -442,8 +465,12 @@ class LogProgram : public ProductLife {
   std::unique_ptr<arena::Consumer> consumer_;
   std::set<std::string> taken_;       // payloads
   std::set<std::string> may_repeat_;  // of those, as was announced
+  bool may_lose_place_ = false;       // since the consumer last read
+  bool is_overtaken_ = false;         // by a drop, so that it must fail
   std::uint64_t payloads_ = 0;
   bool may_lack_reserve_ = false;
+  bool may_lack_note_ = false;  // the writer may have found no space for committed_end
+  bool refuses_sync_ = false;
   bool in_crash_ = false;
   std::function<void()> settle_;  // learns the outcome of a trim
 };

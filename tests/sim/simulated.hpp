@@ -140,6 +140,8 @@ class SimulatedFileSystem final : public FileSystem {
   // Leaves so many bytes free from now on, or any number. Removing a file that nobody has open
   // frees its pages. After the first call, File::reserve() takes space too.
   void limit_space(std::optional<std::uint64_t> free_bytes);
+  // How many handles of files are open. Each keeps its file's pages, even after a removal.
+  std::size_t open_file_count() const;
   // Changes bytes of a file as a failing medium does: no time or length changes. Settles.
   Result<void> rot(const std::string& path, std::uint64_t offset, std::span<const std::byte> bytes);
   // Reads of the sector at `offset` fail with EIO until all of it is written or cut off.

@@ -77,6 +77,11 @@ void SimulatedFileSystem::limit_space(std::optional<std::uint64_t> free_bytes) {
       free_bytes ? std::optional(core_->used_bytes() + *free_bytes) : std::nullopt;
 }
 
+std::size_t SimulatedFileSystem::open_file_count() const {
+  const auto held = core_->lock();
+  return core_->medium.open_files.size();
+}
+
 Result<void> SimulatedFileSystem::rot(const std::string& path, std::uint64_t offset,
                                       std::span<const std::byte> bytes) {
   const auto held = core_->lock();

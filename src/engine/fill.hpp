@@ -79,6 +79,10 @@ class SalvageSource {
   bool exact_ = false;
 };
 
+// Empty for the store itself; a path outside it stays as it is.
+std::string relative_to_store(const std::string& store, const std::string& path);
+bool announces_harm(const SalvageReport& report);
+
 inline constexpr std::string_view k_unreadable_code = "unreadable";
 // The error finding for a range of the store at `path`.
 Finding unreadable_finding(const std::string& path, const UnreadableRange& range);

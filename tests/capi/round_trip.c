@@ -155,6 +155,12 @@ static void salvage_torn(const char* path, const char* target) {
   CHECK(json != NULL && strstr(json, "varve.salvage/1") != NULL);
   varve_text_free(json);
   read_store(target);
+
+  const varve_setting fill = {"fill-from", target};
+  varve_salvage_options filling = {.size = sizeof filling, .settings = &fill, .setting_count = 1};
+  check_ok(varve_salvage(path, &filling, NULL, NULL, &json, &error), &error, "fill");
+  CHECK(json != NULL && strstr(json, "\"unfilled\"") != NULL);
+  varve_text_free(json);
 }
 
 static void parse_times(void) {

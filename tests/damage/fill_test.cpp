@@ -3,7 +3,10 @@
 #include <gmock/gmock.h>
 
 #include <cerrno>
+#include <ranges>
 
+#include "store/salvage.hpp"
+#include "tay/queue/policy_file.hpp"
 #include "tests/damage/fill_stores.hpp"
 #include "tests/exhaustive/every_call.hpp"
 
@@ -134,6 +137,81 @@ TEST_P(FillEach, ReadsAsMuchOfALargeCopyAsOfASmallOne) {
   const auto small = reads_of_the_copy(4);
   EXPECT_GT(small, 0);
   EXPECT_EQ(reads_of_the_copy(16), small);
+}
+
+// Counts the reads of a segment that no repair needs, in the store and in the copies.
+std::pair<std::int64_t, std::int64_t> reads_of_intact_segment(FillStore& store, std::size_t number,
+                                                              const FillOptions& options) {
+  const std::string segment = store.segment(number);
+  const SalvageRequest request{&store.environment, 1, 1U << 30, {}, {}, options};
+  FindingList findings;
+  const std::size_t begin = store.disk.trace().size();
+  store.disk.set_trace(true);
+  done(varve::store::salvage(store.format, store.disk, store.k_path, request, true, findings));
+  std::pair<std::int64_t, std::int64_t> counts;
+  for (const io::Call& call : store.disk.trace() | std::views::drop(begin)) {
+    const bool reads = call.kind == io::CallKind::read;
+    counts.first += reads && call.path == segment;
+    counts.second += reads && call.path.starts_with("/backups") &&
+                     io::split_path(call.path).name == io::split_path(segment).name;
+  }
+  return counts;
+}
+
+TEST_P(FillEach, ReadsTheStoreAsOftenForManyFaultsAndNightsAsForFew) {
+  const auto reads = [this](std::size_t faults, int later_nights) {
+    FillStore sized(GetParam());
+    grow(sized, 12);
+    if (sized.kind == "jss") {  // so that segments are taken whole
+      for (std::uint64_t post = 2; post < 100; post += 6) {
+        sized.delete_post(post);
+      }
+      sized.append_segment(1);
+      done(sized.format.compact(sized.disk, sized.k_path, sized.writing()));
+    }
+    for (std::size_t number = 1; number <= faults; ++number) {
+      sized.zero(sized.segment(number), 512, 512);
+    }
+    for (; later_nights > 0; --later_nights) {
+      sized.back_up();
+    }
+    const auto counts = reads_of_intact_segment(sized, 9, {{"fill-from", "/backups"}});
+    EXPECT_GE(sized.rows(Face::log).value().size(), 12U * 12);
+    return counts;
+  };
+  const auto few = reads(1, 1);
+  EXPECT_GT(few.first, 0);
+  EXPECT_EQ(few.second, 0);
+  EXPECT_EQ(reads(5, 12), few);
+}
+
+TEST_P(FillEach, BackupsThatCannotHelpCostNoPassOverTheStore) {
+  const auto reads = [this](int nights, const FillOptions& options) {
+    FillStore sized(GetParam());
+    const bool is_queue = sized.format.name() == "tay";
+    const std::string policies = std::string(sized.k_path) + "/.varve-policies";
+    if (is_queue) {  // each night offers it, and each time it is damaged
+      done(sized.disk.put(policies, base::as_bytes(std::string(99, 'x'))));
+    }
+    for (std::uint64_t night = 0; std::cmp_less(night, 12); ++night) {
+      sized.append(1);
+      if (sized.kind == "log") {  // each night has another CURRENT
+        done(sized.journal()->drop_before_number(night + 1));
+      }
+      if (std::cmp_less(night, nights)) {
+        sized.back_up();
+      }
+    }
+    for (int i = 0; i < 8; ++i) {
+      sized.append_segment(12);
+    }
+    done(is_queue ? sized.disk.erase(policies) : Result<void>());
+    done(sized.disk.erase(sized.segment(5)));
+    return reads_of_intact_segment(sized, 2, options).first;
+  };
+  const auto few = reads(2, {{"fill-from", "/backups"}});
+  EXPECT_EQ(reads(12, {{"fill-from", "/backups"}}), few);
+  EXPECT_LE(few, 2 * reads(2, {}));
 }
 
 TEST_P(FillEach, EveryCrashAndFailureLeavesTheOldStoreOrTheFilledOne) {
@@ -288,6 +366,46 @@ TEST(Fill, OffersAnArchivesOldestSegmentWithoutTakingIt) {
   EXPECT_THAT(unfilled_text(report), HasSubstr("on purpose"));
   done(store.fill(store.disk, {{"fill-from", copy}, {"fill-unproven", "1"}}));
   EXPECT_EQ(store.files_of(), before);
+}
+
+TEST(Fill, AFilledHeaderDoesNotHideTheLossOfTheRecordsAfterIt) {
+  FillStore store("tay2");
+  store.append_segment(1);
+  store.append(1);
+  const std::string copy = store.back_up();
+  done(store.disk.set_size(store.segment(1), 42));
+  const SalvageReport report = store.fill(copy);
+  EXPECT_FALSE(is_filled_completely(report));
+  EXPECT_THAT(report.detail.text(), HasSubstr("jobs_may_vanish"));
+}
+
+TEST(Fill, PutsBackMissingPoliciesOnlyFromTheSameQueue) {
+  FillStore store("tay2");
+  done(tay::write_policies(*done(store.disk.open_directory(store.k_path)), {{"mail", {}}}));
+  const std::string copy = store.back_up();
+  const auto before = store.files_of();
+  done(store.disk.erase(std::string(store.k_path) + "/.varve-policies"));
+  EXPECT_THAT(store.fill(copy).detail.text(), HasSubstr("varve job policy"));
+  EXPECT_EQ(store.files_of(), before);
+
+  done(store.disk.erase(store.k_path));
+  done(store.format.init(store.disk, store.k_path, store.writing({{"format-version", "2"}})));
+  EXPECT_THAT(fill_list(store.fill(copy), "filled"), ::testing::IsEmpty());
+}
+
+TEST(Fill, StatesTheConsequencesOfARestoreOnlyWhereItMayKeepMore) {
+  for (const bool is_compacted : {false, true}) {
+    FillStore store("tay2");
+    const std::string copy = store.back_up();
+    store.append(9);
+    if (is_compacted) {
+      done(store.format.compact(store.disk, store.k_path, store.writing()));
+    }
+    store.zero(store.segment(0), 1024, 200);
+    const std::string restore = store.fill(copy).detail.find("fill")->find("restore")->text();
+    EXPECT_THAT(restore, HasSubstr(is_compacted ? "jobs_vanish" : "null"));
+    EXPECT_EQ(restore.contains(copy), is_compacted);
+  }
 }
 
 TEST(Fill, WithdrawsRecordsThatTheSegmentsChecksumRefutes) {

@@ -253,6 +253,7 @@ class DocumentLife final : public DocumentUsers {
     set_situation("damage", false);
     damages_.clear();
     touched_.clear();
+    hidden_.clear();
     journal_hit_ = false;
     const Printed verified = varve({"verify", k_shop});
     VARVE_RULE(repair_works, verified.exit_code == 0, "after the repair: " + verified.text());
@@ -327,6 +328,9 @@ class DocumentLife final : public DocumentUsers {
     VARVE_RULE(told_beforehand,
                !said.contains("entries_kept") || said["entries_kept"] == value.entries(),
                "the document has " + std::to_string(value.entries()) + " entries: " + done.text());
+    if (is_among(value, hidden_) && is_among(shown_instead_, undurable_)) {
+      return note("salvaged what the writer had passed over");
+    }
     if (is_among(value, possible_) || journal_hit_) {
       return;
     }
@@ -379,6 +383,14 @@ LifePlan document_plan() {
 }
 
 TEST(LifeOfADocument, KeepsTheFiveRules) { run_lives(document_plan()); }
+
+TEST(RareDocumentLife, ASalvageRecoversALostHeaderAfterAWriterHasReusedItsPages) {
+  run_life(document_plan(), 1829, "salvaged what the writer had passed over");
+}
+
+TEST(RareDocumentLife, ADialectThatOverlooksTheDamageDoesNotStopTheRepair) {
+  run_life(document_plan(), 1278, "advised --drop-damaged");
+}
 
 }  // namespace
 }  // namespace varve::test

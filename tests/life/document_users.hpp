@@ -79,6 +79,8 @@ class DocumentUsers : public ProductLife {
       VARVE_RULE(loss_is_told, journal_hit_ || !must(writer_->status()).lost_header.empty(),
                  "the writer went back to an older value without a word");
       note("went back");
+      hidden_ = possible_;
+      shown_instead_ = value;
     }
     become(value, false);
   }
@@ -264,6 +266,11 @@ class DocumentUsers : public ProductLife {
   std::vector<Shop> possible_{Shop()};   // the current value; several after a change that failed
   std::vector<Shop> undurable_{Shop()};  // what a power failure may leave
   std::vector<Shop> past_{Shop()};       // every value that the file may have had
+
+  // What the document was when its writer went back to an older value. A salvage may recover that,
+  // unless a later change is durable.
+  std::vector<Shop> hidden_;
+  Shop shown_instead_;
 
   bool journal_hit_ = false;
 

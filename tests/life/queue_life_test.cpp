@@ -106,6 +106,9 @@ class QueueLife final : public FaultyQueue {
     bool keeps_untouched = true;
     for (Printed verdict = varve({"verify", k_store});
          verdict.exit_code != 0 || (was_clean && !told); verdict = varve({"verify", k_store})) {
+      if (told && told->count.contains("backup_torn") && verdict.exit_code == 1) {
+        break;  // the server must repair that
+      }
       if (verdict.says("damaged_policies") &&
           disk.erase(std::string(k_store) + "/.varve-policies")) {
         note("policies deleted");
@@ -193,6 +196,10 @@ class QueueLife final : public FaultyQueue {
     const bool is_filled = json_at(plan.json(), "detail.fill.complete").text() == "true";
     VARVE_RULE(repair_works, is_filled || !fills || !is_covered(),
                "a backup has the bytes: " + plan.text());
+    if (json_at(plan.json(), "detail.consequences").text().contains("varve job policy")) {
+      note("policies put back");
+      has_unsure_policies_ = true;
+    }
     if (is_filled) {
       note("complete fill");
       for (auto& [id, job] : jobs_) {
@@ -295,19 +302,28 @@ class QueueLife final : public FaultyQueue {
   bool is_restored_ = false;
 };
 
-TEST(QueueLives, KeepTheRules) {
-  run_lives({.make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed); },
-             .seeds = 64,
-             .steps = 200,
-             .situations = {"damage", "full disk", "a hold"},
-             .events = {"first run", "later run", "RetryLater", "cancellation", "restart", "kill",
-                        "power failure", "backup", "compact", "salvage"},
-             .impossible = {},
-             .also = {"at_most_once refusal", "timeout", "manual retry", "release", "pruning",
-                      "restore", "salvage --hold", "salvage --renumber", "interrupted repair",
-                      "repair on a full disk", "job repeated by a repair", "job lost in a repair",
-                      "policies deleted", "complete fill", "salvage --skip-unreadable",
-                      "last copy kept"}});
+LifePlan queue_plan() {
+  return {
+      .make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed); },
+      .seeds = 64,
+      .steps = 200,
+      .situations = {"damage", "full disk", "a hold"},
+      .events = {"first run", "later run", "RetryLater", "cancellation", "restart", "kill",
+                 "power failure", "backup", "compact", "salvage"},
+      .impossible = {},
+      .also = {"at_most_once refusal", "timeout", "manual retry", "release", "pruning", "restore",
+               "salvage --hold", "salvage --renumber", "interrupted repair",
+               "repair on a full disk", "job repeated by a repair", "job lost in a repair",
+               "policies deleted", "complete fill", "salvage --skip-unreadable", "last copy kept"}};
+}
+
+TEST(QueueLives, KeepTheRules) { run_lives(queue_plan()); }
+
+TEST(RareQueueLife, ARepairAnnouncesWhatItOnceDidNot) {
+  run_life(queue_plan(), 1011, "salvage");  // the cancellation of a held job is set aside
+  run_life(queue_plan(), 1276, "salvage");  // garbage begins at a record's version
+  run_life(queue_plan(), 1324, "restore");  // the backup is torn
+  run_life(queue_plan(), 1480, "salvage");  // the last segment is cut inside its header's checksum
 }
 
 }  // namespace

@@ -133,7 +133,7 @@ class Salvaged(RecordTest):
         self.assertEqual((rows(self.copy), gaps(self.copy)), (rows(self.source), []))
 
     def make_recording(self) -> tuple[str, list[pathlib.Path]]:
-        """Three sealed segments and an active one. A backup has all but the last five of 55 rows."""
+        """Three sealed segments and an active one. A backup has the first 50 of 55 rows."""
         self.setUp()
         append(self.source, 1, 60, start_us=int(time.time() - 60) * 10**6)
         varve("seal", self.source)

@@ -45,19 +45,24 @@ Result<std::vector<LogGap>> list_gaps(StoreView& view) {
 
 Result<GapPlace> place_gap(const Gap& gap, const Format& format, StoreView& view) {
   Predicate later;
-  if (gap.first) {
-    later.seq_first = gap.first;
-  } else if (gap.since_us || gap.until_us) {
+  later.seq_first = gap.first;
+  // The log's numbers can be ahead of those of its source.
+  const bool by_time = !gap.first || (!gap.source.empty() && gap.since_us);
+  if (by_time && (gap.since_us || gap.until_us)) {
     later.since_us = gap.since_us ? std::min(*gap.since_us, INT64_MAX - 1) + 1 : gap.until_us;
-  } else {
+  } else if (by_time) {
     later.seq_first = UINT64_MAX;
   }
   VARVE_ASSIGN(const auto next, cursor_of_first(later, format, view));
-  const auto start = gap.first ? gap.first : next.value_or(Cursor()).last;
+  const auto start = by_time ? next.value_or(Cursor()).last : gap.first;
   const std::uint64_t limit = std::max<std::uint64_t>(start.value_or(UINT64_MAX), 1) - 1;
   VARVE_ASSIGN(const auto before, cursor_up_to(limit, {}, format, view));
   const Cursor last = before.value_or(Cursor());
-  return GapPlace{start ? limit : last.last.value_or(0), gap.since_us ? gap.since_us : last.time_us,
+  const std::uint64_t after =
+      gap.first ? std::max(std::max<std::uint64_t>(*gap.first, 1) - 1, last.last.value_or(0))
+      : start   ? limit
+                : last.last.value_or(0);
+  return GapPlace{after, gap.since_us ? gap.since_us : last.time_us,
                   gap.until_us ? gap.until_us : next.value_or(Cursor()).time_us};
 }
 

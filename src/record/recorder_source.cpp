@@ -194,6 +194,10 @@ Flow<> Recorder::accept(History history) {
     if (attempt_.foreign) {
       return refuse("it has none of the recorded events under their seqs");
     }
+    // Only the lost note knew by how much the archive's seqs are ahead of the host's.
+    if (position_.note().source.empty() && options_.allow_gap) {
+      return turn(Cause::seqs_unusable);
+    }
     options_.notify("warning: " + host().name +
                     " has no recorded event left to compare, so its identity is unchecked");
   }

@@ -340,7 +340,9 @@ class Follower {
       }
       VARVE_TRY(output_.listed(gap, view));
       listed_.insert(gap.json().text());
-      if (has_looked_) {
+      // The scan goes by the gap's numbers, which are its source's.
+      if (has_looked_ ||
+          (request_.cursor && gap.since_us && gap.since_us >= request_.cursor->time_us)) {
         findings_.add(model::recorded_gap_finding(gap, request_.path));
       }
     }

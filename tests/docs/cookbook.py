@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Runs the nginx configurations of docs/archives/scale.md and serving.md on loopback, and copies
+"""Runs the nginx configurations of docs/archives/serving.md on loopback, and copies
 an archive through them. Exits 77 where nginx is absent.
 
     cookbook.py VARVE ROOT"""
@@ -34,7 +34,7 @@ http {{
 
 
 def block(heading, language="nginx"):
-    return pages.block("docs/archives/scale.md", heading, language)
+    return pages.block("docs/archives/serving.md", heading, language)
 
 
 def segment_name(number):

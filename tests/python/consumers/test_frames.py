@@ -121,7 +121,7 @@ class Arrow(ArchiveTest):
     def test_the_duckdb_extension_reads_json_from_s3(self):
         address = self.enterContext(s3_server(ARCHIVE))
         database = extended()
-        query = pages.block("docs/query/duckdb.md", "Inside DuckDB", "sql")
+        query = pages.block("docs/query/extensions.md", "DuckDB", "sql")
         query = query.replace("archive", address)
         texts = [json.loads(text) for (text,) in database.execute(query).fetchall()]
         records = [row.get("record") or {} for row in STORE.log(collection="app.bsky.feed.post")]

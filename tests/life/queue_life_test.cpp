@@ -324,6 +324,7 @@ TEST(RareQueueLife, ARepairAnnouncesWhatItOnceDidNot) {
   run_life(queue_plan(), 1276, "salvage");  // garbage begins at a record's version
   run_life(queue_plan(), 1324, "restore");  // the backup is torn
   run_life(queue_plan(), 1480, "salvage");  // the last segment is cut inside its header's checksum
+  run_life(queue_plan(), 1503, "salvage");  // CURRENT is lost after an interrupted compaction
 }
 
 }  // namespace

@@ -32,7 +32,7 @@ class LogCoincidences : public LogMishaps {
         {"salvage with an unreadable place", 1, [this] { unreadable_place(); }},
         {"loss before a waiting reader", 1, [this] { loss_before_waiting_reader(); }},
         {"lost end after opening on a full disk", 1, [this] { lost_end_after_full_disk(); }},
-        {"repeated drop", 1, [this] { repeated_drop(); }},
+        {"unsynced drops", 1, [this] { unsynced_drops(); }},
         {"backups of a busy outbox", 1, [this] { busy_backups(); }}};
     return all[seed_ % all.size()];
   }
@@ -254,7 +254,7 @@ class LogCoincidences : public LogMishaps {
     spoil([&] { must(disk.set_size(segment(0), frames_of(0).back())); });
   }
   // The drop of consumed records is not synced, but a drop to the same number must be.
-  void repeated_drop() {
+  void unsynced_drops() {
     begin_with(1, k_long_segment_bytes);
     options_.lazy_drop = true;
     reopen(k_long_segment_bytes);
@@ -263,6 +263,13 @@ class LogCoincidences : public LogMishaps {
     drop_consumed();
     drop_before(log_.first);
     cut_off(true, [] {});
+    check();
+    // The first lazy drop creates first_record, whose name a failed sync loses.
+    begin_with(1, k_long_segment_bytes);
+    options_.lazy_drop = true;
+    has_consumer_ = false;
+    reopen(k_long_segment_bytes);
+    refuse_directory_sync();
   }
   void busy_backups() {
     begin_with(1);

@@ -225,7 +225,8 @@ class LogLife final : public LogCoincidences {
       const Printed verified = varve({"verify", k_log});
       if (!follow_advice(verified)) {
         // Unlike a drop, the renewal of a spare file waits for space.
-        if (was_salvaged_ && !verified.says("spare copy") && one_in(4)) {
+        const bool lacks_spare = verified.says("spare copy") || verified.says("manifest-missing");
+        if (was_salvaged_ && !lacks_spare && one_in(4)) {
           fill_disk(0);
           note("first opening");
         }

@@ -17,7 +17,8 @@ EVERYDAY = "Options of most commands"
 HEAD = """This page lists every command and option. `varve COMMAND --help` and the man pages also
 describe each command at length, with examples. `STORE` is the file or directory of a store.
 An option that several commands share is [described once](#shared-options), after the commands.
-See also [exit codes](options.md#exit-codes), and the forms of [durations, sizes and times](options.md)."""
+See also [exit codes](options.md#exit-codes), and the forms of
+[durations, sizes and times](options.md)."""
 
 Entry = tuple[str, str]  # an argument or option, and its meaning
 

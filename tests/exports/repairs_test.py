@@ -80,6 +80,17 @@ class AnyRepair(database_test.Exporting):
         self.export("--reconcile")
         self.expect_model()
 
+    def test_each_damage_to_the_list_of_gaps_is_listed_once(self):
+        self.append(commit(0, 0))
+        self.export()
+        for count, more in enumerate(([], [], ["--reconcile"]), 1):
+            self.accept_gap(3)
+            (self.feed / "varve-gaps.jsonl").write_bytes(b"\xff" * count)
+            self.append(commit(0, count))
+            self.assertIn("is not understood", self.export(*more))
+            self.assertNotIn("is not understood", self.export())
+            self.assertEqual(len(self.db.rows("select * from varve_gaps")), count)
+
     def test_other_readers_keep_a_recorders_gap(self):
         self.append(commit(0, 0))
         for key in 1, 2:

@@ -7,6 +7,7 @@
 #include <array>
 #include <utility>
 
+#include "base/checksum.hpp"
 #include "base/json_writer.hpp"
 #include "base/whole_number.hpp"
 #include "base/words.hpp"
@@ -17,8 +18,12 @@ namespace {
 
 constexpr std::array<std::string_view, 3> k_gap_states{"unknown", "missed", "kept"};
 
-// Only a source's gap keeps its times, which tell it from a later loss with the same numbers.
+// Only a source's gap keeps its times, which tell it from a later loss with the same numbers. A
+// gap without any bound has only its cause, of which one word is kept: a hash.
 model::Gap stored_bounds(const model::LogGap& gap) {
+  if (!gap.first && !gap.last && !gap.since_us && !gap.until_us) {
+    return {.cause = fmt::format("{:x}", base::xxh3_64(base::as_bytes(gap.cause)))};
+  }
   return gap.origin == model::GapOrigin::source
              ? model::Gap{gap.first, gap.last, gap.since_us, gap.until_us}
              : model::Gap{gap.first, gap.last};
@@ -56,13 +61,16 @@ Result<void> GapLedger::read() {
                                               layout_.own("varve_gap_bounds")));
   for (const std::string& row : rows) {
     std::vector<std::string> words = base::split_words(row);
-    words.resize(5);
+    const std::string state = row.substr(row.rfind(' ') + 1);
+    const std::string cause = words.size() == 6 ? words[4] : "";
+    words.resize(4);
     entries_[row.substr(0, row.rfind(' '))] = {
         {base::whole_number<std::uint64_t>(words[0]), base::whole_number<std::uint64_t>(words[1]),
-         base::whole_number<std::int64_t>(words[2]), base::whole_number<std::int64_t>(words[3])},
-        words[4] == k_gap_states[0]   ? GapState::unknown
-        : words[4] == k_gap_states[1] ? GapState::missed
-                                      : GapState::kept};
+         base::whole_number<std::int64_t>(words[2]), base::whole_number<std::int64_t>(words[3]),
+         cause},
+        state == k_gap_states[0]   ? GapState::unknown
+        : state == k_gap_states[1] ? GapState::missed
+                                   : GapState::kept};
   }
   if (rows.empty()) {
     VARVE_ASSIGN(const auto listed,
@@ -94,8 +102,9 @@ GapState GapLedger::state_of(const model::LogGap& gap) const {
 void GapLedger::note(const model::LogGap& gap, GapState state) {
   const auto word = [](const auto& bound) { return bound ? std::to_string(*bound) : "-"; };
   const model::Gap bounds = stored_bounds(gap);
-  const std::string key = fmt::format("{} {} {} {}", word(bounds.first), word(bounds.last),
-                                      word(bounds.since_us), word(bounds.until_us));
+  const std::string key =
+      fmt::format("{} {} {} {}{}{}", word(bounds.first), word(bounds.last), word(bounds.since_us),
+                  word(bounds.until_us), bounds.cause.empty() ? "" : " ", bounds.cause);
   entries_[key] = {bounds, state};
   changed_.insert(key);
 }

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/read/gap_notes.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <string>
 
+#include "base/checksum.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/read/note_json.hpp"
 #include "model/resumable_sink.hpp"
@@ -54,7 +57,9 @@ model::Gap parse_gap(std::string_view line) {
   NoteJson reader;
   const auto parsed = reader.parse(line);
   if (!parsed) {
-    return {.cause = "this line of the list of gaps is not understood"};
+    // Later damage may hide other gaps, so readers must be able to distinguish it.
+    return {.cause = fmt::format("this line of the list of gaps is not understood (hash {:08x})",
+                                 base::xxh3_64(base::as_bytes(line)) >> 32)};
   }
   const NoteValue& gap = *parsed;
   return {gap["first"].number(),

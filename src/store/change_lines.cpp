@@ -5,8 +5,7 @@
 // 1. While the live records of all accounts fit in memory, they are kept as they pass, so a return
 //    reads nothing.
 // 2. After that, a return looks ahead for the next ones, and reads the earlier records of as many
-// of
-//    those accounts as fit. Together that is one more pass. Their later records are kept as they
+//    of those accounts as fit. Together that is one more pass. Their later records are kept as they
 //    pass.
 // 3. An account that does not fit alone is printed as it is read.
 #include <algorithm>

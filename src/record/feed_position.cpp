@@ -18,6 +18,13 @@ Result<void> FeedPosition::load(const std::string& first_host) {
   VARVE_ASSIGN(stored_note_, archive_.note());
   note_ = stored_note_;
   note_.fit_to(counters_.last_seq);
+  // The stream does not repeat such rows, and only an unfinished fetch continues by itself.
+  if (note_.unplaced != stored_note_.unplaced && note_.refetch.empty() &&
+      stored_note_.incomplete.empty()) {
+    options_.notify(
+        "warning: the archive has lost its last rows, including some that a refetch or a history "
+        "had added; repeat that with --refetch");
+  }
   counters_.incomplete_accounts = note_.incomplete.size();
   next_row_ = counters_.last_seq + 1;
   VARVE_ASSIGN(const auto gaps, archive_.gaps());

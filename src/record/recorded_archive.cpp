@@ -190,8 +190,12 @@ Result<void> RecordedArchive::open_writer() {
   settings.threads = options_.threads;
   settings.block_bytes = std::uint64_t{4} << 20;
   settings.rotation_bytes = seal_bytes();
-  VARVE_ASSIGN(writer_, retry_while_locked(
-                            [&] { return jss::Writer::open(world_.files, path_, settings); }));
+  auto opened =
+      retry_while_locked([&] { return jss::Writer::open(world_.files, path_, settings); });
+  if (!opened && opened.error().code == ErrorCode::damaged) {
+    opened.error().message += "; run `varve salvage --replace` on the archive, and record again";
+  }
+  VARVE_ASSIGN(writer_, std::move(opened));
   sealed_by_writer_ = 0;
   return {};
 }

@@ -175,14 +175,17 @@ class ArchiveLife final : public ProductLife {
       }
     }
     if (counters.incomplete_accounts != 0) {
-      const auto directory = disk.open_directory(k_life_archive);
-      const auto noted = directory ? jss::read_record_note(**directory).value_or(jss::RecordNote())
-                                   : jss::RecordNote();
+      const jss::RecordNote noted = record_note();
       for (const jss::IncompleteAccount& account : noted.incomplete) {
         now_.truth.unjudged.insert(account.did);
       }
     }
     return done;
+  }
+  jss::RecordNote record_note() {
+    const auto directory = disk.open_directory(k_life_archive);
+    return directory ? jss::read_record_note(**directory).value_or(jss::RecordNote())
+                     : jss::RecordNote();
   }
   void record(const std::string& refetch) {
     tell(refetch);
@@ -288,7 +291,10 @@ class ArchiveLife final : public ProductLife {
     stranded_.clear();  // `cat` does not say whether it touched those
     const ArchiveRows gone = reread();
     for (const auto& [seq, row] : gone) {
-      (touched.contains(seq) ? destroyed_ : stranded_)[seq] = {row};
+      // The stream does not repeat a refetched row, and a later row may or may not take its seq.
+      const bool is_refetched_end =
+          now_.rows.upper_bound(seq) == now_.rows.end() && record_note().is_unplaced(seq);
+      (touched.contains(seq) ? destroyed_ : stranded_)[seq] = {row, is_refetched_end};
     }
     const bool took_start =
         done->kind == DamageKind::missing_file && is_segment &&
@@ -370,7 +376,7 @@ class ArchiveLife final : public ProductLife {
     }
     std::ignore = disk.erase(path_of("lost+found"));
     for (auto& [seq, lost] : destroyed_) {
-      lost.was_salvaged = true;
+      lost.needs_no_gap = true;
     }
     damaged_.clear();
     stranded_.clear();
@@ -446,7 +452,7 @@ class ArchiveLife final : public ProductLife {
     for (const auto& [seq, lost] : destroyed_) {
       if (now_.rows.contains(seq)) {
         note("filled row");
-      } else if (!lost.was_salvaged && !now_.rows.empty() && seq > now_.rows.begin()->first &&
+      } else if (!lost.needs_no_gap && !now_.rows.empty() && seq > now_.rows.begin()->first &&
                  seq < now_.rows.rbegin()->first) {
         const auto covers = [seq](const Json& gap) {
           return number_at(gap, "first") <= seq &&
@@ -484,7 +490,7 @@ class ArchiveLife final : public ProductLife {
 
   struct LostRow {
     ArchiveRow row;
-    bool was_salvaged = false;
+    bool needs_no_gap = false;  // for example because an earlier salvage has listed it
   };
 
   ArchiveNow now_{*this};

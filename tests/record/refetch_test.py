@@ -18,6 +18,7 @@ from unattended_test import POST
 
 Row = dict[str, Any]
 HOUR = 3600
+UNSEALED = ("--seal-age", "7d", *IDLE)
 
 
 def live(archive: pathlib.Path, *options: str) -> dict[tuple[str, str, str], Any]:
@@ -306,6 +307,35 @@ class Refetches(Network):
         for part in range(4):
             write(self.source, [row(n % 2, 100 * part + n) for n in range(40)], seal=True)
         write(self.source, [row(1, 9000)])
+
+    def test_the_loss_of_refetched_rows_with_the_last_segment_is_told(self) -> None:
+        rows = [row(0, 10), row(1, 1000), row(2, 2000), row(3, 10_000)]
+        url = self.host("source", rows[:3], rows[3:]).url
+        self.record_except(rows, (900, 1100))
+        varve("seal", self.copy)
+        self.assertEqual(self.record(url, "--refetch", "gaps", *UNSEALED)["restated"], 1)
+        self.assertNotIn("has lost", self.record(url, *UNSEALED)["log"])
+        segments(self.copy)[-1].write_bytes(b"")
+        self.assertIn("repeat that with --refetch", self.record(url, *IDLE)["log"])
+        self.assertNotEqual(live(self.copy), live(self.source))
+        self.record(url, "--refetch", "gaps", *IDLE)
+        self.assertEqual(live(self.copy), live(self.source))
+        self.assertNotIn("has lost", self.record(url, *IDLE)["log"])
+
+    def test_a_last_frame_without_its_start_needs_a_salvage_and_is_fetched_again(self) -> None:
+        url = self.host("source", [row(0, 10)], [row(1, 20)]).url
+        self.record(url, "--from", 1, *UNSEALED)
+        segment = segments(self.copy)[-1]
+        end = segment.stat().st_size
+        write(self.source, [row(2, 30)])
+        self.record(url, *UNSEALED)
+        whole = segment.read_bytes()
+        segment.write_bytes(torn := whole[:end] + bytes(40) + whole[end + 40:])
+        self.assertIn("salvage", varve("record", url, self.copy, *IDLE, code=2).stderr)
+        self.assertEqual(segment.read_bytes(), torn)
+        varve("salvage", "--replace", self.copy, code=2)
+        self.record(url, *IDLE)
+        self.check()
 
     def test_a_history_continues_after_an_outage(self) -> None:
         def judge(head: str, _: bytes) -> int | None:

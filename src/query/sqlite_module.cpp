@@ -218,6 +218,15 @@ bool orders_groups(Table& table, sqlite3_index_info* info, ScanPlan& plan) {
 #endif
 }
 
+bool names_an_argument(const TableShape& shape, sqlite3_uint64 used) {
+  for (std::size_t at = 0; at < shape.columns.size(); ++at) {
+    if (shape.columns[at].is_argument && (used >> std::min<std::size_t>(at, 63) & 1) != 0) {
+      return true;
+    }
+  }
+  return false;
+}
+
 int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   Table& table = *static_cast<Table*>(vtab);
   const TableShape& shape = table.shape();
@@ -226,6 +235,9 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   double share = 1;
   double start_cost = k_start_cost;
   std::optional<double> looked_up;  // rows per lookup
+  // After a scan for each side of an OR, SQLite tests the other conditions on the rows. An argument
+  // has no value there, so such a plan must not look cheap.
+  const bool may_split = !names_an_argument(shape, info->colUsed);
   for (int i = 0; i < info->nConstraint; ++i) {
     const auto& constraint = info->aConstraint[i];
     if (constraint.iColumn < 0) {
@@ -269,8 +281,9 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
     plan.constraints.push_back({at, *op, literal_of(info, i) != nullptr});
     info->aConstraintUsage[i].argvIndex = static_cast<int>(plan.constraints.size());
     info->aConstraintUsage[i].omit = column.is_argument ? 1 : 0;
-    share *= share_of(*op, column);
-    if (column.pushdown == Pushdown::uri || column.pushdown == Pushdown::thread) {
+    const bool is_thread = column.pushdown == Pushdown::thread;
+    share *= is_thread && !may_split ? 1 : share_of(*op, column);
+    if (may_split && (is_thread || column.pushdown == Pushdown::uri)) {
       start_cost = k_keyed_start_cost;
     }
     if (joins && op == Operator::equal) {

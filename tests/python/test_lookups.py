@@ -322,6 +322,12 @@ class Answers(unittest.TestCase):
                 plain.execute(statement).fetchall(),
                 (engine, memory, statement),
             )
+        for condition in ("kind in ('create', 'update')", "kind = (select 'update')"):
+            thread = f"select seq from posts where {condition} and {{}} order by seq"
+            self.assertEqual(
+                sql(path, "sqlite", thread.format(f"'{roots[0]}' in (uri, reply_root_uri)")),
+                sql(path, "sqlite", thread.format(f"'{roots[0]}' in (+uri, +reply_root_uri)")),
+            )
         accounts = {row["did"]: row for row in store.table("accounts")}
         for account, row in accounts.items():
             self.assertEqual(list(store.table("accounts", did=account)), [row])

@@ -203,6 +203,7 @@ Result<bool> MirrorDirectory::publish(const std::string& name, const std::string
   VARVE_TRY(save());
   (void)jss::remove_index(*directory_, name);
   VARVE_TRY(work_->rename(downloaded, *directory_, name));
+  (void)jss::remove_index(*directory_, name);  // `varve index` may have just published another
   VARVE_TRY(directory_->sync());
   VARVE_TRY(work_->sync());
   // The mark of the old generation goes with the next change of the list.
@@ -226,6 +227,7 @@ Result<void> MirrorDirectory::copy_gap(const model::Gap& gap) {
 Result<void> MirrorDirectory::remove(const std::string& name) {
   (void)jss::remove_index(*directory_, name);
   VARVE_TRY(directory_->remove_file(name));
+  (void)jss::remove_index(*directory_, name);
   VARVE_TRY(directory_->sync());
   own_.erase(name);
   return save();

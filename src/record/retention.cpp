@@ -148,6 +148,7 @@ class RetentionPass {
     VARVE_TRY(remove_saved_tails(directory_, name));
     (void)jss::remove_index(directory_, name);
     VARVE_TRY(directory_.remove_file(name));
+    (void)jss::remove_index(directory_, name);  // `varve index` may have just published another
     VARVE_TRY(directory_.sync());
     lock.reset();  // frees the blocks
     if (!noted) {

@@ -359,7 +359,8 @@ class LiveTableScan final : private FindingSink {
       if (!found.usable || found.count == 0) {
         return found.usable;
       }
-      if (!is_thread && found.count == count && reads_most_blocks(lookup_request(found.lookup))) {
+      if ((!is_thread || round > 1) && found.count == count &&
+          reads_most_blocks(lookup_request(found.lookup))) {
         return false;  // each further round would cost another pass
       }
       const std::uint64_t first = *found.lookup.predicate.seq_first;

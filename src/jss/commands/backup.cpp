@@ -14,6 +14,7 @@
 #include "jss/commands/append.hpp"
 #include "jss/commands/backup_reuse.hpp"
 #include "jss/read/archive.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/server_directory.hpp"
 #include "jss/read/snapshot_plan.hpp"
@@ -186,8 +187,14 @@ Result<model::CopyRequest> copy_request_of(io::FileSystem& files, const std::str
     VARVE_ASSIGN(const auto root, files.open_directory(path));
     return model::survey_tree(*root, backup_treatment, model::Unreadable::leave);
   };
+  const auto expired_now = [&files, path]() -> std::optional<std::uint64_t> {
+    const auto root = files.open_directory(path);
+    const auto note = root ? read_removed_segment(**root).value_or(std::nullopt) : std::nullopt;
+    return note ? std::optional(note->number) : std::nullopt;
+  };
+  const auto expired = expired_now();
   VARVE_ASSIGN(auto survey, survey_now());
-  copy.add_later = [&files, survey_now,
+  copy.add_later = [&files, survey_now, expired_now, expired,
                     before = database_files(survey)](model::CopyRequest& rest) -> Result<void> {
     if (!before.empty()) {
       VARVE_ASSIGN(const auto now, survey_now());
@@ -198,7 +205,9 @@ Result<model::CopyRequest> copy_request_of(io::FileSystem& files, const std::str
                     rest.source_path);
       }
     }
-    return add_segments(files, rest);
+    VARVE_TRY(add_segments(files, rest));
+    // With the older note, the copy would seem to have lost its first segment.
+    return expired_now() == expired ? Result<void>() : model::outdated_snapshot(rest.source_path);
   };
   copy.add(std::move(survey));
   return copy;

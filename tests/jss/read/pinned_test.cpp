@@ -5,6 +5,8 @@
 #include <functional>
 
 #include "jss/codec/names.hpp"
+#include "jss/read/gap_notes.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "tests/damage/counting_files.hpp"
 #include "tests/exhaustive/sight.hpp"
 #include "tests/jss/generated_rows.hpp"
@@ -116,6 +118,36 @@ TEST_F(JssPinned, ABackupCopiesTheVersionWithWhichItBegan) {
   const auto log = scan_lines(*view()).lines;
   back_up_during([&] { maintain(); });
   EXPECT_EQ(scan_lines(*view("/b/a")).lines, log);
+}
+
+TEST_F(JssPinned, ABackupsNoteOfRetentionExplainsItsFirstSegment) {
+  const auto archive = files_.open_directory("/a").value();
+  std::uint64_t oldest = 0;
+  const auto retain = [&] {
+    const std::string name = *segment_name(oldest);
+    ++oldest;
+    EXPECT_TRUE(record_removed_segment(*archive, {oldest - 1, oldest * 5}, name));
+    EXPECT_TRUE(archive->remove_file(name));
+  };
+  retain();
+  // Retention comes at each call of the backup in turn.
+  for (int moment = 0, calls = 1; moment < calls; ++moment) {
+    update_all();
+    calls = 0;
+    files_.set_hook([&](const io::Call&) {
+      if (calls++ == moment) {
+        retain();
+      }
+    });
+    const std::string target = "/b" + std::to_string(moment);
+    const auto report = format().backup(files_, "/a", target, {});
+    files_.set_hook(nullptr);
+    ASSERT_TRUE(report) << report.error().text();
+    const auto copy = files_.open_directory(target + "/a").value();
+    EXPECT_LE(list_segments(*copy).value().front().number,
+              read_removed_segment(*copy).value().value().number + 1)
+        << moment;
+  }
 }
 
 TEST_F(JssPinned, WithoutPinsABackupContinuesInTheCompactedFiles) {

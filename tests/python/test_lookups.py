@@ -171,6 +171,12 @@ class Cost(unittest.TestCase):
                         self.check(path, bytes_read() - before - idle, blocks, probes)
                         self.assertEqual([seq for (seq,) in rows], answer)
 
+    def test_the_plan_for_an_account_shows_the_index(self) -> None:
+        statement = f"select seq from accounts where did = '{did(0)}'"
+        for path in self.indexed.values():
+            plan = json.dumps(printed("sql", "--json", "--plan", path, statement))
+            self.assertRegex(plan, r'"blocks_to_read": 1\b')
+
     def test_python_reads_the_blocks_of_its_rows(self) -> None:
         for path in self.indexed.values():
             store = varve.open(path, threads=1)

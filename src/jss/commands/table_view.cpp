@@ -63,6 +63,9 @@ class AccountView final : public ColumnView {
   using ColumnView::ColumnView;
 
   const Schema& schema(Face) const override { return account_schema(); }
+  Result<Json> plan(const ScanRequest& request) override {
+    return inner().plan(account_events(request));
+  }
   Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
                            FindingSink& findings) override {
     return scan_accounts(inner(), request, sink, findings);

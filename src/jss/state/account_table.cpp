@@ -95,6 +95,14 @@ const Schema& account_schema() {
   return schema;
 }
 
+ScanRequest account_events(const ScanRequest& request) {
+  ScanRequest log = fold_request(request);
+  log.predicate.seq_first.reset();  // an earlier row may have the handle
+  log.predicate.terms.push_back({"kind", "identity"});
+  log.predicate.terms.push_back({"kind", "account"});
+  return log;
+}
+
 Result<ScanSummary> scan_accounts(StoreView& archive, const ScanRequest& request, BatchSink& sink,
                                   FindingSink& findings) {
   VARVE_TRY(model::check_columns(account_schema(), request.columns, "table accounts"));
@@ -110,10 +118,7 @@ Result<ScanSummary> scan_accounts(StoreView& archive, const ScanRequest& request
   VARVE_ASSIGN(const ScanSummary checked, check_foldable(archive, request, watch));
   VARVE_ASSIGN(const FoldSettings settings, fold_settings(request));
   LiveRecords markers(settings);
-  ScanRequest log = fold_request(request);
-  log.predicate.seq_first.reset();  // an earlier row may have the handle
-  log.predicate.terms.push_back({"kind", "identity"});
-  log.predicate.terms.push_back({"kind", "account"});
+  const ScanRequest log = account_events(request);
   VARVE_ASSIGN(const ScanSummary read, scan_batches(archive, log, watch, [&](const Batch& batch) {
                  return fold_markers(batch, markers);
                }));

@@ -9,6 +9,9 @@ namespace varve::jss {
 
 const Schema& account_schema();
 
+// The scan of the log that answers a request for this table.
+ScanRequest account_events(const ScanRequest& request);
+
 // Like the state, it refuses an incomplete archive unless the request is partial. Ranges apply to
 // an account's latest row.
 Result<ScanSummary> scan_accounts(StoreView& archive, const ScanRequest& request, BatchSink& sink,

@@ -274,6 +274,7 @@ Result<Sharing> open_sharing(io::FileSystem& files, const CopyRequest& request,
                reuse == write.options.end()
                    ? 0
                    : parse_duration_ms(reuse->first, reuse->second, std::chrono::seconds(1)));
+  constexpr std::uint64_t k_least_likely_reuse_ms = 3'600'000;
   Sharing out;
   if (since == write.options.end()) {
     // A series always checks, and its first backup has no earlier one.
@@ -290,6 +291,10 @@ Result<Sharing> open_sharing(io::FileSystem& files, const CopyRequest& request,
   if (here.device != there.device) {
     detail.set("note", "the earlier backup is on another file system, so nothing is linked");
   } else if (max_age_ms != 0) {
+    if (max_age_ms < k_least_likely_reuse_ms && base::whole_number<unsigned>(reuse->second)) {
+      detail.set("note", "--reuse-compacted " + reuse->second + " means seconds; write " +
+                             reuse->second + "d for days");
+    }
     out.earlier->allow_reuse(static_cast<std::uint64_t>(environment.now_us()), max_age_ms);
     if (!out.earlier->allows_reuse()) {
       out.reusable.obstacle = "the clock has gone back since the earlier backup";

@@ -205,6 +205,11 @@ TEST_F(ReuseCompacted, NothingIsReusedAfterTheClockHasGoneBack) {
   EXPECT_THAT(said("note"), ::testing::HasSubstr("clock"));
 }
 
+TEST_F(ReuseCompacted, ANumberOfSecondsThatLooksLikeDaysGetsANote) {
+  EXPECT_EQ(night("7"), Numbers());
+  EXPECT_THAT(said("note"), ::testing::HasSubstr("7d"));
+}
+
 TEST_F(ReuseCompacted, APatchedSegmentIsCopied) {
   const jss::IndexedAtPatch patch{45, 1'700'000'000'000'000};
   ASSERT_EQ(done(jss::patch_indexed_at(disk, k_path, {&patch, 1}, 1)).rows_changed, 1U);

@@ -73,6 +73,17 @@ class Index(RecordTest):
         self.assertIn(first.name, varve("index", self.source, code=2).stderr)
         self.assertEqual(index_files(self.source)[0].stem, segments(self.source)[1].stem)
 
+    def test_an_index_that_cannot_be_replaced_names_its_remedy(self) -> None:
+        index(self.source)
+        first = index_files(self.source)[0]
+        first.unlink()
+        first.mkdir()
+        for command in ("index", "compact"):
+            self.assertIn("Remove varve-index by hand", varve(command, self.source, code=74).stderr)
+        shutil.rmtree(first.parent)
+        index(self.source)
+        self.assert_current(self.source)
+
     def test_a_recorder_keeps_it_current_through_retention_and_compaction(self) -> None:
         url = self.serve(self.source).url
         options = ("--seal-size", "2K", "--keep", "12K", "--compact-every", "1s")

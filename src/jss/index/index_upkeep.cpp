@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "io/disk_reserve.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/index/index_writer.hpp"
@@ -182,7 +183,14 @@ Result<IndexReport> update_index(io::FileSystem& files, const std::string& path,
     return fail(ErrorCode::invalid_argument, "usage",
                 "a single segment file has no index; name the archive's directory", path);
   }
-  return IndexUpkeep(place, options).run(files, path);
+  auto report = IndexUpkeep(place, options).run(files, path);
+  if (!report && report.error().system_errno != 0 && !io::is_out_of_space(report.error()) &&
+      report.error().path.contains(k_index_folder)) {
+    report.error().message +=
+        "; no record is affected, but an old index may keep hashes of purged records. Remove " +
+        std::string(k_index_folder) + " by hand, and run `varve index` as the archive's owner";
+  }
+  return report;
 }
 
 }  // namespace varve::jss

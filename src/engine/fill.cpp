@@ -295,7 +295,9 @@ Result<bool> SalvageSource::fill_side_files(FillWork& work, bool takes_unproven)
       continue;
     }
     Offer offer{side.file, io::join(work.copy, from), {0, good.file.size, good.file.read, 0, true}};
-    if (is_put_back) {
+    // A corrupt file is as good as a missing one.
+    if (is_put_back || (!of_another_store && differing > 1 && !side.if_missing.empty() &&
+                        survey_.damaged.contains(side.file))) {
       offer.note = side.if_missing;
     } else if (side.proof == SideFile::changing && differing > 1) {
       offer.doubt = "the file may have changed since the copy was made";

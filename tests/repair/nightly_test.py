@@ -86,6 +86,52 @@ class Routine(unittest.TestCase):
             with varve.JobStore.open_or_create(way) as queue:
                 self.assertIsNone(queue.start_next())
 
+    def test_the_advice_names_the_ways_that_only_the_operator_can_choose(self):
+        with varve.JobStore.open_or_create("jobs") as queue:
+            queue.insert("charge", {})
+        self.night(store="jobs")
+        with varve.JobStore.open_or_create("jobs") as queue:
+            queue.finish(queue.start_next())
+        last = max(Path("jobs").rglob("segments/*.tay"))
+        os.truncate(last, last.stat().st_size - 9)
+        self.assertIn("--replace --hold jobs\n", self.varve("salvage", "jobs", code=1))
+        said = self.varve("salvage", "--replace", "jobs", code=1)
+        self.assertIn("salvage --hold jobs.before", said)
+        max(Path("jobs").rglob("segments/*.tay")).write_bytes(b"")
+        said = self.varve("salvage", "jobs", "--fill-from", "b", code=2)
+        self.assertIn("--fill-from b --fill-unproven --hold jobs\n", said)
+        self.assertNotIn("more than a fill can", said)
+
+    def test_corrupt_policies_are_put_back(self):
+        self.varve("init", "--format", "tay", "jobs")
+        self.varve("job", "add", "jobs", "--worker", "w")
+        self.varve("job", "pause", "jobs", "default")
+        self.night(store="jobs")
+        policies = Path("jobs/.varve-policies")
+        good = policies.read_bytes()
+        policies.write_bytes(good[:-9])
+        self.assertIn("--fill-from COPY", self.varve("verify", "jobs", code=2))
+        said = self.varve("salvage", "--replace", "--fill-from", "b", "jobs", code=2)
+        self.assertIn("the policies are those of the copy", said)
+        self.assertEqual(policies.read_bytes(), good)
+
+    def test_frames_in_the_middle_of_a_log_are_recommended(self):
+        self.log.close()
+        for number, is_inside in (5, False), (4, True):
+            with Path(f"wal/seg_{number}.bin").open("r+b") as file:
+                before = file.read(512)
+                os.pwrite(file.fileno(), bytes(512), 0)
+                said = subprocess.run([VARVE, "salvage", "wal"], capture_output=True, text=True,
+                                      check=False).stdout
+                self.assertEqual("recommended, because" in said, is_inside, said)
+                os.pwrite(file.fileno(), before, 0)
+
+    def test_a_rewind_counts_what_it_repeats(self):
+        self.log.drop_before_number(5)
+        os.mkdir("wal/consumers")
+        Path("wal/consumers/c.registered").touch()
+        self.assertIn("up to 50 records", self.varve("recover", "--rewind-consumer=c", "wal"))
+
     def test_an_older_segment_is_unproven_where_later_deletes_are_lost(self):
         def seal(kind, keys):
             rows = [{"kind": kind, "did": "did:plc:a", "collection": "a.b.c", "rkey": str(key)}

@@ -12,6 +12,7 @@
 #include "base/reasons.hpp"
 #include "engine/pinning_view.hpp"
 #include "io/join.hpp"
+#include "model/consequences.hpp"
 
 namespace varve::arena {
 
@@ -239,6 +240,14 @@ Result<WriteReport> rewind_consumer(const StoreMap& map, const std::string& name
   report.dry_run = dry_run;
   report.actions.push_back(
       {file->path(), fmt::format("rewind to record {}", map.first_number()), 0, 0});
+  const NumberedLog log = NumberedLog::of(map);
+  const auto end = log.seek(RecordIndex::at_place({log.run.last_segment, UINT64_MAX}));
+  if (end && log.run.first_number + end->ordinal > log.first_number) {
+    const std::uint64_t count = log.run.first_number + end->ordinal - log.first_number;
+    model::add_consequence(report.detail,
+                           {"records_repeat", model::Harm::changed, model::Bound::at_most, count,
+                            "the consumer repeats up to " + model::count_of(count, "record")});
+  }
   return report;
 }
 

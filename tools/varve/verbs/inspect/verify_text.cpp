@@ -241,6 +241,10 @@ std::string next_steps(const Session& session, const Format& format, const Verif
     if (advice.empty()) {
       advice = "Stop all writers and work on a copy (cp -a).";
     }
+    if (std::ranges::count(findings.findings(), "damaged_policies", &Finding::code) != 0) {
+      suggest("salvage --replace", " --fill-from COPY", "take the policies from a backup");
+      advice += " Deleting the policies ends every pause and limit.";
+    }
   } else if (report.verdict == Verdict::unknown && advice.empty() && steps.empty()) {
     advice =
         "The finding names the unsupported feature, or the limit that was reached (raise it with "

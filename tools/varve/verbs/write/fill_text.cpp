@@ -3,8 +3,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "store/backup_directory.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
@@ -44,9 +42,12 @@ std::string offers_text(const Session& session, const char* heading, const Json&
 }
 
 // Nobody can count what is newer than the copy, so a restore is not ranked among the ways.
-std::string restore_text(const Session& session, const Json& restore, const std::string& store) {
+std::string restore_text(const Session& session, const SalvageReport& report) {
+  const Json& restore = *report.detail.find("fill")->find("restore");
   if (restore.is_null()) {
-    return "A restore would bring back nothing more than a fill can, and lose all that is newer.\n";
+    return fmt::format(
+        "A restore would bring back nothing more than {} can, and lose all that is newer.\n",
+        untaken_records(report) != 0 ? "--fill-unproven" : "a fill");
   }
   const std::string& copy = *restore.find("from")->as_text();
   const bool is_backup =
@@ -54,10 +55,20 @@ std::string restore_text(const Session& session, const Json& restore, const std:
   return "A restore may keep what cannot be filled, but loses all that is newer than the copy:\n" +
          ways_text(session, {{{}, model::consequences_in(restore)}},
                    (is_backup ? "varve restore --replace " : "cp -a ") + shell_word(copy),
-                   is_backup ? "-o " + shell_word(store) : "NEW");
+                   is_backup ? "-o " + shell_word(report.path) : "NEW");
 }
 
 }  // namespace
+
+std::uint64_t untaken_records(const SalvageReport& report) {
+  std::uint64_t count = 0;
+  if (const Json* const fill = report.detail.find("fill")) {
+    for (const Json& one : *fill->find("unfilled")->as_array()) {
+      count += *one.find("offered")->as_bool() ? *one.find("records")->as_uint64() : 0;
+    }
+  }
+  return count;
+}
 
 std::string fill_text(const Session& session, const SalvageReport& report) {
   std::string out;
@@ -70,12 +81,8 @@ std::string fill_text(const Session& session, const SalvageReport& report) {
   if (const Json* const fill = report.detail.find("fill")) {
     out += offers_text(session, "filled", *fill->find("filled"), report.path) +
            offers_text(session, "not filled", *fill->find("unfilled"), report.path);
-    const bool has_more =
-        std::ranges::any_of(*fill->find("unfilled")->as_array(), [](const Json& one) {
-          return *one.find("offered")->as_bool() && *one.find("records")->as_uint64() != 0;
-        });
     if (*fill->find("complete")->as_bool()) {
-      out += has_more
+      out += untaken_records(report) != 0
                  ? "The damage is filled, but the store lacks the records under `not filled`.\n"
                  : "Nothing is lost, and every record keeps its number.\n";
     } else if (fill->find("filled")->as_array()->empty()) {
@@ -83,7 +90,7 @@ std::string fill_text(const Session& session, const SalvageReport& report) {
     }
     if (!*fill->find("complete")->as_bool() && report.verdict == Verdict::damaged &&
         !fill->find("unfilled")->as_array()->empty()) {
-      out += restore_text(session, *fill->find("restore"), report.path);
+      out += restore_text(session, report);
     }
   }
   return out.empty() ? out : out + '\n';

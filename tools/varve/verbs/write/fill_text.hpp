@@ -9,6 +9,9 @@
 
 namespace varve::cli {
 
+// How many records only --fill-unproven would take from the copies.
+std::uint64_t untaken_records(const SalvageReport& report);
+
 // Empty without --fill-from and without an unreadable sector.
 std::string fill_text(const Session& session, const SalvageReport& report);
 

@@ -125,6 +125,25 @@ std::string damaged_values_text(const Session& session, const SalvageReport& rep
   return needs_backup != nullptr ? out + *needs_backup->as_text() + '\n' : out;
 }
 
+// The commands for what only the operator can know: the copy's history, and whether a crash came.
+std::string doubt_hints(const Session& session, const Format& format, const SalvageReport& report,
+                        const std::string& command, const std::string& operands) {
+  const bool may_hold = format.descriptor().job_queue != nullptr && !session.has("hold");
+  if (const std::uint64_t count = untaken_records(report); count != 0) {
+    return fmt::format(
+        "{} --fill-unproven{} {}\n    takes {} more from the copy; choose it unless the store was "
+        "restored or truncated since\n",
+        command, may_hold ? " --hold" : "", operands, counted(count, "record"));
+  }
+  if (may_hold && std::ranges::count(model::consequences_in(report.detail), "end_unfinished",
+                                     &model::Consequence::code) != 0) {
+    return fmt::format(
+        "{} --hold {}\n    holds every unfinished job; choose it unless a crash explains the end\n",
+        command, operands);
+  }
+  return {};
+}
+
 // The commands that lead to a working store at the same path. If intact data is left out, the
 // format's other ways to salvage are tried, and named if they keep more. A backup is not replaced.
 std::string replace_hints(const Session& session, const Format& format, SalvageRequest request,
@@ -141,9 +160,21 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
     return {};
   }
   const std::string command = "  varve salvage --replace" + repeated_options(session);
-  if (!salvaged.ways.empty()) {
-    return ways_text(session, salvaged.ways, command.substr(2), shell_word(report.path));
+  std::string doubts = doubt_hints(session, format, report, command, shell_word(report.path));
+  if (const Json* const fill = report.detail.find("fill");
+      fill != nullptr && !fill->find("restore")->is_null() && zeroed_allocations(report) != 0 &&
+      report.verdict == Verdict::damaged) {
+    doubts += "  Prefer the restore above, unless you need what is newer than the copy.\n";
   }
+  if (!salvaged.ways.empty()) {
+    return ways_text(session, salvaged.ways, command.substr(2), shell_word(report.path)) + doubts;
+  }
+  // Records that kept ones follow are not the leftovers of a crash.
+  const auto has_fate = [](Fate fate) {
+    return [fate](const SalvageRange& range) { return range.fate == fate && range.records != 0; };
+  };
+  const bool is_inside = std::any_of(std::ranges::find_if(report.ranges, has_fate(Fate::set_aside)),
+                                     report.ranges.end(), has_fate(Fate::kept));
   std::string out = fmt::format("{} {}  # repair it here; the original is kept\n", command,
                                 shell_word(report.path));
   request.target.clear();
@@ -161,22 +192,33 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
           "{} --{} {}  # the same, but keep {}\n    {}\n", command, flag.name,
           shell_word(report.path), counted(more->kept.records, "record"),
           terminal::wrap_words(fmt::format("--{}: {}", flag.name, flag.help), session.width(), 4));
+      if (is_inside && flag.name == "keep-frames-behind-end") {
+        out += "    recommended, because the log continues after these records\n";
+      }
     }
   }
-  return out;
+  return out + doubts;
 }
 
 // The original is kept, so a replacement that was not the least harmful one can be made again.
-std::string better_way_hint(const Session& session, const store::Salvaged& salvaged) {
+std::string better_way_hint(const Session& session, const Format& format,
+                            const store::Salvaged& salvaged) {
   const auto best = std::ranges::find_if(salvaged.ways, &model::Way::recommended);
   const Json* const original = salvaged.report.detail.find("original");
-  if (best == salvaged.ways.end() || best->added.empty() || original == nullptr) {
+  if (original == nullptr) {
     return {};
   }
-  return session.style().bold("a way that does less harm") + '\n' +
-         ways_text(session, {*best}, "varve salvage" + repeated_options(session),
-                   shell_word(*original->as_text()) + " -o NEW") +
-         "To take it, put NEW in the store's place before you start its writer.\n";
+  const std::string command = "varve salvage" + repeated_options(session);
+  const std::string operands = shell_word(*original->as_text()) + " -o NEW";
+  const bool is_better = best != salvaged.ways.end() && !best->added.empty();
+  const std::string way =
+      is_better ? ways_text(session, {*best}, command, operands)
+                : doubt_hints(session, format, salvaged.report, "  " + command, operands);
+  if (way.empty()) {
+    return {};
+  }
+  return session.style().bold(is_better ? "a way that does less harm" : "another way") + '\n' +
+         way + "To take it, put NEW in the store's place before you start its writer.\n";
 }
 
 std::string report_text(const Session& session, const Format& format, const SalvageReport& report) {
@@ -305,7 +347,7 @@ int run_salvage(Session& session) {
   } else {
     session.print_report(report_text(session, *target->format, *report));
     if (replace) {
-      session.print_report(better_way_hint(session, *salvaged));
+      session.print_report(better_way_hint(session, *target->format, *salvaged));
     } else if (const std::string hints =
                    replace_hints(session, *target->format, request, *salvaged);
                !hints.empty()) {

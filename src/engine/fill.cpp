@@ -42,16 +42,28 @@ Result<std::uint64_t> digest_of(std::span<const Offer> offers) {
   return hash.digest();
 }
 
-bool loses_nothing(const FillSurvey& survey) {
+// Writing the other files anew does nothing about it.
+bool is_lost_start(const Consequence& one) { return one.code == "start_lost"; }
+
+// Whether the files can be copied as they are.
+bool needs_no_rewrite(const FillSurvey& survey) {
+  const auto is_harmless = [](const Consequence& one) {
+    return one.harm == Harm::none || is_lost_start(one);
+  };
   const auto is_repairable = [](const Finding& finding) {
     return finding.severity == Severity::error && !is_beyond_salvage(finding);
   };
   const Result<SalvageReport>& report = survey.report;
   return report && report->missing_bytes() == 0 && !report->absent_unknown &&
-         report->absent_bytes == 0 && report->unknown_records == 0 && !announces_harm(*report) &&
+         report->absent_bytes == 0 && report->unknown_records == 0 &&
+         std::ranges::all_of(consequences_in(report->detail), is_harmless) &&
          (report->verdict == Verdict::clean ||
           (std::ranges::any_of(survey.findings, is_beyond_salvage) &&
            std::ranges::none_of(survey.findings, is_repairable)));
+}
+
+bool loses_nothing(const FillSurvey& survey) {
+  return needs_no_rewrite(survey) && !announces_harm(*survey.report);
 }
 
 // Whether the store opens, and its errors and warnings outside the log's files. Less is better.
@@ -163,7 +175,7 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
   // What is taken is read again when it is written, and must not change into filler meanwhile.
   copies_.admit_no_more_unreadable();
   judge_end();
-  exact_ = loses_nothing(survey_) && !lost_end_bytes_ &&
+  exact_ = needs_no_rewrite(survey_) && !lost_end_bytes_ &&
            (!taken_.empty() || !store_.unreadable().empty()) &&
            std::ranges::none_of(format_.descriptor().other_readings, [&](const OtherReading& way) {
              return way.value.empty() && request.options.contains(std::string(way.option));
@@ -450,6 +462,11 @@ Result<SalvageReport> SalvageSource::salvage(const SalvageRequest& request, Find
     std::ranges::for_each(survey_.findings, [&](const Finding& one) { findings.add(one); });
     SalvageReport planned = *survey_.report;
     planned.detail = Json::object();  // it describes a store that is written anew
+    for (const Consequence& one : consequences_in(survey_.report->detail)) {
+      if (is_lost_start(one)) {
+        add_consequence(planned.detail, one);
+      }
+    }
     report = salvage_by_copying(format_, store_, path_, request, planned);
   } else {
     SalvageRequest filled = request;

@@ -73,6 +73,7 @@ void SalvageSource::describe(SalvageReport& report) const {
   if (!looking_.options.contains(k_fill_from_option)) {
     return;
   }
+  const bool is_whole = exact_ && !announces_harm(*survey_.report);
   Json::Array filled;
   Json::Array unfilled;
   std::set<std::string> notes;
@@ -88,7 +89,7 @@ void SalvageSource::describe(SalvageReport& report) const {
   for (const Offer& offer : declined_) {
     const bool is_offered = offer.patch.read != nullptr;
     if (is_offered           ? !is_filled(offer.file, offer.patch.offset, offer.patch.length)
-        : offer.file.empty() ? !exact_
+        : offer.file.empty() ? !is_whole
                              : survey_.damaged.contains(offer.file)) {
       unfilled.push_back(offer_json(offer).set("offered", is_offered));
       untaken_records += is_offered ? offer.records : 0;
@@ -108,7 +109,7 @@ void SalvageSource::describe(SalvageReport& report) const {
              " may be of another history, and later records may be missing after them"});
   }
   const bool complete =
-      exact_ && !taken_.empty() && unproven_bytes == 0 && survey_.damaged.empty() && is_all_good;
+      is_whole && !taken_.empty() && unproven_bytes == 0 && survey_.damaged.empty() && is_all_good;
   report.detail.set("fill", Json::object()
                                 .set("complete", complete)
                                 .set("filled", std::move(filled))

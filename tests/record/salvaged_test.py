@@ -168,6 +168,19 @@ class Salvaged(RecordTest):
         self.assertEqual((rows(self.copy), gaps(self.copy)), (before, []))
         self.export()
 
+    def test_a_lost_start_is_no_reason_to_rewrite_the_other_segments(self) -> None:
+        _, files = self.make_recording()
+        varve("compact", self.copy)  # it keeps bounds that a rewrite would narrow
+        files[0].unlink()
+        varve("backup", self.copy, "--into", self.directory / "later")
+        before = [(file.read_bytes(), file.name) for file in segments(self.copy)]
+        overwrite(files[1], 300, b"rot")
+        said = json.loads(varve("salvage", self.copy, "--replace", "--json", "--fill-from",
+                                self.directory / "later", code=2).stdout)["detail"]
+        self.assertEqual([one["code"] for one in said["consequences"]], ["start_lost"])
+        self.assertFalse(said["fill"]["complete"])
+        self.assertEqual([(file.read_bytes(), file.name) for file in segments(self.copy)], before)
+
     def test_what_retention_removed_stays_away(self) -> None:
         url, _ = self.make_recording()
         self.record(url, "--limit", 1, "--keep", "2K")

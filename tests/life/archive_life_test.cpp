@@ -13,6 +13,7 @@
 
 #include "base/bytes.hpp"
 #include "engine/fill_rules.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/write/record_note.hpp"
 #include "tests/life/archive_index.hpp"
 #include "tests/life/archive_readers.hpp"
@@ -428,6 +429,7 @@ class ArchiveLife final : public ProductLife {
       foretold = varve(salvage).json();
       note("unproven fill");
     }
+    const bool must_fill = fills && has_whole_copy() && !could_revive();
     salvage.emplace_back("--replace");
     const Printed done = varve(salvage);
     tell(fmt::format("{}-> {}", fills ? "filling " : "", done.exit_code));
@@ -440,10 +442,10 @@ class ArchiveLife final : public ProductLife {
     const ArchiveRows gone = reread();
     VARVE_RULE(repair_works, gone.empty(),
                "salvage lost " + gone.begin()->second.identity() + '\n' + done.text());
-    check_salvaged(fills, done);
+    check_salvaged(must_fill, done);
     end_damage();
   }
-  void check_salvaged(bool fills, const Printed& done) {
+  void check_salvaged(bool must_fill, const Printed& done) {
     for (const auto& [seq, lost] : stranded_) {
       VARVE_RULE(repair_works, now_.rows.contains(seq) || keep_.age,
                  fmt::format("salvage lost the intact row {}\n{}", seq, done.text()));
@@ -464,7 +466,7 @@ class ArchiveLife final : public ProductLife {
       }
     }
     std::erase_if(destroyed_, [&](const auto& lost) { return now_.rows.contains(lost.first); });
-    if (fills && has_whole_copy()) {
+    if (must_fill) {
       const auto& [path, bytes] = *damaged_.begin();
       const auto filled = disk.get(path);
       VARVE_RULE(repair_works, !filled || base::as_text(*filled) == bytes,
@@ -478,6 +480,21 @@ class ArchiveLife final : public ProductLife {
     }
     const auto copy = disk.get(backups().back() + damaged_.begin()->first.substr(5));
     return copy && base::as_text(*copy) == damaged_.begin()->second;
+  }
+  // Whether the notes allow for a compaction since that backup, and a gap may hide the deletions
+  // that it applied. The copy is then not proven.
+  bool could_revive() {
+    const std::string backup = backups().back();
+    const ArchiveRows copy = read_archive(disk, backup + damaged_.begin()->first.substr(5));
+    const auto note_in = [&](const std::string& archive) {
+      return disk.get(archive + "/varve-compaction.json").value_or(std::vector<std::byte>());
+    };
+    const auto is_later = [&](const model::Gap& gap) {
+      return !copy.empty() && gap.overlaps(copy.begin()->first, UINT64_MAX);
+    };
+    const auto directory = must(disk.open_directory(k_life_archive));
+    return note_in(k_life_archive) != note_in(backup + "/feed") &&
+           std::ranges::any_of(must(jss::read_gaps(*directory)), is_later);
   }
   // Whether the archive has no row of that backup from the damaged segment on.
   bool lacks_witness() {

@@ -59,19 +59,19 @@ class JsonHandler {
     return literal(base::write_base32(room(to, base::base32_size(cid.size())), cid), "\"}");
   }
   char* integer(char* to, bool negative, std::uint64_t magnitude) {
-    constexpr std::size_t k_digits = 21;
+    constexpr std::size_t k_max_number_chars = 21;
     if constexpr (!Reversible) {
       beyond_int64 = beyond_int64 || !std::in_range<std::int64_t>(magnitude);
     }
     if (negative && magnitude == std::numeric_limits<std::uint64_t>::max()) {
       return literal(to, "-18446744073709551616");
     }
-    to = room(to, k_digits);
+    to = room(to, k_max_number_chars);
     if (negative) {
       *to++ = '-';
       ++magnitude;
     }
-    return std::to_chars(to, to + k_digits - 1, magnitude).ptr;
+    return std::to_chars(to, to + k_max_number_chars - 1, magnitude).ptr;
   }
   char* boolean(char* to, bool value) { return literal(to, value ? "true" : "false"); }
   char* null(char* to) { return literal(to, "null"); }

@@ -77,6 +77,19 @@ bool lists_seq(const Archive& log, std::uint64_t seq) {
       log.gaps(), [seq](const model::Gap& gap) { return gap.first && gap.overlaps(seq, seq); });
 }
 
+// The seq of the log's last row, if that is known to be below `seq`.
+Result<std::optional<std::uint64_t>> last_seq_if_below(Archive& log, std::uint64_t seq) {
+  const std::vector<Member>& members = log.members();
+  if (std::ranges::any_of(members,
+                          [&](const Member& one) { return one.head.header.max_seq >= seq; })) {
+    return std::nullopt;
+  }
+  VARVE_ASSIGN(const auto end, find_row_gap(members.size(), members.size(), [&](std::size_t at) {
+                 return log.open_segment(at, {});
+               }));
+  return end && end->last_seq_before < seq ? std::optional(end->last_seq_before) : std::nullopt;
+}
+
 class GapFinder {
  public:
   GapFinder(Archive& log, std::span<const SalvageRange> ranges) : log_(log), ranges_(ranges) {
@@ -270,19 +283,20 @@ Result<std::vector<Finding>> missing_ends(Archive& log) {
   }
   const std::uint64_t seen =
       read_compaction_note(*log.directory()).value_or(CompactionNote()).watermark;
-  if (std::ranges::all_of(members,
-                          [&](const Member& one) { return one.head.header.max_seq < seen; })) {
-    VARVE_ASSIGN(const auto end, find_row_gap(members.size(), members.size(), [&](std::size_t at) {
-                   return log.open_segment(at, {});
-                 }));
-    if (end && end->last_seq_before < seen && !lists_seq(log, end->last_seq_before + 1)) {
-      out.push_back(
-          strict_finding(Severity::warning, k_missing_end, members.back().name, 0, 0, "segment",
-                         "the newest rows are missing, since a compaction has seen a "
-                         "higher seq; run `varve salvage`, if possible with --fill-from COPY",
-                         seen, end->last_seq_before));
-    }
+  VARVE_ASSIGN(const auto last, last_seq_if_below(log, seen));
+  if (!last || lists_seq(log, *last + 1)) {
+    return out;
   }
+  // The note is newer than the snapshot, so it may speak of rows that were written since.
+  if (const auto now = Archive::open(log.files(), log.directory()->path());
+      now && !last_seq_if_below(**now, seen).value_or(last)) {
+    return out;
+  }
+  out.push_back(strict_finding(Severity::warning, k_missing_end, members.back().name, 0, 0,
+                               "segment",
+                               "the newest rows are missing, since a compaction has seen a "
+                               "higher seq; run `varve salvage`, if possible with --fill-from COPY",
+                               seen, *last));
   return out;
 }
 

@@ -103,6 +103,16 @@ TEST_F(JssPinned, ViewsShareOneVersionUntilItIsReleased) {
   EXPECT_EQ(scan_lines(*second).lines, scan_lines(*view()).lines);
 }
 
+TEST_F(JssPinned, ACompactionOfNewerRowsDoesNotShowALostEnd) {
+  const auto reader = view();
+  const model::Snapshot snapshot = model::hold_snapshot(*reader).value();
+  update_all();
+  compact_all();
+  FindingList findings;
+  ASSERT_TRUE(reader->verify({}, findings));
+  EXPECT_EQ(std::ranges::count(findings.findings(), "missing-end", &Finding::code), 0);
+}
+
 TEST_F(JssPinned, ALaterScanDoesNotSkipRowsThatAnEarlierOneSaw) {
   const auto reader = view();
   EXPECT_EQ(scan_lines(*reader).lines.size(), 15U);

@@ -160,6 +160,20 @@ class AnyRepair(database_test.Exporting):
         self.db.run("delete from behind_varve_gaps")
         self.assertNotIn("ignores", self.export("--prefix", "behind_", "--reconcile"))
 
+    def test_an_earlier_deletion_or_resync_removes_no_later_row(self):
+        self.append(commit(0, 0, kind="delete"), marker(1, "sync"))
+        self.append(*(commit(who, 0, text="old") for who in range(3)), seal=True)
+        self.export()
+        self.append(commit(0, 0, kind="update"), commit(1, 0, kind="update"), seal=True)
+        self.append(commit(2, 0, kind="delete"), seal=True)
+        run("compact", self.feed)
+        sorted(self.feed.glob("*.jss"))[1].unlink()
+        run("salvage", self.feed, "--replace", code=2)
+        dry = run(*self.words("--reconcile", "--dry-run"))
+        self.assertEqual(json.loads(dry.stdout), {"table": "posts", "uri": uri(2, 0)})
+        self.export("--reconcile")
+        self.assertCountEqual(self.posts(), [(uri(0, 0), "old"), (uri(1, 0), "old")])
+
     def test_a_reconcile_that_moves_the_cursor_back_remembers_what_it_kept(self):
         self.append(commit(0, 0, text="old"))
         self.back_up()

@@ -7,10 +7,12 @@
 // 4. Say what remains in doubt, and then remove it.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
 #include "base/in_quotes.hpp"
+#include "base/whole_number.hpp"
 #include "exports/database/load.hpp"
 
 namespace varve::exports {
@@ -158,6 +160,57 @@ class Reconcile {
         in_holes);
   }
 
+  // A deletion or a resync says nothing about a row that came after it, by both seq and time.
+  Result<void> spare_later_rows(std::size_t at) {
+    struct Doubted {
+      std::uint64_t seq = 0;
+      std::string did, uri;
+    };
+    const Table& table = layout_.tables[at];
+    const std::string name = base::in_quotes(table.name);
+    VARVE_ASSIGN(const auto texts,
+                 database_.run(fmt::format(
+                     "select seq || ' ' || did || ' ' || uri from {} where uri in (select uri{})",
+                     name, doubted(table))));
+    std::vector<Doubted> rows;
+    // The seq and time of the log's last change of each URI, and of the last cut of each DID.
+    std::map<std::string, std::pair<std::uint64_t, std::int64_t>, std::less<>> last;
+    for (const std::string& text : texts) {
+      const std::size_t did = text.find(' ') + 1;
+      const std::size_t uri = text.find(' ', did) + 1;
+      rows.push_back({base::whole_number<std::uint64_t>(text.substr(0, did - 1)).value_or(0),
+                      text.substr(did, uri - did - 1), text.substr(uri)});
+      last[rows.back().did] = last[rows.back().uri] = {};
+    }
+    const auto note = [&](const model::Change& change, const store::FeedRow& row) -> Result<void> {
+      using enum model::Change::Kind;
+      const bool is_cut = change.kind == end || change.kind == reset;
+      if (is_cut || (change.is_of_record() && row.batch)) {
+        std::string scratch;
+        const auto one = last.find(stored_key(
+            is_cut ? change.did : row.batch->columns[store::k_feed_uri].bytes(row.row), scratch));
+        if (one != last.end()) {
+          one->second = {change.seq, change.witnessed_at};
+        }
+      }
+      return {};
+    };
+    VARVE_TRY(rows.empty() ? Result<void>()
+                           : run_.feed.replay(load_.snapshot, load_.rows, note, load_.findings));
+    for (const Doubted& row : rows) {
+      const auto [seq, time_us] = std::max(last[row.did], last[row.uri]);
+      if (seq != 0 && seq < row.seq) {
+        VARVE_TRY(database_.run(
+            fmt::format("delete{} and uri in (select uri from {} where uri = $1 and "
+                        "witnessed_at >= {})",
+                        doubted(table), name,
+                        fmt::format(fmt::runtime(database_.dialect().time_of), time_us)),
+            {row.uri}));
+      }
+    }
+    return {};
+  }
+
   Result<void> settle(std::size_t at) {
     const Table& table = layout_.tables[at];
     const auto seen = [&](DatabaseLoad::Rows rows) -> Result<void> {
@@ -173,6 +226,9 @@ class Reconcile {
     DatabaseLoad::Difference difference;
     VARVE_TRY(load_.refresh(at, seen, &difference));
     VARVE_TRY(Result<void>(load_.damage));
+    if (!load_.removes_absent_rows && !load_.has_other_filters) {
+      VARVE_TRY(spare_later_rows(at));
+    }
     // A recent resync may continue, so its rows wait as they do in the feed.
     const std::string open = doubted(table) + " and did " + is_key_;
     if (!run_.options.dry_run) {

@@ -64,7 +64,8 @@ class AccountView final : public ColumnView {
 
   const Schema& schema(Face) const override { return account_schema(); }
   Result<Json> plan(const ScanRequest& request) override {
-    return inner().plan(account_events(request));
+    // Every statement asks for the plan of the whole table, which must not read the footers.
+    return inner().plan(request.predicate.terms.empty() ? request : account_events(request));
   }
   Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
                            FindingSink& findings) override {

@@ -75,9 +75,9 @@ function fieldsIn(Parser, file) {
 
 async function main() {
   const Parser = await parserOf(format);
-  const tables = fs.readFileSync(`${descriptions}/${format}.md`, "utf8");
-  const rowsOf = /^\| \d+ \| \w+ \| `(\w+)` \| (.*) \|$/gm;
-  const told = new Set([...tables.matchAll(rowsOf)].map((it) => `${it[1]}: ${it[2]}`));
+  const description = fs.readFileSync(`${descriptions}/${format}.ksy`, "utf8");
+  const documented = /- id: (\w+)\n(?: +\w.*\n)*? +doc: "(.*)"$/gm;
+  const told = new Set([...description.matchAll(documented)].map((it) => `${it[1]}: ${it[2]}`));
   let compared = 0;
   let missing = 0;
   for (const store of stores) {
@@ -86,7 +86,7 @@ async function main() {
     const explained = JSON.parse(stdout);
     const found = new Map();
     for (const row of explained.rows) {
-      if (row.container || !told.has(`${row.field}: ${row.meaning}`)) {
+      if (row.container || !told.has(`${row.field.toLowerCase()}: ${row.meaning}`)) {
         continue;
       }
       if (!found.has(row.file)) {

@@ -111,6 +111,8 @@ class QueueLife final : public FaultyQueue {
       }
       if (verdict.says("damaged_policies") &&
           disk.erase(std::string(k_store) + "/.varve-policies")) {
+        // Otherwise a power failure during the repair brings the file back.
+        std::ignore = disk.open_directory(k_store).value()->sync();
         note("policies deleted");
         policies_.clear();
         continue;

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Writes the generated pages of docs/reference.
+"""Writes the generated pages of docs/reference and docs/spec.
 
     reference.py VARVE            writes the pages
     reference.py VARVE --check    exits 1 if one of them is not current"""
@@ -43,19 +43,21 @@ class Program:
 
 def main():
     varve, stale = os.path.abspath(sys.argv[1]), []
+    columns, field_columns = reference_columns.both_pages(varve)
     for name, (title, *paragraphs) in {
-        "commands": reference_commands.page(Program(varve)),
-        "columns": reference_columns.page(varve),
-        "metrics": reference_metrics.page(varve),
-        "python": reference_python.page(),
+        "reference/commands": reference_commands.page(Program(varve)),
+        "reference/columns": columns,
+        "spec/columns": field_columns,
+        "reference/metrics": reference_metrics.page(varve),
+        "reference/python": reference_python.page(),
     }.items():
-        path = pages.ROOT / f"docs/reference/{name}.md"
+        path = pages.ROOT / f"docs/{name}.md"
         mark = f"{pages.GENERATED}tests/docs/reference.py -->"
         text = "\n\n".join([title, mark, *paragraphs]) + "\n"
         if "--check" not in sys.argv[2:]:
             path.write_text(text, encoding="utf-8")
         elif path.read_text(encoding="utf-8") != text:
-            stale.append(path.name)
+            stale.append(f"{name}.md")
     if stale:
         sys.exit(f"not current: {', '.join(stale)}; run tests/docs/reference.py {sys.argv[1]}")
 

@@ -18,6 +18,9 @@ Exports and Python have the same names; see [Arrow](../query/arrow.md) for their
 A boolean is the integer 0 or 1, a list is JSON text, and a time is an integer that counts
 microseconds or milliseconds since 1970. `select *` leaves out a column marked †, so name it to
 get it."""
+SPEC_HEAD = """These [SQL tables](../reference/columns.md) have one column for each field of
+[Warm's entities](arena.md) and of [kladde's journal records](kladde.md#82-records).
+A column is null in the kinds of row that lack it. Sizes and offsets are in bytes."""
 
 
 def sql(varve: str, store: str, statement: str) -> subprocess.CompletedProcess[str]:
@@ -54,20 +57,34 @@ def merged(found: list[tuple[str, str, str]]) -> list[tuple[str, str, str]]:
     return [(", ".join(same), *rest) for rest, same in names.items()]
 
 
-def page(varve: str) -> Iterator[str]:
+def section(title: str, found: list[tuple[str, str, str]]) -> list[str]:
+    return [title, pages.table(["column", "type", "meaning"], merged(found))]
+
+
+def both_pages(varve: str) -> tuple[list[str], list[str]]:
+    """The page of the manual, and that of the specifications."""
     formats = tomllib.loads(pathlib.Path(__file__).with_name("columns.toml").read_text("utf-8"))
-    yield from ("# Columns", HEAD)
+    manual, spec = ["# Columns", HEAD], ["# Columns of format fields", SPEC_HEAD]
     with tempfile.TemporaryDirectory() as scratch:
         for name, part in formats.items():
             store = f"{scratch}/{name}"
             subprocess.run([varve, "init", "--format", *part["init"], store], check=True,
                            capture_output=True)
-            yield from (f"## {name}", part["about"])
+            manual += [f"## {name}", part["about"]]
+            grouped = []
             for table, meanings in part["tables"].items():
-                yield f"### {name}: {table}"
-                yield pages.table(["column", "type", "meaning"],
-                                  merged(rows(varve, store, table, meanings, part["omitted"])))
+                found = rows(varve, store, table, meanings, part["omitted"])
+                if table in part.get("grouped", ()):
+                    grouped += [(f"`{table}.{column[1:]}", kind, meaning)
+                                for column, kind, meaning in found]
+                elif table in part.get("in_spec", ()):
+                    spec += section(f"## {name}: {table}", found)
+                else:
+                    manual += section(f"### {name}: {table}", found)
+            if grouped:
+                manual += section(f"### {name}: other tables", grouped)
             offered = sql(varve, store, "select * from absent").stderr.split("the tables are")[1]
             known = {table for one in formats.values() for table in one["tables"]} | {"records"}
             if new := {one.removesuffix("_log") for one in re.findall(r"\w+", offered)} - known:
                 sys.exit(f"columns.toml lacks the tables {sorted(new)}")
+    return manual, spec

@@ -61,6 +61,8 @@ def table(found: list[tuple[str, str, str]]) -> str:
         if kind != ("counter" if name.endswith("_total") else
                     "histogram" if name == HISTOGRAM else "gauge"):
             sys.exit(f"{name} is a {kind}, which contradicts the head of the page")
+        if re.fullmatch(rf"Jobs that are {name.removeprefix('varve_jobs_')}\.", text):
+            text = "Jobs in that state."
         names.setdefault(text, []).append(f"`{name}`")
     return pages.table(["metric", "meaning"],
                        [(", ".join(same), text) for text, same in names.items()])

@@ -11,6 +11,15 @@ import pages
 PACKAGE = pages.ROOT / "bindings/python/varve"
 TASKS = "tasks/__init__"
 LIKE = {"JobClient": "JobStore"}  # a class, and the one whose methods it offers
+# Programs get these objects from another call, so their constructors are not listed.
+NOT_CONSTRUCTED = ("Scan", "VerifyReport", "JobFailed", "JobHandle", "MemoryQueue", "QueueError",
+                   "Task", "Writer")
+# From the first text on, these docstrings repeat another page. The second text replaces that part.
+ELSEWHERE = {
+    "Log": ("`standalone`", "See [the options of a log](arena.md#standalone-logs)."),
+    "varve.salvage": ("`max_loss`", "The other options are [the command's](commands.md#salvage), "
+                      "and `fill_from` may be a list. Returns the report, schema varve.salvage/1."),
+}
 HEAD = """This page has the package's signatures and docstrings; its type hints give the types of
 arguments and attributes. An option of the program is a keyword here: `--next-seq` is `next_seq=`.
 For examples, see [reading](../query/python.md), [the job queue](../queue/first-job.md) and
@@ -51,10 +60,13 @@ def exported(where: str = "__init__") -> list[str]:
                   for name in ast.literal_eval(node.value))
 
 
-def description(node: Definition) -> str:
+def description(node: Definition, name: str) -> str:
     """The docstring as one paragraph, without its indented examples."""
     text = re.sub(r"[:.]?\n(\n    .*|\n(?=\n    ))+", ".", ast.get_docstring(node) or "")
     text = pages.escaped(" ".join(text.split())).replace(r"\|", "|")
+    if text and name in ELSEWHERE:
+        start, instead = ELSEWHERE[name]
+        text = text[:text.index(start)] + instead
     return re.sub(r"\bdocs/([\w/-]+\.md)", r"[\1](../\1)", text)
 
 
@@ -65,7 +77,7 @@ def entry(node: ast.FunctionDef, name: str) -> str:
     parameters = re.sub(r"^(self|cls)\b(, /)?(, )?", "", ast.unparse(node.args))
     is_property = "property" in map(ast.unparse, node.decorator_list)
     head = f"- **`{name}`**" + ("" if is_property else f"`({parameters})`")
-    return f"{head}<br>\n  {text}" if (text := description(node)) else head
+    return f"{head}<br>\n  {text}" if (text := description(node, name)) else head
 
 
 def members(node: ast.ClassDef, where: str) -> Iterator[ast.stmt]:
@@ -77,16 +89,20 @@ def members(node: ast.ClassDef, where: str) -> Iterator[ast.stmt]:
 
 
 def class_section(node: ast.ClassDef, where: str, title: str, like: list[str]) -> list[str]:
-    """`like` has the methods of the class that this one imitates; they are only named here."""
+    """`like` has the methods of the class that this one imitates; they are only named here.
+    A class without methods gets one item of a list instead of a section."""
     body = list(members(node, where))
     fields = [f"`{ast.unparse(one.target)}`" for one in body
               if isinstance(one, ast.AnnAssign) and not ast.unparse(one.target).startswith("_")]
     methods = {one.name: one for one in body if isinstance(one, ast.FunctionDef)}
-    entries = [entry(methods["__init__"], node.name)] if "__init__" in methods else []
+    is_constructed = "__init__" in methods and node.name not in NOT_CONSTRUCTED
+    entries = [entry(methods["__init__"], node.name)] if is_constructed else []
     entries += [entry(one, name) for name, one in methods.items() if not name.startswith("_")]
     same = [one.split("**")[1] for one in entries if one in like]
-    return [f"## {title}", description(node),
-            f"Attributes: {', '.join(fields)}." if fields else "",
+    attributes = f"Attributes: {', '.join(fields)}." if fields else ""
+    if not entries:
+        return [f"- **`{title}`**<br>\n  {description(node, title)} {attributes}".rstrip()]
+    return [f"## {title}", description(node, title), attributes,
             f"As in [{LIKE[title]}](#{LIKE[title].lower()}): {', '.join(same)}." if same else "",
             "\n".join(one for one in entries if one not in like)]
 
@@ -106,13 +122,15 @@ def definition(name: str) -> tuple[Definition, str]:
 
 
 def page() -> Iterator[str]:
-    functions, classes = [], []
+    functions, classes, plain = [], [], []
     for name in [*exported(), "spark.load", *(f"tasks.{one}" for one in exported(TASKS))]:
         node, where = definition(name)
         if isinstance(node, ast.ClassDef):
             like = method_entries(LIKE[name]) if name in LIKE else []
-            classes += class_section(node, where, name, like)
+            section = class_section(node, where, name, like)
+            (plain if len(section) == 1 else classes).extend(section)
         else:
             functions.append(entry(node, f"varve.{name}"))
     yield from ("# Python reference", HEAD, "## Functions", "\n".join(functions))
     yield from filter(None, classes)
+    yield from ("## Values and exceptions", "\n".join(plain))

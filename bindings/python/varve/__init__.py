@@ -59,7 +59,7 @@ def _words(more):
 
 
 class VerifyReport:
-    """What `Store.verify` found. `document` is all of it, schema varve.verify/1."""
+    """The result of `Store.verify`. `document` is the whole report, schema varve.verify/1."""
 
     def __init__(self, document):
         self.document = document
@@ -140,7 +140,7 @@ class Store:
         return self._native.format()
 
     def info(self):
-        """What the store is: a document of schema varve.info/1."""
+        """A summary of the store, schema varve.info/1."""
         return json.loads(self._native.info())
 
     def verify(self, quick=False, threads=0):
@@ -148,11 +148,11 @@ class Store:
         return VerifyReport(json.loads(self._native.verify(quick, threads)))
 
     def log(self, **arguments):
-        """All records in order; see `scan` for what it takes."""
+        """All records in order; see `scan` for the arguments."""
         return self.scan("log", **arguments)
 
     def state(self, **arguments):
-        """What the records add up to; see `scan` for what it takes."""
+        """The result of replaying the log; see `scan` for the arguments."""
         return self.scan("state", **arguments)
 
     def tables(self) -> list[str]:
@@ -258,8 +258,7 @@ class Store:
 
     @property
     def findings(self):
-        """What this thread's last `get` or `get_bytes` met, also one that failed: damage, as
-        dicts."""
+        """The findings of this thread's last `get` or `get_bytes` as dicts, even if it failed."""
         findings = getattr(self._last, "findings", None)
         return json.loads(findings.json()) if findings else []
 
@@ -277,7 +276,7 @@ class Writer:
         self._warned = set()
 
     def append(self, record):
-        """Takes one record: a dict of the shape that `log` gives, or its JSON text."""
+        """Appends one record: a dict of the shape that `log` yields, or its JSON text."""
         if isinstance(record, dict):
             record = json.dumps(record, separators=(",", ":"))
         warning = self._native.append(record)
@@ -286,11 +285,11 @@ class Writer:
             warnings.warn(warning, stacklevel=2)
 
     def flush(self):
-        """Hands what was appended to the system; gives the number of records written."""
+        """Writes the appended records without a sync, and returns the number written."""
         return self._native.flush()
 
     def sync(self):
-        """Makes what was appended durable; gives the number of records that are."""
+        """Makes the appended records durable, and returns the number that are durable."""
         return self._native.sync()
 
     def close(self):
@@ -357,8 +356,8 @@ def _keep_up(verb, path, format, target="", threads=0, dry_run=False, **options)
 
 
 def create(path, format, **options):
-    """Makes an empty store where nothing is. Gives what was written, schema varve.write/1, as the
-    calls below do; with dry_run=True what would be."""
+    """Creates an empty store at a new path. Like `seal`, `recover`, `compact` and `backup`, it
+    returns a report, schema varve.write/1, and writes nothing with dry_run=True."""
     return _keep_up("init", path, format, **options)
 
 
@@ -368,7 +367,7 @@ def seal(path, format="", **options):
 
 
 def recover(path, format="", **options):
-    """What the format's own engine does when it opens a store after a crash."""
+    """Removes the unfinished write that a crash has left."""
     return _keep_up("recover", path, format, **options)
 
 

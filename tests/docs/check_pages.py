@@ -10,6 +10,7 @@ import re
 import sys
 from collections.abc import Iterator
 
+import finding_codes
 import pages
 import reference
 
@@ -189,7 +190,8 @@ def main():
                        for problem in broken_links(page, root)])
     root, program = pages.ROOT, reference.Program(sys.argv[1])
     problems = [*wrong_structure(root), *unsourced_figures(root), *unresolved_citations(root),
-                *unknown_messages(root), *missing_cited_pages(root), *outdated_alerts()]
+                *unknown_messages(root), *missing_cited_pages(root), *outdated_alerts(),
+                *finding_codes.problems(root)]
     for page in pages.find(root, "*.md", *(f"{folder}/**/*.md" for folder in SOURCE_FOLDERS)):
         found = [*broken_links(page, root), *wrong_paths(page, root)]
         found += [] if page.generated else wrong_commands(page, program)

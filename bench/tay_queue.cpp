@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The job queue on a Store v2, on the file system that holds TMPDIR (or /tmp): eight workers
-// compared with a queue in SQLite, and compaction compared with a copy of the same bytes.
+// and unsynced inserts compared with a queue in SQLite, compaction compared with a copy of the same
+// bytes, and the memory of a filled queue compared with the same queue reopened.
 #include <fcntl.h>
 #include <sqlite3.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <mutex>
@@ -20,6 +23,7 @@ namespace fs = std::filesystem;
 constexpr int k_workers = 8;
 constexpr int k_jobs_per_worker = 50;  // in one call of a contender
 constexpr std::size_t k_compacted_jobs = 10'000;
+constexpr std::size_t k_batch_jobs = 1000;
 
 tay::JobDefinition mail_job() {
   tay::JobDefinition out;
@@ -66,10 +70,16 @@ class SqliteQueue {
     sqlite3_close(database_);
   }
 
+  void execute(const char* text) {
+    must(sqlite3_exec(database_, text, nullptr, nullptr, nullptr) == SQLITE_OK, text);
+  }
+  void insert(const std::string& args) {
+    run(insert_, [&] { sqlite3_bind_text(insert_, 1, args.c_str(), -1, nullptr); });
+  }
   // Threads that share the connection take turns statement by statement.
   void pass_job(const std::string& args) {
     std::int64_t id = 0;
-    run(insert_, [&] { sqlite3_bind_text(insert_, 1, args.c_str(), -1, nullptr); });
+    insert(args);
     run(start_, [&] {
       must(sqlite3_step(start_) == SQLITE_ROW, "start");
       id = sqlite3_column_int64(start_, 0);
@@ -134,6 +144,93 @@ void compare_queues(bench::Runner& runner, const std::string& directory) {
         [&] { run_workers([&](std::size_t) { shared.pass_job(mail.args_json); }); }},
        {"SQLite WAL, a connection per worker", bench::k_peer,
         [&] { run_workers([&](std::size_t worker) { own[worker]->pass_job(mail.args_json); }); }}});
+}
+
+// No job expires, so no compaction runs on a thread whose time would not be counted.
+std::unique_ptr<tay::JobStore> unsynced_queue(const std::string& path) {
+  tay::JobStoreOptions options;
+  options.format_version = 2;
+  options.durability = tay::Durability::write;
+  options.budgets.backlog_bytes = tay::k_no_limit;
+  return tay::JobStore::open_or_create(io::posix_file_system(), path, options).value();
+}
+
+void insert_jobs(tay::JobStore& store, std::size_t count, std::size_t batch) {
+  std::vector<tay::JobStore::Submission> jobs(batch, {tay::JobId(), mail_job()});
+  for (std::size_t done = 0; done < count; done += batch) {
+    for (auto& job : jobs) {
+      job.id = store.new_id();
+    }
+    must(batch == 1 ? store.insert(jobs[0].id, jobs[0].definition).has_value()
+                    : store.insert_all(jobs).value().back().has_value(),
+         "insert");
+  }
+}
+
+// Each run fills a new store, `batch` jobs per commit.
+void compare_inserts(bench::Runner& runner, const std::string& directory, const std::string& name,
+                     std::size_t count, std::size_t batch) {
+  const std::string scratch = directory + "/inserts";
+  const std::string args = mail_job().args_json;
+  std::unique_ptr<tay::JobStore> store;
+  std::optional<SqliteQueue> database;
+  const auto renew = [&] {
+    store.reset();
+    database.reset();
+    fs::remove_all(scratch);
+    store = unsynced_queue(scratch + "/queue");
+    database.emplace(scratch + "/queue.db").execute("pragma synchronous=off");
+  };
+  const auto insert_rows = [&] {
+    for (std::size_t done = 0; done < count; done += batch) {
+      if (batch == 1) {
+        database->insert(args);
+        continue;
+      }
+      database->execute("begin");
+      for (std::size_t i = 0; i < batch; ++i) {
+        database->insert(args);
+      }
+      database->execute("commit");
+    }
+  };
+  const auto rates = runner.compare(
+      {name, "jobs", count, bench::Timing::cpu},
+      {{"JobStore", bench::k_ours, [&] { insert_jobs(*store, count, batch); }, 1, renew},
+       {"SQLite WAL", bench::k_peer, insert_rows, 1, renew}});
+  if (!rates.empty()) {
+    runner.note(name + ", processor time over SQLite's", rates[1] / rates[0], "times");
+  }
+}
+
+// The peak resident memory of a child process that does `work`.
+template <class Work>
+double peak_mebibytes(Work work) {
+  const pid_t child = ::fork();
+  if (child == 0) {
+    work();
+    std::_Exit(0);
+  }
+  int status = 0;
+  rusage usage{};
+  must(child > 0 && ::wait4(child, &status, 0, &usage) == child && status == 0, "the child");
+  return static_cast<double>(usage.ru_maxrss) / 1024;
+}
+
+// It runs first, while this process is small and has no threads.
+void compare_memory(bench::Runner& runner, const std::string& directory) {
+  const std::string name = "memory of a queue filled by insert_all";
+  if (!runner.wants(name)) {
+    return;
+  }
+  const std::string path = directory + "/filled";
+  const std::size_t count = runner.quick() ? 200'000 : 1'100'000;
+  const double filled =
+      peak_mebibytes([&] { insert_jobs(*unsynced_queue(path), count, k_batch_jobs); });
+  const double reopened = peak_mebibytes([&] { unsynced_queue(path); });
+  fs::remove_all(path);
+  runner.note(name + ", at its peak", filled, "MiB");
+  runner.note(name + ", over the same queue reopened", filled / reopened, "times");
 }
 
 // Half of the jobs are completed and half available. None expires.
@@ -214,6 +311,9 @@ void compare_compaction(bench::Runner& runner, const std::string& directory) {
 int main(int argc, char** argv) {
   bench::Runner runner("tay_queue", argc, argv);
   const std::string directory = bench::scratch_directory();
+  compare_memory(runner, directory);
+  compare_inserts(runner, directory, "insert without a sync, singly", 10'000, 1);
+  compare_inserts(runner, directory, "insert without a sync, batched", 50'000, k_batch_jobs);
   compare_queues(runner, directory);
   compare_compaction(runner, directory);
   fs::remove_all(directory);

@@ -13,7 +13,13 @@ namespace {
 
 using FaultClass = ObjectFault::Class;
 
-// The common beginning of every object, and its CRC at the end.
+// A finding's number holds half an id: the first half in which the two differ.
+void set_ids(Fault& fault, const Id& expected, const Id& actual) {
+  const bool same = base::u64be(expected.data()) == base::u64be(actual.data());
+  const std::size_t half = same ? k_id_bytes / 2 : 0;
+  fault.expected = Number::hex64(base::u64be(expected.data() + half));
+  fault.actual = Number::hex64(base::u64be(actual.data() + half));
+}
 
 }  // namespace
 
@@ -112,18 +118,6 @@ std::optional<ObjectFault> decode_header(ByteSpan bytes, SegmentHeader& out) {
   }
   return std::nullopt;
 }
-
-namespace {
-
-// A finding's number holds half an id: the first half in which the two differ.
-void set_ids(Fault& fault, const Id& expected, const Id& actual) {
-  const bool same = base::u64be(expected.data()) == base::u64be(actual.data());
-  const std::size_t half = same ? k_id_bytes / 2 : 0;
-  fault.expected = Number::hex64(base::u64be(expected.data() + half));
-  fault.actual = Number::hex64(base::u64be(actual.data() + half));
-}
-
-}  // namespace
 
 std::optional<ObjectFault> check_header_place(const SegmentHeader& header, std::uint64_t name_id,
                                               const Id& store_id, std::uint64_t file_bytes) {

@@ -3,8 +3,9 @@
 
 #include <array>
 
+#include "base/assert.hpp"
 #include "base/text_coding.hpp"
-#include "tay/payload/event_matcher.hpp"
+#include "tay/payload/event_fields.hpp"
 
 namespace varve::tay {
 
@@ -14,103 +15,9 @@ constexpr std::array<std::string_view, 9> k_event_names = {"",        "inserted"
                                                            "started", "finished", "cancelled",
                                                            "retried", "snapshot", "mutation"};
 
-void inserted(EventMatcher& in, Event& out) {
-  in.map(5);
-  in.key("at");
-  out.at = in.time();
-  in.key("definition");
-  in.definition(out.definition, 2);
-  in.key("eligible_at");
-  out.due_at = in.time();
-  in.key("expected_revision");
-  out.expected_revision = in.integer(0, 0);
-  in.key("job_id");
-  out.job_id = in.id();
-  const std::uint64_t scheduled = out.definition.scheduled_at;
-  in.require(out.due_at == (scheduled == k_nil ? out.at : scheduled));
-}
-
-void available(EventMatcher& in, Event& out) {
-  in.map(4);
-  in.key("at");
-  out.at = in.time();
-  in.key("due_at");
-  out.due_at = in.time();
-  in.key("expected_revision");
-  out.expected_revision = in.sequence();
-  in.key("job_id");
-  out.job_id = in.id();
-  in.require(out.due_at <= out.at);
-}
-
-void started(EventMatcher& in, Event& out) {
-  in.map(5);
-  in.key("at");
-  out.at = in.time();
-  in.key("attempt");
-  out.attempt = in.attempt();
-  in.key("cycle_token");
-  out.token = in.sequence();
-  in.key("expected_revision");
-  out.expected_revision = in.sequence();
-  in.key("job_id");
-  out.job_id = in.id();
-}
-
-void finished(EventMatcher& in, Event& out) {
-  in.map(9);
-  in.key("at");
-  out.at = in.time();
-  in.key("diagnostic");
-  if (!in.nil()) {
-    in.map(2);
-    in.key("code");
-    out.diagnostic = static_cast<std::uint8_t>(in.integer(1, 7));
-    in.key("version");
-    in.integer(1, 1);
-  }
-  in.key("disposition");
-  out.disposition = static_cast<std::uint8_t>(in.integer(0, 2));
-  in.key("execution_token");
-  out.token = in.sequence();
-  in.key("expected_revision");
-  out.expected_revision = in.sequence();
-  in.key("job_id");
-  out.job_id = in.id();
-  in.key("next_attempt");
-  out.attempt = static_cast<std::uint32_t>(in.integer_or(0, 1, k_max_attempt));
-  in.key("next_due_at");
-  out.due_at = in.time_or_nil();
-  in.key("outcome");
-  out.outcome = static_cast<std::uint8_t>(in.integer(0, 3));
-  in.require(is_legal_finish(out));
-}
-
-void cancelled(EventMatcher& in, Event& out) {
-  in.map(4);
-  in.key("at");
-  out.at = in.time();
-  in.key("execution_token");
-  out.token = in.integer_or(0, 1, k_u64_max);
-  in.key("expected_revision");
-  out.expected_revision = in.sequence();
-  in.key("job_id");
-  out.job_id = in.id();
-}
-
-void retried(EventMatcher& in, Event& out) {
-  in.map(5);
-  in.key("at");
-  out.at = in.time();
-  in.key("expected_revision");
-  out.expected_revision = in.sequence();
-  in.key("job_id");
-  out.job_id = in.id();
-  in.key("mode");
-  out.mode = static_cast<std::uint8_t>(in.integer(0, 1));
-  in.key("new_due_at");
-  out.due_at = in.time();
-  in.require(out.due_at == out.at);
+bool decodes_again(EventType type, ByteSpan payload) {
+  Event again;
+  return !decode_event(type, payload, k_no_budget, again);
 }
 
 // How deep the parts with fixed keys lie.
@@ -163,31 +70,7 @@ bool is_key(std::string_view text) {
 void EventMatcher::definition(DefinitionView& out, std::uint64_t depth) {
   const std::size_t begin = position_;
   const std::uint64_t nodes_before = use_.nodes;
-  map(8);
-  key("args");
-  out.args = plain_map(depth + 1);
-  key("definition_version");
-  integer(1, 1);
-  key("max_attempts");
-  out.max_attempts = attempt();
-  key("queue_key");
-  out.queue_key = key_text();
-  key("retry_policy");
-  map(4);
-  key("base_ms");
-  integer(k_retry_base_ms, k_retry_base_ms);
-  key("cap_ms");
-  integer(k_retry_cap_ms, k_retry_cap_ms);
-  key("jitter_divisor");
-  integer(k_retry_jitter_divisor, k_retry_jitter_divisor);
-  key("version");
-  integer(1, 1);
-  key("scheduled_at");
-  out.scheduled_at = time_or_nil();
-  key("timeout_ms");
-  out.timeout_ms = static_cast<std::uint32_t>(integer(1, k_max_timeout_ms));
-  key("worker_key");
-  out.worker_key = key_text();
+  definition_fields(FieldReader{*this}, out, depth);
   out.bytes = bytes_.subspan(begin, position_ - begin);
   out.nodes = use_.nodes - nodes_before;
 }
@@ -197,34 +80,19 @@ std::optional<ValueFault> decode_event(EventType type, ByteSpan payload, const E
   EventMatcher in(payload, budget);
   out = Event();
   out.type = type;
-  switch (type) {
-    case EventType::inserted:
-      inserted(in, out);
-      break;
-    case EventType::available:
-      available(in, out);
-      break;
-    case EventType::started:
-      started(in, out);
-      break;
-    case EventType::finished:
-      finished(in, out);
-      break;
-    case EventType::cancelled:
-      cancelled(in, out);
-      break;
-    case EventType::retried:
-      retried(in, out);
-      break;
-  }
-  if (in.good() && in.at_end() && in.within_budget(fixed_depth(out))) {
+  std::uint64_t no_order = 0;
+  event_fields<1>(FieldReader{in}, out, no_order);
+  if (in.good() && in.at_end() && fields_agree(out) && in.within_budget(fixed_depth(out))) {
     return std::nullopt;
   }
-  // Not the bytes of a legal event. What section 13 says about them comes first.
-  if (auto fault = check_value(payload, budget)) {
-    return fault;
-  }
-  return ValueFault{"invalid_event", false, 0};
+  return map_fault(payload, budget);
+}
+
+void encode_event(const Event& event, Bytes& out) {
+  [[maybe_unused]] const std::size_t begin = out.size();
+  const std::uint64_t no_order = 0;
+  event_fields<1>(FieldWriter{ValueWriter(out)}, event, no_order);
+  VARVE_ASSERT(decodes_again(event.type, ByteSpan(out).subspan(begin)));
 }
 
 std::optional<DefinitionView> decode_definition(ByteSpan bytes, const EventBudget& budget,
@@ -236,6 +104,10 @@ std::optional<DefinitionView> decode_definition(ByteSpan bytes, const EventBudge
     return out;
   }
   return std::nullopt;
+}
+
+void encode_definition(const DefinitionFields& fields, Bytes& out) {
+  definition_fields(FieldWriter{ValueWriter(out)}, fields, 1);
 }
 
 }  // namespace varve::tay

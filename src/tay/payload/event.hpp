@@ -45,7 +45,15 @@ struct DefinitionView {
   std::uint64_t scheduled_at = k_nil;  // or nil
   std::uint32_t max_attempts = 0;
   std::uint32_t timeout_ms = 0;
+
+  // When the job is first eligible, if it is inserted at `at`.
+  std::uint64_t due_at(std::uint64_t at) const { return scheduled_at == k_nil ? at : scheduled_at; }
 };
+
+// What the inserted event of a Store v1 adds to its definition: in size, and to a ValueUse.
+inline constexpr std::size_t k_insertion_bytes = 124;
+inline constexpr std::uint64_t k_insertion_nodes = 10;
+inline constexpr std::uint64_t k_insertion_text_bytes = 62;
 
 // One decoded event. Which fields have a meaning depends on the type.
 struct Event {
@@ -71,7 +79,8 @@ std::optional<ValueFault> decode_event(EventType type, ByteSpan payload, const E
                                        Event& out);
 
 // Decodes one definition map; nullopt if it is none. Budgets count from its own root at `depth`.
-std::optional<DefinitionView> decode_definition(ByteSpan bytes, const EventBudget& budget,
+std::optional<DefinitionView> decode_definition(ByteSpan bytes,
+                                                const EventBudget& budget = k_no_budget,
                                                 std::uint64_t depth = 1);
 
 // Appends the canonical payload. The fields must be legal: encode and decode assert each other.

@@ -78,8 +78,7 @@ Result<Bytes> hex_bytes_of(element value) {
 
 // A mutation is printed as the event of its kind with up to three more members.
 Result<Bytes> mutation_payload(ByteSpan map) {
-  constexpr EventBudget k_unlimited{k_no_limit, k_no_limit, k_no_limit};
-  if (check_value(map, k_unlimited)) {
+  if (check_value(map, k_no_budget)) {
     return bad_line("\"event\" is not a valid value");
   }
   MapFields fields(map);
@@ -96,7 +95,7 @@ Result<Bytes> mutation_payload(ByteSpan map) {
   }
   Bytes event;
   fields.encode_unread(event);
-  if (decode_event(EventType{kind}, event, k_unlimited, mutation.event)) {
+  if (decode_event(EventType{kind}, event, k_no_budget, mutation.event)) {
     return bad_line("the mutation is invalid: " + describe_invalid_event(EventType{kind}, event));
   }
   Bytes payload;

@@ -57,13 +57,8 @@ class EventMatcher {
     }
     return 0;
   }
-  std::uint64_t integer_or(std::uint64_t absent, std::uint64_t minimum, std::uint64_t maximum) {
-    return nil() ? absent : integer(minimum, maximum);
-  }
   std::uint64_t time() { return integer(0, k_time_max); }
-  std::uint64_t time_or_nil() { return integer_or(k_nil, 0, k_time_max); }
   std::uint64_t sequence() { return integer(1, k_u64_max); }
-  std::uint32_t attempt() { return static_cast<std::uint32_t>(integer(1, k_max_attempt)); }
   // Reads a nil if there is one.
   [[gnu::always_inline]] bool nil() {
     if (position_ < bytes_.size() && base::u8(bytes_[position_]) == k_tag_nil) {

@@ -16,7 +16,6 @@ namespace varve::tay {
 
 namespace {
 
-constexpr std::uint64_t k_longest_timeout_ms = 86'400'000;
 constexpr std::array<std::string_view, 2> k_catch_up_words = {"latest", "all"};
 constexpr std::array<std::string_view, 3> k_overlap_words = {"skip", "queue", "allow"};
 constexpr std::array<std::pair<std::string_view, std::uint64_t>, 4> k_interval_units = {
@@ -65,7 +64,7 @@ Result<void> read_job_options(MapFields& in, JobRequest& out) {
       check("give one of `delay` in seconds, `delay_ms`, and `run_at` in whole milliseconds "
             "since 1970; none may be negative"));
   const std::uint64_t timeout_ms = duration_option(in, "timeout").value_or(job.timeout_ms);
-  in.require(timeout_ms >= 1 && timeout_ms <= k_longest_timeout_ms);
+  in.require(timeout_ms >= 1 && timeout_ms <= k_max_timeout_ms);
   job.timeout_ms = static_cast<std::uint32_t>(timeout_ms);
   VARVE_TRY(check("give either `timeout` in seconds or `timeout_ms`, from 1 ms to 24 hours"));
   if (is_given(in, "retries")) {

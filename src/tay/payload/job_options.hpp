@@ -16,6 +16,13 @@ namespace varve::tay {
 
 // Whether the map has this key with a value other than nil.
 inline bool is_given(MapFields& in, std::string_view key) { return in.has(key) && !in.is_nil(key); }
+// The value of an optional member; false or empty if it is not given.
+inline bool is_set(MapFields& in, std::string_view key) {
+  return is_given(in, key) && in.boolean(key);
+}
+inline std::vector<ByteSpan> given_list(MapFields& in, std::string_view key) {
+  return is_given(in, key) ? in.list(key) : std::vector<ByteSpan>();
+}
 
 // A number that is not negative, in units of `unit_ms`, rounded to milliseconds.
 std::uint64_t duration_ms(MapFields& in, std::string_view key, std::uint64_t unit_ms);

@@ -6,8 +6,6 @@ namespace varve::tay {
 
 namespace {
 
-constexpr std::size_t k_counted_head_bytes = 5;  // a tag and a length or count
-
 // Removes the first value from `rest` and returns it.
 ByteSpan split_value(ByteSpan& rest) {
   std::size_t size = 0;
@@ -53,7 +51,7 @@ void MapFields::encode_unread(Bytes& out) const {
   for (const Member& member : members_) {
     if (!member.read) {
       writer.text(member.key);
-      out.insert(out.end(), member.value.begin(), member.value.end());
+      writer.encoded(member.value);
     }
   }
 }

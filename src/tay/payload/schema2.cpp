@@ -48,8 +48,7 @@ void read_schedule_definition(MapFields& record, Schedule& out) {
     read_name(in, "timezone");
   }
   ValueUse use;
-  record.require(in.complete() && !check_value(bytes, {k_u64_max, k_u64_max, k_u64_max}, &use) &&
-                 !use.opaque);
+  record.require(in.complete() && !check_value(bytes, k_no_budget, &use) && !use.opaque);
   out.definition.assign(bytes.begin(), bytes.end());
 }
 
@@ -183,7 +182,7 @@ void encode_schedule_membership(std::string_view id, const Schedule& schedule, B
   time("at", schedule.registered_at);
   time("cancelled_at", schedule.cancelled_at);
   map.text("definition");
-  out.insert(out.end(), schedule.definition.begin(), schedule.definition.end());
+  map.encoded(schedule.definition);
   map.text("expected_revision"), map.integer(0);
   time("last_at", schedule.last_at);
   map.text("membership_complete"), map.boolean(schedule.membership_complete);
@@ -204,7 +203,7 @@ void encode_job_result(const Id& job_id, std::uint64_t revision, std::uint64_t a
   map.text("expected_revision"), map.integer(revision);
   map.text("job_id"), map.opaque(job_id);
   map.text("result");
-  out.insert(out.end(), result.begin(), result.end());
+  map.encoded(result);
 }
 
 void set_schedule_revision(Bytes& payload, std::uint64_t expected) {

@@ -2,7 +2,7 @@
 #include "tay/payload/v2_records.hpp"
 
 #include "base/cursor.hpp"
-#include "tay/payload/event_matcher.hpp"
+#include "tay/payload/event_fields.hpp"
 #include "tay/payload/schema2.hpp"
 
 namespace varve::tay {
@@ -12,30 +12,6 @@ namespace {
 constexpr std::size_t k_snapshot_flag_at = k_id_bytes + 16;
 constexpr std::size_t k_snapshot_prefix = k_snapshot_flag_at + 1;
 constexpr std::size_t k_mutation_prefix = k_id_bytes + 1 + 24;
-
-// What section 13 says about the map, else a breach of section 20.
-ValueFault fault_of(ByteSpan map, const EventBudget& budget) {
-  if (auto fault = check_value(map, budget)) {
-    return *fault;
-  }
-  return {"invalid_event", false, 0};
-}
-
-void diagnostic(EventMatcher& in, std::uint8_t& code) {
-  in.key("diagnostic");
-  if (!in.nil()) {
-    in.map(2);
-    in.key("code");
-    code = static_cast<std::uint8_t>(in.integer(1, 7));
-    in.key("version");
-    in.integer(1, 1);
-  }
-}
-
-std::uint64_t order(EventMatcher& in) {
-  in.key("availability_order");
-  return in.integer_or(0, 1, k_u64_max);
-}
 
 // "A snapshot must be a state that events could have produced."
 bool could_be(const Job& job, std::uint64_t scheduled_at) {
@@ -73,88 +49,22 @@ bool could_be(const Job& job, std::uint64_t scheduled_at) {
   return false;
 }
 
-void snapshot_map(EventMatcher& in, Job& job, DefinitionView& definition, std::string_view& state) {
-  in.map(11);
-  in.key("attempt");
-  job.attempt = static_cast<std::uint32_t>(in.integer(0, k_max_attempt));
-  in.key("attempted_at");
-  job.attempted_at = in.time_or_nil();
-  job.available_sequence = order(in);
-  in.key("completed_at");
-  job.completed_at = in.time_or_nil();
-  in.key("definition");
-  in.definition(definition, 2);
-  diagnostic(in, job.diagnostic);
-  in.key("eligible_at");
-  job.eligible_at = in.time_or_nil();
-  in.key("inserted_at");
-  job.inserted_at = in.time();
-  in.key("next_attempt");
-  job.next_attempt = static_cast<std::uint32_t>(in.integer_or(0, 1, k_max_attempt));
-  in.key("state");
-  state = in.key_text();
-  in.key("terminal_at");
-  job.terminal_at = in.time_or_nil();
-}
-
-void mutation_map(EventMatcher& in, V2Mutation& out) {
-  Event& event = out.event;
-  switch (event.type) {
-    case EventType::inserted: {
-      in.map(3);
-      out.availability_order = order(in);
-      in.key("definition");
-      in.definition(event.definition, 2);
-      in.key("eligible_at");
-      event.due_at = in.time();
-      const std::uint64_t scheduled = event.definition.scheduled_at;
-      in.require(event.due_at == (scheduled == k_nil ? event.at : scheduled));
-      break;
-    }
-    case EventType::available:
-      in.map(2);
-      out.availability_order = order(in);
-      in.key("due_at");
-      event.due_at = in.time();
-      in.require(event.due_at <= event.at);
-      break;
-    case EventType::started:
-      in.map(2);
-      in.key("attempt");
-      event.attempt = in.attempt();
-      in.key("cycle_token");
-      event.token = in.sequence();
-      break;
-    case EventType::finished:
-      in.map(6);
-      diagnostic(in, event.diagnostic);
-      in.key("disposition");
-      event.disposition = static_cast<std::uint8_t>(in.integer(0, 2));
-      in.key("execution_token");
-      event.token = in.sequence();
-      in.key("next_attempt");
-      event.attempt = static_cast<std::uint32_t>(in.integer_or(0, 1, k_max_attempt));
-      in.key("next_due_at");
-      event.due_at = in.time_or_nil();
-      in.key("outcome");
-      event.outcome = static_cast<std::uint8_t>(in.integer(0, 3));
-      in.require(is_legal_finish(event));
-      break;
-    case EventType::cancelled:
-      in.map(1);
-      in.key("execution_token");
-      event.token = in.integer_or(0, 1, k_u64_max);
-      break;
-    case EventType::retried:
-      in.map(3);
-      out.availability_order = order(in);
-      in.key("mode");
-      event.mode = static_cast<std::uint8_t>(in.integer(0, 1));
-      in.key("new_due_at");
-      event.due_at = in.time();
-      in.require(event.due_at == event.at);
-      break;
-  }
+template <class Fields, class AnyJob>
+void snapshot_fields(Fields fields, AnyJob& job, DefinitionView& definition,
+                     std::string_view& state) {
+  fields.map(11);
+  fields.integer("attempt", job.attempt, {0, k_max_attempt});
+  fields.integer("attempted_at", job.attempted_at, k_times_or_nil);
+  fields.integer("availability_order", job.available_sequence, k_counters_or_nil);
+  fields.integer("completed_at", job.completed_at, k_times_or_nil);
+  fields.key("definition");
+  fields.definition(definition);
+  diagnostic_field(fields, job.diagnostic);
+  fields.integer("eligible_at", job.eligible_at, k_times_or_nil);
+  fields.integer("inserted_at", job.inserted_at, k_times);
+  fields.integer("next_attempt", job.next_attempt, k_attempts_or_nil);
+  fields.name("state", state);
+  fields.integer("terminal_at", job.terminal_at, k_times_or_nil);
 }
 
 }  // namespace
@@ -187,10 +97,10 @@ std::optional<ValueFault> decode_snapshot(ByteSpan payload, const EventBudget& b
   EventMatcher in(map, budget);
   DefinitionView definition;
   std::string_view state_name;
-  snapshot_map(in, job, definition, state_name);
+  snapshot_fields(FieldReader{in}, job, definition, state_name);
   const auto state = job_state_of(state_name);
   if (!in.good() || !in.at_end() || !in.within_budget(4) || !state) {
-    return fault_of(map, budget);
+    return map_fault(map, budget);
   }
   job.state = *state;
   job.max_attempts = definition.max_attempts;
@@ -208,6 +118,21 @@ std::optional<ValueFault> decode_snapshot(ByteSpan payload, const EventBudget& b
   return std::nullopt;
 }
 
+void encode_snapshot(const Job& job, ByteSpan definition, Bytes& out) {
+  base::ByteWriter prefix(out);
+  prefix.bytes(job.id);
+  prefix.u64be(job.revision);
+  prefix.u64be(job.cycle);
+  prefix.u8(job.execution != 0 ? 1 : 0);
+  if (job.execution != 0) {
+    prefix.u64be(job.execution);
+  }
+  DefinitionView encoded;
+  encoded.bytes = definition;
+  std::string_view state = to_text(job.state);
+  snapshot_fields(FieldWriter{ValueWriter(out)}, job, encoded, state);
+}
+
 std::optional<ValueFault> decode_mutation(ByteSpan payload, const EventBudget& budget,
                                           V2Mutation& out) {
   out = V2Mutation();
@@ -223,16 +148,16 @@ std::optional<ValueFault> decode_mutation(ByteSpan payload, const EventBudget& b
   event.at = base::u64be(numbers + 16);
   const ByteSpan map = payload.subspan(k_mutation_prefix);
   if (kind == 0 || kind > k_event_types) {
-    return fault_of(map, budget);
+    return map_fault(map, budget);
   }
   event.type = EventType{kind};
   EventMatcher in(map, budget);
-  mutation_map(in, out);
-  if (!in.good() || !in.at_end() || !in.within_budget(kind == 1 ? 4 : 2)) {
-    return fault_of(map, budget);
-  }
+  event_fields<2>(FieldReader{in}, event, out.availability_order);
   const bool first = event.type == EventType::inserted;
-  if (is_zero(event.job_id) || event.at > k_time_max || first != (event.expected_revision == 0) ||
+  if (!in.good() || !in.at_end() || !in.within_budget(first ? 4 : 2)) {
+    return map_fault(map, budget);
+  }
+  if (is_zero(event.job_id) || event.at > k_time_max || !fields_agree(event) ||
       event.expected_revision == k_u64_max || out.new_revision != event.expected_revision + 1) {
     return ValueFault{"invalid_event", false, 0};
   }
@@ -240,6 +165,17 @@ std::optional<ValueFault> decode_mutation(ByteSpan payload, const EventBudget& b
     out.definition_at = static_cast<std::size_t>(event.definition.bytes.data() - payload.data());
   }
   return std::nullopt;
+}
+
+void encode_mutation(const V2Mutation& mutation, Bytes& out) {
+  const Event& event = mutation.event;
+  base::ByteWriter prefix(out);
+  prefix.bytes(event.job_id);
+  prefix.u8(static_cast<std::uint8_t>(event.type));
+  prefix.u64be(event.expected_revision);
+  prefix.u64be(mutation.new_revision);
+  prefix.u64be(event.at);
+  event_fields<2>(FieldWriter{ValueWriter(out)}, event, mutation.availability_order);
 }
 
 bool read_v2_facts(const RecordHeader& header, ByteSpan payload, const EventBudget& budget,

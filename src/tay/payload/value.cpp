@@ -3,23 +3,10 @@
 
 #include <algorithm>
 #include <bit>
-#include <cstring>
 
 #include "base/text_coding.hpp"
 
 namespace varve::tay {
-
-namespace {
-
-// Below zero, zero, above zero as the bytes of A sort before, with, behind those of B.
-int compare_bytes(ByteSpan a, ByteSpan b) {
-  const std::size_t common = std::min(a.size(), b.size());
-  // An empty span may be null, which memcmp must not be given.
-  const int order = common == 0 ? 0 : std::memcmp(a.data(), b.data(), common);
-  return order != 0 ? order : (a.size() < b.size() ? -1 : (a.size() > b.size() ? 1 : 0));
-}
-
-}  // namespace
 
 bool ValueScanner::string(std::uint8_t tag, std::size_t at) {
   const std::size_t length = base::u32be(bytes_.data() + position_);
@@ -110,15 +97,12 @@ bool ValueScanner::key(Frame& frame, std::uint64_t depth) {
   if (!node(depth, none)) {
     return false;
   }
-  const std::size_t content = at + 5;
-  const std::size_t length = position_ - content;
-  if (frame.has_key && compare_bytes(bytes_.subspan(frame.key_at, frame.key_length),
-                                     bytes_.subspan(content, length)) >= 0) {
+  const std::string_view text =
+      base::as_text(bytes_.first(position_).subspan(at + k_counted_head_bytes));
+  if (frame.key && *frame.key >= text) {
     return fail("map_order", at);
   }
-  frame.has_key = true;
-  frame.key_at = content;
-  frame.key_length = length;
+  frame.key = text;
   return true;
 }
 

@@ -17,6 +17,9 @@ namespace varve::tay {
 using base::Bytes;
 using base::ByteSpan;
 
+inline constexpr std::size_t k_counted_head_bytes = 5;  // a tag and a length or count
+inline constexpr EventBudget k_no_budget{k_no_limit, k_no_limit, k_no_limit};
+
 struct ValueFault {
   const char* word = "";
   bool limit = false;      // a budget was reached: `resource_limit`; else `invalid_payload`
@@ -50,9 +53,7 @@ class ValueScanner {
   struct Frame {
     std::uint64_t left = 0;  // elements or pairs to come
     bool map = false;
-    std::size_t key_at = 0;  // of the previous key
-    std::size_t key_length = 0;
-    bool has_key = false;
+    std::optional<std::string_view> key;  // the previous one
   };
 
   bool node(std::uint64_t depth, Frame& opened);
@@ -80,9 +81,9 @@ std::optional<ValueFault> check_value(ByteSpan bytes, const EventBudget& budget,
 // Appends encoded values. Maps: the caller gives the keys in ascending order.
 class ValueWriter {
  public:
-  explicit ValueWriter(Bytes& out) : writer_(out) {}
-  void nil() { writer_.u8(k_tag_nil); }
-  void boolean(bool value) { writer_.u8(value ? k_tag_true : k_tag_false); }
+  explicit ValueWriter(Bytes& out) : out_(out) {}
+  void nil() { out_.push_back(std::byte{k_tag_nil}); }
+  void boolean(bool value) { out_.push_back(std::byte{value ? k_tag_true : k_tag_false}); }
   void integer(std::uint64_t value) { tagged(k_tag_unsigned, value); }
   void signed_integer(std::int64_t value) {
     tagged(value < 0 ? k_tag_negative : k_tag_unsigned, static_cast<std::uint64_t>(value));
@@ -90,23 +91,36 @@ class ValueWriter {
   void real(double value);  // finite
   void text(std::string_view utf8) { string(k_tag_text, base::as_bytes(utf8)); }
   void opaque(ByteSpan bytes) { string(k_tag_opaque, bytes); }
-  void list(std::uint32_t count) { container(k_tag_list, count); }
-  void map(std::uint32_t pairs) { container(k_tag_map, pairs); }
+  void list(std::uint32_t count) { tagged(k_tag_list, count); }
+  void map(std::uint32_t pairs) { tagged(k_tag_map, pairs); }
+  // A value that is already encoded.
+  void encoded(ByteSpan value) { out_.insert(out_.end(), value.begin(), value.end()); }
+  // A key and its integer.
+  [[gnu::always_inline]] void member(std::string_view key, std::uint64_t value) {
+    tagged(k_tag_unsigned, value, string(k_tag_text, base::as_bytes(key), 1 + sizeof value));
+  }
 
  private:
-  void tagged(std::uint8_t tag, std::uint64_t value) {
-    writer_.u8(tag);
-    writer_.u64be(value);
+  // Growing costs more than filling, so each call above grows the buffer once.
+  std::byte* grow(std::size_t bytes) {
+    out_.resize(out_.size() + bytes);
+    return out_.data() + out_.size() - bytes;
   }
-  void container(std::uint8_t tag, std::uint32_t count) {
-    writer_.u8(tag);
-    writer_.u32be(count);
+  // Writes at `to`, or else at the end.
+  template <class Number>
+  void tagged(std::uint8_t tag, Number value, std::byte* to = nullptr) {
+    to = to != nullptr ? to : grow(1 + sizeof value);
+    *to = std::byte{tag};
+    base::store_be(to + 1, value);
   }
-  void string(std::uint8_t tag, ByteSpan bytes) {
-    container(tag, static_cast<std::uint32_t>(bytes.size()));
-    writer_.bytes(bytes);
+  // Returns where the `spare_bytes` after it begin.
+  std::byte* string(std::uint8_t tag, ByteSpan bytes, std::size_t spare_bytes = 0) {
+    std::byte* const to = grow(k_counted_head_bytes + bytes.size() + spare_bytes);
+    tagged(tag, static_cast<std::uint32_t>(bytes.size()), to);
+    base::copy_bytes(to + k_counted_head_bytes, bytes.data(), bytes.size());
+    return to + k_counted_head_bytes + bytes.size();
   }
-  base::ByteWriter writer_;
+  Bytes& out_;
 };
 
 }  // namespace varve::tay

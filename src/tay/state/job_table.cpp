@@ -90,8 +90,6 @@ void JobTable::expect_job(const Id& id) const {
   }
 }
 
-Job* JobTable::find_mutable(const Id& id) { return const_cast<Job*>(find(id)); }
-
 void JobTable::grow() {
   std::vector<Slot> old(slots_.size() * 2);
   old.swap(slots_);
@@ -105,24 +103,6 @@ void JobTable::grow() {
       slots_[slot] = entry;
     }
   }
-}
-
-void JobTable::put(const Job& job) {
-  if ((jobs_.size() + 1) * 4 > slots_.size() * 3) {
-    grow();
-  }
-  const std::uint32_t mark = hash(job.id);
-  const std::size_t slot = slot_of(job.id, mark);
-  jobs_.push_back(job);
-  slots_[slot] = {mark, static_cast<std::uint32_t>(jobs_.size())};
-  ++states_[static_cast<std::size_t>(job.state)];
-  if (!is_terminal(job.state)) {
-    live_.add(job);
-  }
-  charged_bytes_ += job.charge_bytes();
-  charged_nodes_ += job.charge_nodes();
-  ++text_uses_[job.queue];
-  ++text_uses_[job.worker];
 }
 
 void JobTable::remove(std::uint32_t index) {
@@ -192,18 +172,31 @@ void JobTable::keep(Job& job, ByteSpan definition) {
   chunk.insert(chunk.end(), definition.begin(), definition.end());
 }
 
-bool JobTable::add(const Job& given, ByteSpan definition, std::string_view queue_key,
+bool JobTable::add(Job job, ByteSpan definition, std::string_view queue_key,
                    std::string_view worker_key) {
-  if (find(given.id) != nullptr) {
+  if ((jobs_.size() + 1) * 4 > slots_.size() * 3) {
+    grow();
+  }
+  const std::uint32_t mark = hash(job.id);
+  Slot& slot = slots_[slot_of(job.id, mark)];
+  if (slot.job != 0) {
     return false;
   }
-  Job job = given;
   job.queue = intern(queue_key, recent_queue_);
   job.worker = intern(worker_key, recent_worker_);
   if (keep_definitions_) {
     keep(job, definition);
   }
-  put(job);
+  jobs_.push_back(job);
+  slot = {mark, static_cast<std::uint32_t>(jobs_.size())};
+  ++states_[static_cast<std::size_t>(job.state)];
+  if (!is_terminal(job.state)) {
+    live_.add(job);
+  }
+  charged_bytes_ += job.charge_bytes();
+  charged_nodes_ += job.charge_nodes();
+  ++text_uses_[job.queue];
+  ++text_uses_[job.worker];
   return true;
 }
 

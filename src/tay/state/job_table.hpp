@@ -23,7 +23,7 @@ inline bool is_terminal(JobState state) { return state >= JobState::completed; }
 
 // One job. Times that are absent are k_nil; tokens, sequences and attempts that are absent are 0.
 // Events are judged by the first cache line alone, and most change little of the second.
-struct alignas(64) Job {
+struct Job {
   Id id{};
   std::uint64_t revision = 0;
   std::uint64_t cycle = 0;
@@ -55,10 +55,14 @@ struct alignas(64) Job {
   }
   std::uint64_t charge_nodes() const { return std::uint64_t{definition_nodes} + 64; }
 };
-static_assert(sizeof(Job) == 128);
+static_assert(sizeof(Job) == 128 && alignof(Job) == 8);  // see JobList
 
 // Grows by pieces, so that no job ever moves and no memory is needed for a second copy of them.
 class JobList {
+  // Only these jobs are aligned. glibc cannot reuse a freed aligned block for the next one of the
+  // same size, so a temporary vector of aligned jobs would grow the heap with each use.
+  struct alignas(64) Aligned : Job {};
+
  public:
   std::size_t size() const { return size_; }
   const Job& operator[](std::size_t i) const { return pieces_[i / k_piece][i % k_piece]; }
@@ -73,19 +77,19 @@ class JobList {
     if (size_ % k_piece == 0) {
       pieces_.emplace_back().reserve(k_piece);
     }
-    pieces_.back().push_back(job);
+    pieces_.back().push_back({job});
     ++size_;
   }
 
   // The ids of the present jobs. Another thread may read them while jobs are added and changed,
   // until one is removed.
   struct Ids {
-    std::vector<const Job*> pieces;
+    std::vector<const Aligned*> pieces;
     const Id& operator[](std::size_t i) const { return pieces[i / k_piece][i % k_piece].id; }
   };
   Ids ids() const {
     Ids out;
-    for (const std::vector<Job>& piece : pieces_) {
+    for (const std::vector<Aligned>& piece : pieces_) {
       out.pieces.push_back(piece.data());
     }
     return out;
@@ -93,7 +97,7 @@ class JobList {
 
  private:
   static constexpr std::size_t k_piece = 4096;
-  std::vector<std::vector<Job>> pieces_;
+  std::vector<std::vector<Aligned>> pieces_;
   std::size_t size_ = 0;
 };
 
@@ -170,9 +174,8 @@ class JobTable {
   std::uint64_t charged_bytes() const { return charged_bytes_; }
   std::uint64_t charged_nodes() const { return charged_nodes_; }
 
-  // Store v2: adds a job as a snapshot gives it; false if the id is there already.
-  bool add(const Job& job, ByteSpan definition, std::string_view queue_key,
-           std::string_view worker_key);
+  // Adds a job in any state, as a snapshot does; false if the id is there already.
+  bool add(Job job, ByteSpan definition, std::string_view queue_key, std::string_view worker_key);
   // Removes a job that has ended. The last job takes its index.
   void remove(std::uint32_t index);
   void move_definition(std::uint32_t index, std::uint32_t segment, std::uint32_t offset) {
@@ -197,10 +200,8 @@ class JobTable {
   };
 
   bool insert(const Event& event, const EventPlace& place);
-  Job* find_mutable(const Id& id);
   std::uint32_t hash(const Id& id) const;
   std::size_t slot_of(const Id& id, std::uint32_t mark) const;
-  void put(const Job& job);
   void keep(Job& job, ByteSpan definition);
   void grow();
   // `recent`: the last one asked for in the same place, which most often is the same again.

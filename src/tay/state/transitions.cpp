@@ -115,9 +115,6 @@ void retry(Job& job, const Event& event, const EventPlace& place) {
 }  // namespace
 
 bool JobTable::insert(const Event& event, const EventPlace& place) {
-  if (find(event.job_id) != nullptr) {
-    return false;
-  }
   Job job;
   job.id = event.job_id;
   job.state = event.due_at <= event.at ? JobState::available : JobState::scheduled;
@@ -132,20 +129,15 @@ bool JobTable::insert(const Event& event, const EventPlace& place) {
   job.definition_offset = place.definition_offset;
   job.definition_length = static_cast<std::uint32_t>(event.definition.bytes.size());
   job.definition_nodes = static_cast<std::uint32_t>(event.definition.nodes);
-  job.queue = intern(event.definition.queue_key, recent_queue_);
-  job.worker = intern(event.definition.worker_key, recent_worker_);
-  if (keep_definitions_) {
-    keep(job, event.definition.bytes);
-  }
-  put(job);
-  return true;
+  return add(job, event.definition.bytes, event.definition.queue_key, event.definition.worker_key);
 }
 
 bool JobTable::apply(const Event& event, const EventPlace& place) {
   if (event.type == EventType::inserted) {
     return insert(event, place);
   }
-  Job* const job = find_mutable(event.job_id);
+  const auto index = index_of(event.job_id);
+  Job* const job = index ? &jobs_[*index] : nullptr;
   if (job == nullptr || event.expected_revision != job->revision ||
       job->revision >= place.revision) {
     return false;

@@ -10,8 +10,7 @@
 
 #include "engine/safe_change.hpp"
 #include "engine/tree_walk.hpp"
-#include "tay/payload/map_fields.hpp"
-#include "tay/read/window.hpp"
+#include "tay/queue/tail_copy.hpp"
 #include "tay/state/other_epochs.hpp"
 #include "tay/write/epoch_writer.hpp"
 
@@ -30,15 +29,6 @@ constexpr int k_max_catch_up_rounds = 32;
 constexpr std::uint64_t k_live_headroom_bytes = std::uint64_t{16} << 20;
 // A mutex is not fair: without a pause, the threads that wait for it would not get it.
 constexpr std::chrono::microseconds k_lock_pause(100);
-
-// Those of compactions that were killed.
-void remove_staged_pointers(io::Directory& root) {
-  for (const auto& entry : root.list().value_or(std::vector<io::DirectoryEntry>())) {
-    if (entry.name.starts_with(k_current_stage_prefix) && entry.name.ends_with(k_stage_suffix)) {
-      std::ignore = root.remove_file(entry.name);
-    }
-  }
-}
 
 }  // namespace
 
@@ -64,11 +54,6 @@ class Compactor {
 
  private:
   using Index = JobEngine::Index;
-  struct Position {
-    std::uint64_t segment_id = 0;
-    std::uint64_t offset = 0;
-    std::uint64_t sequence = 0;
-  };
   // The definitions or the results of the base: their jobs by id, and their new places.
   struct Values {
     std::vector<Index> jobs;
@@ -124,17 +109,17 @@ class Compactor {
     return {};
   }
 
-  static Position log_end(const JobEngine& engine) {
+  static LogPosition log_end(const JobEngine& engine) {
     const LogWriter& writer = engine.writer();
     return {writer.segment_id(), writer.segment_bytes(), writer.next_sequence()};
   }
   Result<void> freeze(JobEngine& engine);
   Result<void> select();
   Result<void> check_space(std::uint64_t bytes) const;
+  Result<void> sync_part();
   Result<void> build();
   Result<void> write_values(BaseWriter& out, bool results);
-  Result<void> copy_record(const DecodedRecord& record);
-  Result<std::uint64_t> copy_tail(const Position& end);
+  Result<std::uint64_t> copy_tail(const LogPosition& end);
   Result<void> catch_up();
   Result<void> switch_epoch(JobEngine& engine);
   Result<void> update_jobs();
@@ -152,9 +137,8 @@ class Compactor {
 
   JobEngine::Frozen frozen_;  // shared with the engine
   JobList::Ids ids_;
-  Schedules schedules_;  // as frozen; then with their revisions in the new epoch
   std::optional<ValueFiles> old_values_;
-  Position copied_;
+  TailCopy tail_;
   std::uint64_t needed_bytes_ = 0;
   Values definitions_;
   Values results_;
@@ -171,24 +155,24 @@ Result<void> Compactor::freeze(JobEngine& engine) {
   VARVE_ENSURE(engine.frozen_ == nullptr);
   VARVE_TRY(writer.owner().check());
   old_manifest_ = *writer.manifest();
-  copied_ = log_end(engine);
+  tail_.copied = log_end(engine);
   VARVE_ASSIGN(epochs_, root_.open_directory(k_epochs_name));
   VARVE_ASSIGN(old_segments_, model::open_directory_below(root_, writer.segments_path()));
-  VARVE_ASSIGN(others_,
-               judge_other_epochs(*epochs_, {old_manifest_, engine.jobs(), copied_.sequence - 1},
-                                  writer.options().budgets));
+  VARVE_ASSIGN(others_, judge_other_epochs(
+                            *epochs_, {old_manifest_, engine.jobs(), tail_.copied.sequence - 1},
+                            writer.options().budgets));
   std::ignore = engine.errors_.load(&engine.jobs());  // an unreadable file is left alone
   Manifest next;
   next.store_id = old_manifest_.store_id;
   next.source_epoch_id = old_manifest_.epoch_id;
   set_retention(next, request_.retention.value_or(retention_of(old_manifest_)));
   builder_.emplace(*epochs_, std::move(next), engine.epoch().last_order(), writer.options(),
-                   AccessPattern{old_segments_.get(), segment_name(copied_.segment_id)});
+                   AccessPattern{old_segments_.get(), segment_name(tail_.copied.segment_id)});
   report_.manifest = builder_->manifest();
   report_.kept = others_.kept;
   report_.totals.bytes_before = writer.history_bytes();
   engine.epoch_.drop_invalid_members();
-  schedules_ = engine.epoch().schedules();
+  tail_.schedules = engine.epoch().schedules();
   ids_ = engine.jobs().jobs().ids();
   old_values_ = engine.values_.copy();
   engine.reserve_bytes_ = 0;
@@ -232,6 +216,11 @@ Result<void> Compactor::check_space(std::uint64_t bytes) const {
   }
   return std::unexpected(
       io::explain_full_disk(fail_errno(ENOSPC, "compact", root_.path()).error(), root_, wanted));
+}
+
+Result<void> Compactor::sync_part() {
+  VARVE_TRY(builder_->sync());
+  return check_space(0);
 }
 
 // Each part is read in the order of the files and written in the order of the ids.
@@ -284,8 +273,7 @@ Result<void> Compactor::write_values(BaseWriter& out, bool results) {
                         : out.add_job(jobs[read.job], value));
     }
     if (shared_ && !rest.empty()) {
-      VARVE_TRY(builder_->sync());
-      VARVE_TRY(check_space(0));
+      VARVE_TRY(sync_part());
     }
   }
   return {};
@@ -308,68 +296,22 @@ Result<void> Compactor::build() {
   VARVE_TRY(check_space(needed_bytes_));
   return builder_->add_base([this](BaseWriter& out) -> Result<void> {
     VARVE_TRY(write_values(out, false));
-    VARVE_TRY(out.add_schedules(schedules_));
+    VARVE_TRY(out.add_schedules(tail_.schedules));
     VARVE_TRY(write_values(out, true));
     old_values_.reset();
     return {};
   });
 }
 
-// A job's records are the same in any epoch. A schedule's revision may be a record's sequence.
-Result<void> Compactor::copy_record(const DecodedRecord& record) {
-  const RecordHeader& header = record.header;
-  if (!is_schedule_record(header)) {
-    VARVE_TRY(builder_->add_to_tail(header.type, header.schema, record.payload));
-    return {};
-  }
-  Bytes payload(record.payload.begin(), record.payload.end());
-  std::uint64_t& revision =
-      schedules_[std::string(MapFields(payload).text("schedule_id"))].revision;
-  set_schedule_revision(payload, revision);
-  VARVE_ASSIGN(const std::uint64_t sequence,
-               builder_->add_to_tail(header.type, header.schema, payload));
-  revision = Schema2Type{header.type} <= Schema2Type::schedule_cancelled ? sequence : revision + 1;
-  return {};
-}
-
 // Copies and verifies the records up to `end`, and returns their size.
-Result<std::uint64_t> Compactor::copy_tail(const Position& end) {
+Result<std::uint64_t> Compactor::copy_tail(const LogPosition& end) {
   std::uint64_t total = 0;
-  while (copied_.sequence != end.sequence) {
-    VARVE_ENSURE(copied_.segment_id <= end.segment_id);
-    VARVE_ASSIGN(const auto file, open_listed(*old_segments_, segment_name(copied_.segment_id)));
-    VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
-    const bool sealed = copied_.segment_id != end.segment_id;
-    const std::uint64_t limit = sealed ? identity.size_bytes - k_footer_bytes : end.offset;
-    Window window;
-    window.open(*file, limit);
-    while (copied_.offset < limit) {
-      VARVE_ASSIGN(const ByteSpan head, window.view(copied_.offset, k_record_header_bytes));
-      DecodedRecord record = decode_record_header(head);
-      if (record.status == RecordStatus::record) {
-        VARVE_ASSIGN(const ByteSpan frame,
-                     window.view(copied_.offset, record.header.frame_bytes()));
-        record = decode_record(frame);
-      }
-      if (record.status != RecordStatus::record || record.header.sequence != copied_.sequence) {
-        return fail(ErrorCode::damaged, "changed_view",
-                    "the log differs from what this process wrote; run `varve verify`",
-                    file->path());
-      }
-      VARVE_TRY(copy_record(record));
-      const std::uint64_t bytes = record.header.frame_bytes();
-      if (total % k_compaction_part_bytes + bytes >= k_compaction_part_bytes) {
-        VARVE_TRY(builder_->sync());
-        VARVE_TRY(check_space(0));
-      }
-      total += bytes;
-      copied_.offset += bytes;
-      ++copied_.sequence;
-    }
-    if (copied_.sequence != end.sequence) {
-      copied_ = {copied_.segment_id + 1, k_header_bytes, copied_.sequence};
-    }
-  }
+  const auto progress = [&](std::uint64_t bytes) -> Result<void> {
+    const bool ends_part = total % k_compaction_part_bytes + bytes >= k_compaction_part_bytes;
+    total += bytes;
+    return ends_part ? sync_part() : Result<void>();
+  };
+  VARVE_TRY(tail_.advance(*old_segments_, end, *builder_, progress));
   VARVE_TRY(builder_->verify([this](const EpochBuilder::Value& value) {
     if (value.in_base) {
       (value.is_result ? results_ : definitions_).places.push_back(value.place);
@@ -381,11 +323,11 @@ Result<std::uint64_t> Compactor::copy_tail(const Position& end) {
 }
 
 Result<void> Compactor::catch_up() {
-  VARVE_TRY(copy_tail(copied_));  // verifies the base
+  VARVE_TRY(copy_tail(tail_.copied));  // verifies the base
   std::uint64_t bytes = k_no_limit;
   for (int round = 0; round < k_max_catch_up_rounds && bytes > k_caught_up_bytes; ++round) {
-    VARVE_ASSIGN(const Position end,
-                 locked([](JobEngine& engine) { return Result<Position>(log_end(engine)); }));
+    VARVE_ASSIGN(const LogPosition end,
+                 locked([](JobEngine& engine) { return Result<LogPosition>(log_end(engine)); }));
     VARVE_ASSIGN(bytes, copy_tail(end));
   }
   return {};
@@ -399,11 +341,11 @@ Result<void> Compactor::switch_epoch(JobEngine& engine) {
   report_.totals.jobs = definitions_.places.size() + inserted;
   VARVE_ENSURE(report_.totals.jobs + frozen_.expired.size() == engine.jobs().size());
   VARVE_ENSURE(results_.places.size() == results_.jobs.size());
-  VARVE_ENSURE(schedules_.size() == engine.epoch().schedules().size());
+  VARVE_ENSURE(tail_.schedules.size() == engine.epoch().schedules().size());
   // With a frontier of 0 the engine would take the store for a new one and ignore its retention.
   VARVE_ASSIGN(const NewEpoch made,
-               builder_->finish(copied_.sequence == 1 ? old_manifest_.source_frontier
-                                                      : copied_.sequence - 1));
+               builder_->finish(tail_.copied.sequence == 1 ? old_manifest_.source_frontier
+                                                           : tail_.copied.sequence - 1));
   Bytes current;
   encode_current(made.current, current);
   VARVE_ASSIGN(io::StagedFile staged, stage_root_file(root_, k_current_stage_prefix, current,
@@ -420,7 +362,7 @@ Result<void> Compactor::switch_epoch(JobEngine& engine) {
     return switched;
   }
   engine.written_segments_.clear();
-  for (const auto& [id, schedule] : schedules_) {
+  for (const auto& [id, schedule] : tail_.schedules) {
     engine.epoch_.set_revision(id, schedule.revision);
   }
   frozen_.jobs = 0;

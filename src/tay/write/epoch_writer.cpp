@@ -352,6 +352,14 @@ Result<io::StagedFile> stage_root_file(io::Directory& root, std::string_view pre
   return staged;
 }
 
+void remove_staged_pointers(io::Directory& root) {
+  for (const auto& entry : root.list().value_or(std::vector<io::DirectoryEntry>())) {
+    if (entry.name.starts_with(k_current_stage_prefix) && entry.name.ends_with(k_stage_suffix)) {
+      std::ignore = root.remove_file(entry.name);
+    }
+  }
+}
+
 Result<void> remove_epoch(io::Directory& epochs, const std::string& epoch_or_candidate) {
   // Half an epoch would look like a damaged one with records of its own; half a candidate does not.
   // An epoch with foreign files gets its name back.

@@ -134,6 +134,8 @@ Result<NewEpoch> write_epoch(io::Directory& epochs, Manifest manifest, const Job
 // Writes `bytes` to a new staging file in the root and reads them back. The caller publishes it.
 Result<io::StagedFile> stage_root_file(io::Directory& root, std::string_view prefix, ByteSpan bytes,
                                        io::Environment& environment, const AccessPattern& access);
+// Removes the staging files of CURRENT that killed compactions have left, where possible.
+void remove_staged_pointers(io::Directory& root);
 
 // Removes the files that the format defines from an epoch or candidate, and its directories if
 // nothing else is in them. Fails if anything of it is left.

@@ -18,10 +18,6 @@ namespace {
 // Waiting bytes after which a long run of events is written before it goes on.
 constexpr std::size_t k_settle_bytes = std::size_t{8} << 20;
 
-std::unexpected<Error> bad_call(std::string reason, std::string message) {
-  return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
-}
-
 std::unexpected<Error> illegal(const Event& event, const Job* job) {
   const auto type = static_cast<std::uint8_t>(event.type);
   return bad_call("invalid_transition",
@@ -30,17 +26,6 @@ std::unexpected<Error> illegal(const Event& event, const Job* job) {
                                       : "is " + std::string(to_text(job->state)) +
                                             ", or the event does not name its current revision, "
                                             "attempt, run or time"));
-}
-
-// The budget is for the whole event, in which the arguments are at the third level.
-std::string exceeded_by_args(std::string_view limit, const EventBudget& budget) {
-  if (limit == "depth") {
-    return "the arguments are too deep: the limit is " +
-           std::to_string(std::max<std::uint64_t>(budget.depth, 2) - 2) + " levels";
-  }
-  return "the arguments are too large: the limit for a job is " +
-         (limit == "output_nodes" ? std::to_string(budget.nodes) + " values and keys"
-                                  : std::to_string(budget.bytes) + " bytes of text");
 }
 
 std::uint8_t diagnostic_of(Outcome outcome, Failure failure) {
@@ -302,47 +287,15 @@ Result<RecordPlace> JobEngine::take(const Schema2Record& record, ByteSpan payloa
 Result<void> JobEngine::emit(Event& event, const Job& job) {
   event.job_id = job.id;
   event.expected_revision = job.revision;
+  return emit(event);
+}
+
+Result<void> JobEngine::emit(const Event& event) {
   payload_.clear();
   if (!writer_.manifest()) {
     encode_event(event, payload_);
   }
   VARVE_TRY(take(event, payload_));
-  return {};
-}
-
-std::uint64_t JobEngine::executing() const {
-  return jobs_.states()[static_cast<std::size_t>(JobState::executing)];
-}
-
-NewJob JobEngine::prepare(const Id& id, ByteSpan definition) const {
-  NewJob out;
-  out.definition = definition;
-  out.refusal = make_insertion(id, out);
-  out.event.job_id = id;
-  return out;
-}
-
-Result<void> JobEngine::make_insertion(const Id& id, NewJob& out) const {
-  if (is_zero(id)) {
-    return bad_call("job_id", "a job id must not be all zeros");
-  }
-  const auto view = decode_definition(out.definition, {k_u64_max, k_u64_max, k_u64_max});
-  if (!view) {
-    return bad_call("invalid_definition", "the bytes are not a job definition");
-  }
-  Event event;
-  event.job_id = id;
-  event.at = now_ms();
-  event.definition = *view;
-  event.due_at = view->scheduled_at == k_nil ? event.at : view->scheduled_at;
-  encode_event(event, out.payload);
-  const EventBudget& replay = writer_.options().budgets.event;
-  const EventBudget budget{std::min(limits_.depth, replay.depth),
-                           std::min(limits_.nodes, replay.nodes), replay.bytes};
-  if (const auto fault = decode_event(EventType::inserted, out.payload, budget, out.event)) {
-    return fault->limit ? fail(ErrorCode::limit, fault->word, exceeded_by_args(fault->word, budget))
-                        : bad_call("invalid_definition", fault->word);
-  }
   return {};
 }
 
@@ -356,8 +309,8 @@ Result<JobEngine::Insertion> JobEngine::insert(const NewJob& wanted) {
     return Insertion{*existing, true};
   }
   VARVE_TRY(check_size(wanted));
-  VARVE_TRY(check_history(wanted.payload.size()));
-  VARVE_TRY(take(wanted.event, wanted.payload));
+  VARVE_TRY(check_history(wanted.payload_bytes()));
+  VARVE_TRY(emit(wanted.event));
   return Insertion{static_cast<Index>(jobs_.size() - 1), false};
 }
 
@@ -426,7 +379,7 @@ Result<void> JobEngine::start(Index index) {
   if (!enforce_timeouts_) {
     return {};
   }
-  if (const auto view = decode_definition(stored, {k_u64_max, k_u64_max, k_u64_max})) {
+  if (const auto view = decode_definition(stored)) {
     time_run(job(index).id, view->timeout_ms);
   }
   return {};

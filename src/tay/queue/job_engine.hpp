@@ -29,17 +29,23 @@ namespace varve::tay {
 inline constexpr std::uint64_t k_snapshot_frame_bytes = 512;
 inline constexpr std::uint64_t k_max_reserve_bytes = std::uint64_t{64} << 20;
 
+inline std::unexpected<Error> bad_call(std::string reason, std::string message) {
+  return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
+}
+
 // A job to insert, made ready without a look at the others, so that many threads can do it at once.
 struct NewJob {
   ByteSpan definition;   // the canonical map; the caller's
-  Bytes payload;         // of its event
-  Event event;           // looks into the payload
+  Event event;           // looks into the definition
   Result<void> refusal;  // why there can be no such job, if so
+
+  // Of its event in a Store v1, to which the limits of both versions apply.
+  std::size_t payload_bytes() const { return definition.size() + k_insertion_bytes; }
 };
 
 // A job as it was at one moment.
 struct JobCopy {
-  Job job;  // with `execution` and `eligible_at` as JobInfo has them
+  Job job;  // see JobEngine::shown()
   Bytes definition;
 };
 
@@ -198,9 +204,14 @@ class JobEngine {
   std::optional<std::uint64_t> scheduled_at_ms(const Id& id) const;
   // ErrorCode::unsupported for a Store v1, which cannot store `what`.
   Result<void> require_store_v2(std::string_view what) const;
+  std::uint64_t executing() const {
+    return jobs_.states()[static_cast<std::size_t>(JobState::executing)];
+  }
   const EpochState& epoch() const { return epoch_; }
   const Job& job(Index index) const { return jobs_.jobs()[index]; }
   const JobTable& jobs() const { return jobs_; }
+  // With `execution` and `eligible_at` as JobInfo has them.
+  Job shown(Index index) const;
   Result<JobCopy> copy(Index index) const;
   // The scheduled or retryable job that becomes due first, after the time at which it does.
   std::optional<std::pair<std::uint64_t, Index>> first_waiting() const;
@@ -242,11 +253,11 @@ class JobEngine {
   Result<void> check_run(Index job, std::uint64_t execution) const;
   std::uint64_t draw(std::uint64_t most) const;
   Result<void> emit(Event& event, const Job& job);
-  Result<void> make_insertion(const Id& id, NewJob& out) const;
+  Result<void> emit(const Event& event);
+  Result<void> make_insertion(NewJob& out) const;
   Result<void> check_history(std::size_t payload_bytes) const;
   Result<void> check_retained(const Job& added) const;
   void forget_deadline(const Id& id);
-  std::uint64_t executing() const;
 
   JobTable jobs_;
   EpochState epoch_;
@@ -295,6 +306,9 @@ inline Budgets without_retained(Budgets budgets) {
 // The definition as canonical bytes. ErrorCode::invalid_argument, reason `invalid_definition`.
 Result<Bytes> encode_job_definition(const JobDefinition& definition);
 // A job as a program sees it.
-JobInfo job_info(const JobCopy& from);
+JobInfo job_info(const Job& job, const DefinitionView& definition);
+inline JobInfo job_info(const JobCopy& from) {
+  return job_info(from.job, decode_definition(from.definition).value());
+}
 
 }  // namespace varve::tay

@@ -50,17 +50,9 @@ JobRank rank_after(MapFields& in, bool newest) {
 
 Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t max_jobs,
                             const Holds& holds) {
-  const auto items = [&in](const char* key) {
-    return is_given(in, key) ? in.list(key) : std::vector<ByteSpan>();
-  };
-  const auto id_of = [&in](const char* key) {
-    const auto id = is_given(in, key) ? job_id_of(in.text(key)) : JobId{};
-    in.require(id.has_value());
-    return id.value_or(JobId{});
-  };
   unsigned states = 0;
   bool only_held = false;
-  for (const ByteSpan item : items("states")) {
+  for (const ByteSpan item : given_list(in, "states")) {
     if (in.text_of(item) == "held") {
       only_held = true;
       continue;
@@ -70,21 +62,23 @@ Result<JobPage> select_page(const JobTable& table, MapFields& in, std::uint64_t 
     states |= 1U << static_cast<unsigned>(state.value_or(JobState()));
   }
   std::vector<std::optional<std::uint32_t>> queues;
-  for (const ByteSpan item : items("queues")) {
+  for (const ByteSpan item : given_list(in, "queues")) {
     queues.push_back(table.text_index(in.text_of(item)));
   }
   const bool any_task = !is_given(in, "task");
   const auto task = table.text_index(any_task ? "" : in.text("task"));
   JobPage out;
-  out.newest = is_given(in, "newest") && in.boolean("newest");
+  out.newest = is_set(in, "newest");
   out.error = is_given(in, "error") ? in.text("error") : "";
   const JobRank after = rank_after(in, out.newest);
   const std::uint64_t limit =
       is_given(in, "limit") ? std::min(in.integer("limit", 1), max_jobs) : max_jobs;
   JobEngine::Index first = 0;
   auto end = static_cast<JobEngine::Index>(table.size());
-  if (const JobId only = id_of("job_id"); !is_zero(only)) {
-    first = table.index_of(only).value_or(end);
+  if (is_given(in, "job_id")) {
+    const auto only = job_id_of(in.text("job_id"));
+    in.require(only.has_value());
+    first = table.index_of(only.value_or(JobId{})).value_or(end);
     end = std::min(end, first + 1);
   }
   if (!in.good()) {
@@ -147,7 +141,7 @@ bool has_wanted_error(const JobEngine& engine, const JobPage& page, JobEngine::I
 Result<std::string> job_state_line(const JobEngine& engine, JobEngine::Index index,
                                    bool int64_as_string) {
   VARVE_ASSIGN(const ByteSpan definition, engine.definition(index));
-  JobValues values{decode_definition(definition, {k_u64_max, k_u64_max, k_u64_max}).value(), {}};
+  JobValues values{decode_definition(definition).value(), {}};
   if (engine.epoch().result(index).length != 0) {
     VARVE_ASSIGN(values.result, engine.result(index));
   }
@@ -197,7 +191,7 @@ Result<Json> JobProtocol::list_jobs(Request& request) {
 Result<Json> JobProtocol::change_jobs(Request& request) {
   const bool cancels = request.message.type == "cancel_jobs";
   const char* const change = cancels ? "cancelled" : "retried";
-  const bool only_count = is_given(request.in, "dry_run") && request.in.boolean("dry_run");
+  const bool only_count = is_set(request.in, "dry_run");
   VARVE_ASSIGN(const JobPage page,
                select_page(engine_.jobs(), request.in, k_max_changed_jobs, engine_.holds()));
   std::uint64_t changed = 0;
@@ -221,7 +215,7 @@ Result<Json> JobProtocol::change_jobs(Request& request) {
 
 // All in one page, because each release writes the remaining holds.
 Result<Json> JobProtocol::release_jobs(Request& request) {
-  const bool only_count = is_given(request.in, "dry_run") && request.in.boolean("dry_run");
+  const bool only_count = is_set(request.in, "dry_run");
   VARVE_ASSIGN(JobPage page, select_page(engine_.jobs(), request.in, k_no_limit, engine_.holds()));
   std::erase_if(page.jobs, [&](JobEngine::Index index) {
     return !is_on_hold(engine_.holds(), engine_.job(index)) ||

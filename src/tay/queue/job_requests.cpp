@@ -29,10 +29,6 @@ constexpr std::uint64_t k_refusal_note_interval_ms = 10'000;
 // milliseconds.
 constexpr std::uint64_t k_min_seconds_like = 100'000'000;
 
-std::unexpected<Error> bad_request(std::string reason, std::string message) {
-  return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
-}
-
 template <class T>
 Json optional_json(const std::optional<T>& value) {
   return value ? Json(std::uint64_t{*value}) : Json();
@@ -135,11 +131,11 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
   peer.heard_at_ms = engine_.elapsed_ms();
   Result<Json> reply;
   if (route == k_routes.end()) {
-    reply = bad_request(reasons::k_unknown_type, "this type of message is not known");
+    reply = bad_call(reasons::k_unknown_type, "this type of message is not known");
   } else if (peer.greeted == (message.type == "hello")) {
-    reply = bad_request("handshake", "`hello` must be the first request, and only the first");
+    reply = bad_call("handshake", "`hello` must be the first request, and only the first");
   } else if (message.has_huge_integer && route->reply != "accepted") {
-    reply = bad_request("invalid_definition", "an integer must be from -2^63 to 2^64-1");
+    reply = bad_call("invalid_definition", "an integer must be from -2^63 to 2^64-1");
   } else {
     reply = (this->*route->answer)(request);
   }
@@ -181,12 +177,12 @@ Result<Json> JobProtocol::hello(Request& request) {
   in.require(!in.text("runtime_id").empty());
   const std::uint64_t capacity = in.integer("max_concurrency", 0, k_max_peer_capacity);
   if (!in.good() || (capacity == 0) != (mode == "client")) {
-    return bad_request("invalid_hello",
-                       "`hello` needs a `runtime_id`, and the `mode` client with `max_concurrency` "
-                       "0, or worker or embedded with 1 to 65535");
+    return bad_call("invalid_hello",
+                    "`hello` needs a `runtime_id`, and the `mode` client with `max_concurrency` "
+                    "0, or worker or embedded with 1 to 65535");
   }
   if (is_given(in, "store") && !is_this_store(in.text("store"))) {
-    return bad_request("other_store", "the socket belongs to another store");
+    return bad_call("other_store", "the socket belongs to another store");
   }
   request.peer.greeted = true;
   request.peer.is_varve = is_given(in, "store");
@@ -223,15 +219,14 @@ Result<Json> JobProtocol::change_tasks(Request& request) {
     }
   }
   const bool offers = is_given(in, "offers") ? in.boolean("offers") : request.peer.wants_offers;
-  for (const ByteSpan item :
-       is_given(in, "missing") ? in.list("missing") : std::vector<ByteSpan>()) {
+  for (const ByteSpan item : given_list(in, "missing")) {
     if (const std::string_view task = in.text_of(item); request.peer.offered.contains(task)) {
       request.peer.missing.emplace(task);
     }
   }
   if (!in.good() || request.peer.capacity == 0 || tasks.size() > k_max_tasks_per_peer) {
-    return bad_request("invalid_tasks",
-                       "a worker can register up to 4096 `tasks`, each of 1 to 255 bytes");
+    return bad_call("invalid_tasks",
+                    "a worker can register up to 4096 `tasks`, each of 1 to 255 bytes");
   }
   request.peer.demand = std::move(demand);
   request.peer.wants_offers = offers;
@@ -288,7 +283,7 @@ Result<Json> JobProtocol::unclaimed(Request& /*request*/) {
 Result<JobEngine::Index> JobProtocol::job_of(Request& request) const {
   const auto id = job_id_of(request.in.text("job_id"));
   if (!id) {
-    return bad_request("job_id", "a job id has 32 hex digits, not all zero");
+    return bad_call("job_id", "a job id has 32 hex digits, not all zero");
   }
   return engine_.require(*id);
 }
@@ -351,7 +346,7 @@ Result<Json> JobProtocol::enqueue(Request& request) {
   if (is_given(request.in, "unique")) {
     id = keyed_job_id(wanted.definition.worker_key, request.in.text("unique"), id);
     if (!request.in.good()) {
-      return bad_request("invalid_options", "`unique` must be text");
+      return bad_call("invalid_options", "`unique` must be text");
     }
     if (const auto live = engine_.live_job_with_key(id)) {
       VARVE_ASSIGN(Json reply, job_reply(request, *live));
@@ -414,7 +409,7 @@ Result<Json> JobProtocol::cancel_or_retry(Request& request) {
 Result<Json> JobProtocol::policies(Request& request) {
   if (request.message.type == "set_policy") {
     const std::string queue(request.in.text("queue"));
-    const bool resets = is_given(request.in, "reset") && request.in.boolean("reset");
+    const bool resets = is_set(request.in, "reset");
     VARVE_ASSIGN(const QueuePolicy policy,
                  changed_policy(resets ? QueuePolicy() : engine_.policies()[queue],
                                 request.in.map("policy")));

@@ -15,10 +15,6 @@ namespace {
 // Of a result's JSON text, so that a reply with it fits in a frame.
 constexpr std::size_t k_max_result_bytes = std::size_t{512} << 10;
 
-std::unexpected<Error> no_result(std::string reason, std::string message) {
-  return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
-}
-
 }  // namespace
 
 Result<void> JobEngine::complete(Index index, std::uint64_t execution, ByteSpan result) {
@@ -79,12 +75,16 @@ Result<ByteSpan> JobEngine::load(Index index) {
   return stored;
 }
 
+Job JobEngine::shown(Index index) const {
+  Job out = job(index);
+  out.execution = run_name(out);
+  out.eligible_at = due_ms(out);
+  return out;
+}
+
 Result<JobCopy> JobEngine::copy(Index index) const {
   VARVE_ASSIGN(const ByteSpan bytes, definition(index));
-  JobCopy out{job(index), Bytes(bytes.begin(), bytes.end())};
-  out.job.execution = run_name(out.job);
-  out.job.eligible_at = due_ms(out.job);
-  return out;
+  return JobCopy{shown(index), Bytes(bytes.begin(), bytes.end())};
 }
 
 Result<ByteSpan> JobEngine::result(Index index) const {
@@ -97,14 +97,14 @@ Result<ByteSpan> JobEngine::result(Index index) const {
       if (const StoredResult stored = epoch_.result(index); stored.length != 0) {
         return read_value(job(index).id, stored.place, stored.length);
       }
-      return no_result("result_missing", "the job completed without a stored result");
+      return bad_call("result_missing", "the job completed without a stored result");
     case JobState::discarded:
-      return no_result("task_failed", "the job failed its last attempt" + reason(": "));
+      return bad_call("task_failed", "the job failed its last attempt" + reason(": "));
     case JobState::cancelled:
-      return no_result("task_cancelled", "the job was cancelled");
+      return bad_call("task_cancelled", "the job was cancelled");
     default:
-      return no_result("result_not_ready", "the job is " + std::string(to_text(state)) +
-                                               reason("; an earlier run failed: "));
+      return bad_call("result_not_ready", "the job is " + std::string(to_text(state)) +
+                                              reason("; an earlier run failed: "));
   }
 }
 

@@ -165,7 +165,7 @@ JobProtocol::Ending JobProtocol::ending_of(Request& request, const JobPeer::Run&
     return {run, Outcome::success, Failure::returned_error,
             value.empty() ? Bytes{std::byte{k_tag_nil}} : Bytes(value.begin(), value.end())};
   }
-  if (is_given(in, "keep_attempt") && in.boolean("keep_attempt")) {
+  if (is_set(in, "keep_attempt")) {
     std::ignore = engine_.errors().put_times(NoteType::postponed, run.job,
                                              {engine_.jobs().find(run.job)->attempted_at});
     return {run, Outcome::interrupted};

@@ -89,8 +89,8 @@ Result<void> JobEngine::check_size(const NewJob& wanted) const {
   VARVE_TRY(wanted.refusal);
   const std::uint32_t most =
       std::min(limits_.payload_bytes, writer_.options().budgets.payload_bytes);
-  if (wanted.payload.size() > most) {
-    return above("payload_bytes", most, wanted.payload.size(), "the payload is too large");
+  if (wanted.payload_bytes() > most) {
+    return above("payload_bytes", most, wanted.payload_bytes(), "the payload is too large");
   }
   if (const std::size_t size = wanted.event.definition.args.size(); size > limits_.args_bytes) {
     return above("args_bytes", limits_.args_bytes, size, "the arguments are too large");

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The store to embed: one engine behind a group-commit queue.
 #include <algorithm>
+#include <iterator>
 #include <tuple>
 #include <utility>
 
@@ -19,20 +20,84 @@ constexpr std::uint64_t k_max_timed_sleep_ms = 1000;
 constexpr std::size_t k_max_started_at_once = 4096;
 constexpr std::chrono::milliseconds k_max_wait = std::chrono::years(100);
 
-}  // namespace
+// One system call draws this many ids.
+constexpr std::size_t k_ids_per_draw = 64;
 
-Result<void> JobStore::Impl::submit(std::span<JobOperation> operations) {
-  VARVE_TRY(guard.check());
-  return queue.submit(operations);
+// The definition is read first, so that nothing can fail after the change.
+template <class Change>
+Result<JobCopy> changed_job(JobEngine& engine, const JobId& id, Change change) {
+  VARVE_ASSIGN(const JobEngine::Index index, engine.require(id));
+  VARVE_TRY(engine.load(index));
+  VARVE_TRY(std::invoke(change, engine, index));
+  return engine.copy(index);
 }
 
+struct InsertedJob {
+  Job job;
+  bool existed = false;
+};
+
+Result<InsertedJob> insert_job(JobEngine& engine, const NewJob& job) {
+  VARVE_ASSIGN(const auto inserted, engine.insert(job));
+  return InsertedJob{engine.shown(inserted.job), inserted.existed};
+}
+
+// A job is turned into a JobInfo by its own caller, and not while all others wait.
+Result<JobInfo> info_of(const Result<JobCopy>& job) {
+  VARVE_TRY(job);
+  return job_info(*job);
+}
+Result<std::optional<JobInfo>> info_of(const Result<std::optional<JobCopy>>& job) {
+  VARVE_TRY(job);
+  return *job ? std::optional(job_info(**job)) : std::nullopt;
+}
+// Even a job that existed has the definition that was submitted.
+Result<JobStore::Insertion> insertion_of(const Result<InsertedJob>& done, const NewJob& job) {
+  VARVE_TRY(done);
+  return JobStore::Insertion{job_info(done->job, job.event.definition), done->existed};
+}
+
+}  // namespace
+
 Result<void> JobStore::Impl::transact(const std::function<void()>& step, bool by_listener) {
-  JobOperation operation;
-  operation.kind = JobOperation::Kind::call;
-  operation.step = &step;
-  operation.by_listener = by_listener;
-  VARVE_TRY(submit({&operation, 1}));
+  VARVE_TRY(guard.check());
+  JobOperation operation{step, by_listener};
+  VARVE_TRY(queue.submit(operation));
   return operation.refusal;
+}
+
+template <class Step>
+auto JobStore::Impl::change_jobs(std::size_t count, Step step)
+    -> Result<std::vector<std::invoke_result_t<Step, JobEngine&, std::size_t>>> {
+  using One = std::invoke_result_t<Step, JobEngine&, std::size_t>;
+  std::vector<One> out;
+  out.reserve(count);
+  const auto attempt = [&]() -> One {
+    mutex.assume_held();
+    VARVE_TRY(check_poison());
+    VARVE_TRY(engine.expire_overdue());
+    return step(engine, out.size());
+  };
+  const auto all = [&] {
+    mutex.assume_held();
+    while (out.size() < count) {
+      out.push_back(engine.with_space(attempt));
+      commit_part();
+    }
+  };
+  VARVE_TRY(count == 0 ? guard.check() : transact(std::cref(all)));
+  return out;
+}
+
+template <class Step>
+auto JobStore::Impl::change_job(Step step) -> std::invoke_result_t<Step, JobEngine&> {
+  VARVE_ASSIGN(auto done, change_jobs(1, [&](JobEngine& held, std::size_t) { return step(held); }));
+  return std::move(done.front());
+}
+
+template <class Change>
+Result<JobInfo> JobStore::Impl::change_job(const JobId& id, Change how) {
+  return info_of(change_job([&](JobEngine& held) { return changed_job(held, id, how); }));
 }
 
 Result<void> JobStore::Impl::commit(std::span<JobOperation* const> batch) {
@@ -89,16 +154,21 @@ bool JobStore::Impl::sleep_until_work(std::string_view queue_key,
   }
 }
 
+// A failure poisons the writer, which perform_all() reports.
+void JobStore::Impl::commit_part() {
+  if (engine.writer().waiting_bytes() > k_part_bytes) {
+    std::ignore = engine.writer().commit();
+  }
+}
+
 Result<void> JobStore::Impl::perform_all(std::span<JobOperation* const> batch) {
   LogWriter& writer = engine.writer();
   const bool was_poisoned = writer.poison().has_value();
   for (JobOperation* operation : batch) {
-    operation->refusal = engine.with_space([&] {
-      mutex.assume_held();
-      return perform(*operation);
-    });
-    if (writer.waiting_bytes() > k_part_bytes) {
-      VARVE_TRY(writer.commit());
+    operation->refusal = check_poison();
+    if (operation->refusal) {
+      operation->step();
+      commit_part();
     }
   }
   // A rotation or compaction commits too. If that failed, earlier operations are not durable.
@@ -108,173 +178,108 @@ Result<void> JobStore::Impl::perform_all(std::span<JobOperation* const> batch) {
   return writer.waiting_bytes() == 0 ? Result<void>() : writer.commit();
 }
 
-Result<void> JobStore::Impl::perform(JobOperation& operation) {
-  VARVE_TRY(check_poison());
-  if (operation.kind == JobOperation::Kind::call) {
-    (*operation.step)();
-    return {};
+Result<std::optional<JobCopy>> JobStore::Impl::next_job(std::string_view queue_key, bool starts) {
+  mutex.assume_held();
+  scheduler.run_due();
+  VARVE_ASSIGN(const auto first, engine.next_ready(queue_key));
+  if (!first) {
+    return std::nullopt;
   }
-  VARVE_TRY(engine.expire_overdue());
-  switch (operation.kind) {
-    case JobOperation::Kind::insert: {
-      VARVE_ASSIGN(const auto inserted, engine.insert(*operation.new_job));
-      operation.existed = inserted.existed;
-      VARVE_ASSIGN(operation.job, engine.copy(inserted.job));
-      return {};
-    }
-    case JobOperation::Kind::make_due_available: {
-      tend();
-      VARVE_ASSIGN(operation.count, engine.make_due_available());
-      return {};
-    }
-    case JobOperation::Kind::next_ready:
-    case JobOperation::Kind::start_next: {
-      scheduler.run_due();
-      VARVE_ASSIGN(const auto first, engine.next_ready(operation.queue_key));
-      return first ? perform_on(operation, *first) : Result<void>();
-    }
-    default:
-      break;
+  VARVE_TRY(engine.load(*first));
+  if (starts) {
+    VARVE_TRY(engine.start(*first));
   }
-  VARVE_ASSIGN(const JobEngine::Index index, engine.require(operation.id));
-  return perform_on(operation, index);
-}
-
-Result<void> JobStore::Impl::perform_on(JobOperation& operation, JobEngine::Index index) {
-  VARVE_TRY(engine.load(index));
-  switch (operation.kind) {
-    case JobOperation::Kind::start:
-    case JobOperation::Kind::start_next:
-      VARVE_TRY(engine.start(index));
-      break;
-    case JobOperation::Kind::finish:
-      VARVE_TRY(engine.finish(index, operation.execution, operation.outcome, operation.failure));
-      break;
-    case JobOperation::Kind::cancel:
-      VARVE_TRY(engine.cancel(index));
-      break;
-    case JobOperation::Kind::retry:
-      VARVE_TRY(engine.retry(index));
-      break;
-    default:
-      break;
-  }
-  VARVE_ASSIGN(operation.job, engine.copy(index));
-  return {};
-}
-
-Result<JobInfo> JobStore::Impl::submit_for_job(JobOperation operation) {
-  VARVE_TRY(submit({&operation, 1}));
-  VARVE_TRY(operation.refusal);
-  return job_info(*operation.job);
-}
-
-Result<std::optional<JobInfo>> JobStore::Impl::submit_for_queue(JobOperation::Kind kind,
-                                                                std::string_view queue_key) {
-  JobOperation operation;
-  operation.kind = kind;
-  operation.queue_key = queue_key;
-  VARVE_TRY(submit({&operation, 1}));
-  VARVE_TRY(operation.refusal);
-  return operation.job ? std::optional(job_info(*operation.job)) : std::nullopt;
+  return engine.copy(*first);
 }
 
 JobStore::JobStore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 JobStore::~JobStore() { impl_->guard.leak_if_inherited(impl_); }
 
-JobId JobStore::new_id() { return impl_->unlocked_engine.new_id(); }
+// A forked child must not hand out its parent's spare ids, and a test's environment counts draws.
+JobId JobStore::new_id() {
+  if (impl_->guard.inherited() || !impl_->has_system_environment) {
+    return impl_->unlocked_engine.new_id();
+  }
+  const base::MutexLock lock(impl_->id_mutex);
+  std::vector<JobId>& spare = impl_->spare_ids;
+  while (spare.empty()) {
+    spare.resize(k_ids_per_draw);
+    io::system_environment().random(std::as_writable_bytes(std::span(spare)));
+    std::erase(spare, JobId{});
+  }
+  const JobId id = spare.back();
+  spare.pop_back();
+  return id;
+}
 
 Result<JobStore::Insertion> JobStore::insert(const JobId& id, const JobDefinition& definition) {
   VARVE_ASSIGN(const Bytes bytes, encode_job_definition(definition));
   const NewJob job = impl_->unlocked_engine.prepare(id, bytes);
-  JobOperation operation;
-  operation.new_job = &job;
-  VARVE_TRY(impl_->submit({&operation, 1}));
-  VARVE_TRY(operation.refusal);
-  return Insertion{job_info(*operation.job), operation.existed};
+  return insertion_of(impl_->change_job([&](JobEngine& engine) { return insert_job(engine, job); }),
+                      job);
 }
 
 Result<std::vector<Result<JobStore::Insertion>>> JobStore::insert_all(
     std::span<const Submission> submissions) {
   std::vector<Result<Bytes>> definitions;
-  std::vector<NewJob> prepared;
-  std::vector<JobOperation> operations;
-  // Reserved, because each of them points into the one before.
+  std::vector<NewJob> jobs;
   definitions.reserve(submissions.size());
-  prepared.reserve(submissions.size());
-  operations.reserve(submissions.size());
+  jobs.reserve(submissions.size());
   for (const Submission& submission : submissions) {
-    if (const auto& bytes =
-            definitions.emplace_back(encode_job_definition(submission.definition))) {
-      operations.emplace_back().new_job =
-          &prepared.emplace_back(impl_->unlocked_engine.prepare(submission.id, *bytes));
-    }
+    const auto& bytes = definitions.emplace_back(encode_job_definition(submission.definition));
+    jobs.push_back(bytes ? impl_->unlocked_engine.prepare(submission.id, *bytes) : NewJob());
   }
-  VARVE_TRY(impl_->submit(operations));
+  const auto step = [&](JobEngine& engine, std::size_t i) -> Result<InsertedJob> {
+    VARVE_TRY(definitions[i]);
+    return insert_job(engine, jobs[i]);
+  };
+  VARVE_ASSIGN(const auto done, impl_->change_jobs(jobs.size(), step));
   std::vector<Result<Insertion>> out;
-  out.reserve(submissions.size());
-  auto operation = operations.begin();
-  for (const Result<Bytes>& bytes : definitions) {
-    if (!bytes) {
-      out.emplace_back(std::unexpect, bytes.error());
-    } else if (const JobOperation& done = *operation++; !done.refusal) {
-      out.emplace_back(std::unexpect, done.refusal.error());
-    } else {
-      out.emplace_back(Insertion{job_info(*done.job), done.existed});
-    }
-  }
+  out.reserve(done.size());
+  std::ranges::transform(done, jobs, std::back_inserter(out), insertion_of);
   return out;
 }
 
 Result<std::vector<JobInfo>> JobStore::start_many(std::string_view queue_key,
                                                   std::size_t max_jobs) {
-  std::vector<JobOperation> operations(std::min(max_jobs, k_max_started_at_once));
-  for (JobOperation& operation : operations) {
-    operation.kind = JobOperation::Kind::start_next;
-    operation.queue_key = queue_key;
-  }
-  VARVE_TRY(impl_->submit(operations));
+  const auto step = [&](JobEngine&, std::size_t) { return impl_->next_job(queue_key, true); };
+  VARVE_ASSIGN(const auto done,
+               impl_->change_jobs(std::min(max_jobs, k_max_started_at_once), step));
   std::vector<JobInfo> out;
-  for (const JobOperation& operation : operations) {
-    if (operation.job) {
-      out.push_back(job_info(*operation.job));
+  for (const auto& job : done) {
+    if (job && *job) {
+      out.push_back(job_info(**job));
     }
   }
   // Jobs that did start must reach the caller; the next call meets the refusal again.
-  if (out.empty() && !operations.empty()) {
-    VARVE_TRY(operations.front().refusal);
+  if (out.empty() && !done.empty()) {
+    VARVE_TRY(done.front());
   }
   return out;
 }
 
 Result<std::vector<Result<JobInfo>>> JobStore::finish_all(std::span<const Completion> completions) {
-  std::vector<JobOperation> operations(completions.size());
-  for (std::size_t i = 0; i < completions.size(); ++i) {
-    operations[i].kind = JobOperation::Kind::finish;
-    operations[i].id = completions[i].id;
-    operations[i].execution = completions[i].execution;
-    operations[i].outcome = completions[i].outcome;
-    operations[i].failure = completions[i].failure;
-  }
-  VARVE_TRY(impl_->submit(operations));
+  const auto step = [&](JobEngine& engine, std::size_t i) {
+    const Completion& end = completions[i];
+    return changed_job(engine, end.id, [&](JobEngine&, JobEngine::Index index) {
+      return engine.finish(index, end.execution, end.outcome, end.failure);
+    });
+  };
+  VARVE_ASSIGN(const auto done, impl_->change_jobs(completions.size(), step));
   std::vector<Result<JobInfo>> out;
-  out.reserve(operations.size());
-  for (const JobOperation& done : operations) {
-    if (done.refusal) {
-      out.emplace_back(job_info(*done.job));
-    } else {
-      out.emplace_back(std::unexpect, done.refusal.error());
-    }
+  out.reserve(done.size());
+  for (const Result<JobCopy>& job : done) {
+    out.push_back(info_of(job));
   }
   return out;
 }
 
 Result<std::optional<JobInfo>> JobStore::next_ready(std::string_view queue_key) {
-  return impl_->submit_for_queue(JobOperation::Kind::next_ready, queue_key);
+  return info_of(impl_->change_job([&](JobEngine&) { return impl_->next_job(queue_key, false); }));
 }
 
 Result<std::optional<JobInfo>> JobStore::start_next(std::string_view queue_key) {
-  return impl_->submit_for_queue(JobOperation::Kind::start_next, queue_key);
+  return info_of(impl_->change_job([&](JobEngine&) { return impl_->next_job(queue_key, true); }));
 }
 
 Result<std::optional<JobInfo>> JobStore::wait_next(std::string_view queue_key,
@@ -292,21 +297,14 @@ Result<std::optional<JobInfo>> JobStore::wait_next(std::string_view queue_key,
 }
 
 Result<JobInfo> JobStore::start(const JobId& id) {
-  JobOperation operation;
-  operation.kind = JobOperation::Kind::start;
-  operation.id = id;
-  return impl_->submit_for_job(std::move(operation));
+  return impl_->change_job(id, &JobEngine::start);
 }
 
 Result<JobInfo> JobStore::finish(const JobId& id, std::uint64_t execution, Outcome outcome,
                                  Failure failure) {
-  JobOperation operation;
-  operation.kind = JobOperation::Kind::finish;
-  operation.id = id;
-  operation.execution = execution;
-  operation.outcome = outcome;
-  operation.failure = failure;
-  return impl_->submit_for_job(std::move(operation));
+  return impl_->change_job(id, [&](JobEngine& engine, JobEngine::Index index) {
+    return engine.finish(index, execution, outcome, failure);
+  });
 }
 
 Result<JobInfo> JobStore::finish_with_error(const JobId& id, std::uint64_t execution,
@@ -315,20 +313,13 @@ Result<JobInfo> JobStore::finish_with_error(const JobId& id, std::uint64_t execu
   if (outcome == Outcome::success) {
     return fail(ErrorCode::invalid_argument, "outcome", "a success has no error");
   }
-  const auto step = [&]() -> Result<JobCopy> {
-    impl_->mutex.assume_held();
-    JobEngine& engine = impl_->engine;
-    VARVE_TRY(engine.expire_overdue());
-    VARVE_ASSIGN(const JobEngine::Index index, engine.require(id));
-    VARVE_TRY(engine.load(index));
+  return impl_->change_job(id, [&](JobEngine& engine, JobEngine::Index index) -> Result<void> {
     VARVE_TRY(engine.finish(index, execution, outcome, Failure::returned_error));
     const Job& job = engine.job(index);
     std::ignore = engine.errors().put(
         job, {std::string(message), std::string(traceback), job.attempt, engine.now_ms()});
-    return engine.copy(index);
-  };
-  VARVE_ASSIGN(const JobCopy job, impl_->transact_for(step));
-  return job_info(job);
+    return {};
+  });
 }
 
 Result<JobInfo> JobStore::complete(const JobId& id, std::uint64_t execution,
@@ -337,17 +328,9 @@ Result<JobInfo> JobStore::complete(const JobId& id, std::uint64_t execution,
   if (const auto encoded = encode_json(result_json, false, result); !encoded) {
     return fail(ErrorCode::invalid_argument, "invalid_result", encoded.error().message);
   }
-  const auto step = [&]() -> Result<JobCopy> {
-    impl_->mutex.assume_held();
-    JobEngine& engine = impl_->engine;
-    VARVE_TRY(engine.expire_overdue());
-    VARVE_ASSIGN(const JobEngine::Index index, engine.require(id));
-    VARVE_TRY(engine.load(index));
-    VARVE_TRY(engine.complete(index, execution, result));
-    return engine.copy(index);
-  };
-  VARVE_ASSIGN(const JobCopy job, impl_->transact_for(step));
-  return job_info(job);
+  return impl_->change_job(id, [&](JobEngine& engine, JobEngine::Index index) {
+    return engine.complete(index, execution, result);
+  });
 }
 
 Result<std::string> JobStore::result(const JobId& id) const {
@@ -364,25 +347,19 @@ Result<std::optional<JobError>> JobStore::last_error(const JobId& id) const {
 }
 
 Result<JobInfo> JobStore::cancel(const JobId& id) {
-  JobOperation operation;
-  operation.kind = JobOperation::Kind::cancel;
-  operation.id = id;
-  return impl_->submit_for_job(std::move(operation));
+  return impl_->change_job(id, &JobEngine::cancel);
 }
 
 Result<JobInfo> JobStore::retry(const JobId& id) {
-  JobOperation operation;
-  operation.kind = JobOperation::Kind::retry;
-  operation.id = id;
-  return impl_->submit_for_job(std::move(operation));
+  return impl_->change_job(id, &JobEngine::retry);
 }
 
 Result<std::uint64_t> JobStore::make_due_available() {
-  JobOperation operation;
-  operation.kind = JobOperation::Kind::make_due_available;
-  VARVE_TRY(impl_->submit({&operation, 1}));
-  VARVE_TRY(operation.refusal);
-  return operation.count;
+  return impl_->change_job([this](JobEngine& engine) {
+    impl_->mutex.assume_held();
+    impl_->tend();
+    return engine.make_due_available();
+  });
 }
 
 Result<std::uint64_t> JobStore::seal() {

@@ -20,34 +20,11 @@
 
 namespace varve::tay {
 
-// What one caller wants, and the answer.
+// What one caller wants, and why it was not run.
 struct JobOperation {
-  enum class Kind : std::uint8_t {
-    insert,
-    next_ready,
-    start_next,
-    start,
-    finish,
-    cancel,
-    retry,
-    make_due_available,
-    call,
-  };
-  Kind kind = Kind::insert;
-  JobId id{};
-  const NewJob* new_job = nullptr;
-  std::string_view queue_key;
-  std::uint64_t execution = 0;
-  Outcome outcome = Outcome::success;
-  Failure failure = Failure::returned_error;
-  const std::function<void()>* step = nullptr;  // call
+  const std::function<void()>& step;
   bool by_listener = false;
-
-  Result<void> refusal;
-  // Turned into a JobInfo by its own caller, not while all others wait.
-  std::optional<JobCopy> job;
-  bool existed = false;
-  std::uint64_t count = 0;
+  Result<void> refusal = {};
 };
 
 struct JobStore::Impl {
@@ -69,8 +46,21 @@ struct JobStore::Impl {
     return out;
   }
 
-  // Every change goes through one of these two.
-  Result<void> submit(std::span<JobOperation> operations);
+  // Calls `step(engine, i)` for each `i` below `count`, in one batch, after the overdue runs have
+  // ended. Each call returns a Result, and succeeds or fails separately.
+  template <class Step>
+  auto change_jobs(std::size_t count, Step step)
+      -> Result<std::vector<std::invoke_result_t<Step, JobEngine&, std::size_t>>>;
+  // The same for one call of `step(engine)`.
+  template <class Step>
+  auto change_job(Step step) -> std::invoke_result_t<Step, JobEngine&>;
+  // The same for `how(engine, index)` on the job with this id. Returns the job as it is then.
+  template <class Change>
+  Result<JobInfo> change_job(const JobId& id, Change how);
+  // The queue's next job, if one is ready. Called by such a step.
+  Result<std::optional<JobCopy>> next_job(std::string_view queue_key, bool starts);
+
+  // Every change goes through this.
   template <class Step>
   auto change(Step step) -> decltype(step()) {
     try {
@@ -87,12 +77,11 @@ struct JobStore::Impl {
   }
 
   Result<void> commit(std::span<JobOperation* const> batch);
+  void commit_part() VARVE_REQUIRES(mutex);
   Result<void> perform_all(std::span<JobOperation* const> batch) VARVE_REQUIRES(mutex);
-  Result<void> perform(JobOperation& operation) VARVE_REQUIRES(mutex);
   // False if the deadline passed or a stop was requested first.
   bool sleep_until_work(std::string_view queue_key, std::chrono::steady_clock::time_point deadline,
                         const std::stop_token& stop);
-  Result<void> perform_on(JobOperation& operation, JobEngine::Index index) VARVE_REQUIRES(mutex);
   // Ends the runs that were interrupted, and starts the timer if it is needed.
   Result<void> begin();
   void run_timer();
@@ -113,9 +102,6 @@ struct JobStore::Impl {
   void compact_if_due() VARVE_REQUIRES(mutex);
   // Sets `compact_at_bytes` for a log that has `from_bytes` now.
   void plan_compaction(std::uint64_t from_bytes) VARVE_REQUIRES(mutex);
-  Result<JobInfo> submit_for_job(JobOperation operation);
-  Result<std::optional<JobInfo>> submit_for_queue(JobOperation::Kind kind,
-                                                  std::string_view queue_key);
   Result<void> check_poison() const VARVE_REQUIRES(mutex) {
     const auto& poison = engine.writer().poison();
     return poison ? fail(ErrorCode::poisoned, "poisoned",
@@ -130,6 +116,9 @@ struct JobStore::Impl {
   JobEngine engine VARVE_GUARDED_BY(mutex);
   const JobEngine& unlocked_engine;  // only for new_id() and prepare(), which need no lock
   Scheduler scheduler VARVE_GUARDED_BY(mutex);
+  const bool has_system_environment;  // and not a test's clock and randomness
+  base::Mutex id_mutex;
+  std::vector<JobId> spare_ids VARVE_GUARDED_BY(id_mutex);
   bool crash_counts_as_attempt;
   std::uint64_t settled = 0;
   std::string original_path;

@@ -105,6 +105,7 @@ JobStore::Impl::Impl(JobEngine made, const std::string& path, const JobStoreOpti
       engine(std::move(made)),
       unlocked_engine(engine),
       scheduler(engine),
+      has_system_environment(engine.writer().options().environment == &io::system_environment()),
       crash_counts_as_attempt(options.crash_counts_as_attempt),
       retention(options.retention),
       queue([this](std::span<JobOperation* const> batch) { return commit(batch); }) {
@@ -131,7 +132,7 @@ Result<void> JobStore::Impl::begin() {
   if (!engine.writer().writable()) {
     return {};
   }
-  settled = engine.jobs().states()[static_cast<std::size_t>(JobState::executing)];
+  settled = engine.executing();
   if (settled != 0) {
     VARVE_TRY(engine.with_space([this] {
       mutex.assume_held();

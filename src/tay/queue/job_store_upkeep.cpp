@@ -83,8 +83,7 @@ void JobStore::Impl::start_compaction() {
   if (compacting || closing || draining) {
     return;
   }
-  if (engine.writer().history_bytes() > k_short_compaction_bytes &&
-      engine.writer().options().environment == &io::system_environment()) {
+  if (engine.writer().history_bytes() > k_short_compaction_bytes && has_system_environment) {
     auto thread = base::start_thread([this] {
       base::best_effort([this] {
         const base::InterruptScope until([this] { return draining.load(); });
@@ -170,7 +169,7 @@ void JobStore::Impl::run_timer() {
 }
 
 Result<void> JobStore::Impl::start_timer() {
-  if (!timer.joinable() && engine.writer().options().environment == &io::system_environment()) {
+  if (!timer.joinable() && has_system_environment) {
     const auto work = [this] { base::best_effort([this] { run_timer(); }); };
     VARVE_ASSIGN(timer, base::start_thread(work));
   }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The store to embed: its calls, its refusals, many callers at once, and what a restart finds.
+#include <sys/wait.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
@@ -7,6 +10,7 @@
 #include <set>
 #include <thread>
 
+#include "tay/queue/job_engine.hpp"
 #include "tests/tay/stores.hpp"
 #include "varve/tay.hpp"
 
@@ -266,6 +270,118 @@ TEST_F(JobStoreTest, ReservesSpaceForManyCommitsAtOnce) {
   const auto calls = std::ranges::count(files.trace(), io::CallKind::allocate, &io::Call::kind);
   EXPECT_GE(calls, 1);
   EXPECT_LE(calls, 15);  // each job also claims the space of its run
+}
+
+TEST_F(JobStoreTest, ACommitWithoutASyncMakesNineCallsWhateverItsSize) {
+  options.format_version = 2;
+  options.durability = Durability::write;
+  store = JobStore::create(files, "/data/second", options).value();
+  for (const std::size_t count : {1U, 200U}) {
+    std::vector<JobStore::Submission> jobs;
+    while (jobs.size() < count) {
+      jobs.push_back({store->new_id(), job()});
+    }
+    files.set_trace(true);
+    ASSERT_TRUE(store->insert_all(jobs).value().back());
+    std::string calls;
+    for (const io::Call& call : files.trace()) {
+      calls += call.kind == io::CallKind::allocate   ? ""
+               : call.kind == io::CallKind::identity ? "s"
+               : call.kind == io::CallKind::write    ? "W"
+               : call.kind == io::CallKind::read     ? "R"
+                                                     : "?";
+    }
+    EXPECT_EQ(calls, "ssWRsssss") << count;
+  }
+}
+
+// A file that is replaced before a commit, or during its write, is never acknowledged.
+TEST_F(JobStoreTest, NoticesAReplacedFileWithAndWithoutASync) {
+  options.format_version = 2;
+  int stores = 0;
+  for (const Durability durability : {Durability::sync, Durability::write}) {
+    for (const std::string_view name : {".tay-owner.lock", "CURRENT", "01.tay"}) {
+      for (const bool during : {false, true}) {
+        SCOPED_TRACE(++stores);
+        const std::string root = "/data/" + std::to_string(stores);
+        options.durability = durability;
+        store = JobStore::create(files, root, options).value();
+        const std::vector<std::string> paths = files.paths(root);
+        const auto found = std::ranges::find_if(
+            paths, [&](const std::string& path) { return path.ends_with(name); });
+        ASSERT_NE(found, paths.end());
+        const std::string path = found->starts_with('/') ? *found : root + '/' + *found;
+        const auto replace = [&] {
+          const Bytes bytes = files.get(path).value();
+          ASSERT_TRUE(files.erase(path) && files.put(path, bytes));
+        };
+        if (!during) {
+          replace();
+        }
+        bool wrote = false;
+        files.set_hook([&](const io::Call& call) {
+          if (call.kind == io::CallKind::write && !std::exchange(wrote, true) && during) {
+            replace();
+          }
+        });
+        const auto inserted = store->insert(id(1), job());
+        files.set_hook(nullptr);
+        ASSERT_FALSE(inserted);
+        EXPECT_EQ(inserted.error().reason, "owner_lost");
+        // Another process may own the log once the lock or the segment is a different file.
+        EXPECT_EQ(wrote, during || (name == "CURRENT" && durability == Durability::write));
+      }
+    }
+  }
+}
+
+// An insertion is judged without its event, so the limits must be exactly those of a replay.
+TEST_F(JobStoreTest, AcceptsAJobThatJustFitsTheLimitsOfItsEvent) {
+  const Bytes definition = encode_job_definition(job()).value();
+  Event event;
+  event.job_id = id(1);
+  event.due_at = 0;
+  event.definition = decode_definition(definition).value();
+  Bytes payload;
+  encode_event(event, payload);
+  ValueUse use;
+  ASSERT_FALSE(check_value(payload, k_no_budget, &use));
+  const auto refusal = [&](const EventBudget& budget, std::size_t payload_bytes) {
+    options.budgets.event = budget;
+    options.insertion.payload_bytes = static_cast<std::uint32_t>(payload_bytes);
+    reopen();
+    const auto inserted = store->insert(id(1), job());
+    return inserted ? "" : inserted.error().reason;
+  };
+  EXPECT_EQ(refusal({use.depth - 1, use.nodes, use.bytes}, payload.size()), "depth");
+  EXPECT_EQ(refusal({use.depth, use.nodes - 1, use.bytes}, payload.size()), "output_nodes");
+  EXPECT_EQ(refusal({use.depth, use.nodes, use.bytes - 1}, payload.size()), "binary_bytes");
+  EXPECT_EQ(refusal({use.depth, use.nodes, use.bytes}, payload.size() - 1), "payload_bytes");
+  EXPECT_EQ(refusal({use.depth, use.nodes, use.bytes}, payload.size()), "");
+  reopen();
+}
+
+TEST_F(JobStoreTest, NoIdIsRepeatedEvenInAForkedChild) {
+  options.environment = nullptr;
+  reopen();
+  std::set<JobId> ids = {store->new_id()};
+  std::array<int, 2> channel{};
+  ASSERT_EQ(::pipe(channel.data()), 0);
+  const pid_t child = ::fork();
+  JobId drawn = store->new_id();
+  if (child == 0) {
+    ::_exit(::write(channel[1], drawn.data(), drawn.size()) < 0 ? 1 : 0);
+  }
+  ids.insert(drawn);
+  ::close(channel[1]);
+  EXPECT_EQ(::read(channel[0], drawn.data(), drawn.size()), std::ssize(drawn));
+  ::close(channel[0]);
+  ::waitpid(child, nullptr, 0);
+  ids.insert(drawn);
+  for (int i = 0; i < 200; ++i) {
+    ids.insert(store->new_id());
+  }
+  EXPECT_EQ(ids.size(), 203U);
 }
 
 TEST_F(JobStoreTest, SettlesWhatItFindsExecuting) {

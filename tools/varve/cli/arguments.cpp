@@ -30,6 +30,10 @@ std::vector<std::string> Arguments::values(std::string_view name) const {
   return found == options.end() ? std::vector<std::string>() : found->second;
 }
 
+std::unexpected<Error> usage_error(std::string message, std::string path) {
+  return fail(ErrorCode::invalid_argument, "usage", std::move(message), std::move(path));
+}
+
 Result<std::uint64_t> parse_count(std::string_view option, std::string_view text) {
   const auto value = base::whole_number<std::uint64_t>(text);
   if (!value) {

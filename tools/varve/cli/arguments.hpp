@@ -26,6 +26,9 @@ struct Arguments {
   std::vector<std::string> values(std::string_view name) const;
 };
 
+// An error in the command line that no single option's value explains.
+std::unexpected<Error> usage_error(std::string message, std::string path = {});
+
 // Parsers of option values. Each gives ErrorCode::invalid_argument with a message that names the
 // option and says what was expected.
 

@@ -70,7 +70,9 @@ struct Command {
   std::vector<Example> examples = {};
   std::vector<Option> options = {};
   std::uint32_t shared = k_no_options;
-  int (*run)(Session&) = nullptr;  // gives the exit code
+  // Returns the exit code. `path` is the first operand, if there is one; an error is reported as
+  // concerning that store.
+  Result<int> (*run)(Session&, const std::string& path) = nullptr;
   std::string stdout_option = {};  // the output option for which `-` is stdout; others refuse it
   std::string no_dry_run = {};  // why a verb that writes has no --dry-run, and what to do instead
   std::string page = {};        // of the manual

@@ -215,8 +215,7 @@ Result<Target> new_target(const Session& session, const std::string& path) {
   target.format = store::find_format(context.formats, name);
   target.path = path;
   if (serve::is_remote(path)) {
-    return fail(ErrorCode::invalid_argument, "usage", "a store cannot be created at a URL",
-                serve::shown_address(path));
+    return usage_error("a store cannot be created at a URL", serve::shown_address(path));
   }
   if (target.format == nullptr) {
     return usage("format", fmt::format("--format is required; choose one of {}",

@@ -24,8 +24,8 @@ Result<void> keep_outputs_outside(const Session& session, const std::string& sto
     const std::string output = session.arguments().value(name);
     if (output.ends_with('/') && !context.files.identity_of(output) &&
         !writes_a_directory(session, store)) {
-      return fail(ErrorCode::invalid_argument, "usage",
-                  "the output is a file, but this names a directory; add a file name", output);
+      return usage_error("the output is a file, but this names a directory; add a file name",
+                         output);
     }
     if (!output.empty() && output != "-") {
       VARVE_TRY(store::keep_output_outside(context.formats, context.files, store, output));

@@ -12,8 +12,7 @@ namespace varve::cli {
 namespace {
 
 std::unexpected<Error> command_usage(const Command& command, const std::string& message) {
-  return fail(ErrorCode::invalid_argument, "usage",
-              fmt::format("{} (see `varve {} --help`)", message, command.name));
+  return usage_error(fmt::format("{} (see `varve {} --help`)", message, command.name));
 }
 
 std::string names_of(const Option& option) {

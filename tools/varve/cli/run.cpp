@@ -19,6 +19,8 @@ namespace varve::cli {
 
 namespace {
 
+const Command k_no_verb{};
+
 // A verdict on what somebody stopped reading is of no interest to them. That something was not
 // done, or could not be, is.
 bool matters_unread(const Session& session, int code) {
@@ -42,24 +44,12 @@ int finish(Session& session, int code) {
 
 // A command line that names no verb that could run. There is no session yet.
 int refuse(const Context& context, const std::vector<std::string>& words, std::string message) {
-  Error error;
-  error.code = ErrorCode::invalid_argument;
-  error.reason = "usage";
-  error.message = without_secrets(std::move(message), words);
-  static const Command k_nothing{};
   Arguments arguments;
   if (std::find(words.begin(), words.end(), "--json") != words.end()) {
     arguments.options["json"] = {"1"};
   }
-  Session session(context, k_nothing, std::move(arguments));
-  return finish(session, session.report(error));
-}
-
-int print_text(const Context& context, const Command& command, Arguments arguments,
-               std::string (*text)(const Session&)) {
-  Session session(context, command, std::move(arguments));
-  session.out().print(text(session));
-  return finish(session, k_done);
+  Session session(context, k_no_verb, std::move(arguments));
+  return finish(session, session.conclude(usage_error(without_secrets(std::move(message), words))));
 }
 
 // The verb that other tools call `word`, or else the one that it may misspell; empty if none.
@@ -92,34 +82,29 @@ std::string unknown_verb(const std::string& word) {
   return message + " (`varve --help` lists the verbs)";
 }
 
-std::string program_help_text(const Session& session) {
-  return program_help(session.context().formats, session.style(), session.width());
+// --help or --version. Without any word, the help is a complaint.
+int describe_program(const Context& context, const std::string& word) {
+  Session session(context, k_no_verb, {});
+  (word.empty() ? session.err() : session.out())
+      .print(lists_word("--version -V", word)
+                 ? version_text(context.formats)
+                 : program_help(context.formats, session.style(), session.width()));
+  return finish(session, word.empty() ? k_usage : k_done);
 }
-std::string command_help_text(const Session& session) {
+
+int describe_verb(Session& session) {
   const Command& verb = session.command();
   const std::vector<std::string>& operands = session.arguments().operands;
-  const bool names_action = verb.action_help != nullptr && !operands.empty() &&
-                            lists_word(verb.actions, operands.front());
-  return command_help(names_action ? verb.action_help(verb, operands.front()) : verb,
-                      session.context().formats, session.style(), session.width());
-}
-std::string version_output(const Session& session) {
-  return version_text(session.context().formats);
+  const bool names_action = !operands.empty() && lists_word(verb.actions, operands.front());
+  session.out().print(command_help(names_action ? verb.action_help(verb, operands.front()) : verb,
+                                   session.context().formats, session.style(), session.width()));
+  return finish(session, k_done);
 }
 
 int dispatch(const Context& context, const std::vector<std::string>& words) {
-  static const Command k_program{};
-  if (words.empty()) {
-    Session session(context, k_program, {});
-    session.err().print(program_help_text(session));
-    return finish(session, k_usage);
-  }
-  const std::string& first = words.front();
-  if (first == "--help" || first == "-h") {
-    return print_text(context, k_program, {}, program_help_text);
-  }
-  if (first == "--version" || first == "-V") {
-    return print_text(context, k_program, {}, version_output);
+  const std::string first = words.empty() ? "" : words.front();
+  if (words.empty() || lists_word("--help -h --version -V", first)) {
+    return describe_program(context, first);
   }
   if (first.starts_with('-')) {
     return refuse(context, words, fmt::format("put the verb before {}", first));
@@ -132,16 +117,18 @@ int dispatch(const Context& context, const std::vector<std::string>& words) {
   if (!arguments) {
     return refuse(context, words, command->name + ": " + arguments.error().message);
   }
-  if (arguments->has("help")) {
-    return print_text(context, *command, *std::move(arguments), command_help_text);
-  }
   if (command->group != Group::write) {
     hide_queries(*arguments);
   }
   Session session(context, *command, *std::move(arguments));
+  if (session.has("help")) {
+    return describe_verb(session);
+  }
   const serve::PauseObserver pauses = show_pauses(session);
   ReadProgress progress(session);
-  const int code = command->run(session);
+  const std::vector<std::string>& operands = session.arguments().operands;
+  const std::string path = operands.empty() ? "" : operands.front();
+  const int code = session.conclude(command->run(session, path), path);
   if (code < k_usage) {
     progress.complete();
   }

@@ -11,8 +11,7 @@ namespace varve::cli {
 
 namespace {
 
-int run_completions(Session& session) {
-  const std::string& shell = session.arguments().operands.front();
+Result<int> run_completions(Session& session, const std::string& shell) {
   const std::span<const Format* const> formats = session.context().formats;
   if (shell == "bash") {
     session.out().print(bash_completion(formats));
@@ -21,10 +20,8 @@ int run_completions(Session& session) {
   } else if (shell == "fish") {
     session.out().print(fish_completion(formats));
   } else {
-    return session.report(
-        fail(ErrorCode::invalid_argument, "usage",
-             fmt::format("completions: unknown shell '{}'; use bash, zsh or fish", shell))
-            .error());
+    return session.conclude(
+        usage_error(fmt::format("completions: unknown shell '{}'; use bash, zsh or fish", shell)));
   }
   return k_done;
 }

@@ -12,7 +12,7 @@ namespace varve::cli {
 
 namespace {
 
-int run_help(Session& session) {
+Result<int> run_help(Session& session, const std::string& verb) {
   const std::vector<std::string>& operands = session.arguments().operands;
   const std::span<const Format* const> formats = session.context().formats;
   if (operands.empty()) {
@@ -24,19 +24,16 @@ int run_help(Session& session) {
     session.out().print(exit_code_help(session.style(), session.width()));
     return k_done;
   }
-  const Command* const command = find_command(operands.front());
+  const Command* const command = find_command(verb);
   const bool has_action = operands.size() > 1;
-  if (command != nullptr && (!has_action || (command->action_help != nullptr &&
-                                             lists_word(command->actions, operands.back())))) {
+  if (command != nullptr && (!has_action || lists_word(command->actions, operands.back()))) {
     session.out().print(
         command_help(has_action ? command->action_help(*command, operands.back()) : *command,
                      formats, session.style(), session.width()));
     return k_done;
   }
-  return session.report(
-      fail(ErrorCode::invalid_argument, "usage",
-           fmt::format("help: unknown topic '{}'; give a command or exit-codes", topic))
-          .error());
+  return session.conclude(
+      usage_error(fmt::format("help: unknown topic '{}'; give a command or exit-codes", topic)));
 }
 
 const Registration k_help({

@@ -11,18 +11,15 @@ namespace varve::cli {
 
 namespace {
 
-int run_man(Session& session) {
-  const std::vector<std::string>& operands = session.arguments().operands;
+Result<int> run_man(Session& session, const std::string& verb) {
   const std::span<const Format* const> formats = session.context().formats;
-  if (operands.empty()) {
+  if (session.arguments().operands.empty()) {
     session.out().print(program_man_page(formats));
     return k_done;
   }
-  const Command* command = find_command(operands.front());
+  const Command* command = find_command(verb);
   if (command == nullptr) {
-    return session.report(fail(ErrorCode::invalid_argument, "usage",
-                               fmt::format("man: unknown verb '{}'", operands.front()))
-                              .error());
+    return session.conclude(usage_error(fmt::format("man: unknown verb '{}'", verb)));
   }
   session.out().print(command_man_page(*command, formats));
   return k_done;

@@ -129,12 +129,11 @@ Result<void> refuse_follow_options(const Arguments& arguments) {
       if (lists_word("idle-exit resync-wait", name)) {
         VARVE_TRY(parse_duration(name, arguments.value(name)));
       }
-      return fail(ErrorCode::invalid_argument, "usage", "--" + name + " needs --follow");
+      return usage_error("--" + name + " needs --follow");
     }
   }
   if (arguments.value("to") == "postgres") {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "--to postgres needs --follow; add --idle-exit 0 to load once");
+    return usage_error("--to postgres needs --follow; add --idle-exit 0 to load once");
   }
   return {};
 }
@@ -176,14 +175,14 @@ Result<int> export_tables(Session& session, const std::string& path,
   if (options.output.empty() || exports::export_form({.output = options.output}) ||
       options.to == "clickhouse" || (options.to.empty() && !options.partition_by) ||
       session.has("face") || session.has("source-table")) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "several tables need --to FORM -o DIRECTORY, without --face or --source-table; for "
-                "one database, they need --follow --idle-exit 0");
+    return usage_error(
+        "several tables need --to FORM -o DIRECTORY, without --face or --source-table; for "
+        "one database, they need --follow --idle-exit 0");
   }
   VARVE_ASSIGN(const std::string form, exports::export_form(options));
   if (options.resume && !options.partition_by) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "--resume takes one --table, because the files would be of different moments");
+    return usage_error(
+        "--resume takes one --table, because the files would be of different moments");
   }
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   const std::string directory = options.output + (options.output.ends_with('/') ? "" : "/");
@@ -196,10 +195,10 @@ Result<int> export_tables(Session& session, const std::string& path,
   }
   io::FileSystem& files = session.context().files;
   if (output::read_dataset_summary(files, directory)) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "this directory is the dataset of one table; move it to DIRECTORY/TABLE, and pass "
-                "that DIRECTORY",
-                options.output);
+    return usage_error(
+        "this directory is the dataset of one table; move it to DIRECTORY/TABLE, and pass "
+        "that DIRECTORY",
+        options.output);
   }
   if (!session.has("plan")) {
     VARVE_TRY(files.make_directories(directory));
@@ -235,8 +234,7 @@ Result<int> export_store(Session& session, const std::string& path) {
   VARVE_ASSIGN(const std::string form, exports::export_form(options));
   if (lists_word("arrow feather parquet", form) && options.output.empty() && !session.has("plan") &&
       terminal::is_terminal(session.context().output)) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "binary output is not written to a terminal; use -o FILE or a pipe");
+    return usage_error("binary output is not written to a terminal; use -o FILE or a pipe");
   }
   VARVE_TRY(max_findings(session));
   VARVE_ASSIGN(const Target target, locate_target(session, path));
@@ -245,8 +243,7 @@ Result<int> export_store(Session& session, const std::string& path) {
   if (int{session.has("face")} + int{session.has("source-table")} +
           int{session.has("table") && form != "clickhouse"} >
       1) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "give only one of --face, --table and --source-table");
+    return usage_error("give only one of --face, --table and --source-table");
   }
   return export_table(session, target,
                       session.arguments().value(session.has(table) ? table : "face", "log"),
@@ -339,7 +336,7 @@ const Registration k_export({
          {"plan", "", "print what would be read, and why, instead of exporting"}},
     .shared = k_json_option | k_log_options | k_payload_option | k_findings_option |
               k_open_options | k_read_progress,
-    .run = run_on_store<export_store>,
+    .run = export_store,
     .stdout_option = "output",
     .no_dry_run = "the store is only read; --plan shows which parts",
     .page = "docs/query/export.md",

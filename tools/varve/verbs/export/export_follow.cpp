@@ -10,7 +10,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "exports/database/export_database.hpp"
-#include "exports/export_target.hpp"
+#include "exports/export.hpp"
 #include "http/monitor.hpp"
 #include "remote/remote_http.hpp"
 #include "terminal/log_relay.hpp"
@@ -131,7 +131,7 @@ class DatabaseService final : public exports::DatabaseObserver {
 Result<exports::DatabaseOptions> database_options(const Arguments& arguments) {
   for (const auto& [name, values] : arguments.options) {
     if (!lists_word(k_database_options, name)) {
-      return exports::usage_error(
+      return usage_error(
           fmt::format("--{} does not apply to --follow{}", name,
                       name == "active-only" ? "; read the views, such as active_posts" : ""));
     }
@@ -147,10 +147,10 @@ Result<exports::DatabaseOptions> database_options(const Arguments& arguments) {
                   : arguments.has("trust-database") ? exports::Trust::database
                                                     : exports::Trust::neither;
   if (arguments.has("trust-archive") && arguments.has("trust-database")) {
-    return exports::usage_error("pass either --trust-archive or --trust-database");
+    return usage_error("pass either --trust-archive or --trust-database");
   }
   if (options.dry_run && !options.reconcile) {
-    return exports::usage_error("--dry-run needs --reconcile");
+    return usage_error("--dry-run needs --reconcile");
   }
   options.containing = arguments.values("containing");
   options.source.allow_gap = arguments.has("allow-gap");
@@ -160,8 +160,7 @@ Result<exports::DatabaseOptions> database_options(const Arguments& arguments) {
       exports::export_form({.to = arguments.value("to"), .output = options.sqlite_path})
               .value_or("") == "sqlite";
   if ((!is_postgres && !is_sqlite) || !arguments.has("table")) {
-    return exports::usage_error(
-        "--follow needs --table, and either -o FILE.db or --to postgres --url URL");
+    return usage_error("--follow needs --table, and either -o FILE.db or --to postgres --url URL");
   }
   if (arguments.has("idle-exit")) {
     VARVE_ASSIGN(options.source.idle_exit,
@@ -196,7 +195,7 @@ Result<int> follow_into_database(Session& session, const std::string& path) {
   VARVE_ASSIGN(exports::DatabaseOptions options, database_options(session.arguments()));
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   if (serve::is_remote(path)) {
-    return exports::usage_error("--follow needs a local archive; keep one with `varve record`");
+    return usage_error("--follow needs a local archive; keep one with `varve record`");
   }
   const terminal::LogRelay relay(session.err());
   const SignalGuard guard;

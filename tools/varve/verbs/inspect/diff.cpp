@@ -222,18 +222,17 @@ void print_findings(Session& session, const std::string& store, std::size_t limi
   printer.finish();
 }
 
-Result<int> diff(Session& session, const std::string& path_a, const std::string& path_b) {
+Result<int> diff(Session& session, const std::string& path_a) {
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   VARVE_ASSIGN(const Target a, locate_target(session, path_a));
-  VARVE_ASSIGN(const Target b, locate_target(session, path_b));
+  VARVE_ASSIGN(const Target b, locate_target(session, session.arguments().operands[1]));
   if (a.format->name() != b.format->name()) {
     return fail(ErrorCode::invalid_argument, "format",
                 fmt::format("the stores have different formats: {} and {}", a.format->name(),
                             b.format->name()));
   }
   if (session.has("content") && session.arguments().value("only") == "log") {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "--content compares only the states; omit --only log");
+    return usage_error("--content compares only the states; omit --only log");
   }
   // Kept until both scans are over: they run side by side.
   FindingList findings_a(limit);
@@ -273,9 +272,7 @@ Result<int> diff(Session& session, const std::string& path_a, const std::string&
   }
   summary.set("equal", !differs);
   if (session.json()) {
-    std::string line;
-    summary.write(line, session.int64_as_string());
-    session.out().print(line + '\n');
+    session.out().print(summary.text(session.int64_as_string()) + '\n');
   } else {
     session.out().print(text);
   }
@@ -283,12 +280,6 @@ Result<int> diff(Session& session, const std::string& path_a, const std::string&
   print_findings(session, a.path, limit, findings_a);
   print_findings(session, b.path, limit, findings_b);
   return differs ? k_different : exit_code(verdict);
-}
-
-int run_diff(Session& session) {
-  const std::vector<std::string>& paths = session.arguments().operands;
-  const auto code = diff(session, paths[0], paths[1]);
-  return code ? *code : session.report(code.error(), paths[0]);
 }
 
 const Registration k_diff({
@@ -316,7 +307,7 @@ const Registration k_diff({
                 {"brief", "", "print only the counts"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options |
               k_read_progress,
-    .run = run_diff,
+    .run = diff,
     .page = "docs/query/read.md",
 });
 

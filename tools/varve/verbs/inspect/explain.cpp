@@ -61,24 +61,19 @@ Result<int> explain(Session& session, const std::string& path, const std::string
   const auto verdict = explainer.run(where);
   session.out().flush();
   findings.finish();
-  if (!verdict) {
-    return std::unexpected(verdict.error());
-  }
+  VARVE_TRY(verdict);
   return exit_code(*verdict);
 }
 
-int run_explain(Session& session) {
+Result<int> run_explain(Session& session, const std::string& path) {
   const std::vector<std::string>& operands = session.arguments().operands;
-  std::string path = operands[0];
-  std::string place = operands.size() > 1 ? operands[1] : "";
   // `STORE@OFFSET` in one word, unless a file has that very name.
   const FileAndOffset split = parse_file_and_offset(path);
   if (operands.size() == 1 && split.offset && !session.context().files.identity_of(path)) {
-    place = path.substr(split.file.size());
-    path = split.file;
+    return session.conclude(explain(session, split.file, path.substr(split.file.size())),
+                            split.file);
   }
-  const auto code = explain(session, path, place);
-  return code ? *code : session.report(code.error(), path);
+  return explain(session, path, operands.size() > 1 ? operands[1] : "");
 }
 
 const Registration k_explain({

@@ -193,10 +193,10 @@ void print_dataset(Session& session, const std::string& path,
                       table.text(session.width(), 2));
 }
 
-Result<void> print_info(Session& session, const std::string& path) {
+Result<int> print_info(Session& session, const std::string& path) {
   if (const auto dataset = output::read_dataset_summary(session.context().files, path)) {
     print_dataset(session, path, *dataset);
-    return {};
+    return k_done;
   }
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   VARVE_ASSIGN(const auto view, open_view(session, target));
@@ -206,20 +206,17 @@ Result<void> print_info(Session& session, const std::string& path) {
   } else {
     session.print_report(info_text(info, session));
   }
-  return {};
+  return k_done;
 }
 
-int run_info(Session& session) {
+Result<int> run_info(Session& session, const std::string& /*first*/) {
   int code = k_done;
   bool first = true;
   for (const std::string& path : session.arguments().operands) {
     if (!std::exchange(first, false) && !session.json()) {
       session.out().print("\n");
     }
-    const auto printed = print_info(session, path);
-    if (!printed) {
-      code = combined_exit_code(code, session.report(printed.error(), path));
-    }
+    code = combined_exit_code(code, session.conclude(print_info(session, path), path));
   }
   return code;
 }

@@ -146,31 +146,24 @@ Result<StoreMapPicture> picture_of(Session& session, const Target& target) {
   return picture;
 }
 
-int run_map(Session& session) {
-  const std::string& path = session.arguments().operands.front();
-  const auto target = locate_target(session, path);
-  if (!target) {
-    return session.report(target.error(), path);
-  }
-  const auto picture = picture_of(session, *target);
-  if (!picture) {
-    return session.report(picture.error(), path);
-  }
+Result<int> run_map(Session& session, const std::string& path) {
+  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  VARVE_ASSIGN(const StoreMapPicture picture, picture_of(session, target));
   if (session.arguments().value("html") == "-") {
-    session.out().print(map_page(*picture));
+    session.out().print(map_page(picture));
   } else if (session.has("html")) {
     const auto written = write_output_file(session.context().files, session.context().environment,
-                                           session.arguments().value("html"), map_page(*picture),
+                                           session.arguments().value("html"), map_page(picture),
                                            session.has("force"));
     if (!written) {
       return report(session, written.error());
     }
   } else if (session.json()) {
-    session.print_json(map_json(*picture));
+    session.print_json(map_json(picture));
   } else {
-    session.print_report(picture_text(session, *picture));
+    session.print_report(picture_text(session, picture));
   }
-  return exit_code(picture->verdict);
+  return exit_code(picture.verdict);
 }
 
 const Registration k_map({

@@ -141,7 +141,7 @@ const Registration k_stats({
     .examples = {{"stats events.jss", "print histograms"},
                  {"stats --json events.jss", "the same as JSON"}},
     .shared = k_json_option | k_findings_option | k_open_options | k_read_progress,
-    .run = run_on_store<stats>,
+    .run = stats,
     .page = "docs/safety/inspect.md",
 });
 

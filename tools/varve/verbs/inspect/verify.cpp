@@ -261,27 +261,17 @@ Result<std::vector<std::string>> segments_of(Session& session, const std::string
   return paths;
 }
 
-// Receipts are of one store and of a whole check.
-std::optional<Error> receipt_misuse(const Session& session) {
-  if (!session.has("receipt") && !session.has("since-receipt")) {
-    return std::nullopt;
+Result<int> run_verify(Session& session, const std::string& /*first*/) {
+  // Receipts are of one store and of a whole check.
+  const bool has_receipt = session.has("receipt") || session.has("since-receipt");
+  if (has_receipt && (session.arguments().operands.size() != 1 || session.has("each"))) {
+    return session.conclude(fail(ErrorCode::invalid_argument, "receipt",
+                                 "a receipt covers one store; give only one STORE"));
   }
-  if (session.arguments().operands.size() != 1 || session.has("each")) {
-    return fail(ErrorCode::invalid_argument, "receipt",
-                "a receipt covers one store; give only one STORE")
-        .error();
-  }
-  if (session.has("quick")) {
-    return fail(ErrorCode::invalid_argument, "receipt",
-                "--quick does not verify records, so it cannot write or use a receipt")
-        .error();
-  }
-  return std::nullopt;
-}
-
-int run_verify(Session& session) {
-  if (const auto misuse = receipt_misuse(session)) {
-    return session.report(*misuse);
+  if (has_receipt && session.has("quick")) {
+    return session.conclude(
+        fail(ErrorCode::invalid_argument, "receipt",
+             "--quick does not verify records, so it cannot write or use a receipt"));
   }
   int code = k_done;
   std::vector<std::string> stores;
@@ -302,8 +292,7 @@ int run_verify(Session& session) {
     if (!std::exchange(first, false) && !session.json() && !session.has("quiet")) {
       session.out().print("\n");
     }
-    const auto verified = verify_store(session, path);
-    const int next = verified ? *verified : session.report(verified.error(), path);
+    const int next = session.conclude(verify_store(session, path), path);
     // One store keeps its code, also one of a format's own scheme.
     code = stores.size() == 1 && code == k_done ? next : combined_exit_code(code, next);
     session.out().flush();

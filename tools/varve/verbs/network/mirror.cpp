@@ -141,15 +141,13 @@ Result<void> check_place(const Session& session, const std::string& directory) {
   return keep_out_of_stores(session, directory);
 }
 
-Result<int> mirror(Session& session) {
-  const std::string& url = session.arguments().operands[0];
+Result<int> mirror(Session& session, const std::string& url) {
   const std::string& directory = session.arguments().operands[1];
   if (!serve::is_remote(url)) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "the first operand is the archive's address, http://HOST[:PORT]", url);
+    return usage_error("the first operand is the archive's address, http://HOST[:PORT]", url);
   }
   if (session.has("once") && session.has("watch")) {
-    return fail(ErrorCode::invalid_argument, "usage", "mirror: --once or --watch, not both", url);
+    return usage_error("mirror: --once or --watch, not both", url);
   }
   std::optional<std::chrono::milliseconds> interval;
   if (session.has("watch")) {
@@ -205,13 +203,12 @@ Result<int> mirror(Session& session) {
   }
 }
 
-int run_mirror(Session& session) {
+Result<int> run_mirror(Session& session, const std::string& url) {
   std::optional<terminal::LogRelay> relay;
   if (session.has("watch")) {
     relay.emplace(session.err());
   }
-  const auto code = mirror(session);
-  return code ? *code : session.report(code.error(), session.arguments().operands.front());
+  return session.conclude(mirror(session, url), url);
 }
 
 const Registration k_mirror({

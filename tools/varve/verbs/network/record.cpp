@@ -158,9 +158,8 @@ Result<int> record(Session& session) {
   const std::vector<std::string> urls(arguments.operands.begin(), arguments.operands.end() - 1);
   const std::string& path = arguments.operands.back();
   if (path.contains("://")) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "ARCHIVE is missing: the last operand must be a local directory",
-                serve::shown_address(path));
+    return usage_error("ARCHIVE is missing: the last operand must be a local directory",
+                       serve::shown_address(path));
   }
   VARVE_ASSIGN(serve::RecordOptions options, record_options(session));
   VARVE_ASSIGN(serve::RemoteOptions remote,
@@ -204,14 +203,13 @@ Result<int> record(Session& session) {
                                                                : k_done;
 }
 
-int run_record(Session& session) {
+Result<int> run_record(Session& session, const std::string& /*first_url*/) {
 #ifdef M_MMAP_THRESHOLD
   // glibc would raise this after the first seal, and later segments would fragment the heap.
   ::mallopt(M_MMAP_THRESHOLD, 1 << 20);
 #endif
   const terminal::LogRelay relay(session.err());
-  const auto code = record(session);
-  return code ? *code : session.report(code.error());
+  return session.conclude(record(session));
 }
 
 const Registration k_record({

@@ -150,7 +150,7 @@ Result<std::vector<serve::ServedStore>> stores_of(const Session& session, FilesO
   return out;
 }
 
-Result<int> serve_stores(Session& session) {
+Result<int> serve_stores(Session& session, const std::string& /*first*/) {
   VARVE_ASSIGN(auto options, server_options(session));
   VARVE_ASSIGN(auto settings, settings_of(session));
   FilesOfStores remote;
@@ -197,11 +197,6 @@ Result<int> serve_stores(Session& session) {
   return k_done;
 }
 
-int run_serve(Session& session) {
-  const auto code = serve_stores(session);
-  return code ? *code : session.report(code.error(), session.arguments().operands.front());
-}
-
 const Registration k_serve({
     .name = "serve",
     .group = Group::read,
@@ -244,7 +239,7 @@ const Registration k_serve({
          {"zstd-dictionary", "FILE", "a zstd dictionary for compressing streams", 0, true},
          {"grace", "DURATION", "how long to wait for pending responses at shutdown (default 10s)"}},
     .shared = k_open_options,
-    .run = run_serve,
+    .run = serve_stores,
     .page = "docs/archives/serving.md",
 });
 

@@ -39,7 +39,7 @@ const Registration k_cat({
                 {"plan", "", "print the read plan instead of the records"}},
     .shared = k_json_option | k_log_options | k_payload_option | k_findings_option |
               k_open_options | k_read_progress,
-    .run = run_on_store<cat>,
+    .run = cat,
     .page = "docs/query/read.md",
 });
 

@@ -123,8 +123,7 @@ Result<store::FollowRequest> follow_request(const Session& session, const Target
     VARVE_TRY(store::print_changes(*target.format, session.context().files, table_choice(arguments),
                                    /*with_accounts=*/true, request));
   } else if (arguments.has("columns") || arguments.has("lexicon") || arguments.has("active-only")) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "--columns, --lexicon and --active-only apply only with --table");
+    return usage_error("--columns, --lexicon and --active-only apply only with --table");
   }
   return request;
 }
@@ -189,7 +188,7 @@ const Registration k_follow({
          {"idle-exit", "DURATION", "exit after this long without a new record"},
          {"allow-gap", "", "warn and continue where records are missing"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
-    .run = run_on_store<follow>,
+    .run = follow,
     .page = "docs/query/follow.md",
 });
 

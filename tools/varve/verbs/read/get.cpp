@@ -37,10 +37,8 @@ int write_result(Session& session, const GetResult& result, const std::string& f
       result.raw ? *result.raw : result.document.text(session.int64_as_string()) + '\n';
   if (file == "-") {
     if (result.raw && terminal::is_terminal(session.context().output)) {
-      return session.report(
-          fail(ErrorCode::invalid_argument, "usage",
-               "binary output is not written to a terminal; use -o FILE or a pipe")
-              .error());
+      return session.conclude(
+          usage_error("binary output is not written to a terminal; use -o FILE or a pipe"));
     }
     session.out().print(bytes);
     return k_done;
@@ -54,19 +52,19 @@ int write_result(Session& session, const GetResult& result, const std::string& f
   return k_done;
 }
 
-Result<int> get(Session& session, const std::string& path, const std::string& key) {
+Result<int> get(Session& session, const std::string& path) {
+  const std::vector<std::string>& operands = session.arguments().operands;
+  const std::string key = operands.size() > 1 ? operands[1] : "";
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   if (key.empty() && target.options.empty()) {
-    return fail(ErrorCode::invalid_argument, "usage", "get: KEY is missing");
+    return usage_error("get: KEY is missing");
   }
   VARVE_ASSIGN(const auto view, open_view(session, target));
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   FindingPrinter findings(session, target.path, limit);
   const auto result = store::get(*view, key, render_options(session, target), findings);
   findings.finish();
-  if (!result) {
-    return std::unexpected(result.error());
-  }
+  VARVE_TRY(result);
   const int code = exit_code(findings.verdict());
   if (session.has("output")) {
     const int written = write_result(session, *result, session.arguments().value("output"));
@@ -74,13 +72,6 @@ Result<int> get(Session& session, const std::string& path, const std::string& ke
   }
   session.print_json(session.json() ? with_schema(result->document) : result->document);
   return code;
-}
-
-int run_get(Session& session) {
-  const std::string& path = session.arguments().operands[0];
-  const auto& operands = session.arguments().operands;
-  const auto code = get(session, path, operands.size() > 1 ? operands[1] : std::string());
-  return code ? *code : session.report(code.error(), path);
 }
 
 const Registration k_get({
@@ -107,7 +98,7 @@ const Registration k_get({
                  false, true},
                 {"force", "", "replace FILE if it exists"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
-    .run = run_get,
+    .run = get,
     .stdout_option = "output",
     .page = "docs/query/read.md",
 });

@@ -26,7 +26,7 @@ Result<int> plan(Session& session, const std::string& path) {
   std::string body;
   const std::vector<std::string>& operands = session.arguments().operands;
   if (operands.size() > 1 && session.has("stdin")) {
-    return fail(ErrorCode::invalid_argument, "usage", "give either --stdin or a request file");
+    return usage_error("give either --stdin or a request file");
   }
   if (operands.size() > 1 || session.has("stdin")) {
     VARVE_ASSIGN(
@@ -54,7 +54,7 @@ const Registration k_plan({
                 {"seq", "A..B",
                  "only sequence numbers A to B, inclusive; either end may be omitted"}},
     .shared = k_json_option | k_open_options,
-    .run = run_on_store<plan>,
+    .run = plan,
     .page = "docs/archives/jss.md",
 });
 

@@ -51,8 +51,7 @@ Result<ScanRequest> scan_request(const Session& session, const Target& target, F
   }
   request.reverse = session.has("reverse");
   if (request.reverse && face == Face::state && !target.options.contains(model::k_table_option)) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "--reverse applies only to the log; state rows are not in time order");
+    return usage_error("--reverse applies only to the log; state rows are not in time order");
   }
   request.strict = session.has("strict");
   request.partial = session.has("partial");
@@ -73,9 +72,7 @@ Result<int> print_rows(Session& session, const Target& target, StoreView& view,
   // Rows first, then what is said about them: the order in which a person reads a terminal.
   session.out().flush();
   findings.finish();
-  if (!summary) {
-    return std::unexpected(summary.error());
-  }
+  VARVE_TRY(summary);
   return exit_code(summary->verdict);
 }
 

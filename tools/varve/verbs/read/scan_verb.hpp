@@ -11,14 +11,6 @@
 
 namespace varve::cli {
 
-// Command::run for a verb whose first operand is a store: reports the error that `verb` returns.
-template <Result<int> (*verb)(Session&, const std::string&)>
-int run_on_store(Session& session) {
-  const std::string& path = session.arguments().operands.front();
-  const auto code = verb(session, path);
-  return code ? *code : session.report(code.error(), path);
-}
-
 // A request with what the command line says about the scan.
 Result<ScanRequest> scan_request(const Session& session, const Target& target, Face face);
 

@@ -57,8 +57,7 @@ Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,
     VARVE_ASSIGN(source.duckdb_memory_bytes,
                  model::parse_size("duckdb-memory", session.arguments().value("duckdb-memory")));
     if (!uses_duckdb(session)) {
-      return fail(ErrorCode::invalid_argument, "usage",
-                  "--duckdb-memory applies only to --engine duckdb");
+      return usage_error("--duckdb-memory applies only to --engine duckdb");
     }
   }
   return query::StoreTables::open(std::move(source));
@@ -69,7 +68,7 @@ Result<query::TypedParameters> parameters_of(const Session& session) {
   for (const std::string& pair : session.arguments().values("param")) {
     const std::size_t sign = pair.find('=');
     if (sign == 0 || sign == std::string::npos) {
-      return fail(ErrorCode::invalid_argument, "usage", "--param takes NAME=VALUE");
+      return usage_error("--param takes NAME=VALUE");
     }
     parameters[pair.substr(0, sign)] = pair.substr(sign + 1);
   }
@@ -82,15 +81,15 @@ Result<std::string> result_form(const Session& session) {
   const std::string flag = session.json() ? "jsonl" : session.has("csv") ? "csv" : "";
   if (!session.has("output")) {
     if (session.has("to") || session.has("force")) {
-      return fail(ErrorCode::invalid_argument, "usage", "--to and --force need -o FILE");
+      return usage_error("--to and --force need -o FILE");
     }
     return flag;
   }
   const std::string form =
       exports::export_form({arguments.value("to"), arguments.value("output")}).value_or(flag);
   if (form.empty() || (!flag.empty() && form != flag)) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "-o needs a local file and one form: an ending such as .parquet or .csv, or --to");
+    return usage_error(
+        "-o needs a local file and one form: an ending such as .parquet or .csv, or --to");
   }
   return form;
 }
@@ -203,17 +202,16 @@ Result<int> prompt(Session& session, const Target& target) {
 
 Result<int> sql(Session& session, const std::string& path) {
   if (session.json() && session.has("csv")) {
-    return fail(ErrorCode::invalid_argument, "usage", "sql: give either --json or --csv, not both");
+    return usage_error("sql: give either --json or --csv, not both");
   }
   VARVE_ASSIGN(const std::string form, result_form(session));
   for (const std::string option : {"spreadsheet", "bom"}) {
     if (session.has(option) && form != "csv") {
-      return fail(ErrorCode::invalid_argument, "usage", "--" + option + " applies only to --csv");
+      return usage_error("--" + option + " applies only to --csv");
     }
   }
   if (session.has("allow-read") && !uses_duckdb(session)) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "--allow-read applies only to --engine duckdb");
+    return usage_error("--allow-read applies only to --engine duckdb");
   }
   if (session.has("int64") && form != "jsonl") {
     session.warn_once("--int64 has no effect without --json");
@@ -283,7 +281,7 @@ const Registration k_sql({
                 {"strict", "", "stop at the first fault"},
                 {"plan", "", "print the read plan instead of the rows"}},
     .shared = k_json_option | k_findings_option | k_open_options | k_read_progress,
-    .run = run_on_store<sql>,
+    .run = sql,
     .page = "docs/query/sql.md",
 });
 

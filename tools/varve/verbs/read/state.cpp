@@ -33,7 +33,7 @@ const Registration k_state({
                 {"limit", "N", "at most N lines"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options |
               k_read_progress,
-    .run = run_on_store<print_state>,
+    .run = print_state,
     .page = "docs/query/read.md",
 });
 

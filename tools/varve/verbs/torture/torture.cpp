@@ -45,9 +45,9 @@ Result<std::vector<const Format*>> formats_of(const Session& session) {
   return out;
 }
 
-Result<TortureSettings> torture_settings(const Session& session) {
+Result<TortureSettings> torture_settings(const Session& session, const std::string& directory) {
   TortureSettings settings;
-  settings.request.directory = session.arguments().operands.front();
+  settings.request.directory = directory;
   VARVE_ASSIGN(settings.formats, formats_of(session));
   if (session.has("seed")) {
     VARVE_ASSIGN(settings.request.seed, parse_count("seed", session.arguments().value("seed")));
@@ -105,8 +105,8 @@ Json document(const TortureSettings& settings, const Format& format, const Tortu
   return json;
 }
 
-Result<int> run_rounds(Session& session) {
-  VARVE_ASSIGN(const TortureSettings settings, torture_settings(session));
+Result<int> run_rounds(Session& session, const std::string& directory) {
+  VARVE_ASSIGN(const TortureSettings settings, torture_settings(session, directory));
   io::FileSystem& files = session.context().files;
   VARVE_TRY(files.make_directories(settings.request.directory));
   const SignalGuard guard;
@@ -150,11 +150,6 @@ Result<int> run_rounds(Session& session) {
   return lost ? k_lost : signal != 0 ? 128 + signal : k_done;
 }
 
-int run_torture(Session& session) {
-  const auto code = run_rounds(session);
-  return code ? *code : session.report(code.error(), session.arguments().operands.front());
-}
-
 const Registration k_torture({
     .name = "torture",
     .group = Group::other,
@@ -178,7 +173,7 @@ const Registration k_torture({
                 {"time", "DURATION", "total time limit for all formats"},
                 {"seed", "N", "seed for the records and operations (default: from the clock)"}},
     .shared = k_json_option | k_open_options | k_progress_option,
-    .run = run_torture,
+    .run = run_rounds,
     .no_dry_run = "it tests real writes, and changes only the stores that it creates",
     .page = "docs/safety/inspect.md",
 });

@@ -44,8 +44,8 @@ Result<std::vector<std::string>> input_paths(const Session& session) {
     if (path != "-") {
       VARVE_ASSIGN(const io::FileIdentity input, session.context().files.identity_of(path));
       if (input.type == io::FileType::directory) {
-        return fail(ErrorCode::invalid_argument, "usage",
-                    "a directory is not JSON input; the store comes first, then the files", path);
+        return usage_error("a directory is not JSON input; the store comes first, then the files",
+                           path);
       }
     }
   }
@@ -222,12 +222,6 @@ Result<int> append(Session& session, const std::string& path) {
   return signal != 0 ? 128 + signal : k_done;
 }
 
-int run_append(Session& session) {
-  const std::string& path = session.arguments().operands.front();
-  const auto code = append(session, path);
-  return code ? *code : session.report(code.error(), path);
-}
-
 const Registration k_append({
     .name = "append",
     .group = Group::write,
@@ -262,7 +256,7 @@ const Registration k_append({
                 {"batch", "N", "records per batch (default 1000)"},
                 {"ack", "", "print {\"acknowledged\":N} after each sync"}},
     .shared = k_json_option | k_open_options | k_progress_option,
-    .run = run_append,
+    .run = append,
     .no_dry_run = "whether a record is valid depends on those written before it; try the input on "
                   "a copy of the store",
     .page = "docs/reference/input.md",

@@ -15,15 +15,14 @@ Result<WriteReport> add_to_series(Session& session, const Target& target,
                                   const WriteRequest& request) {
   store::BackupSeries series{session.arguments().value("into"), std::nullopt};
   if (series.directory.empty() || session.has("output") || session.has("since")) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "backup: use either --into DIR with --keep-last, or -o DIR with --since");
+    return usage_error("backup: use either --into DIR with --keep-last, or -o DIR with --since");
   }
   if (session.has("keep-last")) {
     VARVE_ASSIGN(series.keep_last,
                  parse_count("keep-last", session.arguments().value("keep-last")));
   }
   if (series.keep_last == 0U) {
-    return fail(ErrorCode::invalid_argument, "usage", "backup: --keep-last must be at least 1");
+    return usage_error("backup: --keep-last must be at least 1");
   }
   const Context& context = session.context();
   VARVE_TRY(
@@ -37,21 +36,20 @@ Result<WriteReport> add_to_series(Session& session, const Target& target,
   return report;
 }
 
-int run_backup(Session& session) {
+Result<int> run_backup(Session& session, const std::string& path) {
   if (session.has("into") || session.has("keep-last")) {
-    return run_write(session, std::bind_front(add_to_series, std::ref(session)));
+    return run_write(session, path, std::bind_front(add_to_series, std::ref(session)));
   }
   const std::string directory = session.arguments().value("output");
   if (directory.empty()) {
-    return session.report(fail(ErrorCode::invalid_argument, "usage",
-                               "backup: -o DIR is required, or --into DIR for regular backups")
-                              .error());
+    return session.conclude(
+        usage_error("backup: -o DIR is required, or --into DIR for regular backups"));
   }
   const auto free = check_new_path(session.context().files, directory);
   if (!free) {
     return report(session, free.error());
   }
-  return run_write(session, [&](const Target& target, WriteRequest request) {
+  return run_write(session, path, [&](const Target& target, WriteRequest request) {
     if (session.has("since")) {
       request.options[model::k_since_option] = session.arguments().value("since");
     }

@@ -9,12 +9,10 @@ namespace varve::cli {
 
 namespace {
 
-int run_convert(Session& session) {
+Result<int> run_convert(Session& session, const std::string& path) {
   const std::string output = session.arguments().value("output");
   if (output.empty()) {
-    return session.report(
-        fail(ErrorCode::invalid_argument, "usage", "convert: name the new store with -o DIR")
-            .error());
+    return session.conclude(usage_error("convert: name the new store with -o DIR"));
   }
   if (!session.has("dry-run")) {
     model::StagingDirectory::clear_abandoned(session.context().files, output);
@@ -22,7 +20,7 @@ int run_convert(Session& session) {
   if (const auto free = check_new_path(session.context().files, output); !free) {
     return report(session, free.error());
   }
-  return run_write(session,
+  return run_write(session, path,
                    [&](const Target& target, const WriteRequest& request) -> Result<WriteReport> {
                      VARVE_ASSIGN(const auto* queue, model::as_job_queue(*target.format));
                      return queue->convert(session.context().files, target.path, output, request);

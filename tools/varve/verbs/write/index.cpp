@@ -7,8 +7,8 @@ namespace varve::cli {
 
 namespace {
 
-int run_index(Session& session) {
-  return run_write(session, [&](const Target& target, const WriteRequest& request) {
+Result<int> run_index(Session& session, const std::string& path) {
+  return run_write(session, path, [&](const Target& target, const WriteRequest& request) {
     return serve::index_archive(*target.format, session.context().files, target.path, request,
                                 session.has("remove"));
   });

@@ -8,21 +8,14 @@ namespace varve::cli {
 
 namespace {
 
-int run_init(Session& session) {
-  const std::string& path = session.arguments().operands.front();
-  const auto target = new_target(session, path);
-  if (!target) {
-    return session.report(target.error(), path);
-  }
-  if (const auto parent = check_parent(session.context().files, target->path); !parent) {
+Result<int> run_init(Session& session, const std::string& path) {
+  VARVE_ASSIGN(const Target target, new_target(session, path));
+  if (const auto parent = check_parent(session.context().files, path); !parent) {
     return report(session, parent.error());
   }
-  const auto made =
-      target->format->init(session.context().files, target->path, write_request(session, *target));
-  if (!made) {
-    return session.report(made.error(), path);
-  }
-  print_write_report(session, *target, *made);
+  VARVE_ASSIGN(const WriteReport made,
+               target.format->init(session.context().files, path, write_request(session, target)));
+  print_write_report(session, target, made);
   return k_done;
 }
 

@@ -113,7 +113,7 @@ Command job_action_help(const Command& verb, std::string_view action) {
 }
 
 std::unexpected<Error> job_usage_error(const std::string& message) {
-  return fail(ErrorCode::invalid_argument, "usage", message + " (see `varve job --help`)");
+  return usage_error(message + " (see `varve job --help`)");
 }
 
 Result<void> check_job_usage(const Session& session) {
@@ -310,17 +310,16 @@ Result<int> perform_job_action(Session& session, const std::string& path) {
   return k_done;
 }
 
-int run_job(Session& session) {
+Result<int> run_job(Session& session, const std::string& action) {
   if (const auto usage = check_job_usage(session); !usage) {
     return session.report(usage.error());
   }
   const std::string& path = session.arguments().operands[1];
   std::optional<terminal::LogRelay> relay;
-  if (session.arguments().operands.front() == "serve") {
+  if (action == "serve") {
     relay.emplace(session.err());
   }
-  const auto code = perform_job_action(session, path);
-  return code ? *code : session.report(code.error(), path);
+  return session.conclude(perform_job_action(session, path), path);
 }
 
 const Registration k_job({

@@ -96,8 +96,7 @@ Result<int> handle_policy(Session& session, const Target& target,
   change.resets_policy = session.has("reset");
   VARVE_ASSIGN(change.policy, policy_changes(session.arguments()));
   if (change.id.empty() && (change.resets_policy || !change.policy.as_object()->empty())) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "QUEUE is missing (see `varve job policy --help`)");
+    return usage_error("QUEUE is missing (see `varve job policy --help`)");
   }
   VARVE_ASSIGN(const WriteReport done, queue.change_job(session.context().files, target.path,
                                                         change, write_request(session, target)));

@@ -8,18 +8,14 @@ namespace varve::cli {
 
 namespace {
 
-int run_recover(Session& session) {
+Result<int> run_recover(Session& session, const std::string& path) {
   if (!session.has("dry-run")) {
-    const std::string& path = session.arguments().operands.front();
-    const auto finished = model::finish_inner_swap(session.context().files, path);
-    if (!finished) {
-      return session.report(finished.error(), path);
-    }
-    if (*finished) {
+    VARVE_ASSIGN(const bool finished, model::finish_inner_swap(session.context().files, path));
+    if (finished) {
       session.message(path + ": completed an interrupted replacement");
     }
   }
-  return run_change(session, [&](const Target& target, const WriteRequest& request) {
+  return run_change(session, path, [&](const Target& target, const WriteRequest& request) {
     // Only an option of the format can make a recovery discard intact data, so only then is it
     // worth a second reading to say so first.
     const bool announces = !request.dry_run && !request.options.empty();

@@ -10,30 +10,23 @@ namespace varve::cli {
 
 namespace {
 
-int run_restore(Session& session) {
+Result<int> run_restore(Session& session, const std::string& path) {
   const Context& context = session.context();
-  store::RestoreRequest request{session.arguments().operands.front(),
-                                session.arguments().value("output"), session.has("replace")};
+  store::RestoreRequest request{path, session.arguments().value("output"), session.has("replace")};
   if (request.target.empty()) {
-    return session.report(
-        fail(ErrorCode::invalid_argument, "usage", "restore: name the store with -o STORE")
-            .error());
+    return session.conclude(usage_error("restore: name the store with -o STORE"));
   }
   request.announce = [&](const Json& detail) { announce_consequences(session, detail); };
   request.write.environment = &context.environment;
   request.write.dry_run = session.has("dry-run");
-  const auto restored = session.has("latest")
-                            ? store::restore_latest(context.formats, context.files, request)
-                            : store::restore(context.formats, context.files, request);
-  if (!restored) {
-    return session.report(restored.error(), request.backup);
-  }
+  VARVE_ASSIGN(auto restored, session.has("latest")
+                                  ? store::restore_latest(context.formats, context.files, request)
+                                  : store::restore(context.formats, context.files, request));
   Target target;
-  target.format = restored->format;
-  target.path = request.backup;
-  WriteReport report = restored->report;
-  omit_announced(session, report.detail);
-  print_write_report(session, target, report);
+  target.format = restored.format;
+  target.path = path;
+  omit_announced(session, restored.report.detail);
+  print_write_report(session, target, restored.report);
   return k_done;
 }
 

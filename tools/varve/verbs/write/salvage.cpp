@@ -286,79 +286,64 @@ std::string report_text(const Session& session, const Format& format, const Salv
                            printable(report.target), printable(report.lost_and_found));
 }
 
-int run_salvage(Session& session) {
-  const std::string& path = session.arguments().operands.front();
+Result<int> run_salvage(Session& session, const std::string& path) {
   const bool replace = replaces(session);
   if (session.has("replace") && session.has("output")) {
-    return session.report(
-        fail(ErrorCode::invalid_argument, "usage", "give either --replace or -o, not both").error(),
-        path);
+    return usage_error("give either --replace or -o, not both");
   }
   SalvageRequest request;
   request.environment = &session.context().environment;
   if (session.has("max-loss")) {
-    auto max_loss = store::parse_max_loss(session.arguments().value("max-loss"));
-    if (!max_loss) {
-      return session.report(max_loss.error(), path);
-    }
-    request.max_loss = *max_loss;
+    VARVE_ASSIGN(request.max_loss, store::parse_max_loss(session.arguments().value("max-loss")));
   }
   if (replace) {
-    if (const auto finished = store::finish_killed_swap(session.context().files, path); !finished) {
-      return session.report(finished.error(), path);
-    }
+    VARVE_TRY(store::finish_killed_swap(session.context().files, path));
   }
-  const auto limit = max_findings(session);
-  const auto target = locate_target(session, path);
-  if (!limit || !target) {
-    return session.report(limit ? target.error() : limit.error(), path);
-  }
-  request.threads = target->threads;
-  request.options = target->options;
+  VARVE_ASSIGN(const std::size_t limit, max_findings(session));
+  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  request.threads = target.threads;
+  request.options = target.options;
   for (const char* const name : k_source_options) {
     if (session.has(name)) {
       request.options[name] = fmt::to_string(
           fmt::join(session.arguments().values(name), {&model::k_value_separator, 1}));
     }
   }
-  request.max_memory_bytes = target->max_memory_bytes;
+  request.max_memory_bytes = target.max_memory_bytes;
   request.target = session.has("dry-run") ? std::string() : session.arguments().value("output");
   if (!request.target.empty()) {
     if (const auto free = check_new_path(session.context().files, request.target); !free) {
       return report(session, free.error());
     }
   }
-  FindingPrinter findings(session, target->path, *limit);
+  FindingPrinter findings(session, target.path, limit);
   const auto announce = [&](const SalvageReport& dry_run) {
     announce_consequences(session, dry_run.detail);
   };
-  const auto salvaged = store::salvage(*target->format, session.context().files, target->path,
+  const auto salvaged = store::salvage(*target.format, session.context().files, target.path,
                                        request, replace, findings, announce);
   findings.finish();
-  if (!salvaged) {
-    return session.report(salvaged.error(), path);
-  }
+  VARVE_TRY(salvaged);
   if (!salvaged->warning.empty()) {
     session.warn_once(salvaged->warning);
   }
-  const SalvageReport* const report = &salvaged->report;
+  const SalvageReport& report = salvaged->report;
   if (session.json()) {
-    session.print_json(to_json(*report));
+    session.print_json(to_json(report));
   } else {
-    session.print_report(report_text(session, *target->format, *report));
+    session.print_report(report_text(session, *target.format, report));
     if (replace) {
-      session.print_report(better_way_hint(session, *target->format, *salvaged));
-    } else if (const std::string hints =
-                   replace_hints(session, *target->format, request, *salvaged);
+      session.print_report(better_way_hint(session, *target.format, *salvaged));
+    } else if (const std::string hints = replace_hints(session, *target.format, request, *salvaged);
                !hints.empty()) {
-      session.print_report((report->target.empty() ? "" : session.style().bold("next") + '\n') +
+      session.print_report((report.target.empty() ? "" : session.style().bold("next") + '\n') +
                            hints);
     }
   }
   // Nobody shall take a store that lacks something for a whole one.
-  return report->verdict == Verdict::clean && report->missing_bytes() != 0
+  return report.verdict == Verdict::clean && report.missing_bytes() != 0
              ? exit_code(Verdict::damaged)
-             : exit_code(report->verdict);
+             : exit_code(report.verdict);
 }
 
 const Registration k_salvage({

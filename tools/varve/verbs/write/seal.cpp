@@ -6,8 +6,8 @@ namespace varve::cli {
 
 namespace {
 
-int run_seal(Session& session) {
-  return run_change(session, [&](const Target& target, const WriteRequest& request) {
+Result<int> run_seal(Session& session, const std::string& path) {
+  return run_change(session, path, [&](const Target& target, const WriteRequest& request) {
     return target.format->seal(session.context().files, target.path, request);
   });
 }

@@ -27,7 +27,7 @@ Result<SetAsideFile> SetAsideFile::open(const Session& session, const std::strin
                                         const std::vector<std::string>& inputs) {
   constexpr std::string_view k_line_start = R"({"file":)";
   if (path.empty() || path == "-") {
-    return fail(ErrorCode::invalid_argument, "usage", "--set-aside needs the name of a file");
+    return usage_error("--set-aside needs the name of a file");
   }
   VARVE_TRY(keep_out_of_stores(session, path));
   io::FileSystem& files = session.context().files;
@@ -39,7 +39,7 @@ Result<SetAsideFile> SetAsideFile::open(const Session& session, const std::strin
     if (const auto other = files.identity_of(input); input == "-"
                                                          ? is_open_as(path, session.context().input)
                                                          : other && other->same_object(identity)) {
-      return fail(ErrorCode::invalid_argument, "usage", "--set-aside names an input", path);
+      return usage_error("--set-aside names an input", path);
     }
   }
   out.size_bytes_ = identity.size_bytes;

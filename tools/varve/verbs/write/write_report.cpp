@@ -67,22 +67,15 @@ void print_write_report(Session& session, const Target& target, const WriteRepor
       detail_text(report.detail, session.width()) + consequences_text(session, report.detail));
 }
 
-int run_write(Session& session, const WriteCall& call) {
-  const std::string& path = session.arguments().operands.front();
-  const auto target = locate_target(session, path);
-  if (!target) {
-    return session.report(target.error(), path);
-  }
-  const auto report = call(*target, write_request(session, *target));
-  if (!report) {
-    return session.report(report.error(), path);
-  }
-  print_write_report(session, *target, *report);
+Result<int> run_write(Session& session, const std::string& path, const WriteCall& call) {
+  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  VARVE_ASSIGN(const WriteReport report, call(target, write_request(session, target)));
+  print_write_report(session, target, report);
   return k_done;
 }
 
-int run_change(Session& session, const WriteCall& call) {
-  return run_write(session, [&](const Target& target, const WriteRequest& request) {
+Result<int> run_change(Session& session, const std::string& path, const WriteCall& call) {
+  return run_write(session, path, [&](const Target& target, const WriteRequest& request) {
     auto report = call(target, request);
     if (report && !report->actions.empty()) {
       if (const auto unknown = unknown_entries(session, target); !unknown.empty()) {

@@ -16,10 +16,10 @@ void print_write_report(Session& session, const Target& target, const WriteRepor
 
 using WriteCall = std::function<Result<WriteReport>(const Target&, const WriteRequest&)>;
 
-// Locates the first operand, calls, prints; gives the exit code.
-int run_write(Session& session, const WriteCall& call);
+// Locates the store, calls, prints; gives the exit code.
+Result<int> run_write(Session& session, const std::string& path, const WriteCall& call);
 // The same for a verb that changes the store's log. The report names the entries that may now be
 // stale.
-int run_change(Session& session, const WriteCall& call);
+Result<int> run_change(Session& session, const std::string& path, const WriteCall& call);
 
 }  // namespace varve::cli

@@ -42,11 +42,21 @@ Result<std::uint64_t> parse_count(std::string_view option, std::string_view text
   return *value;
 }
 
-Result<std::chrono::milliseconds> parse_duration(std::string_view option, std::string_view text,
-                                                 std::chrono::milliseconds bare_unit) {
+Result<unsigned> parse_threads(std::string_view option, std::string_view text) {
+  VARVE_ASSIGN(const std::uint64_t count, parse_count(option, text));
+  return static_cast<unsigned>(std::min<std::uint64_t>(count, k_max_threads));
+}
+
+Result<std::chrono::milliseconds> parse_duration_in(std::chrono::milliseconds bare_unit,
+                                                    std::string_view option,
+                                                    std::string_view text) {
   constexpr std::uint64_t k_max_ms = std::chrono::milliseconds(std::chrono::years(100)).count();
   VARVE_ASSIGN(const std::uint64_t ms, model::parse_duration_ms(option, text, bare_unit));
   return std::chrono::milliseconds(std::min(ms, k_max_ms));
+}
+
+Result<std::chrono::milliseconds> parse_duration(std::string_view option, std::string_view text) {
+  return parse_duration_in(std::chrono::seconds(1), option, text);
 }
 
 Result<std::chrono::milliseconds> parse_period(std::string_view option, std::string_view text) {

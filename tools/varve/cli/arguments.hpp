@@ -24,6 +24,13 @@ struct Arguments {
   // The (last) value, or `otherwise`.
   std::string value(std::string_view name, std::string_view otherwise = {}) const;
   std::vector<std::string> values(std::string_view name) const;
+  // If the option is given, assigns what `parse`, such as one of those below, makes of its value.
+  Result<void> read(std::string_view name, auto parse, auto& out) const {
+    if (has(name)) {
+      VARVE_ASSIGN(out, parse(name, value(name)));
+    }
+    return {};
+  }
 };
 
 // An error in the command line that no single option's value explains.
@@ -33,11 +40,15 @@ std::unexpected<Error> usage_error(std::string message, std::string path = {});
 // option and says what was expected.
 
 Result<std::uint64_t> parse_count(std::string_view option, std::string_view text);
+// A count, capped at k_max_threads.
+inline constexpr unsigned k_max_threads = 1024;
+Result<unsigned> parse_threads(std::string_view option, std::string_view text);
 using model::parse_size;
 // The forms of model::parse_duration_ms, capped at a century so that a clock can add it.
-Result<std::chrono::milliseconds> parse_duration(
-    std::string_view option, std::string_view text,
-    std::chrono::milliseconds bare_unit = std::chrono::seconds(1));
+Result<std::chrono::milliseconds> parse_duration_in(std::chrono::milliseconds bare_unit,
+                                                    std::string_view option, std::string_view text);
+// The same, where a bare number counts seconds.
+Result<std::chrono::milliseconds> parse_duration(std::string_view option, std::string_view text);
 // The same, but zero is refused.
 Result<std::chrono::milliseconds> parse_period(std::string_view option, std::string_view text);
 // The forms of base::parse_typed_time.

@@ -23,7 +23,6 @@ namespace varve::cli {
 namespace {
 
 constexpr std::uint64_t k_default_max_memory_bytes = std::uint64_t{1} << 30;
-constexpr std::uint64_t k_most_threads = 1024;
 
 std::unexpected<Error> usage(std::string reason, std::string message) {
   auto refusal = fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
@@ -101,17 +100,13 @@ Result<void> take_log_options(const Session& session, Target& target) {
     target.predicate.seq_first = range.first;
     target.predicate.seq_last = range.last;
   }
-  for (const char* name : {"since", "until"}) {
+  for (const auto& [name, time_us] : {std::pair("since", &target.predicate.since_us),
+                                      std::pair("until", &target.predicate.until_us)}) {
     if (arguments.has(name)) {
       if (!format.has_time()) {
         return usage(name, fmt::format("--{}: {} records have no timestamps", name, format.name()));
       }
-      const std::string text = arguments.value(name);
-      VARVE_ASSIGN(const base::TypedTime time, parse_time(name, text, session.started_us()));
-      if (!time.warning.empty()) {
-        session.warn_once(fmt::format("--{} {}: {}", name, text, time.warning));
-      }
-      (name[0] == 's' ? target.predicate.since_us : target.predicate.until_us) = time.microseconds;
+      VARVE_ASSIGN(*time_us, session.time_us(name));
     }
   }
   return {};
@@ -120,16 +115,13 @@ Result<void> take_log_options(const Session& session, Target& target) {
 Result<void> take_options(const Session& session, Target& target) {
   const Arguments& arguments = session.arguments();
   target.max_memory_bytes = k_default_max_memory_bytes;
-  if (arguments.has("max-memory")) {
-    VARVE_ASSIGN(target.max_memory_bytes, parse_size("max-memory", arguments.value("max-memory")));
+  VARVE_TRY(arguments.read("max-memory", parse_size, target.max_memory_bytes));
+  VARVE_ASSIGN(const std::uint64_t threads,
+               parse_count("threads", arguments.value("threads", "0")));
+  if (threads > k_max_threads) {
+    return usage("threads", fmt::format("--threads: the maximum is {}", k_max_threads));
   }
-  if (arguments.has("threads")) {
-    VARVE_ASSIGN(const std::uint64_t threads, parse_count("threads", arguments.value("threads")));
-    if (threads > k_most_threads) {
-      return usage("threads", fmt::format("--threads: the maximum is {}", k_most_threads));
-    }
-    target.threads = static_cast<unsigned>(threads);
-  }
+  target.threads = static_cast<unsigned>(threads);
   if (session.command().name != "backup") {  // its --since names a directory
     VARVE_TRY(take_log_options(session, target));
   }
@@ -156,12 +148,7 @@ Result<Target> remote_target(const Session& session, const std::string& url) {
   if (session.command().group == Group::write) {  // the format refuses; no request is needed
     return target_of(session, serve::remote_format(), serve::shown_address(url));
   }
-  std::map<std::string, std::string> options;
-  for (const char* const name : {serve::k_api_key_file_option, serve::k_ca_file_option}) {
-    if (session.has(name)) {
-      options[name] = session.arguments().value(name);
-    }
-  }
+  std::map<std::string, std::string> options = credential_options(session);
   if (std::string query = hidden_query(session.arguments(), url); !query.empty()) {
     options[serve::k_query_option] = std::move(query);
   }
@@ -227,11 +214,7 @@ Result<Target> new_target(const Session& session, const std::string& path) {
 }
 
 OpenOptions open_options(const Target& target) {
-  OpenOptions options;
-  options.threads = target.threads;
-  options.max_memory_bytes = target.max_memory_bytes;
-  options.options = target.options;
-  return options;
+  return {target.threads, target.max_memory_bytes, target.options};
 }
 
 Result<std::unique_ptr<StoreView>> open_view(const Session& session, const Target& target) {
@@ -260,13 +243,7 @@ RenderOptions render_options(const Session& session, const Target& target) {
 }
 
 Result<std::size_t> max_findings(const Session& session) {
-  constexpr std::size_t k_default = 10'000;
-  if (!session.has("max-findings")) {
-    return k_default;
-  }
-  VARVE_ASSIGN(const std::uint64_t count,
-               parse_count("max-findings", session.arguments().value("max-findings")));
-  return static_cast<std::size_t>(count);
+  return parse_count("max-findings", session.arguments().value("max-findings", "10000"));
 }
 
 }  // namespace varve::cli

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "remote/remote_http.hpp"
+#include "remote/remote_view.hpp"
 
 namespace varve::cli {
 
@@ -38,6 +38,16 @@ void hide_queries(Arguments& arguments) {
 
 std::string hidden_query(const Arguments& arguments, const std::string& operand) {
   return arguments.value(query_key(operand));
+}
+
+std::map<std::string, std::string> credential_options(const Session& session) {
+  std::map<std::string, std::string> options;
+  for (const char* const name : {serve::k_api_key_file_option, serve::k_ca_file_option}) {
+    if (session.has(name)) {
+      options[name] = session.arguments().value(name);
+    }
+  }
+  return options;
 }
 
 std::string without_secrets(std::string message, const std::vector<std::string>& words) {

@@ -3,6 +3,7 @@
 // everything that it prints, and it shows the pauses that a server asks for.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,9 @@ namespace varve::cli {
 // differ only in their queries get the suffixes "#2", "#3" and so on.
 void hide_queries(Arguments& arguments);
 std::string hidden_query(const Arguments& arguments, const std::string& operand);
+
+// Those of --api-key-file and --ca-file that are given.
+std::map<std::string, std::string> credential_options(const Session& session);
 
 // `message` with the addresses among `words` reduced to what may be shown.
 std::string without_secrets(std::string message, const std::vector<std::string>& words);

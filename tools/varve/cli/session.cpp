@@ -3,6 +3,8 @@
 
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "cli/remedy.hpp"
 #include "encoders/report_json.hpp"
 
@@ -42,6 +44,15 @@ std::int64_t Session::started_us() const {
     started_us_ = context_.environment.now_us();
   }
   return *started_us_;
+}
+
+Result<std::int64_t> Session::time_us(std::string_view option, std::string_view quote) const {
+  const std::string text = arguments_.value(option);
+  VARVE_ASSIGN(const base::TypedTime time, parse_time(option, text, started_us()));
+  if (!time.warning.empty()) {
+    warn_once(fmt::format("--{0} {1}{2}{1}: {3}", option, quote, text, time.warning));
+  }
+  return time.microseconds;
 }
 
 void Session::print_json(const Json& json) {

@@ -44,6 +44,9 @@ class Session {
 
   // The moment that relative times refer to; the same for every store of a run.
   std::int64_t started_us() const;
+  // The value of an option as a time in microseconds. If it probably means another time, a warning
+  // says so and shows it between two `quote`s.
+  Result<std::int64_t> time_us(std::string_view option, std::string_view quote = {}) const;
 
   bool json() const { return arguments_.has("json"); }
   bool int64_as_string() const { return arguments_.value("int64") == "string"; }

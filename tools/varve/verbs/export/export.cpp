@@ -73,12 +73,8 @@ Result<exports::ExportOptions> export_options(const Session& session) {
   if (options.output == "-") {
     options.output.clear();
   }
-  if (session.has("row-group")) {
-    VARVE_ASSIGN(options.row_group, parse_count("row-group", arguments.value("row-group")));
-  }
-  if (session.has("batch")) {
-    VARVE_ASSIGN(options.batch, parse_count("batch", arguments.value("batch")));
-  }
+  VARVE_TRY(arguments.read("row-group", parse_count, options.row_group));
+  VARVE_TRY(arguments.read("batch", parse_count, options.batch));
   return options;
 }
 

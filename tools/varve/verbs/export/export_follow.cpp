@@ -162,14 +162,8 @@ Result<exports::DatabaseOptions> database_options(const Arguments& arguments) {
   if ((!is_postgres && !is_sqlite) || !arguments.has("table")) {
     return usage_error("--follow needs --table, and either -o FILE.db or --to postgres --url URL");
   }
-  if (arguments.has("idle-exit")) {
-    VARVE_ASSIGN(options.source.idle_exit,
-                 parse_duration("idle-exit", arguments.value("idle-exit")));
-  }
-  if (arguments.has("resync-wait")) {
-    VARVE_ASSIGN(options.resync_wait,
-                 parse_duration("resync-wait", arguments.value("resync-wait")));
-  }
+  VARVE_TRY(arguments.read("idle-exit", parse_duration, options.source.idle_exit));
+  VARVE_TRY(arguments.read("resync-wait", parse_duration, options.resync_wait));
   return options;
 }
 

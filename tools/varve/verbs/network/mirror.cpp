@@ -12,6 +12,7 @@
 #include "cli/interrupt.hpp"
 #include "cli/output_place.hpp"
 #include "cli/parse.hpp"
+#include "cli/remote_session.hpp"
 #include "cli/session.hpp"
 #include "remote/remote_view.hpp"
 #include "store/open.hpp"
@@ -150,11 +151,9 @@ Result<int> mirror(Session& session, const std::string& url) {
     return usage_error("mirror: --once or --watch, not both", url);
   }
   std::optional<std::chrono::milliseconds> interval;
-  if (session.has("watch")) {
-    VARVE_ASSIGN(interval, parse_period("watch", session.arguments().value("watch")));
-    if (*interval > k_max_watch_pause) {
-      return fail(ErrorCode::invalid_argument, "watch", "--watch: the maximum is 365d");
-    }
+  VARVE_TRY(session.arguments().read("watch", parse_period, interval));
+  if (interval > k_max_watch_pause) {
+    return fail(ErrorCode::invalid_argument, "watch", "--watch: the maximum is 365d");
   }
   serve::MirrorOptions options;
   options.prune = session.has("prune");
@@ -168,21 +167,13 @@ Result<int> mirror(Session& session, const std::string& url) {
     options.first_segment = range->first.value_or(0);
     options.last_segment = range->last.value_or(UINT64_MAX);
   }
-  if (session.has("threads")) {
-    VARVE_ASSIGN(const std::uint64_t threads,
-                 parse_count("threads", session.arguments().value("threads")));
-    options.threads = static_cast<unsigned>(std::min<std::uint64_t>(threads, 1024));
-  }
+  VARVE_TRY(session.arguments().read("threads", parse_threads, options.threads));
   const SignalGuard guard;
   terminal::Progress progress(session.err(), session.progress_mode(), "mirror", url);
   options.progress = [&](std::uint64_t done, std::uint64_t total) { progress.update(done, total); };
   options.interrupted = [] { return SignalGuard::pending() != 0; };
   options.check_place = [&](const std::string& place) { return check_place(session, place); };
-  VARVE_ASSIGN(
-      serve::RemoteOptions remote,
-      serve::remote_options(
-          {{serve::k_api_key_file_option, session.arguments().value(serve::k_api_key_file_option)},
-           {serve::k_ca_file_option, session.arguments().value(serve::k_ca_file_option)}}));
+  VARVE_ASSIGN(serve::RemoteOptions remote, serve::remote_options(credential_options(session)));
   VARVE_ASSIGN(const auto mirror,
                serve::Mirror::open(session.context().files, session.context().environment, url,
                                    directory, std::move(remote), std::move(options)));

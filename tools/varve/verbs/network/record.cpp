@@ -12,6 +12,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/output_place.hpp"
+#include "cli/remote_session.hpp"
 #include "record/record_world.hpp"
 #include "remote/remote_view.hpp"
 #include "store/open.hpp"
@@ -59,11 +60,8 @@ Result<serve::RecordStart> parse_record_start(const Session& session) {
     }
     return serve::RecordStart::of_cursor(*cursor);
   }
-  VARVE_ASSIGN(const base::TypedTime time, parse_time("from", text, session.started_us()));
-  if (!time.warning.empty()) {
-    session.warn_once("--from '" + text + "': " + time.warning);
-  }
-  return serve::RecordStart{std::nullopt, time.microseconds};
+  VARVE_ASSIGN(const std::int64_t time_us, session.time_us("from", "'"));
+  return serve::RecordStart{std::nullopt, time_us};
 }
 
 Result<serve::RecordOptions> record_options(const Session& session) {
@@ -86,42 +84,19 @@ Result<serve::RecordOptions> record_options(const Session& session) {
   if (session.has("from")) {
     VARVE_ASSIGN(options.from, parse_record_start(session));
   }
-  for (const auto& [name, time_us] :
-       {std::pair("since", &options.since_us), std::pair("until", &options.until_us)}) {
-    if (const std::string text = arguments.value(name); session.has(name)) {
-      VARVE_ASSIGN(const base::TypedTime time, parse_time(name, text, session.started_us()));
-      if (!time.warning.empty()) {
-        session.warn_once(fmt::format("--{} '{}': {}", name, text, time.warning));
-      }
-      *time_us = time.microseconds;
-    }
+  if (session.has("since")) {
+    VARVE_ASSIGN(options.since_us, session.time_us("since", "'"));
   }
-  if (session.has("seal-size")) {
-    VARVE_ASSIGN(options.seal_bytes, parse_size("seal-size", arguments.value("seal-size")));
+  if (session.has("until")) {
+    VARVE_ASSIGN(options.until_us, session.time_us("until", "'"));
   }
-  if (session.has("seal-age")) {
-    VARVE_ASSIGN(options.seal_age, parse_period("seal-age", arguments.value("seal-age")));
-  }
-  if (session.has("compact-every")) {
-    VARVE_ASSIGN(options.compact_every,
-                 parse_period("compact-every", arguments.value("compact-every")));
-  }
-  if (session.has("did-file") && options.did_file.empty()) {
-    return fail(ErrorCode::invalid_argument, "did-file", "--did-file: the path is empty");
-  }
-  if (session.has("timeout")) {
-    VARVE_ASSIGN(options.silence, parse_period("timeout", arguments.value("timeout")));
-  }
-  if (session.has("idle-exit")) {
-    VARVE_ASSIGN(options.idle_exit, parse_duration("idle-exit", arguments.value("idle-exit")));
-  }
-  if (session.has("limit")) {
-    VARVE_ASSIGN(options.limit, parse_count("limit", arguments.value("limit")));
-  }
-  if (session.has("threads")) {
-    VARVE_ASSIGN(const std::uint64_t threads, parse_count("threads", arguments.value("threads")));
-    options.threads = static_cast<unsigned>(std::min<std::uint64_t>(threads, 1024));
-  }
+  VARVE_TRY(arguments.read("seal-size", parse_size, options.seal_bytes));
+  VARVE_TRY(arguments.read("seal-age", parse_period, options.seal_age));
+  VARVE_TRY(arguments.read("compact-every", parse_period, options.compact_every));
+  VARVE_TRY(arguments.read("timeout", parse_period, options.silence));
+  VARVE_TRY(arguments.read("idle-exit", parse_duration, options.idle_exit));
+  VARVE_TRY(arguments.read("limit", parse_count, options.limit));
+  VARVE_TRY(arguments.read("threads", parse_threads, options.threads));
   return options;
 }
 
@@ -162,10 +137,7 @@ Result<int> record(Session& session) {
                        serve::shown_address(path));
   }
   VARVE_ASSIGN(serve::RecordOptions options, record_options(session));
-  VARVE_ASSIGN(serve::RemoteOptions remote,
-               serve::remote_options(
-                   {{serve::k_api_key_file_option, arguments.value(serve::k_api_key_file_option)},
-                    {serve::k_ca_file_option, arguments.value(serve::k_ca_file_option)}}));
+  VARVE_ASSIGN(serve::RemoteOptions remote, serve::remote_options(credential_options(session)));
   VARVE_TRY(check_archive_place(session, path));
   const SignalGuard guard;
   serve::RecordCounters counters;

@@ -27,23 +27,12 @@ constexpr std::chrono::seconds k_to_tidy_up{1};
 // A stream may be asked for 10,000 DIDs, which stand in the request line.
 constexpr std::size_t k_max_head_bytes = std::size_t{1} << 20;
 
-template <class T>
-Result<void> read_count(const Session& session, const std::string& option, T& out) {
-  if (session.has(option)) {
-    VARVE_ASSIGN(const std::uint64_t value, parse_count(option, session.arguments().value(option)));
-    out = static_cast<T>(value);
-  }
-  return {};
-}
-
-Result<void> read_seconds(const Session& session, const std::string& option, std::uint64_t& out,
-                          std::chrono::seconds bare_unit = std::chrono::seconds(1)) {
-  if (session.has(option)) {
-    VARVE_ASSIGN(const auto time,
-                 parse_duration(option, session.arguments().value(option), bare_unit));
-    out = static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::seconds>(time).count());
-  }
-  return {};
+// A parser of durations that rounds up to seconds.
+auto in_seconds(std::chrono::seconds bare_unit = std::chrono::seconds(1)) {
+  return [bare_unit](std::string_view option, std::string_view text) -> Result<std::uint64_t> {
+    VARVE_ASSIGN(const auto time, parse_duration_in(bare_unit, option, text));
+    return static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::seconds>(time).count());
+  };
 }
 
 Result<serve::HttpServerOptions> server_options(const Session& session) {
@@ -55,15 +44,10 @@ Result<serve::HttpServerOptions> server_options(const Session& session) {
   out.cross_origin_sockets = session.has("cross-origin");
   out.max_head_bytes = k_max_head_bytes;
   if (session.has("bearer-key-file")) {
-    const std::string file = session.arguments().value("bearer-key-file");
-    if (file.empty()) {
-      return fail(ErrorCode::invalid_argument, "bearer-key-file",
-                  "--bearer-key-file requires a file name");
-    }
-    VARVE_ASSIGN(out.bearer_key, serve::read_api_key(file));
+    VARVE_ASSIGN(out.bearer_key, serve::read_api_key(session.arguments().value("bearer-key-file")));
     out.public_paths = {"/healthz"};
   }
-  VARVE_TRY(read_count(session, "max-connections", out.max_connections));
+  VARVE_TRY(session.arguments().read("max-connections", parse_count, out.max_connections));
   return out;
 }
 
@@ -103,12 +87,13 @@ Result<serve::ServeSettings> settings_of(const Session& session) {
   serve::ServeSettings out;
   out.cross_origin = session.has("cross-origin");
   out.explorer = !session.has("no-explorer");
-  VARVE_TRY(read_seconds(session, "cache-age", out.cache_age_s));
-  VARVE_TRY(read_count(session, "max-dids", out.limits.max_dids));
-  VARVE_TRY(read_count(session, "max-collections", out.limits.max_collections));
-  VARVE_TRY(read_count(session, "max-entries", out.limits.max_entries));
+  VARVE_TRY(session.arguments().read("cache-age", in_seconds(), out.cache_age_s));
+  VARVE_TRY(session.arguments().read("max-dids", parse_count, out.limits.max_dids));
+  VARVE_TRY(session.arguments().read("max-collections", parse_count, out.limits.max_collections));
+  VARVE_TRY(session.arguments().read("max-entries", parse_count, out.limits.max_entries));
   out.zstd_dictionaries = session.arguments().values("zstd-dictionary");
-  VARVE_TRY(read_seconds(session, "look-back", out.look_back_s, std::chrono::hours(1)));
+  VARVE_TRY(
+      session.arguments().read("look-back", in_seconds(std::chrono::hours(1)), out.look_back_s));
   return out;
 }
 
@@ -158,7 +143,7 @@ Result<int> serve_stores(Session& session, const std::string& /*first*/) {
   VARVE_ASSIGN(const auto archive,
                serve::choose_archive(stores, session.arguments().value("xrpc")));
   std::uint64_t grace_s = 10;
-  VARVE_TRY(read_seconds(session, "grace", grace_s));
+  VARVE_TRY(session.arguments().read("grace", in_seconds(), grace_s));
   fit_connections(session, options);
   if (const auto warning = serve::exposure_warning(options)) {
     session.message(*warning);

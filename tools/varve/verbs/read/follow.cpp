@@ -98,11 +98,7 @@ Result<void> take_follow_start(const Session& session, const Format& format,
   } else if (from.find_first_not_of("0123456789", from.starts_with('-') ? 1 : 0) == from.npos) {
     VARVE_ASSIGN(request.scan.predicate.seq_first, parse_count("from", from));
   } else {
-    VARVE_ASSIGN(const base::TypedTime time, parse_time("from", from, session.started_us()));
-    if (!time.warning.empty()) {
-      session.warn_once(fmt::format("--from '{}': {}", from, time.warning));
-    }
-    request.from_time_us = time.microseconds;
+    VARVE_ASSIGN(request.from_time_us, session.time_us("from", "'"));
   }
   return {};
 }
@@ -116,9 +112,7 @@ Result<store::FollowRequest> follow_request(const Session& session, const Target
   if (arguments.has("from")) {
     VARVE_TRY(take_follow_start(session, *target.format, request));
   }
-  if (arguments.has("idle-exit")) {
-    VARVE_ASSIGN(request.idle_exit, parse_duration("idle-exit", arguments.value("idle-exit")));
-  }
+  VARVE_TRY(arguments.read("idle-exit", parse_duration, request.idle_exit));
   if (arguments.has("table")) {
     VARVE_TRY(store::print_changes(*target.format, session.context().files, table_choice(arguments),
                                    /*with_accounts=*/true, request));

@@ -46,9 +46,7 @@ Result<ScanRequest> scan_request(const Session& session, const Target& target, F
   ScanRequest request;
   request.face = face;
   request.predicate = target.predicate;
-  if (session.has("limit")) {
-    VARVE_ASSIGN(request.limit, parse_count("limit", session.arguments().value("limit")));
-  }
+  VARVE_TRY(session.arguments().read("limit", parse_count, request.limit));
   request.reverse = session.has("reverse");
   if (request.reverse && face == Face::state && !target.options.contains(model::k_table_option)) {
     return usage_error("--reverse applies only to the log; state rows are not in time order");

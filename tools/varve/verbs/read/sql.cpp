@@ -6,7 +6,6 @@
 #include "exports/export_parquet.hpp"
 #include "exports/result_file.hpp"
 #include "io/unnamed_file.hpp"
-#include "model/options.hpp"
 #include "query/sql_advice.hpp"
 #include "query/typed_numbers.hpp"
 #include "verbs/output_file.hpp"
@@ -45,20 +44,13 @@ Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,
   source.format = target.format;
   source.files = &session.context().files;
   source.path = target.path;
-  source.open.threads = target.threads;
-  source.open.max_memory_bytes = target.max_memory_bytes;
-  source.open.options = target.options;
+  source.open = open_options(target);
   VARVE_ASSIGN(source.request, scan_request(session, target, Face::log));
   source.snapshot = std::make_shared<query::StatementSnapshot>();
-  for (const std::string& path : session.arguments().values("allow-read")) {
-    source.readable_paths.push_back(path);
-  }
-  if (session.has("duckdb-memory")) {
-    VARVE_ASSIGN(source.duckdb_memory_bytes,
-                 model::parse_size("duckdb-memory", session.arguments().value("duckdb-memory")));
-    if (!uses_duckdb(session)) {
-      return usage_error("--duckdb-memory applies only to --engine duckdb");
-    }
+  source.readable_paths = session.arguments().values("allow-read");
+  VARVE_TRY(session.arguments().read("duckdb-memory", parse_size, source.duckdb_memory_bytes));
+  if (source.duckdb_memory_bytes && !uses_duckdb(session)) {
+    return usage_error("--duckdb-memory applies only to --engine duckdb");
   }
   return query::StoreTables::open(std::move(source));
 }

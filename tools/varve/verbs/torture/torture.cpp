@@ -49,17 +49,10 @@ Result<TortureSettings> torture_settings(const Session& session, const std::stri
   TortureSettings settings;
   settings.request.directory = directory;
   VARVE_ASSIGN(settings.formats, formats_of(session));
-  if (session.has("seed")) {
-    VARVE_ASSIGN(settings.request.seed, parse_count("seed", session.arguments().value("seed")));
-  } else {
-    io::Environment& environment = session.context().environment;
-    settings.request.seed = static_cast<std::uint64_t>(environment.now_us()) % 1'000'000'000;
-  }
+  settings.request.seed = static_cast<std::uint64_t>(session.started_us()) % 1'000'000'000;
+  VARVE_TRY(session.arguments().read("seed", parse_count, settings.request.seed));
   settings.request.rounds = session.has("time") ? ~std::uint64_t{0} : k_default_rounds;
-  if (session.has("rounds")) {
-    VARVE_ASSIGN(settings.request.rounds,
-                 parse_count("rounds", session.arguments().value("rounds")));
-  }
+  VARVE_TRY(session.arguments().read("rounds", parse_count, settings.request.rounds));
   if (session.has("time")) {
     VARVE_ASSIGN(const auto total, parse_duration("time", session.arguments().value("time")));
     settings.time = total / std::ssize(settings.formats);

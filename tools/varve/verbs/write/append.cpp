@@ -23,15 +23,9 @@ Result<FeedSettings> feed_settings(const Session& session) {
                   : mode == "none" ? SyncMode::none
                                    : SyncMode::batch;
   settings.batch_given = session.has("batch");
-  if (settings.batch_given) {
-    VARVE_ASSIGN(settings.batch, parse_count("batch", session.arguments().value("batch")));
-    if (settings.batch == 0) {
-      return fail(ErrorCode::invalid_argument, "batch", "--batch must be at least 1");
-    }
-  }
-  if (session.has("max-memory")) {
-    VARVE_ASSIGN(settings.max_line_bytes,
-                 parse_size("max-memory", session.arguments().value("max-memory")));
+  VARVE_TRY(session.arguments().read("batch", parse_count, settings.batch));
+  if (settings.batch == 0) {
+    return fail(ErrorCode::invalid_argument, "batch", "--batch must be at least 1");
   }
   return settings;
 }
@@ -135,6 +129,7 @@ Result<int> append(Session& session, const std::string& path) {
   VARVE_ASSIGN(FeedSettings settings, feed_settings(session));
   VARVE_ASSIGN(const Target target, locate_target(session, path));
   settings.threads = target.threads;
+  settings.max_line_bytes = target.max_memory_bytes;
   VARVE_ASSIGN(const std::vector<std::string> inputs, input_paths(session));
   settings.offers_set_aside =
       std::ranges::count(target.format->options(), "set-aside", &OptionSpec::name) != 0;

@@ -17,10 +17,7 @@ Result<WriteReport> add_to_series(Session& session, const Target& target,
   if (series.directory.empty() || session.has("output") || session.has("since")) {
     return usage_error("backup: use either --into DIR with --keep-last, or -o DIR with --since");
   }
-  if (session.has("keep-last")) {
-    VARVE_ASSIGN(series.keep_last,
-                 parse_count("keep-last", session.arguments().value("keep-last")));
-  }
+  VARVE_TRY(session.arguments().read("keep-last", parse_count, series.keep_last));
   if (series.keep_last == 0U) {
     return usage_error("backup: --keep-last must be at least 1");
   }

@@ -200,9 +200,7 @@ Result<model::JobChange> job_change(const Session& session) {
       }
     }
     if (out.filter.states.empty()) {
-      for (const auto& state : split_words(states)) {
-        out.filter.states.emplace_back(state);
-      }
+      out.filter.states = split_words(states);
     }
     return out;
   }
@@ -221,27 +219,21 @@ Result<model::JobChange> job_change(const Session& session) {
   if (arguments.has("args")) {
     VARVE_ASSIGN(out.args_json, job_arguments(session));
   }
-  if (arguments.has("max-attempts")) {
-    VARVE_ASSIGN(out.max_attempts, parse_count("max-attempts", arguments.value("max-attempts")));
-  }
+  VARVE_TRY(arguments.read("max-attempts", parse_count, out.max_attempts));
   if (arguments.has("timeout-ms")) {
     VARVE_ASSIGN(out.timeout_ms,
                  model::parse_duration_ms("timeout-ms", arguments.value("timeout-ms"),
                                           std::chrono::milliseconds(1)));
   }
   if (arguments.has("at")) {
-    VARVE_ASSIGN(const base::TypedTime time,
-                 parse_time("at", arguments.value("at"), session.started_us()));
-    if (!time.warning.empty()) {
-      session.warn_once(fmt::format("--at {}: {}", arguments.value("at"), time.warning));
-    }
-    if (time.microseconds < 0) {
+    VARVE_ASSIGN(const std::int64_t time_us, session.time_us("at"));
+    if (time_us < 0) {
       return job_usage_error("--at is before 1970");
     }
-    out.scheduled_at_ms = static_cast<std::uint64_t>(time.microseconds) / 1000;
+    out.scheduled_at_ms = static_cast<std::uint64_t>(time_us) / 1000;
     const auto a_moment_later =
         base::parse_typed_time(arguments.value("at"), session.started_us() + 1);
-    out.is_time_relative = a_moment_later && a_moment_later->microseconds != time.microseconds;
+    out.is_time_relative = a_moment_later && a_moment_later->microseconds != time_us;
   }
   return out;
 }

@@ -2,8 +2,7 @@
 // `varve job policy`, `pause` and `resume`.
 #include <fmt/format.h>
 
-#include <charconv>
-
+#include "base/whole_number.hpp"
 #include "cli/exit_codes.hpp"
 #include "terminal/table.hpp"
 #include "verbs/read/scan_verb.hpp"
@@ -38,13 +37,12 @@ Result<Json> policy_changes(const Arguments& arguments) {
   }
   if (arguments.has("priority")) {
     const std::string text = arguments.value("priority");
-    int priority = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), priority);
-    if (error != std::errc() || *end != '\0') {
+    const auto priority = base::whole_number<int>(text);
+    if (!priority) {
       return fail(ErrorCode::invalid_argument, "priority",
                   fmt::format("--priority '{}': expected an integer, such as 10 or -1", text));
     }
-    out.set("priority", priority);
+    out.set("priority", *priority);
   }
   for (const auto& [option, key] :
        {std::pair("backoff", "backoff_ms"), std::pair("max-backoff", "max_backoff_ms")}) {

@@ -82,11 +82,9 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
   service.fair_queues = session.has("fair-queues") || session.has("create");
   service.isolate_crashes = session.has("isolate-crashes") || session.has("create");
   service.cancel_replaced_schedules = session.has("cancel-replaced-schedules");
-  if (session.has("drain")) {
-    VARVE_ASSIGN(service.drain, parse_duration("drain", session.arguments().value("drain")));
-    if (service.drain > std::chrono::days(1)) {
-      return fail(ErrorCode::invalid_argument, "drain", "--drain: the maximum is 24h");
-    }
+  VARVE_TRY(session.arguments().read("drain", parse_duration, service.drain));
+  if (service.drain > std::chrono::days(1)) {
+    return fail(ErrorCode::invalid_argument, "drain", "--drain: the maximum is 24h");
   }
   if (session.has("schedule-timeout")) {
     VARVE_ASSIGN(const auto timeout,

@@ -94,6 +94,8 @@ TEST(CommandTable, CompletionsParseAndComplete) {
   write_file(scratch / "a b.jss", "");
   EXPECT_EQ(complete("varve cat " + (scratch / "a").string()),
             (scratch / "a b.jss").string() + '\n');
+  EXPECT_EQ(complete("varve serve --bearer-key-file " + (scratch / "a").string()),
+            (scratch / "a b.jss").string() + '\n');
   for (const char* shell : {"zsh", "fish"}) {
     const RunResult printed = run_fake({"completions", shell});
     EXPECT_EQ(printed.exit_code, 0);

@@ -49,13 +49,11 @@ const std::vector<SharedOption>& shared_options() {
       {k_open_options,
        {"max-memory", "SIZE", "refuse units that need more memory (default 1G; suffixes K M G)"}},
       {k_open_options,
-       {"api-key-file", "FILE", "API key for an http(s):// store (default: $VARVE_API_KEY)", 0,
-        false, "", false, true}},
+       {"api-key-file", "FILE", "API key for an http(s):// store (default: $VARVE_API_KEY)"}},
       {k_open_options,
        {"ca-file", "FILE",
         "CA certificates for an https:// store (default: $SSL_CERT_FILE or the system's trust "
-        "store)",
-        0, false, "", false, true}},
+        "store)"}},
       {k_progress_option,
        {"progress", "WHEN", "report progress on stderr: on a terminal, never, or as JSON Lines", 0,
         false, "auto never json"}},
@@ -158,7 +156,7 @@ std::vector<Option> options_of(const Command& command, std::span<const Format* c
       if (lists_word(filter.verbs, command.name)) {
         merge(offered, format->name(),
               {std::string(filter.name), std::string(filter.value_name), std::string(filter.help),
-               0, filter.repeatable, std::string(filter.choices), true, false, true});
+               0, filter.repeatable, std::string(filter.choices), true, true});
       }
     }
     for (const OptionSpec& option : format->options()) {

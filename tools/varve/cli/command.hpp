@@ -24,7 +24,6 @@ struct Option {
   bool repeatable = false;
   std::string choices = {};   // space-separated; empty: any value
   bool from_formats = false;  // merged in from the formats' filters and options
-  bool names_a_file = false;  // completions offer files
   bool filters = false;       // it may ask for what is empty
   bool rare = false;          // help lists it last
 };

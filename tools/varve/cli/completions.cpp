@@ -46,6 +46,10 @@ std::string operand_words(const Command& command) {
   return command.name == "completions" ? "bash zsh fish" : "";
 }
 
+bool names_a_file(const Option& option) {
+  return lists_word("FILE DIR PATH PATH... STORE NEW COPY EARLIER", option.value_name);
+}
+
 // The options that are offered after a verb and one of its actions, or after any other word.
 struct OfferedOptions {
   std::string action;
@@ -69,7 +73,7 @@ std::string fish_option(const Option& option, const std::string& condition) {
   std::string out = fmt::format("complete -c varve -n '{}' -l {}", condition, option.name);
   out += option.short_name != 0 ? fmt::format(" -s {}", option.short_name) : "";
   if (!option.value_name.empty()) {
-    out += option.names_a_file ? " -r" : " -x";
+    out += names_a_file(option) ? " -r" : " -x";
   }
   out += option.choices.empty() ? "" : fmt::format(" -a '{}'", option.choices);
   return out + fmt::format(" -d '{}'\n", in_fish_quotes(option.help));
@@ -89,7 +93,7 @@ std::string bash_values(const Command& command, const std::vector<Option>& optio
       out += fmt::format(
           "        {}:{}) COMPREPLY=($(compgen -W '{}' -- \"$current\")); return ;;\n",
           command.name, replace_all(pattern, "|", "|" + command.name + ":"), option.choices);
-    } else if (!option.names_a_file) {
+    } else if (!names_a_file(option)) {
       out += fmt::format("        {}:{}) return ;;\n", command.name,
                          replace_all(pattern, "|", "|" + command.name + ":"));
     }
@@ -102,7 +106,7 @@ std::string zsh_option(const Option& option) {
   if (!option.value_name.empty()) {
     action = fmt::format(":{}:{}", in_zsh_spec(option.value_name),
                          !option.choices.empty() ? "(" + option.choices + ")"
-                         : option.names_a_file   ? "_files"
+                         : names_a_file(option)  ? "_files"
                                                  : " ");
   }
   const std::string body = fmt::format("[{}]{}", in_zsh_spec(option.help), action);

@@ -281,7 +281,7 @@ const Registration k_export({
     .options =
         {{"to", "FORM", "what to write (default: by the ending of FILE)", 0, false,
           "arrow clickhouse csv feather jsonl parquet postgres sqlite"},
-         {"output", "FILE", "the new file (default and -: stdout)", 'o', false, "", false, true},
+         {"output", "FILE", "the new file (default and -: stdout)", 'o'},
          {"force", "", "replace a file, rebuild a dataset, or load over other rows of a table"},
          {"resume", "", "all but clickhouse: keep an interrupted export and continue it"},
          {"allow-gap", "",
@@ -298,8 +298,7 @@ const Registration k_export({
           "current"},
          {"hidden-dir", "DIR",
           "dataset with --apply-deletes --active-only: keep the records of hidden accounts here "
-          "(default: the dataset's path plus .hidden)",
-          0, false, "", false, true},
+          "(default: the dataset's path plus .hidden)"},
          {"null-partitions", "",
           "new dataset: an empty partition value is null, not _none; pandas cannot read that"},
          {"url", "URL", "clickhouse: http://HOST:PORT of the server; postgres: as for psql"},

@@ -226,11 +226,9 @@ const Registration k_mirror({
                 {"allow-gap", "", "record rows that the server has lost as a gap, and continue"},
                 {"segments", "A..B", "only segments with these numbers; also A.. and ..B"},
                 {"threads", "N", "threads that verify (default: all cores)"},
-                {"api-key-file", "FILE", "the server's API key (default: VARVE_API_KEY)", 0, false,
-                 "", false, true},
+                {"api-key-file", "FILE", "the server's API key (default: VARVE_API_KEY)"},
                 {"ca-file", "FILE",
-                 "trusted certificate authorities (default: SSL_CERT_FILE, or the system's)", 0,
-                 false, "", false, true}},
+                 "trusted certificate authorities (default: SSL_CERT_FILE, or the system's)"}},
     .shared = k_json_option | k_progress_option,
     .run = run_mirror,
     .no_dry_run = "only a downloaded segment shows what must change; without --prune, a run lists "

@@ -215,8 +215,7 @@ const Registration k_record({
          {"did", "DID", "only events of this account", 0, true},
          {"did-file", "FILE",
           "only events of the accounts in FILE, one per line; read again when it changes or on "
-          "SIGHUP",
-          0, false, "", false, true},
+          "SIGHUP"},
          {"collection", "NSID", "only commits of this collection; NSID.* is a prefix; markers pass",
           0, true},
          {"kind", "KIND", "only events of this kind", 0, true,
@@ -239,8 +238,7 @@ const Registration k_record({
          {"seal-age", "DURATION",
           "seal a segment at this age (default 1h, or a quarter of --keep)"},
          {"compress", "", "compress the stream with the server's zstd dictionary"},
-         {"zstd-dictionary", "FILE", "compress the stream with this dictionary", 0, false, "",
-          false, true},
+         {"zstd-dictionary", "FILE", "compress the stream with this dictionary"},
          {"allow-gap", "", "continue past events that no server can supply, and record the gap"},
          {"switch-source", "",
           "continue an archive that was recorded from another server; an unfinished backfill "
@@ -252,10 +250,8 @@ const Registration k_record({
          {"limit", "N", "stop after recording N events"},
          {"idle-exit", "DURATION", "stop when the stream has had no event for this long"},
          {"threads", "N", "threads that parse and compress (default 2)"},
-         {"api-key-file", "FILE", "read the server's key from FILE (default: VARVE_API_KEY)", 0,
-          false, "", false, true},
-         {"ca-file", "FILE", "trust the certificates in FILE instead of the system's", 0, false, "",
-          false, true}},
+         {"api-key-file", "FILE", "read the server's key from FILE (default: VARVE_API_KEY)"},
+         {"ca-file", "FILE", "trust the certificates in FILE instead of the system's"}},
     .shared = k_json_option | k_progress_option,
     .run = run_record,
     .no_dry_run = "what it writes depends on events that have not arrived yet; try --limit N with "

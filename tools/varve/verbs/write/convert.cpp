@@ -41,7 +41,7 @@ const Registration k_convert({
     .operands = {{"STORE", "a tay Store v1 that no process has open"}},
     .examples = {{"convert jobs -o jobs2", "keep every job"},
                  {"convert jobs -o jobs2 --retention 7d", "keep ended jobs for a week"}},
-    .options = {{"output", "DIR", "the new store", 'o', false, "", false, true}},
+    .options = {{"output", "DIR", "the new store", 'o'}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_convert,
     .page = "docs/queue/tay.md",

@@ -49,7 +49,7 @@ const Registration k_restore({
                  {"restore backups --latest -o events", "restore the newest good nightly backup"},
                  {"restore copy/data/tenants/61 -o data/tenants/61 --replace",
                   "restore one tenant"}},
-    .options = {{"output", "STORE", "where the store belongs", 'o', false, "", false, true},
+    .options = {{"output", "STORE", "where the store belongs", 'o'},
                 {"list", "", "name the jobs that each consequence affects"},
                 {"replace", "", "replace an existing store, and keep it next to the new one"},
                 {"latest", "",

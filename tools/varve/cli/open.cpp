@@ -9,13 +9,13 @@
 
 #include "base/bytes.hpp"
 #include "base/text_decoder.hpp"
-#include "cli/output_place.hpp"
 #include "cli/remedy.hpp"
 #include "cli/remote_session.hpp"
 #include "model/table_options.hpp"
 #include "remote/remote_view.hpp"
 #include "store/backup_directory.hpp"
 #include "store/open.hpp"
+#include "store/output_place.hpp"
 #include "store/remote_store.hpp"
 
 namespace varve::cli {
@@ -133,9 +133,31 @@ Result<void> take_options(const Session& session, Target& target) {
   return {};
 }
 
-}  // namespace
+bool writes_a_directory(const Session& session, const std::string& store) {
+  if (session.command().name != "salvage") {
+    return session.command().name == "backup" || session.command().name == "convert" ||
+           session.has("partition-by") || session.arguments().values("table").size() > 1;
+  }
+  const auto source = session.context().files.identity_of(store);
+  return source && source->type == io::FileType::directory;
+}
 
-namespace {
+// For every option of the session that names an output.
+Result<void> keep_outputs_outside(const Session& session, const std::string& store) {
+  const Context& context = session.context();
+  for (const std::string& name : split_words(k_output_options)) {
+    const std::string output = session.arguments().value(name);
+    if (output.ends_with('/') && !context.files.identity_of(output) &&
+        !writes_a_directory(session, store)) {
+      return usage_error("the output is a file, but this names a directory; add a file name",
+                         output);
+    }
+    if (!output.empty() && output != "-") {
+      VARVE_TRY(store::keep_output_outside(context.formats, context.files, store, output));
+    }
+  }
+  return {};
+}
 
 std::optional<base::Packing> packing_of_file(io::FileSystem& files, const std::string& path) {
   const auto file = files.open_file(path, io::OpenMode::read);
@@ -211,6 +233,10 @@ Result<Target> new_target(const Session& session, const std::string& path) {
   VARVE_TRY(take_options(session, target));
   VARVE_TRY(keep_out_of_stores(session, path));
   return target;
+}
+
+Result<void> keep_out_of_stores(const Session& session, const std::string& path) {
+  return store::keep_out_of_stores(session.context().formats, session.context().files, path);
 }
 
 OpenOptions open_options(const Target& target) {

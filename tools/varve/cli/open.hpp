@@ -30,6 +30,9 @@ Result<Target> target_of(const Session& session, const Format& format, const std
 // The same for a path where nothing need be yet; --format must have been given.
 Result<Target> new_target(const Session& session, const std::string& path);
 
+// Refuses a path inside a store for something new; see store/output_place.hpp.
+Result<void> keep_out_of_stores(const Session& session, const std::string& path);
+
 OpenOptions open_options(const Target& target);
 Result<std::unique_ptr<StoreView>> open_view(const Session& session, const Target& target);
 

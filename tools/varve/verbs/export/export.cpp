@@ -15,7 +15,6 @@
 #include "terminal/printable_lines.hpp"
 #include "verbs/export/export_follow.hpp"
 #include "verbs/output_file.hpp"
-#include "verbs/read/gap_warnings.hpp"
 #include "verbs/read/scan_verb.hpp"
 
 namespace varve::cli {

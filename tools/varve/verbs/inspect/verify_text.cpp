@@ -383,10 +383,4 @@ std::string verify_text(const Session& session, const Format& format, const Veri
   return out;
 }
 
-std::string unknown_records_note(Verdict verdict, std::uint64_t unknown_records) {
-  return unknown_records != 0 && verdict == Verdict::damaged
-             ? "An unreadable range counts as one unknown record, but may have held many.\n"
-             : "";
-}
-
 }  // namespace varve::cli

@@ -28,9 +28,6 @@ std::string place_of(const Finding& finding);
 // "expected 0x1A2B3C4D, found 0x00000000"; empty if the finding has no two values.
 std::string disagreement_of(const Finding& finding);
 
-// A line to follow the counts of a damaged store, if they may understate the loss; else empty.
-std::string unknown_records_note(Verdict verdict, std::uint64_t unknown_records);
-
 // The first lines under "next" for a damaged store.
 std::string fill_advice(const Session& session);
 

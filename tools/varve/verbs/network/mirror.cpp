@@ -10,7 +10,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
-#include "cli/output_place.hpp"
+#include "cli/open.hpp"
 #include "cli/parse.hpp"
 #include "cli/remote_session.hpp"
 #include "cli/session.hpp"

@@ -11,7 +11,7 @@
 #include "base/whole_number.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
-#include "cli/output_place.hpp"
+#include "cli/open.hpp"
 #include "cli/remote_session.hpp"
 #include "record/record_world.hpp"
 #include "remote/remote_view.hpp"

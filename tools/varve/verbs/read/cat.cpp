@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve cat`: the log as JSON Lines.
 #include "cli/exit_codes.hpp"
-#include "verbs/read/gap_warnings.hpp"
 #include "verbs/read/scan_verb.hpp"
 
 namespace varve::cli {

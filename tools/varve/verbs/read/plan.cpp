@@ -2,7 +2,6 @@
 // `varve plan`: what a client of an archive should download.
 #include "cli/json_input.hpp"
 #include "cli/open.hpp"
-#include "verbs/read/gap_warnings.hpp"
 #include "verbs/read/scan_verb.hpp"
 
 namespace varve::cli {

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/exit_codes.hpp"
 #include "encoders/text/json_lines.hpp"
 #include "engine/verdict_sink.hpp"
 #include "model/cursor.hpp"
@@ -72,6 +73,26 @@ Result<int> print_rows(Session& session, const Target& target, StoreView& view,
   findings.finish();
   VARVE_TRY(summary);
   return exit_code(summary->verdict);
+}
+
+bool warn_of_gaps(const Session& session, const std::string& path, const Json& document) {
+  const Json* const gaps = document.find("gaps");
+  if (gaps != nullptr) {
+    for (const Json& gap : *gaps->as_array()) {
+      session.warn_once(path + ": " + *gap.find("text")->as_text());
+    }
+  }
+  return gaps != nullptr;
+}
+
+int print_plan(Session& session, const std::string& path, const Json& plan) {
+  session.print_json(plan);
+  if (const Json* const warnings = plan.find("warnings")) {
+    for (const Json& warning : *warnings->as_array()) {
+      session.warn_once(path + ": " + *warning.as_text());
+    }
+  }
+  return warn_of_gaps(session, path, plan) ? exit_code(Verdict::damaged) : k_done;
 }
 
 }  // namespace varve::cli

@@ -18,6 +18,11 @@ Result<ScanRequest> scan_request(const Session& session, const Target& target, F
 Result<int> print_rows(Session& session, const Target& target, StoreView& view,
                        ScanRequest request);
 
+// Warns of each hole that a plan or a report lists under "gaps". Returns whether there is one.
+bool warn_of_gaps(const Session& session, const std::string& path, const Json& document);
+// Returns the exit code, which is that of damage if the log has a hole in the plan's range.
+int print_plan(Session& session, const std::string& path, const Json& plan);
+
 // Names findings on stderr as they come: errors and warnings, at most `limit`, then how many more.
 class FindingPrinter final : public FindingSink {
  public:

@@ -3,7 +3,7 @@
 #include "store/restore.hpp"
 
 #include "cli/exit_codes.hpp"
-#include "verbs/write/consequence_text.hpp"
+#include "verbs/write/repair_text.hpp"
 #include "verbs/write/write_report.hpp"
 
 namespace varve::cli {

@@ -18,9 +18,8 @@
 #include "verbs/inspect/verify_text.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/read/scan_verb.hpp"
-#include "verbs/write/consequence_text.hpp"
-#include "verbs/write/file_lists.hpp"
-#include "verbs/write/fill_text.hpp"
+#include "verbs/write/repair_text.hpp"
+#include "verbs/write/write_report.hpp"
 
 namespace varve::cli {
 
@@ -248,7 +247,9 @@ std::string report_text(const Session& session, const Format& format, const Salv
     out += fmt::format("; {} cut off", counted(report.absent_bytes, "byte"));
   }
   out += '\n';
-  out += unknown_records_note(report.verdict, report.unknown_records);
+  if (report.unknown_records != 0 && report.verdict == Verdict::damaged) {
+    out += "An unreadable range counts as one unknown record, but may have held many.\n";
+  }
   if (const std::uint64_t zeroed = zeroed_allocations(report);
       zeroed != 0 && count_in_detail(report, "damaged_value_count") == 0) {
     out += fmt::format("lost bytes become zeros in {}\n", counted(zeroed, "allocation"));

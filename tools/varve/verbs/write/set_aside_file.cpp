@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
-#include "cli/output_place.hpp"
+#include "cli/open.hpp"
 
 namespace varve::cli {
 

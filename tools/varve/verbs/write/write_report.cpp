@@ -3,14 +3,16 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <array>
+
 #include "cli/exit_codes.hpp"
 #include "cli/store_entries.hpp"
 #include "encoders/report_json.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
-#include "verbs/read/gap_warnings.hpp"
-#include "verbs/write/consequence_text.hpp"
-#include "verbs/write/file_lists.hpp"
+#include "verbs/read/scan_verb.hpp"
+#include "verbs/write/repair_text.hpp"
 
 namespace varve::cli {
 
@@ -18,6 +20,26 @@ namespace {
 
 using terminal::printable;
 using terminal::Table;
+
+struct FileList {
+  std::string_view key;
+  const char* label;
+  const char* note;
+};
+
+constexpr std::array k_file_lists = {
+    FileList{"copied_files", "copied", ""},
+    FileList{"saved_files", "saved", "in lost+found/files"},
+    FileList{"changed_while_copied", "changed",
+             "while it was copied; the copy may be inconsistent"},
+    FileList{"possibly_stale", "kept", "unknown to Varve; stale if it was derived from the log"},
+    FileList{"unfinished_copies", "found", "an unfinished copy that this user cannot remove"},
+    FileList{"left_behind", "left behind", ""},
+};
+
+std::string file_list_cell(const Json& value) {
+  return terminal::printable(value.as_text() != nullptr ? *value.as_text() : value.text());
+}
 
 std::string actions_text(const WriteReport& report, std::size_t width) {
   Table table({Table::Align::left, Table::Align::left, Table::Align::left});
@@ -37,7 +59,8 @@ std::string detail_text(const Json& detail, std::size_t width) {
   Table table({Table::Align::left, Table::Align::left});
   if (const Json::Object* members = detail.as_object()) {
     for (const auto& [key, value] : *members) {
-      if (is_file_list(key) || key == "gaps" || key == model::k_consequences_key) {
+      if (std::ranges::count(k_file_lists, key, &FileList::key) != 0 || key == "gaps" ||
+          key == model::k_consequences_key) {
         continue;
       }
       table.add({printable(key),
@@ -48,6 +71,24 @@ std::string detail_text(const Json& detail, std::size_t width) {
 }
 
 }  // namespace
+
+std::string file_lists_text(const Json& detail, std::size_t width) {
+  Table table({Table::Align::left, Table::Align::left, Table::Align::left});
+  for (const FileList& list : k_file_lists) {
+    const Json* entries = detail.find(list.key);
+    if (entries == nullptr || entries->as_array() == nullptr) {
+      continue;
+    }
+    // An entry is a name, or an object with a file and a reason.
+    for (const Json& entry : *entries->as_array()) {
+      const Json* file = entry.find("file");
+      const Json* reason = entry.find("reason");
+      table.add({list.label, file_list_cell(file != nullptr ? *file : entry),
+                 reason != nullptr ? file_list_cell(*reason) : list.note});
+    }
+  }
+  return table.text(width, 2);
+}
 
 void print_write_report(Session& session, const Target& target, const WriteReport& report) {
   warn_of_gaps(session, target.path, report.detail);

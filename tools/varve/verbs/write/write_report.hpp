@@ -11,6 +11,10 @@
 
 namespace varve::cli {
 
+// One line for each file in the lists of `detail`, such as "copied_files", that say what became of
+// the files that a store's format does not know.
+std::string file_lists_text(const Json& detail, std::size_t width);
+
 // Prints what a writing verb did, or would do.
 void print_write_report(Session& session, const Target& target, const WriteReport& report);
 

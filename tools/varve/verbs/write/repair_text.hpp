@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The consequences of a repair (model/consequences.hpp), as people read them.
+// A repair as people read it: its consequences (model/consequences.hpp), the bytes that it takes
+// from copies, and unreadable sectors.
 #pragma once
 
 #include <string>
@@ -7,6 +8,7 @@
 
 #include "cli/session.hpp"
 #include "model/consequences.hpp"
+#include "varve/salvage.hpp"
 
 namespace varve::cli {
 
@@ -22,5 +24,11 @@ void omit_announced(const Session& session, Json& detail);
 // Each way as `command`, its options and `operands`, with its consequences.
 std::string ways_text(const Session& session, const std::vector<model::Way>& ways,
                       const std::string& command, const std::string& operands);
+
+// How many records only --fill-unproven would take from the copies.
+std::uint64_t untaken_records(const SalvageReport& report);
+
+// Empty without --fill-from and without an unreadable sector.
+std::string fill_text(const Session& session, const SalvageReport& report);
 
 }  // namespace varve::cli

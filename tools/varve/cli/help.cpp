@@ -139,14 +139,14 @@ std::string program_help(std::span<const Format* const> formats, const Style& st
   out += "\nvarve VERB [OPTIONS] STORE...\n\n";
   out += paragraphs(program_description(), width);
   for (const HelpSection& section : help_sections()) {
-    Table verbs({Table::Align::left, Table::Align::left});
+    Table verbs(2);
     for (const Command* command : section.commands) {
       verbs.add({command->name, command->summary});
     }
     out += style.bold(section.title) + '\n' + verbs.text(width, 2) + '\n';
   }
   if (!formats.empty()) {
-    Table table({Table::Align::left, Table::Align::left});
+    Table table(2);
     for (const Format* format : formats) {
       table.add({std::string(format->name()), std::string(format->summary())});
     }
@@ -161,7 +161,7 @@ std::string command_help(const Command& command, std::span<const Format* const> 
   std::string out = example_lines(command.examples, style, width);
   out += '\n' + usage_line(command) + "\n\n";
   out += paragraphs(full_description(command) + "\n\n" + manual_paragraph(), width);
-  Table operands({Table::Align::left, Table::Align::left});
+  Table operands(2);
   for (const Operand& operand : command.operands) {
     if (!operand.help.empty()) {
       operands.add({operand.name, operand.help});
@@ -170,9 +170,9 @@ std::string command_help(const Command& command, std::span<const Format* const> 
   if (!operands.empty()) {
     out += operands.text(width, 2) + '\n';
   }
-  Table own({Table::Align::left, Table::Align::left});
-  Table offered({Table::Align::left, Table::Align::left});
-  Table rare({Table::Align::left, Table::Align::left});
+  Table own(2);
+  Table offered(2);
+  Table rare(2);
   for (const Option& option : listed_options_of(command, formats)) {
     Table& table = option.from_formats ? offered : option.rare ? rare : own;
     table.add({option_heading(option), option_text(option)});

@@ -68,14 +68,13 @@ serve::PauseObserver show_pauses(const Session& session) {
     terminal::OutputStream err(session.context().error);
     const std::vector<std::string>& operands = session.arguments().operands;
     if (session.progress_mode() == terminal::ProgressMode::json && left.count() != 0) {
-      err.print(Json::object()
-                    .set("schema", "varve.progress/1")
-                    .set("verb", session.command().name)
-                    .set("path", operands.empty() ? "" : serve::shown_address(operands.front()))
-                    .set("waiting_s", Seconds(left).count())
-                    .set("elapsed_s", Seconds(std::chrono::steady_clock::now() - start).count())
-                    .text() +
-                '\n');
+      err.print(
+          terminal::progress_json(session.command().name,
+                                  operands.empty() ? "" : serve::shown_address(operands.front()))
+              .set("waiting_s", Seconds(left).count())
+              .set("elapsed_s", Seconds(std::chrono::steady_clock::now() - start).count())
+              .text() +
+          '\n');
     } else if (session.progress_mode() == terminal::ProgressMode::line) {
       err.print(left.count() == 0
                     ? "\r\x1b[K"

@@ -84,6 +84,13 @@ class Session {
   mutable std::optional<std::int64_t> started_us_;
 };
 
+// The elements of the array under `key`; none if `document` has no such array.
+inline std::span<const Json> elements_of(const Json& document, std::string_view key) {
+  const Json* const found = document.find(key);
+  const Json::Array* const array = found != nullptr ? found->as_array() : nullptr;
+  return array != nullptr ? *array : std::span<const Json>();
+}
+
 // Runs the program with `arguments` (without its own name) and gives its exit code. Throws nothing.
 int run(const Context& context, const std::vector<std::string>& arguments) noexcept;
 

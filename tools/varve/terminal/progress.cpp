@@ -7,7 +7,6 @@
 
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
-#include "varve/json.hpp"
 
 namespace varve::terminal {
 
@@ -25,6 +24,10 @@ ProgressMode progress_mode(std::string_view when, bool error_is_terminal) {
     return ProgressMode::json;
   }
   return when != "never" && error_is_terminal ? ProgressMode::line : ProgressMode::never;
+}
+
+Json progress_json(std::string_view verb, std::string_view path) {
+  return Json::object().set("schema", "varve.progress/1").set("verb", verb).set("path", path);
 }
 
 Progress::Progress(OutputStream& err, ProgressMode mode, std::string verb, std::string path)
@@ -69,13 +72,7 @@ void Progress::update_rows(std::uint64_t rows, std::string_view unit) {
   }
   const double seconds = elapsed_s();
   if (mode_ == ProgressMode::json) {
-    err_.print(Json::object()
-                   .set("schema", "varve.progress/1")
-                   .set("verb", verb_)
-                   .set("path", path_)
-                   .set("done_rows", rows)
-                   .set("elapsed_s", seconds)
-                   .text() +
+    err_.print(progress_json(verb_, path_).set("done_rows", rows).set("elapsed_s", seconds).text() +
                '\n');
     err_.flush();
     return;
@@ -86,12 +83,7 @@ void Progress::update_rows(std::uint64_t rows, std::string_view unit) {
 
 void Progress::print_json(std::uint64_t done, std::uint64_t total,
                           std::optional<std::uint64_t> rows) {
-  Json json = Json::object();
-  json.set("schema", "varve.progress/1")
-      .set("verb", verb_)
-      .set("path", path_)
-      .set("done_bytes", done)
-      .set("total_bytes", total);
+  Json json = progress_json(verb_, path_).set("done_bytes", done).set("total_bytes", total);
   if (rows) {
     json.set("done_rows", *rows);
   }

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "terminal/stream.hpp"
+#include "varve/json.hpp"
 
 namespace varve::terminal {
 
@@ -17,6 +18,9 @@ enum class ProgressMode : unsigned char { never, line, json };
 
 // "auto" shows the line only where stderr is a terminal.
 ProgressMode progress_mode(std::string_view when, bool error_is_terminal);
+
+// The members with which every line of varve.progress/1 begins.
+Json progress_json(std::string_view verb, std::string_view path);
 
 class Progress {
  public:

@@ -117,6 +117,10 @@ std::string printable(std::string_view text) {
   return out;
 }
 
+std::string printable_value(const Json& value) {
+  return printable(value.as_text() != nullptr ? *value.as_text() : value.text());
+}
+
 std::size_t display_width(std::string_view text) {
   std::size_t width = 0;
   while (!text.empty()) {

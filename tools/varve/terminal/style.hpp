@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "varve/finding.hpp"
+#include "varve/json.hpp"
 
 namespace varve::terminal {
 
@@ -38,6 +39,9 @@ bool wants_colour(std::string_view when, bool terminal);
 // \xNN and bidirectional controls as \uNNNN, so that a hostile name cannot move the cursor, break
 // a line or reverse it.
 std::string printable(std::string_view text);
+
+// The same for a value of a report: a text without its quotes, and anything else as JSON.
+std::string printable_value(const Json& value);
 
 // Columns on screen, colour codes not counted.
 std::size_t display_width(std::string_view text);

@@ -15,6 +15,7 @@ class Table {
   enum class Align : unsigned char { left, right };
 
   explicit Table(std::vector<Align> columns) : columns_(std::move(columns)) {}
+  explicit Table(std::size_t left_columns) : columns_(left_columns, Align::left) {}
   // As many cells as columns, or fewer; cells may hold colour codes.
   void add(std::vector<std::string> cells) { rows_.push_back(std::move(cells)); }
   // A line of its own above the next row.

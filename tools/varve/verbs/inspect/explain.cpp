@@ -103,7 +103,7 @@ class TextRows final : public ExplainSink {
       std::string text = fmt::format("{}  {}  {}  {}  {}", place, raw, field, value, meaning);
       return text.erase(text.find_last_not_of(' ') + 1) + '\n';
     }
-    terminal::Table table(std::vector(5, terminal::Table::Align::left));
+    terminal::Table table(5);
     table.add({place, std::move(raw), std::move(field), std::move(value), std::move(meaning)});
     return table.text(width_, 0, std::min(place.size() + 2, width_ / 3));
   }

@@ -13,6 +13,7 @@ namespace varve::cli {
 
 namespace {
 
+using terminal::printable_value;
 using terminal::Table;
 
 constexpr std::size_t k_most_detail_lines = 30;  // one screen
@@ -20,10 +21,6 @@ constexpr std::size_t k_most_detail_lines = 30;  // one screen
 std::string range_of(const std::optional<std::uint64_t>& first,
                      const std::optional<std::uint64_t>& last) {
   return first && last ? fmt::format("{} to {}", *first, *last) : std::string();
-}
-
-std::string scalar_text(const Json& json) {
-  return json.as_text() != nullptr ? terminal::printable(*json.as_text()) : json.text();
 }
 
 // Nested members as dotted names; lists are counted, not printed.
@@ -44,7 +41,7 @@ void add_detail(Table& table, std::size_t& lines, const std::string& prefix, con
   const bool long_list = elements != nullptr && json.text().size() > 60;
   table.add({terminal::printable(prefix),
              long_list ? terminal::grouped(elements->size()) + " (--json lists them)"
-                       : scalar_text(json)});
+                       : printable_value(json)});
 }
 
 // What an operator asks of a queue first.
@@ -66,7 +63,7 @@ std::string queue_summary(const Json& detail, const Session& session) {
 void add_queue_settings(Table& table, const Json& detail) {
   for (const char* const key : {"lock", "schedules"}) {
     if (const Json* const value = detail.find(key)) {
-      table.add({key, scalar_text(*value)});
+      table.add({key, printable_value(*value)});
     }
   }
   const Json* const manifest = detail.find("MANIFEST");
@@ -75,45 +72,37 @@ void add_queue_settings(Table& table, const Json& detail) {
     const Json::Object* const period = kept->as_object();
     table.add({"retention", period != nullptr
                                 ? period->front().second.text() + ' ' + period->front().first
-                                : scalar_text(*kept)});
+                                : printable_value(*kept)});
   }
 }
 
 void add_recording(Table& table, const Json& detail) {
   const auto add = [&](const char* name, const std::string& value) { table.add({name, value}); };
-  if (const Json* const gaps = detail.find("gaps")) {
-    for (const Json& gap : *gaps->as_array()) {
-      add("gap", scalar_text(*gap.find("text")));
-    }
+  for (const Json& gap : elements_of(detail, "gaps")) {
+    add("gap", printable_value(*gap.find("text")));
   }
-  if (const Json* const accounts = detail.find("incomplete_accounts")) {
-    for (const Json& one : *accounts->as_array()) {
-      add("incomplete",
-          fmt::format("{}: its resync at seq {} may be unfinished", scalar_text(*one.find("did")),
-                      scalar_text(*one.find("sync_seq"))));
-    }
+  for (const Json& one : elements_of(detail, "incomplete_accounts")) {
+    add("incomplete",
+        fmt::format("{}: its resync at seq {} may be unfinished", printable_value(*one.find("did")),
+                    printable_value(*one.find("sync_seq"))));
   }
-  if (const Json* const accounts = detail.find("refetch")) {
-    for (const Json& one : *accounts->as_array()) {
-      add("incomplete",
-          scalar_text(one) + ": `record` has not finished fetching the records again");
-    }
+  for (const Json& one : elements_of(detail, "refetch")) {
+    add("incomplete",
+        printable_value(one) + ": `record` has not finished fetching the records again");
   }
   if (const Json* const seq = detail.find("backfill_to_seq")) {
     add("incomplete",
         "`record` has not finished its backfill, which ends at the server's seq " + seq->text());
   }
-  if (const Json* const sources = detail.find("sources")) {
-    for (const Json& range : *sources->as_array()) {
-      add("source",
-          fmt::format("seq {} to {} from {}", scalar_text(*range.find("first_seq")),
-                      scalar_text(*range.find("last_seq")), scalar_text(*range.find("source"))));
-    }
+  for (const Json& range : elements_of(detail, "sources")) {
+    add("source", fmt::format("seq {} to {} from {}", printable_value(*range.find("first_seq")),
+                              printable_value(*range.find("last_seq")),
+                              printable_value(*range.find("source"))));
   }
 }
 
 std::string info_text(const StoreInfo& info, const Session& session) {
-  Table table({Table::Align::left, Table::Align::left});
+  Table table(2);
   const auto add = [&](const char* name, const std::string& value) {
     if (!value.empty()) {
       table.add({name, value});
@@ -154,7 +143,7 @@ std::string info_text(const StoreInfo& info, const Session& session) {
   if (shows_queue) {
     return queue_summary(info.detail, session) + out + "\n--json prints the format's own fields.\n";
   }
-  Table detail({Table::Align::left, Table::Align::left});
+  Table detail(2);
   std::size_t lines = 0;
   add_detail(detail, lines, "", info.detail);
   if (!detail.empty()) {
@@ -180,7 +169,7 @@ void print_dataset(Session& session, const std::string& path,
                            .set("gaps", model::gaps_json(dataset.gaps)));
     return;
   }
-  Table table({Table::Align::left, Table::Align::left});
+  Table table(2);
   table.add({"path", terminal::printable(path)});
   table.add({"rows", terminal::grouped(state.rows)});
   for (const model::Gap& gap : dataset.gaps) {

@@ -46,8 +46,7 @@ std::string verdict_line(const Session& session, const VerifyReport& report, boo
 }
 
 std::string findings_text(const Session& session, const FindingList& findings) {
-  Table table({Table::Align::left, Table::Align::left, Table::Align::left, Table::Align::left,
-               Table::Align::left});
+  Table table(5);
   const bool several_files = std::any_of(findings.findings().begin(), findings.findings().end(),
                                          [](const Finding& f) { return !f.file.empty(); });
   const terminal::Style& style = session.style();

@@ -132,11 +132,8 @@ void RecordStatus::tick() {
       terminal::grouped(static_cast<std::uint64_t>(rate)), counters_.last_seq.load(),
       lag ? terminal::human_seconds(*lag) : "unknown");
   if (mode == ProgressMode::json) {
-    Json json = Json::object();
-    json.set("schema", "varve.progress/1")
-        .set("verb", "record")
-        .set("path", path_)
-        .set("done_rows", rows)
+    Json json = terminal::progress_json("record", path_);
+    json.set("done_rows", rows)
         .set("elapsed_s", std::chrono::duration<double>(now - started_).count())
         .set("state", state)
         .set("rows_per_s", rate)

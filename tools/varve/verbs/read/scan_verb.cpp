@@ -76,21 +76,16 @@ Result<int> print_rows(Session& session, const Target& target, StoreView& view,
 }
 
 bool warn_of_gaps(const Session& session, const std::string& path, const Json& document) {
-  const Json* const gaps = document.find("gaps");
-  if (gaps != nullptr) {
-    for (const Json& gap : *gaps->as_array()) {
-      session.warn_once(path + ": " + *gap.find("text")->as_text());
-    }
+  for (const Json& gap : elements_of(document, "gaps")) {
+    session.warn_once(path + ": " + *gap.find("text")->as_text());
   }
-  return gaps != nullptr;
+  return document.find("gaps") != nullptr;
 }
 
 int print_plan(Session& session, const std::string& path, const Json& plan) {
   session.print_json(plan);
-  if (const Json* const warnings = plan.find("warnings")) {
-    for (const Json& warning : *warnings->as_array()) {
-      session.warn_once(path + ": " + *warning.as_text());
-    }
+  for (const Json& warning : elements_of(plan, "warnings")) {
+    session.warn_once(path + ": " + *warning.as_text());
   }
   return warn_of_gaps(session, path, plan) ? exit_code(Verdict::damaged) : k_done;
 }

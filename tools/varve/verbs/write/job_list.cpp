@@ -156,7 +156,7 @@ std::string job_time(std::optional<std::uint64_t> ms) {
 }
 
 std::string job_block(const model::ListedJob& job, std::size_t width) {
-  terminal::Table table({terminal::Table::Align::left, terminal::Table::Align::left});
+  terminal::Table table(2);
   table.add({"worker", terminal::printable(job.worker + " in the queue " + job.queue)});
   table.add({"args", terminal::printable(job.args_json)});
   for (const auto& [name, time] :
@@ -215,7 +215,7 @@ std::string job_table(std::vector<model::ListedJob> jobs, bool always_long, bool
     return (with_head ? "" : "\n") +
            terminal::fitted_rows(head, rows, std::vector(head.size(), false), session.width());
   }
-  terminal::Table table(std::vector(head.size(), terminal::Table::Align::left));
+  terminal::Table table(head.size());
   if (with_head) {
     table.add(head);
   }
@@ -315,7 +315,7 @@ Result<int> list_schedules(Session& session, const Target& target,
                            const model::JobQueueFormat& queue) {
   VARVE_ASSIGN(const auto schedules, queue.schedules(session.context().files, target.path,
                                                      write_request(session, target)));
-  terminal::Table table(std::vector(4, terminal::Table::Align::left));
+  terminal::Table table(4);
   table.add({"id", "worker", "next", "rule"});
   std::string lines;
   for (const model::ListedSchedule& one : schedules) {

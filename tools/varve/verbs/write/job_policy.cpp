@@ -103,7 +103,7 @@ Result<int> handle_policy(Session& session, const Target& target,
   }
   const std::vector<std::string> head = {"queue", "paused",   "concurrency",
                                          "rate",  "priority", "backoff"};
-  terminal::Table table(std::vector(head.size(), terminal::Table::Align::left));
+  terminal::Table table(head.size());
   table.add(head);
   std::string lines;
   for (const Json& policy : *done.detail.find("policies")->as_array()) {

@@ -22,7 +22,7 @@ std::string consequence_line(const Session& session, const model::Consequence& c
 
 std::string affected_item_text(const Json& item) {
   if (item.as_object() == nullptr) {
-    return "  " + terminal::printable(item.as_text() != nullptr ? *item.as_text() : item.text());
+    return "  " + terminal::printable_value(item);
   }
   std::string out;
   for (const auto& [key, value] : *item.as_object()) {

@@ -19,6 +19,7 @@ namespace varve::cli {
 namespace {
 
 using terminal::printable;
+using terminal::printable_value;
 using terminal::Table;
 
 struct FileList {
@@ -37,12 +38,8 @@ constexpr std::array k_file_lists = {
     FileList{"left_behind", "left behind", ""},
 };
 
-std::string file_list_cell(const Json& value) {
-  return terminal::printable(value.as_text() != nullptr ? *value.as_text() : value.text());
-}
-
 std::string actions_text(const WriteReport& report, std::size_t width) {
-  Table table({Table::Align::left, Table::Align::left, Table::Align::left});
+  Table table(3);
   for (const WriteReport::Action& action : report.actions) {
     std::string place;
     if (action.length != 0) {
@@ -56,15 +53,14 @@ std::string actions_text(const WriteReport& report, std::size_t width) {
 }
 
 std::string detail_text(const Json& detail, std::size_t width) {
-  Table table({Table::Align::left, Table::Align::left});
+  Table table(2);
   if (const Json::Object* members = detail.as_object()) {
     for (const auto& [key, value] : *members) {
       if (std::ranges::count(k_file_lists, key, &FileList::key) != 0 || key == "gaps" ||
           key == model::k_consequences_key) {
         continue;
       }
-      table.add({printable(key),
-                 value.as_text() != nullptr ? printable(*value.as_text()) : value.text()});
+      table.add({printable(key), printable_value(value)});
     }
   }
   return table.text(width, 2);
@@ -73,18 +69,14 @@ std::string detail_text(const Json& detail, std::size_t width) {
 }  // namespace
 
 std::string file_lists_text(const Json& detail, std::size_t width) {
-  Table table({Table::Align::left, Table::Align::left, Table::Align::left});
+  Table table(3);
   for (const FileList& list : k_file_lists) {
-    const Json* entries = detail.find(list.key);
-    if (entries == nullptr || entries->as_array() == nullptr) {
-      continue;
-    }
     // An entry is a name, or an object with a file and a reason.
-    for (const Json& entry : *entries->as_array()) {
+    for (const Json& entry : elements_of(detail, list.key)) {
       const Json* file = entry.find("file");
       const Json* reason = entry.find("reason");
-      table.add({list.label, file_list_cell(file != nullptr ? *file : entry),
-                 reason != nullptr ? file_list_cell(*reason) : list.note});
+      table.add({list.label, printable_value(file != nullptr ? *file : entry),
+                 reason != nullptr ? printable_value(*reason) : list.note});
     }
   }
   return table.text(width, 2);

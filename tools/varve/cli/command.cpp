@@ -2,7 +2,6 @@
 #include "cli/command.hpp"
 
 #include <algorithm>
-#include <memory>
 #include <tuple>
 #include <utility>
 
@@ -10,13 +9,9 @@ namespace varve::cli {
 
 namespace {
 
-struct CommandTable {
-  std::vector<std::unique_ptr<const Command>> owned;
-  std::vector<const Command*> sorted;
-};
-CommandTable& table() {
-  static CommandTable instance;
-  return instance;
+std::vector<const Command*>& table() {
+  static std::vector<const Command*> sorted;
+  return sorted;
 }
 
 struct SharedOption {
@@ -100,16 +95,14 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
 
 }  // namespace
 
-Registration::Registration(Command command) {
-  CommandTable& all = table();
-  all.owned.push_back(std::make_unique<const Command>(std::move(command)));
-  all.sorted.push_back(all.owned.back().get());
-  std::sort(all.sorted.begin(), all.sorted.end(), [](const Command* a, const Command* b) {
+Registration::Registration(Command command) : command_(std::move(command)) {
+  table().push_back(&command_);
+  std::ranges::sort(table(), [](const Command* a, const Command* b) {
     return std::tie(a->group, a->order, a->name) < std::tie(b->group, b->order, b->name);
   });
 }
 
-std::span<const Command* const> commands() { return table().sorted; }
+std::span<const Command* const> commands() { return table(); }
 
 const Command* find_command(std::string_view name) {
   for (const Command* command : commands()) {

@@ -84,6 +84,9 @@ struct Command {
 class Registration {
  public:
   explicit Registration(Command command);
+
+ private:
+  Command command_;
 };
 
 // All verbs, by group and order.

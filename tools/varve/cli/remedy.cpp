@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 
 #include <cerrno>
-#include <cstring>
 
 #include "engine/other_reading.hpp"
 #include "engine/overlay.hpp"
@@ -30,8 +29,9 @@ constexpr std::string_view k_checked_by_library =
 constexpr std::string_view k_usage_reason = "usage";
 constexpr std::string_view k_lock_is_held = "locked";
 
-std::string command_on(const Session& session, const char* verb, const std::string& store) {
-  return fmt::format("`varve {}{} {}`", verb, carried_options(session, *find_command(verb)),
+std::string command_on(const Session& session, const char* verb, const std::string& store,
+                       const char* flag = "") {
+  return fmt::format("`varve {}{}{} {}`", verb, flag, carried_options(session, *find_command(verb)),
                      shell_word(store));
 }
 
@@ -82,8 +82,7 @@ std::string next_step(const Session& session, const Error& error, const std::str
     return fmt::format(
         "check the disk first (dmesg, smartctl), and if it is failing, copy it with ddrescue; then "
         "{} treats unreadable sectors as lost, and with --fill-from COPY takes them from a backup",
-        command_on(session, "salvage", store)
-            .insert(std::strlen("`varve salvage"), " --skip-unreadable"));
+        command_on(session, "salvage", store, " --skip-unreadable"));
   }
   if (broken && lists_word("state export sql", verb.name) && !session.has("partial") &&
       !session.has("strict") && !session.has("partition-by") && !session.has("resume") &&

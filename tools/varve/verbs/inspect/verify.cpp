@@ -120,27 +120,6 @@ Result<Outcome> check_past_unreadable(Session& session, const Target& target,
   return outcome;
 }
 
-// A receipt is never put into the store that it is of.
-Result<void> check_receipt_place(Session& session, const Target& target, const std::string& path) {
-  io::FileSystem& files = session.context().files;
-  VARVE_ASSIGN(const io::FileIdentity store, files.identity_of(target.path));
-  std::string above = io::split_path(path).parent;
-  for (int depth = 0; depth < 16; ++depth) {
-    const auto directory = files.identity_of(above);
-    if (!directory) {
-      return {};  // writing it will say what is wrong
-    }
-    if (directory->same_object(store)) {
-      return fail(ErrorCode::invalid_argument, "receipt",
-                  "the receipt would be inside the store, which verify never modifies; choose a "
-                  "path outside it",
-                  path);
-    }
-    above += "/..";
-  }
-  return {};
-}
-
 // Writes the receipt; the one that the run was given may be replaced by its successor. Gives an
 // exit code, 0 if all went well.
 int write_receipt(Session& session, const VerifyReport& report) {
@@ -196,9 +175,6 @@ Result<int> verify_store(Session& session, const std::string& path) {
                 "receipts are not supported for remote archives because changes to their files "
                 "cannot be detected",
                 path);
-  }
-  if (session.has("receipt")) {
-    VARVE_TRY(check_receipt_place(session, target, session.arguments().value("receipt")));
   }
   FindingList findings(limit);
   VARVE_ASSIGN(const Outcome outcome,

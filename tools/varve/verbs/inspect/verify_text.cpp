@@ -129,9 +129,7 @@ std::string segments_text(const Session& session, const VerifyReport& report) {
 // `explain` takes places that are there: a finding may be about a file that is missing or ends.
 std::string place_to_explain(const Session& session, const VerifyReport& report,
                              const Finding& finding) {
-  const std::string path =
-      finding.file.empty() ? report.path
-                           : report.path + (report.path.ends_with('/') ? "" : "/") + finding.file;
+  const std::string path = finding.file.empty() ? report.path : io::join(report.path, finding.file);
   if (!serve::is_remote(path)) {
     const auto there = session.context().files.identity_of(path);
     if (!there || there->type != io::FileType::regular || finding.offset >= there->size_bytes) {
@@ -141,19 +139,17 @@ std::string place_to_explain(const Session& session, const VerifyReport& report,
   return ' ' + shell_word(fmt::format("{}@{}", finding.file, finding.offset));
 }
 
-// The first finding that decided the verdict, for "look here".
-const Finding* first_error(const FindingList& findings) {
-  for (const Finding& finding : findings.findings()) {
-    if (finding.severity == Severity::error) {
-      return &finding;
-    }
-  }
-  return nullptr;
+bool has_finding(const FindingList& findings, std::string_view code) {
+  return std::ranges::count(findings.findings(), code, &Finding::code) != 0;
 }
 
 bool may_salvage_help(const FindingList& findings) {
   const auto beyond = std::ranges::count_if(findings.findings(), model::is_beyond_salvage);
   return beyond == 0 || static_cast<std::uint64_t>(beyond) < findings.errors();
+}
+
+std::string advice_lines(const Session& session, std::string_view advice) {
+  return "  " + terminal::wrap_words(advice, session.width(), 2) + '\n';
 }
 
 struct Step {
@@ -213,8 +209,7 @@ std::string next_steps(const Session& session, const Format& format, const Verif
   }
   if (report.verdict == Verdict::torn) {
     suggest("cat", "", "print the intact records");
-    if (std::ranges::count(findings.findings(), std::string_view("recovery-refused"),
-                           &Finding::code) != 0) {
+    if (has_finding(findings, "recovery-refused")) {
       suggest("salvage", "", "dry run: show what a salvaged store would contain");
       advice.clear();
     } else if (format.recovers_torn()) {
@@ -224,8 +219,9 @@ std::string next_steps(const Session& session, const Format& format, const Verif
       suggest("salvage", "", "dry run: show what a salvaged store would contain");
     }
   } else if (report.verdict == Verdict::damaged) {
-    const Finding* first = first_error(findings);
-    suggest("explain", first == nullptr ? "" : place_to_explain(session, report, *first),
+    const auto first = std::ranges::find(findings.findings(), Severity::error, &Finding::severity);
+    suggest("explain",
+            first == findings.findings().end() ? "" : place_to_explain(session, report, *first),
             "show the first fault field by field");
     if (terminal::is_terminal(session.context().output) && !serve::is_remote(report.path)) {
       steps.push_back({fmt::format("varve restore BACKUP -o {} --replace", shell_word(report.path)),
@@ -240,7 +236,7 @@ std::string next_steps(const Session& session, const Format& format, const Verif
     if (advice.empty()) {
       advice = "Stop all writers and work on a copy (cp -a).";
     }
-    if (std::ranges::count(findings.findings(), "damaged_policies", &Finding::code) != 0) {
+    if (has_finding(findings, "damaged_policies")) {
       suggest("salvage --replace", " --fill-from COPY", "take the policies from a backup");
       advice += " Deleting the policies ends every pause and limit.";
     }
@@ -253,24 +249,36 @@ std::string next_steps(const Session& session, const Format& format, const Verif
     return {};
   }
   std::string out = session.style().bold("next") + '\n';
-  if (std::ranges::count(findings.findings(), model::k_unreadable_code, &Finding::code) != 0) {
+  if (has_finding(findings, model::k_unreadable_code)) {
     steps.clear();
     suggest("salvage --skip-unreadable", "", "dry run: treat the unreadable sectors as lost");
     advice.clear();
-    out += "  " +
-           terminal::wrap_words(
-               "Check the disk first (dmesg, smartctl). If it is failing, copy it "
-               "with ddrescue, and repair the copy.",
-               session.width(), 2) +
-           '\n';
+    out += advice_lines(session,
+                        "Check the disk first (dmesg, smartctl). If it is failing, copy it with "
+                        "ddrescue, and repair the copy.");
   }
   if (report.verdict == Verdict::damaged && may_salvage_help(findings) &&
       !serve::is_remote(report.path)) {
     out += fill_advice(session);
   }
   out += steps_text(steps, session.width());
-  return advice.empty() ? out
-                        : out + "  " + terminal::wrap_words(advice, session.width(), 2) + '\n';
+  return advice.empty() ? out : out + advice_lines(session, advice);
+}
+
+std::string receipt_text(const VerifyReport& report) {
+  const ReceiptUse& use = report.receipt_use;
+  if (use.parts == 0 && use.reasons.empty()) {
+    return {};
+  }
+  std::string out = fmt::format(
+      "receipt: skipped {} in {} of {}; checked {}\nbit rot in the skipped bytes is not "
+      "detected\n",
+      counted(use.bytes_taken, "byte"), grouped(use.parts_taken), counted(use.parts, "part"),
+      counted(report.counts.bytes, "byte"));
+  for (const std::string& reason : use.reasons) {
+    out += "receipt: " + printable(reason) + '\n';
+  }
+  return out;
 }
 
 }  // namespace
@@ -290,13 +298,9 @@ std::string carried_options(const Session& session, const Command& verb) {
 }
 
 std::string fill_advice(const Session& session) {
-  return "  " +
-         terminal::wrap_words(
-             "If you have a backup or another copy, add --fill-from COPY to the "
-             "salvage. It takes the lost bytes from there, and keeps everything "
-             "newer.",
-             session.width(), 2) +
-         '\n';
+  return advice_lines(session,
+                      "If you have a backup or another copy, add --fill-from COPY to the salvage. "
+                      "It takes the lost bytes from there, and keeps everything newer.");
 }
 
 std::string shell_word(const std::string& text) {
@@ -335,26 +339,6 @@ std::string disagreement_of(const Finding& finding) {
                                                 to_text(finding.actual))
                                   : fmt::format("expected {}", to_text(finding.expected));
 }
-
-namespace {
-
-std::string receipt_text(const VerifyReport& report) {
-  const ReceiptUse& use = report.receipt_use;
-  if (use.parts == 0 && use.reasons.empty()) {
-    return {};
-  }
-  std::string out = fmt::format(
-      "receipt: skipped {} in {} of {}; checked {}\nbit rot in the skipped bytes is not "
-      "detected\n",
-      counted(use.bytes_taken, "byte"), grouped(use.parts_taken), counted(use.parts, "part"),
-      counted(report.counts.bytes, "byte"));
-  for (const std::string& reason : use.reasons) {
-    out += "receipt: " + printable(reason) + '\n';
-  }
-  return out;
-}
-
-}  // namespace
 
 std::string verify_text(const Session& session, const Format& format, const VerifyReport& report,
                         const FindingList& findings, const std::vector<std::string>& unchecked,

@@ -17,18 +17,6 @@ namespace {
 // A store that has grown to so many records is left behind for a new one: each round reads it all.
 constexpr std::uint64_t k_store_records = 2000;
 
-class Text final : public output::ByteSink {
- public:
-  Result<bool> write(std::string_view bytes) override {
-    text_ += bytes;
-    return true;
-  }
-  const std::string& text() const { return text_; }
-
- private:
-  std::string text_;
-};
-
 class Torture {
  public:
   Torture(io::FileSystem& files, const Format& format, const TortureRequest& request)
@@ -150,11 +138,11 @@ class Torture {
     request.threads = 1;
     const output::LineRenderer renderer(view, request.face, {});
     request.mapper = &renderer;
-    Text text;
+    output::StringSink text;
     output::LineSink sink(renderer, text);
     FindingList findings;
     VARVE_TRY(view.scan(request, sink, findings));
-    return text.text();
+    return std::move(text.content);
   }
 
   std::string compare(const std::string& text, const WriterEnd& end) {

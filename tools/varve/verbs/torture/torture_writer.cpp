@@ -11,6 +11,7 @@
 #include <csignal>
 #include <thread>
 
+#include "io/posix_calls.hpp"
 #include "verbs/torture/torture_run.hpp"
 
 namespace varve::cli {
@@ -22,19 +23,12 @@ constexpr int k_silence_ms = 120'000;
 
 // The child's side of the pipe: one letter and a number, or a text, a line. Lines are far shorter
 // than PIPE_BUF, so that each is there whole or not at all.
-class Voice {
- public:
-  explicit Voice(int pipe) : pipe_(pipe) {}
-  void say(char letter, const std::string& text) const {
-    const std::string line = letter + text + '\n';
-    if (::write(pipe_, line.data(), line.size()) < 0) {
-      ::_exit(1);  // nobody listens
-    }
+void tell_parent(int pipe, char letter, const std::string& text) {
+  const std::string line = letter + text + '\n';
+  if (::write(pipe, line.data(), line.size()) < 0) {
+    ::_exit(1);  // nobody listens
   }
-
- private:
-  int pipe_;
-};
+}
 
 Result<void> keep_up(io::FileSystem& files, const Format& format, const std::string& path,
                      const std::string& upkeep) {
@@ -50,34 +44,33 @@ Result<void> keep_up(io::FileSystem& files, const Format& format, const std::str
 }
 
 Result<void> write_records(io::FileSystem& files, const Format& format, const std::string& path,
-                           const WriterPlan& plan, const Voice& voice) {
+                           const WriterPlan& plan, int pipe) {
   VARVE_TRY(keep_up(files, format, path, plan.upkeep));
   VARVE_ASSIGN(const auto appender, format.open_appender(files, path, {}));
   std::uint64_t number = plan.first;
   for (const std::uint64_t end = plan.first + plan.records; number < end;) {
     const std::uint64_t until = std::min(end, number + plan.batch);
-    voice.say('b', std::to_string(until));
+    tell_parent(pipe, 'b', std::to_string(until));
     for (; number < until; ++number) {
       const auto record = format.probe_record(number, torture_text(plan.seed, number));
       VARVE_TRY(appender->append_line(record->line));
     }
     VARVE_TRY(appender->sync());
-    voice.say('a', std::to_string(number));
+    tell_parent(pipe, 'a', std::to_string(number));
   }
   return appender->close();
 }
 
 [[noreturn]] void live_as_writer(io::FileSystem& files, const Format& format,
                                  const std::string& path, const WriterPlan& plan, int pipe) {
-  const Voice voice(pipe);
   try {
-    const auto done = write_records(files, format, path, plan, voice);
+    const auto done = write_records(files, format, path, plan, pipe);
     if (!done) {
-      voice.say('e', done.error().text());
+      tell_parent(pipe, 'e', done.error().text());
     }
     ::_exit(done ? 0 : 1);
   } catch (const std::exception& error) {
-    voice.say('e', std::string("exception: ") + error.what());
+    tell_parent(pipe, 'e', std::string("exception: ") + error.what());
     ::_exit(1);
   }
 }
@@ -86,9 +79,6 @@ Result<void> write_records(io::FileSystem& files, const Format& format, const st
 class Listener {
  public:
   Listener(int pipe, WriterEnd& end) : pipe_(pipe), end_(end) {}
-  ~Listener() { ::close(pipe_); }
-  Listener(const Listener&) = delete;
-  Listener& operator=(const Listener&) = delete;
 
   enum class News : std::uint8_t { some, end, silence };
   News listen(int timeout_ms) {
@@ -160,22 +150,21 @@ Result<WriterEnd> run_writer(io::FileSystem& files, const Format& format, const 
   if (::pipe(pipe) != 0) {
     return fail_errno(errno, "pipe", path);
   }
+  io::Descriptor reading(pipe[0]);
+  io::Descriptor writing(pipe[1]);
   const pid_t child = ::fork();
   if (child < 0) {
-    const int number = errno;
-    ::close(pipe[0]);
-    ::close(pipe[1]);
-    return fail_errno(number, "fork", path);
+    return fail_errno(errno, "fork", path);
   }
   if (child == 0) {
-    ::close(pipe[0]);
-    live_as_writer(files, format, path, plan, pipe[1]);
+    reading = {};
+    live_as_writer(files, format, path, plan, writing.get());
   }
-  ::close(pipe[1]);
+  writing = {};
   WriterEnd end;
   end.acknowledged = plan.first;
   end.begun = plan.first;
-  Listener listener(pipe[0], end);
+  Listener listener(reading.get(), end);
   kill_as_planned(child, listener, kill, end);
   int status = 0;
   while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {

@@ -58,7 +58,6 @@ const std::vector<SharedOption>& shared_options() {
 
 // Adds what a format offers; an option that is there already gets the format's words added.
 void merge(std::vector<Option>& options, std::string_view format, Option option) {
-  option.from_formats = true;
   option.help = std::string(format) + ": " + option.help;
   const auto same = std::find_if(options.begin(), options.end(),
                                  [&](const Option& o) { return o.name == option.name; });
@@ -141,23 +140,30 @@ const Option* nearest_option(std::string_view name, std::span<const Option> opti
   return best;
 }
 
+std::vector<Option> format_options(const Format& format, std::string_view verb) {
+  std::vector<Option> options;
+  const auto add = [&](const auto& spec, bool repeatable, bool filters) {
+    if (lists_word(spec.verbs, verb)) {
+      options.push_back({std::string(spec.name), std::string(spec.value_name),
+                         std::string(spec.help), 0, repeatable, std::string(spec.choices), true,
+                         filters});
+    }
+  };
+  for (const FilterSpec& filter : format.filters()) {
+    add(filter, filter.repeatable, true);
+  }
+  for (const OptionSpec& option : format.options()) {
+    add(option, option.value_name.ends_with("..."), false);
+  }
+  return options;
+}
+
 std::vector<Option> options_of(const Command& command, std::span<const Format* const> formats) {
   std::vector<Option> options = command.options;
   std::vector<Option> offered;
   for (const Format* format : formats) {
-    for (const FilterSpec& filter : format->filters()) {
-      if (lists_word(filter.verbs, command.name)) {
-        merge(offered, format->name(),
-              {std::string(filter.name), std::string(filter.value_name), std::string(filter.help),
-               0, filter.repeatable, std::string(filter.choices), true, true});
-      }
-    }
-    for (const OptionSpec& option : format->options()) {
-      if (lists_word(option.verbs, command.name)) {
-        merge(offered, format->name(),
-              {std::string(option.name), std::string(option.value_name), std::string(option.help),
-               0, option.value_name.ends_with("..."), std::string(option.choices)});
-      }
+    for (Option& option : format_options(*format, command.name)) {
+      merge(offered, format->name(), std::move(option));
     }
   }
   for (const SharedOption& shared : shared_options()) {

@@ -99,6 +99,9 @@ const Command* nearest_command(std::string_view name);
 // The option nearest to a mistyped name (without dashes), or nullptr if none is near.
 const Option* nearest_option(std::string_view name, std::span<const Option> options);
 
+// The filters and options that a format offers to a verb.
+std::vector<Option> format_options(const Format& format, std::string_view verb);
+
 // The verb's own options, the shared ones it takes, and those of the formats for it, in that order,
 // --color and --help last. An option that several formats offer appears once.
 std::vector<Option> options_of(const Command& command, std::span<const Format* const> formats);

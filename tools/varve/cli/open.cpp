@@ -34,56 +34,43 @@ std::unexpected<Error> usage(std::string reason, std::string message) {
 std::string offered_by(const Session& session, std::string_view name) {
   std::string names;
   for (const Format* format : session.context().formats) {
-    const auto offers = [&](const auto& spec) {
-      return spec.name == name && lists_word(spec.verbs, session.command().name);
-    };
-    if (std::ranges::any_of(format->filters(), offers) ||
-        std::ranges::any_of(format->options(), offers)) {
+    if (std::ranges::count(format_options(*format, session.command().name), name, &Option::name) !=
+        0) {
       names += (names.empty() ? "" : ", ") + std::string(format->name());
     }
   }
   return names;
 }
 
-Result<void> check_choice(std::string_view format, std::string_view name, std::string_view choices,
-                          const std::string& value) {
-  if (!choices.empty() && !lists_word(choices, value)) {
-    return usage(std::string(name),
-                 fmt::format("--{} '{}': for {}, expected one of: {}", name, value, format,
-                             fmt::join(split_words(choices), ", ")));
-  }
-  return {};
-}
-
 // Sorts one option of the union into the target's filters or options.
 Result<void> take_format_option(const Session& session, const std::string& name, Target& target) {
   const Format& format = *target.format;
-  const std::string& verb = session.command().name;
-  for (const FilterSpec& filter : format.filters()) {
-    if (filter.name == name && lists_word(filter.verbs, verb)) {
-      for (const std::string& value : session.arguments().values(name)) {
-        VARVE_TRY(check_choice(format.name(), name, filter.choices, value));
-        target.predicate.terms.push_back({name, value});
-      }
-      return {};
-    }
+  const std::vector<Option> offered = format_options(format, session.command().name);
+  const auto option = std::ranges::find(offered, name, &Option::name);
+  if (option == offered.end()) {
+    return usage(name, fmt::format("--{} does not apply to a {} store (only to: {}){}", name,
+                                   format.name(), offered_by(session, name),
+                                   name == "from" && format.has_seq()
+                                       ? "; --seq N.. starts at a sequence number"
+                                       : ""));
   }
-  for (const OptionSpec& option : format.options()) {
-    if (option.name == name && lists_word(option.verbs, verb)) {
-      const std::string value = option.value_name.ends_with("...")
-                                    ? fmt::to_string(fmt::join(session.arguments().values(name),
-                                                               {&model::k_value_separator, 1}))
-                                    : session.arguments().value(name);
-      VARVE_TRY(check_choice(format.name(), name, option.choices, value));
+  std::vector<std::string> values = session.arguments().values(name);
+  if (!option->filters) {  // an option has one value
+    values = {option->repeatable ? fmt::to_string(fmt::join(values, {&model::k_value_separator, 1}))
+                                 : values.back()};
+  }
+  for (const std::string& value : values) {
+    if (!option->choices.empty() && !lists_word(option->choices, value)) {
+      return usage(name, fmt::format("--{} '{}': for {}, expected one of: {}", name, value,
+                                     format.name(), fmt::join(split_words(option->choices), ", ")));
+    }
+    if (option->filters) {
+      target.predicate.terms.push_back({name, value});
+    } else {
       target.options[name] = value;
-      return {};
     }
   }
-  return usage(name, fmt::format("--{} does not apply to a {} store (only to: {}){}", name,
-                                 format.name(), offered_by(session, name),
-                                 name == "from" && format.has_seq()
-                                     ? "; --seq N.. starts at a sequence number"
-                                     : ""));
+  return {};
 }
 
 Result<void> take_log_options(const Session& session, Target& target) {

@@ -469,6 +469,9 @@ RunResult run_on(io::FileSystem& files, const std::vector<std::string>& argument
   return run_here(formats(), arguments, {}, files);
 }
 
+RunResult run_over(const Format& format, const std::vector<std::string>& arguments) {
+  return run_here(std::array{&format}, arguments, {});
+}
 RunResult run_fake(const std::vector<std::string>& arguments, const std::string& input) {
   return run_here(fake_formats(), arguments, input);
 }

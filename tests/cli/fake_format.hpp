@@ -25,6 +25,8 @@ std::span<const Format* const> fake_formats();
 RunResult run_fake(const std::vector<std::string>& arguments, const std::string& input = {});
 // The same over the real formats: as run_tool() of the built program, without a process.
 RunResult run_real(const std::vector<std::string>& arguments, const std::string& input = {});
+// The same over one format.
+RunResult run_over(const Format& format, const std::vector<std::string>& arguments);
 // The same on another file system.
 RunResult run_on(io::FileSystem& files, const std::vector<std::string>& arguments);
 

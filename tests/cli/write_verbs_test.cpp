@@ -2,6 +2,7 @@
 // The verbs that write, over a format that exists only here.
 #include <gmock/gmock.h>
 
+#include "model/consequences.hpp"
 #include "tests/cli/fake_format.hpp"
 
 namespace varve::test {
@@ -166,6 +167,52 @@ TEST(Backup, CopiesAndOpensAsTheStoreInIt) {
   write_file(scratch / "copy/backup.json",
              "{\"schema\":\"varve.backup/1\",\"store\":\"../store\"}");
   EXPECT_EQ(run_fake({"cat", copy}).exit_code, 66);
+}
+
+// Its recovery loses a record. Another process may hold the store during the dry run.
+class LosingFormat final : public Format {
+ public:
+  explicit LosingFormat(bool locked_at_first) : locked_at_first_(locked_at_first) {}
+  std::string_view name() const override { return "losing"; }
+  std::string_view summary() const override { return ""; }
+  std::span<const FilterSpec> filters() const override { return {}; }
+  std::span<const OptionSpec> options() const override {
+    static constexpr std::array k_options{OptionSpec{"discard", "", "discard", "recover"}};
+    return k_options;
+  }
+  bool has_seq() const override { return false; }
+  bool has_time() const override { return false; }
+  Confidence detect(io::FileSystem&, const std::string&) const override {
+    return Confidence::by_content;
+  }
+  Result<std::unique_ptr<StoreView>> open(io::FileSystem& files, const std::string& path,
+                                          const OpenOptions& options) const override {
+    return lines_format().open(files, path, options);
+  }
+  Result<WriteReport> recover(io::FileSystem&, const std::string&,
+                              const WriteRequest& request) const override {
+    if (request.dry_run && locked_at_first_) {
+      return fail(ErrorCode::locked, "locked", "held");
+    }
+    WriteReport report;
+    model::add_consequence(report.detail,
+                           {"lost", model::Harm::lost, model::Bound::exact, 1, "1 record is lost"});
+    return report;
+  }
+
+ private:
+  bool locked_at_first_;
+};
+
+TEST(WriteVerbs, RecoverNamesALossOnceEvenIfItsDryRunFailed) {
+  const ScratchDirectory scratch;
+  write_file(scratch / "store", "LINES 1\n");
+  for (const bool locked_at_first : {false, true}) {
+    const RunResult run = run_over(LosingFormat(locked_at_first),
+                                   {"recover", "--discard", (scratch / "store").string()});
+    EXPECT_EQ(run.exit_code, 0) << run.err;
+    EXPECT_EQ(std::ranges::count(lines_of(run.out), "  1 record is lost"), 1) << run.out;
+  }
 }
 
 }  // namespace

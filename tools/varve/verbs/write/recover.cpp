@@ -18,16 +18,17 @@ Result<int> run_recover(Session& session, const std::string& path) {
   return run_change(session, path, [&](const Target& target, const WriteRequest& request) {
     // Only an option of the format can make a recovery discard intact data, so only then is it
     // worth a second reading to say so first.
-    const bool announces = !request.dry_run && !request.options.empty();
-    if (announces) {
+    bool announced = false;
+    if (!request.dry_run && !request.options.empty()) {
       WriteRequest trial = request;
       trial.dry_run = true;
       if (const auto plan = target.format->recover(session.context().files, target.path, trial)) {
         announce_consequences(session, plan->detail);
+        announced = true;
       }
     }
     auto report = target.format->recover(session.context().files, target.path, request);
-    if (report && announces) {
+    if (report && announced) {
       omit_announced(session, report->detail);
     }
     return report;

@@ -176,6 +176,21 @@ TEST_P(AppendInput, EveryWritingCommandWorksWith32Descriptors) {
   EXPECT_EQ(result.exit_code, 0) << result.err;
 }
 
+TEST_P(AppendInput, AWholeDataFrameIsRefusedWithTheCallThatWritesRecords) {
+  const std::string store = new_store();
+  for (const char* frame :
+       {R"({"a":{"0":1,"1":2},"b":{"0":"x","1":"y"}})", R"({"0":{"a":1},"1":{"a":2}})",
+        R"({"columns":["a"],"index":[0],"data":[[1]]})",
+        R"({"schema":{"fields":[]},"data":[{"a":1}]})"}) {
+    const RunResult result = run_real({"append", store}, frame);
+    EXPECT_EQ(result.exit_code, 64) << frame;
+    EXPECT_THAT(result.err, HasSubstr(R"(to_json(orient="records", lines=True))")) << frame;
+  }
+  for (const char* other : {R"({"a":{"0":1}})", R"({"a":{"0":1},"b":2})", R"({"data":[1]})", "{"}) {
+    EXPECT_THAT(run_real({"append", store}, other).err, testing::Not(HasSubstr("pandas"))) << other;
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(EveryFormat, AppendInput,
                          testing::Values("arena", "kladde", "tay", "jss"));
 

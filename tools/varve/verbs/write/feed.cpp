@@ -2,6 +2,7 @@
 #include "verbs/write/feed.hpp"
 
 #include <fmt/format.h>
+#include <simdjson.h>
 
 #include <algorithm>
 #include <new>
@@ -17,6 +18,24 @@ namespace {
 // While input keeps coming, the clock is read once per this many bytes. A pause in the input is
 // covered by the deadline of the read.
 constexpr std::size_t k_clock_bytes = 8192;
+
+// Whether the document is a whole table as pandas writes one, by column, by index, or split.
+bool is_data_frame(std::string_view document) {
+  simdjson::dom::parser parser;
+  simdjson::dom::object members;
+  if (parser.parse(document.data(), document.size()).get(members) != simdjson::SUCCESS) {
+    return false;
+  }
+  if (members["data"].is_array()) {
+    return members["columns"].is_array() || members["schema"]["fields"].is_array();
+  }
+  std::set<std::size_t> sizes;
+  for (const auto member : members) {
+    simdjson::dom::object cells;
+    sizes.insert(member.value.get(cells) == simdjson::SUCCESS ? cells.size() : 0);
+  }
+  return members.size() > 1 && sizes.size() == 1 && !sizes.contains(0);
+}
 
 }  // namespace
 
@@ -75,6 +94,11 @@ Result<void> Feed::settle() {
 
 // Only a fault of the line itself can be passed. One of the store would recur with every line.
 Result<void> Feed::refuse(std::string_view document, Error error) {
+  if (error.code == ErrorCode::invalid_argument && taken_ == 0 && is_data_frame(document)) {
+    error.message +=
+        "; this looks like a whole table from pandas; write it with to_json(orient=\"records\", "
+        "lines=True)";
+  }
   if (settings_.offers_set_aside &&
       (error.reason == "line" || error.reason == "FieldTooLong" || error.reason == "InvalidKind")) {
     if (settings_.set_aside != nullptr) {

@@ -6,12 +6,13 @@
 #include "base/time_text.hpp"
 #include "base/words.hpp"
 #include "encoders/report_json.hpp"
-#include "engine/fill.hpp"
 #include "engine/state_order.hpp"
 #include "handles.hpp"
+#include "model/table_options.hpp"
 #include "store/backup_directory.hpp"
 #include "store/get.hpp"
 #include "store/output_place.hpp"
+#include "store/salvage.hpp"
 #include "store/scan_settings.hpp"
 #include "varve/arrow.hpp"
 #include "varve/salvage.hpp"
@@ -351,19 +352,19 @@ varve_code varve_salvage(const char* path, const varve_salvage_options* given,
     VARVE_TRY(c::require(options.settings != nullptr || options.setting_count == 0,
                          "settings (setting_count is not 0)"));
     for (const varve_setting& one : std::span(options.settings, options.setting_count)) {
-      if (one.name != nullptr &&
-          base::lists_word("fill-from fill-unproven skip-unreadable", one.name)) {
-        request.options[one.name] = one.value != nullptr ? one.value : "1";
-      } else {
-        VARVE_ASSIGN(const auto known, c::read_settings(*at.format, &one, 1));
-        request.options[one.name] = known.begin()->second;
+      const std::string name = one.name != nullptr ? one.name : "";
+      if (!base::lists_word("fill-from fill-unproven skip-unreadable", name)) {
+        VARVE_TRY(c::require_known(*at.format, "option", at.format->options(), name));
       }
+      // Each fill-from names a further copy.
+      std::string& value = request.options[name];
+      value = name == "fill-from" && !value.empty() ? value + model::k_value_separator : "";
+      value += one.value != nullptr ? one.value : "1";
     }
     c::CallbackFindings findings(finding, user);
-    VARVE_ASSIGN(const auto source,
-                 model::SalvageSource::open(*at.format, io::posix_file_system(), at.path, request));
-    VARVE_ASSIGN(const SalvageReport report, source->salvage(request, findings));
-    *json = c::copy_text(to_json(report).text());
+    VARVE_ASSIGN(const store::Salvaged done, store::salvage(*at.format, io::posix_file_system(),
+                                                            at.path, request, false, findings));
+    *json = c::copy_text(to_json(done.report).text());
     return {};
   });
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Repairs in combination with checkpoints, keys, epochs and readers.
 #include "tests/cli/repair_fixture.hpp"
+#include "varve.h"
 
 namespace varve::test {
 namespace {
@@ -169,6 +170,32 @@ TEST_F(Repair, ARecordedGapWithoutAnEndIsNotPassedSilently) {
     EXPECT_THAT(must("varve " + reader + " 2>&1"), HasSubstr("from 5 on may be missing")) << reader;
   }
   EXPECT_EQ(must("varve cat new --seq 2..4 2>&1 >/dev/null"), "");
+}
+
+TEST_F(Repair, TheCInterfaceComparesTheWaysAndTakesEveryCopy) {
+  make("tay", "s");
+  must("cp -a s copy");
+  corrupt("$(find s -name '*.tay' | sort | head -1)", 200);
+  const std::string store = scratch_ / "s";
+  const auto salvage = [&](std::vector<varve_setting> settings) {
+    varve_salvage_options options{};
+    options.size = sizeof options;
+    options.settings = settings.data();
+    options.setting_count = settings.size();
+    char* json = nullptr;
+    varve_salvage(store.c_str(), &options, nullptr, nullptr, &json, nullptr);
+    const std::string report = json != nullptr ? json : "";
+    varve_text_free(json);
+    return report + '\n';
+  };
+  EXPECT_THAT(salvage({}), HasSubstr(R"("recommended":true)"));
+  EXPECT_EQ(salvage({}), shell("varve salvage --json " + store).out);
+
+  must("cp -a s damaged");
+  const std::string copy = scratch_ / "copy";
+  const std::string damaged = scratch_ / "damaged";
+  EXPECT_THAT(salvage({{"fill-from", copy.c_str()}, {"fill-from", damaged.c_str()}}),
+              HasSubstr(R"("complete":true)"));
 }
 
 }  // namespace

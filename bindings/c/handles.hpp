@@ -66,6 +66,13 @@ Result<Options> read_options(const Options* given) {
   return options;
 }
 
+// In the structs of the C interface, 0 and NULL stand for the default.
+void set_if_given(auto& out, auto value) {
+  if (value != decltype(value)()) {
+    out = value;
+  }
+}
+
 inline Result<void> require(bool holds, const char* what) {
   if (!holds) {
     return fail(ErrorCode::invalid_argument, "null", std::string(what) + " must not be NULL");

@@ -74,9 +74,8 @@ varve_code with_job(varve_job_store* store, varve_job** job, varve_error** error
 
 Result<tay::JobStoreOptions> native_job_options(const varve_job_store_options* given) {
   VARVE_ASSIGN(const varve_job_store_options options, c::read_options(given));
-  const auto or_default = [](auto value, auto fallback) { return value != 0 ? value : fallback; };
   tay::JobStoreOptions out;
-  out.format_version = or_default(options.format_version, out.format_version);
+  c::set_if_given(out.format_version, options.format_version);
   if (options.retention_minutes == VARVE_JOB_NEVER) {
     out.retention = tay::k_keep_forever;
   } else if (options.retention_minutes != 0) {
@@ -90,10 +89,10 @@ Result<tay::JobStoreOptions> native_job_options(const varve_job_store_options* g
   out.crash_counts_as_attempt = options.crash_counts_as_attempt != 0;
   out.enforce_timeouts = options.enforce_timeouts != 0;
   out.salvage_torn_tail = options.salvage_torn_tail != 0;
-  out.budgets.retained_jobs = or_default(options.retained_jobs, out.budgets.retained_jobs);
-  out.budgets.retained_bytes = or_default(options.retained_bytes, out.budgets.retained_bytes);
-  out.budgets.retained_nodes = or_default(options.retained_nodes, out.budgets.retained_nodes);
-  out.budgets.backlog_bytes = or_default(options.backlog_bytes, out.budgets.backlog_bytes);
+  c::set_if_given(out.budgets.retained_jobs, options.retained_jobs);
+  c::set_if_given(out.budgets.retained_bytes, options.retained_bytes);
+  c::set_if_given(out.budgets.retained_nodes, options.retained_nodes);
+  c::set_if_given(out.budgets.backlog_bytes, options.backlog_bytes);
   return out;
 }
 
@@ -102,17 +101,11 @@ Result<tay::JobDefinition> native_job_definition(const varve_job_definition* giv
   VARVE_TRY(c::require(definition.worker != nullptr, "the definition and its worker"));
   tay::JobDefinition out;
   out.worker_key = definition.worker;
-  if (definition.queue != nullptr) {
-    out.queue_key = definition.queue;
-  }
-  if (definition.args_json != nullptr) {
-    out.args_json = definition.args_json;
-  }
-  out.max_attempts = definition.max_attempts != 0 ? definition.max_attempts : out.max_attempts;
-  out.timeout_ms = definition.timeout_ms != 0 ? definition.timeout_ms : out.timeout_ms;
-  if (definition.scheduled_at_ms != 0) {
-    out.scheduled_at_ms = definition.scheduled_at_ms;
-  }
+  c::set_if_given(out.queue_key, definition.queue);
+  c::set_if_given(out.args_json, definition.args_json);
+  c::set_if_given(out.max_attempts, definition.max_attempts);
+  c::set_if_given(out.timeout_ms, definition.timeout_ms);
+  c::set_if_given(out.scheduled_at_ms, definition.scheduled_at_ms);
   return out;
 }
 
@@ -123,16 +116,12 @@ Result<tay::ScheduleDefinition> native_schedule(const varve_job_schedule* given)
   }
   tay::ScheduleDefinition out;
   VARVE_ASSIGN(out.job, native_job_definition(schedule.job));
-  out.cron = schedule.cron != nullptr ? schedule.cron : "";
+  c::set_if_given(out.cron, schedule.cron);
   out.every_ms = schedule.every_ms;
-  if (schedule.timezone != nullptr) {
-    out.timezone = schedule.timezone;
-  }
+  c::set_if_given(out.timezone, schedule.timezone);
   out.catch_up = schedule.catch_up_all != 0 ? tay::CatchUp::all : tay::CatchUp::latest;
   out.overlap = static_cast<tay::Overlap>(schedule.overlap);
-  if (schedule.start_at_ms != 0) {
-    out.start_at_ms = schedule.start_at_ms;
-  }
+  c::set_if_given(out.start_at_ms, schedule.start_at_ms);
   return out;
 }
 
@@ -176,8 +165,8 @@ varve_code varve_job_store_listen(varve_job_store* store, const char* socket_pat
   return c::guarded(error, [&]() -> Result<void> {
     VARVE_TRY(c::require(store != nullptr, "store"));
     tay::ListenOptions options;
-    options.socket_path = socket_path != nullptr ? socket_path : "";
-    options.socket_mode = mode != 0 ? mode : options.socket_mode;
+    c::set_if_given(options.socket_path, socket_path);
+    c::set_if_given(options.socket_mode, mode);
     VARVE_TRY(store->jobs->listen(options));
     return {};
   });
@@ -207,12 +196,8 @@ varve_code varve_job_store_set_policy(varve_job_store* store, const char* queue,
                             .priority = given.priority,
                             .paused = given.paused != 0,
                             .backoff_ms = given.backoff_ms};
-    if (given.rate_period_ms != 0) {
-      native.rate_period_ms = given.rate_period_ms;
-    }
-    if (given.max_backoff_ms != 0) {
-      native.max_backoff_ms = given.max_backoff_ms;
-    }
+    c::set_if_given(native.rate_period_ms, given.rate_period_ms);
+    c::set_if_given(native.max_backoff_ms, given.max_backoff_ms);
     return store->jobs->set_policy(queue != nullptr ? queue : "default", native);
   });
 }

@@ -71,15 +71,10 @@ Result<void> read_bounds(const Format& format, const varve_scan_options& options
   if ((options.since_us != 0 || options.until_us != 0) && !format.has_time()) {
     return fail(ErrorCode::invalid_argument, "time", "records of this format have no timestamps");
   }
-  const auto bound = [](auto& out, auto value) {
-    if (value != 0) {
-      out = value;
-    }
-  };
-  bound(predicate.seq_first, options.seq_from);
-  bound(predicate.seq_last, options.seq_to);
-  bound(predicate.since_us, options.since_us);
-  bound(predicate.until_us, options.until_us);
+  c::set_if_given(predicate.seq_first, options.seq_from);
+  c::set_if_given(predicate.seq_last, options.seq_to);
+  c::set_if_given(predicate.since_us, options.since_us);
+  c::set_if_given(predicate.until_us, options.until_us);
   VARVE_TRY(c::require(options.filters != nullptr || options.filter_count == 0,
                        "filters (filter_count is not 0)"));
   for (std::size_t i = 0; i < options.filter_count; ++i) {
@@ -99,9 +94,7 @@ Result<ScanRequest> scan_request(const varve_store& store, const varve_scan_opti
   }
   request.face = options.face == VARVE_FACE_STATE ? Face::state : Face::log;
   request.threads = options.threads;
-  if (options.limit != 0) {
-    request.limit = options.limit;
-  }
+  c::set_if_given(request.limit, options.limit);
   request.reverse = options.reverse != 0;
   request.strict = options.strict != 0;
   request.partial = options.partial != 0;
@@ -196,9 +189,7 @@ varve_code varve_open(const char* path, const varve_open_options* given, varve_s
     auto opened = std::make_unique<varve_store>();
     VARVE_ASSIGN(opened->at, c::locate(options.format, path));
     opened->options.threads = options.threads;
-    if (options.max_memory_bytes != 0) {
-      opened->options.max_memory_bytes = options.max_memory_bytes;
-    }
+    c::set_if_given(opened->options.max_memory_bytes, options.max_memory_bytes);
     VARVE_ASSIGN(opened->options.options,
                  c::read_settings(*opened->at.format, options.settings, options.setting_count));
     make_paths_absolute(*opened->at.format, opened->options.options);
@@ -341,14 +332,12 @@ varve_code varve_salvage(const char* path, const varve_salvage_options* given,
     VARVE_ASSIGN(const store::Located at, c::locate(options.format, path));
     SalvageRequest request;
     request.threads = options.threads;
-    request.target = options.target != nullptr ? options.target : "";
+    c::set_if_given(request.target, options.target);
     if (!request.target.empty()) {
       VARVE_TRY(
           store::keep_output_outside(formats(), io::posix_file_system(), at.path, request.target));
     }
-    if (options.max_memory_bytes != 0) {
-      request.max_memory_bytes = options.max_memory_bytes;
-    }
+    c::set_if_given(request.max_memory_bytes, options.max_memory_bytes);
     VARVE_TRY(c::require(options.settings != nullptr || options.setting_count == 0,
                          "settings (setting_count is not 0)"));
     for (const varve_setting& one : std::span(options.settings, options.setting_count)) {

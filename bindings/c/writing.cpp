@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The C interface's calls that write: create, append through a writer, upkeep.
+#include <functional>
 #include <memory>
 
 #include "encoders/report_json.hpp"
@@ -29,7 +30,8 @@ varve_code keep_up(const char* verb, const char* path, const varve_write_options
     VARVE_ASSIGN(const varve_write_options options, c::read_options(given));
     VARVE_ASSIGN(const store::Located at, c::locate(options.format, path));
     VARVE_ASSIGN(const WriteRequest request, c::write_request(*at.format, options, also));
-    VARVE_ASSIGN(const WriteReport report, call(*at.format, at.path, request));
+    VARVE_ASSIGN(const WriteReport report,
+                 std::invoke(call, *at.format, io::posix_file_system(), at.path, request));
     if (json != nullptr) {
       *json = c::copy_text(output::write_json(verb, at.path, at.format->name(), report).text());
     }
@@ -59,36 +61,26 @@ varve_code varve_create(const char* format, const char* path, const varve_write_
 
 varve_code varve_seal(const char* path, const varve_write_options* options, char** json,
                       varve_error** error) {
-  return keep_up("seal", path, options, json, error,
-                 [](const Format& format, const std::string& at, const WriteRequest& request) {
-                   return format.seal(io::posix_file_system(), at, request);
-                 });
+  return keep_up("seal", path, options, json, error, &Format::seal);
 }
 
 varve_code varve_recover(const char* path, const varve_write_options* options, char** json,
                          varve_error** error) {
-  return keep_up("recover", path, options, json, error,
-                 [](const Format& format, const std::string& at, const WriteRequest& request) {
-                   return format.recover(io::posix_file_system(), at, request);
-                 });
+  return keep_up("recover", path, options, json, error, &Format::recover);
 }
 
 varve_code varve_compact(const char* path, const varve_write_options* options, char** json,
                          varve_error** error) {
-  return keep_up("compact", path, options, json, error,
-                 [](const Format& format, const std::string& at, const WriteRequest& request) {
-                   return format.compact(io::posix_file_system(), at, request);
-                 });
+  return keep_up("compact", path, options, json, error, &Format::compact);
 }
 
 varve_code varve_backup(const char* path, const char* target, const varve_write_options* options,
                         char** json, varve_error** error) {
   return keep_up(
       "backup", path, options, json, error,
-      [target](const Format& format, const std::string& at,
+      [target](const Format& format, io::FileSystem& files, const std::string& at,
                const WriteRequest& request) -> Result<WriteReport> {
         VARVE_TRY(c::require(target != nullptr, "target"));
-        io::FileSystem& files = io::posix_file_system();
         VARVE_TRY(store::keep_output_outside(formats(), files, at, target));
         return format.backup(files, at, target, request);
       },

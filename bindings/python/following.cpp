@@ -100,16 +100,13 @@ class Following {
   }
 
   // The lines and the cursor of the next batch; None at the end.
-  py::object next(SharedFindings& findings) {
-    std::optional<Batch> batch;
-    if (stream_) {
-      const WithoutGil away;
-      batch = unwrap(stream_->next(findings));
-    }
+  std::optional<std::pair<RawText, std::string>> next(SharedFindings& findings) {
+    const std::optional<Batch> batch = stream_ ? unwrap(stream_->next(findings)) : std::nullopt;
     if (!batch) {
-      return py::none();
+      return std::nullopt;
     }
-    return py::make_tuple(py::bytes(batch->columns[0].bytes(0)), batch->columns[1].bytes(0));
+    return std::pair(RawText{std::string(batch->columns[0].bytes(0))},
+                     std::string(batch->columns[1].bytes(0)));
   }
   void close() { stream_.reset(); }
 
@@ -125,7 +122,7 @@ void define_following(py::module_& module) {
                     const ScanArguments&, const std::optional<std::string>&, bool,
                     std::optional<std::int64_t>, std::optional<std::int64_t>, bool,
                     const std::vector<std::string>&, bool>())
-      .def("next", &Following::next)
+      .def("next", &Following::next, py::call_guard<WithoutGil>())
       .def("close", &Following::close, py::call_guard<WithoutGil>());
 }
 

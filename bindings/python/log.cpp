@@ -12,11 +12,27 @@
 
 namespace varve::python {
 
-namespace {
-
 using PositionPair = std::pair<std::uint64_t, std::uint64_t>;
 
-PositionPair pair_of(arena::Position position) { return {position.generation, position.offset}; }
+inline PositionPair pair_of(arena::Position position) {
+  return {position.generation, position.offset};
+}
+inline auto bounds_of(arena::RecordNumbers numbers) {
+  return std::pair(numbers.first, numbers.end);
+}
+
+}  // namespace varve::python
+
+template <>
+struct pybind11::detail::type_caster<varve::arena::Position>
+    : varve::python::CastThrough<varve::python::pair_of> {};
+template <>
+struct pybind11::detail::type_caster<varve::arena::RecordNumbers>
+    : varve::python::CastThrough<varve::python::bounds_of> {};
+
+namespace varve::python {
+
+namespace {
 
 std::vector<base::ByteSpan> payloads_of(const std::vector<std::string>& records) {
   std::vector<base::ByteSpan> payloads;
@@ -31,31 +47,21 @@ arena::Durability durability_of(bool sync) {
   return sync ? arena::Durability::synced : arena::Durability::written;
 }
 
-std::vector<PositionPair> append_records(arena::Journal& journal,
-                                         const std::vector<std::string>& records, bool sync) {
-  const auto positions = unwrap(journal.append_all(payloads_of(records), durability_of(sync)));
-  std::vector<PositionPair> out(positions.size());
-  std::ranges::transform(positions, out.begin(), pair_of);
-  return out;
+// A list of (number, position, payload).
+auto copied_batch(Result<std::span<const arena::NumberedRecord>> batch) {
+  std::vector<std::tuple<std::uint64_t, arena::Position, RawText>> copies;
+  for (const arena::NumberedRecord& record : unwrap(std::move(batch))) {
+    copies.emplace_back(record.number, record.position,
+                        RawText{std::string(base::as_text(record.payload))});
+  }
+  return copies;
 }
 
-// A list of (number, position, payload).
-template <class Read>
-py::list copied_batch(std::mutex& turn, Read read) {
-  std::vector<std::tuple<std::uint64_t, PositionPair, std::string>> copies;
-  {
-    const InHandle away;
-    const std::scoped_lock lock(turn);
-    for (const arena::NumberedRecord& record : unwrap(read())) {
-      copies.emplace_back(record.number, pair_of(record.position), base::as_text(record.payload));
-    }
-  }
-  py::list out;
-  for (const auto& [number, position, payload] : copies) {
-    out.append(py::make_tuple(number, position, py::bytes(payload)));
-  }
-  return out;
-}
+template <class T>
+struct OpenInProcess {
+  std::mutex mutex;  // guards the object
+  std::unique_ptr<T> object;
+};
 
 // Calls take turns, since a payload is valid only until the next one. A forked child opens its own
 // reader, because a thread of the parent may have been waiting in this one.
@@ -63,228 +69,164 @@ class SharedLogReader {
  public:
   SharedLogReader(const std::string& path, const std::string& key_file, bool durable)
       : files_(io::posix_file_system().anchored()), path_(path), options_{key_file, durable} {
-    reader();
+    use();
   }
 
-  PositionPair first() {
-    const std::scoped_lock lock(open_.get().mutex);
-    return pair_of(unwrap(reader().first()));
-  }
-
-  // (position, next, payload), or None. Without `wait_ms` the record must be at the position.
-  py::object record(PositionPair at, std::optional<std::uint32_t> wait_ms) {
-    std::optional<arena::Record> found;
-    std::string payload;
-    {
-      const InHandle away;
-      const std::scoped_lock lock(open_.get().mutex);
-      const arena::Position position{at.first, at.second};
-      found = wait_ms ? unwrap(reader().next(position, std::chrono::milliseconds(*wait_ms)))
-                      : unwrap(reader().read(position));
-      if (found) {
-        payload = base::as_text(found->payload);
-      }
+  Held<arena::LogReader, std::unique_lock<std::mutex>> use() {
+    auto& [mutex, reader] = open_.get();
+    std::unique_lock lock(mutex);
+    if (closed_) {
+      refuse("closed", "the reader is closed");
     }
-    if (!found) {
-      return py::none();
+    if (!reader) {
+      reader = unwrap(arena::LogReader::open(files_, store::store_path(files_, path_), options_));
     }
-    return py::make_tuple(pair_of(found->position), pair_of(found->next), py::bytes(payload));
-  }
-
-  std::uint64_t first_number() {
-    const std::scoped_lock lock(open_.get().mutex);
-    return unwrap(reader().first_number());
-  }
-
-  std::uint64_t skip_damage(std::uint64_t number) {
-    const std::scoped_lock lock(open_.get().mutex);
-    return unwrap(reader().skip_damage(number));
-  }
-
-  py::list numbered(std::uint64_t number, std::size_t limit, std::uint32_t wait_ms) {
-    return copied_batch(open_.get().mutex, [&] {
-      return reader().read_batch(number, limit, std::chrono::milliseconds(wait_ms));
-    });
+    return {std::move(lock), *reader};
   }
 
   void close() {
     const std::scoped_lock lock(open_.get().mutex);
     closed_ = true;
-    open_.get().reader.reset();
+    open_.get().object.reset();
   }
 
  private:
-  arena::LogReader& reader() {
-    if (closed_) {
-      refuse("closed", "the reader is closed");
-    }
-    std::unique_ptr<arena::LogReader>& own = open_.get().reader;
-    if (!own) {
-      own = unwrap(arena::LogReader::open(files_, store::store_path(files_, path_), options_));
-    }
-    return *own;
-  }
-
-  struct Open {
-    std::mutex mutex;  // guards the reader
-    std::unique_ptr<arena::LogReader> reader;
-  };
-
   io::FileSystem& files_;
   std::string path_;
   arena::ReaderOptions options_;
   std::atomic<bool> closed_ = false;
-  io::PerProcess<Open> open_;
+  io::PerProcess<OpenInProcess<arena::LogReader>> open_;
 };
 
 // Calls take turns. A forked child finds the consumer closed, since the name stays the parent's.
 class SharedConsumer {
  public:
   SharedConsumer(const std::string& path, const std::string& name) {
-    open_.get().consumer = unwrap(arena::Consumer::open(io::posix_file_system(), path, name));
+    open_.get().object = unwrap(arena::Consumer::open(io::posix_file_system(), path, name));
   }
 
-  py::list read_batch(std::size_t limit, std::uint32_t wait_ms) {
-    return copied_batch(open_.get().mutex, [&] {
-      return consumer().read_batch(limit, std::chrono::milliseconds(wait_ms));
-    });
+  Held<arena::Consumer, std::unique_lock<std::mutex>> use() {
+    auto& [mutex, consumer] = open_.get();
+    std::unique_lock lock(mutex);
+    if (!consumer) {
+      refuse("closed", "the consumer is closed, or was opened before this process forked");
+    }
+    return {std::move(lock), *consumer};
   }
-  void commit(std::optional<std::uint64_t> last) {
-    const std::scoped_lock lock(open_.get().mutex);
-    unwrap(consumer().commit(last));
-  }
-  std::pair<std::uint64_t, std::uint64_t> skip_damage() {
-    const std::scoped_lock lock(open_.get().mutex);
-    const arena::RecordNumbers skipped = unwrap(consumer().skip_damage());
-    return {skipped.first, skipped.end};
-  }
-  std::uint64_t place() {
-    const std::scoped_lock lock(open_.get().mutex);
-    return consumer().place();
-  }
-  void remove() {
-    const std::scoped_lock lock(open_.get().mutex);
-    unwrap(consumer().remove());
-  }
+
   void close() {
     const std::scoped_lock lock(open_.get().mutex);
-    open_.get().consumer.reset();
+    open_.get().object.reset();
   }
 
  private:
-  arena::Consumer& consumer() {
-    if (!open_.get().consumer) {
-      refuse("closed", "the consumer is closed, or was opened before this process forked");
-    }
-    return *open_.get().consumer;
-  }
-
-  struct Open {
-    std::mutex mutex;  // guards the consumer
-    std::unique_ptr<arena::Consumer> consumer;
-  };
-  io::PerProcess<Open> open_;
+  io::PerProcess<OpenInProcess<arena::Consumer>> open_;
 };
+
+std::unique_ptr<arena::Journal> open_journal(const std::string& path, const std::string& key_file,
+                                             bool create, bool keep_valid_prefix,
+                                             std::optional<std::uint64_t> segment_bytes,
+                                             bool lazy_drop, bool without_holes, bool standalone) {
+  const InHandle away;
+  arena::JournalOptions options;
+  options.key_file = key_file;
+  options.keep_valid_prefix = keep_valid_prefix;
+  options.segment_bytes = segment_bytes;
+  options.lazy_drop = lazy_drop;
+  options.without_holes = without_holes;
+  options.standalone = standalone;
+  const auto open = create ? arena::Journal::open_or_create : arena::Journal::open;
+  io::FileSystem& files = io::posix_file_system();
+  return unwrap(open(files, store::store_path(files, path), options));
+}
+
+void define_journal(py::module_& module) {
+  using arena::Journal;
+  py::class_<Journal> log(module, "Log");
+  log.def(py::init(&open_journal));
+  log.def("warning", [](const Journal& journal) {
+    const Json* const warning = journal.opening().written.detail.find("warning");
+    return RawText{warning != nullptr ? *warning->as_text() : ""};
+  });
+  auto def = handle_methods(log);
+  def("append_all", [](Journal& journal, const std::vector<std::string>& records, bool sync) {
+    return journal.append_all(payloads_of(records), durability_of(sync));
+  });
+  def("append_numbered", [](Journal& journal, const std::vector<std::string>& records, bool sync) {
+    return journal.append_numbered(payloads_of(records), durability_of(sync));
+  });
+  def("end", [](Journal& journal) {
+    const arena::JournalEnd end = journal.end();
+    if (end.generation.empty() && journal.poisoned()) {
+      unwrap(journal.flush());  // fails with the reason
+    }
+    return end.position;
+  });
+  def("drop_before",
+      [](Journal& journal, PositionPair at) { return journal.drop_before({at.first, at.second}); });
+  def("drop_consumed", [](Journal& journal) {
+    const arena::ConsumedRecords consumed = unwrap(journal.drop_consumed());
+    return std::pair(consumed.dropped, RawText{consumed.obstacle ? consumed.obstacle->text() : ""});
+  });
+  def("sync", &Journal::sync);
+  def("numbers", &Journal::numbers);
+  def("drop_before_number", &Journal::drop_before_number);
+  def("truncate_after", &Journal::truncate_after);
+  def("restart_at", &Journal::restart_at);
+  def("close", &Journal::close);
+}
+
+void define_log_reader(py::module_& module) {
+  py::class_<SharedLogReader> readers(module, "LogReader");
+  readers.def(py::init<const std::string&, const std::string&, bool>(), py::call_guard<InHandle>());
+  auto def = handle_methods(readers);
+  // (position, next, payload), or None. Without `wait_ms` the record must be at the position.
+  def("record", [](SharedLogReader& shared, PositionPair at, std::optional<std::uint32_t> wait_ms) {
+    const auto reader = shared.use();
+    const arena::Position position{at.first, at.second};
+    const std::optional<arena::Record> found =
+        wait_ms ? unwrap(reader->next(position, std::chrono::milliseconds(*wait_ms)))
+                : unwrap(reader->read(position));
+    return found ? std::optional(std::tuple(found->position, found->next,
+                                            RawText{std::string(base::as_text(found->payload))}))
+                 : std::nullopt;
+  });
+  def("numbered",
+      [](SharedLogReader& shared, std::uint64_t number, std::size_t limit, std::uint32_t wait_ms) {
+        const auto reader = shared.use();
+        return copied_batch(reader->read_batch(number, limit, std::chrono::milliseconds(wait_ms)));
+      });
+  def("first", [](SharedLogReader& shared) { return shared.use()->first(); });
+  def("first_number", [](SharedLogReader& shared) { return shared.use()->first_number(); });
+  def("skip_damage", [](SharedLogReader& shared, std::uint64_t number) {
+    return shared.use()->skip_damage(number);
+  });
+  def("close", &SharedLogReader::close);
+}
+
+void define_consumer(py::module_& module) {
+  py::class_<SharedConsumer> consumers(module, "Consumer");
+  consumers.def(py::init<const std::string&, const std::string&>(), py::call_guard<InHandle>());
+  auto def = handle_methods(consumers);
+  def("read_batch", [](SharedConsumer& shared, std::size_t limit, std::uint32_t wait_ms) {
+    const auto consumer = shared.use();
+    return copied_batch(consumer->read_batch(limit, std::chrono::milliseconds(wait_ms)));
+  });
+  def("commit", [](SharedConsumer& shared, std::optional<std::uint64_t> last) {
+    return shared.use()->commit(last);
+  });
+  def("skip_damage", [](SharedConsumer& shared) { return shared.use()->skip_damage(); });
+  def("place", [](SharedConsumer& shared) { return shared.use()->place(); });
+  def("remove", [](SharedConsumer& shared) { return shared.use()->remove(); });
+  def("close", &SharedConsumer::close);
+}
 
 }  // namespace
 
 void define_log(py::module_& module) {
-  const py::call_guard<InHandle> without_gil;
-  py::class_<arena::Journal>(module, "Log")
-      .def(py::init([](const std::string& path, const std::string& key_file, bool create,
-                       bool keep_valid_prefix, std::optional<std::uint64_t> segment_bytes,
-                       bool lazy_drop, bool without_holes, bool standalone) {
-        const InHandle away;
-        arena::JournalOptions options;
-        options.key_file = key_file;
-        options.keep_valid_prefix = keep_valid_prefix;
-        options.segment_bytes = segment_bytes;
-        options.lazy_drop = lazy_drop;
-        options.without_holes = without_holes;
-        options.standalone = standalone;
-        const auto open = create ? arena::Journal::open_or_create : arena::Journal::open;
-        io::FileSystem& files = io::posix_file_system();
-        return unwrap(open(files, store::store_path(files, path), options));
-      }))
-      .def("warning",
-           [](const arena::Journal& journal) {
-             const Json* const warning = journal.opening().written.detail.find("warning");
-             return py::bytes(warning != nullptr ? *warning->as_text() : "");
-           })
-      .def("append_all", &append_records, without_gil)
-      .def(
-          "sync", [](arena::Journal& journal) { unwrap(journal.sync()); }, without_gil)
-      .def(
-          "end",
-          [](arena::Journal& journal) {
-            const arena::JournalEnd end = journal.end();
-            if (end.generation.empty() && journal.poisoned()) {
-              unwrap(journal.flush());  // fails with the reason
-            }
-            return pair_of(end.position);
-          },
-          without_gil)
-      .def(
-          "drop_before",
-          [](arena::Journal& journal, PositionPair at) {
-            return pair_of(unwrap(journal.drop_before({at.first, at.second})));
-          },
-          without_gil)
-      .def(
-          "append_numbered",
-          [](arena::Journal& journal, const std::vector<std::string>& records, bool sync) {
-            return unwrap(journal.append_numbered(payloads_of(records), durability_of(sync)));
-          },
-          without_gil)
-      .def(
-          "numbers",
-          [](arena::Journal& journal) {
-            const arena::RecordNumbers numbers = unwrap(journal.numbers());
-            return std::pair(numbers.first, numbers.end);
-          },
-          without_gil)
-      .def(
-          "drop_before_number",
-          [](arena::Journal& journal, std::uint64_t number) {
-            unwrap(journal.drop_before_number(number));
-          },
-          without_gil)
-      .def("drop_consumed",
-           [](arena::Journal& journal) {
-             const arena::ConsumedRecords consumed = [&] {
-               const InHandle away;
-               return unwrap(journal.drop_consumed());
-             }();
-             return py::make_tuple(consumed.dropped,
-                                   py::bytes(consumed.obstacle ? consumed.obstacle->text() : ""));
-           })
-      .def(
-          "truncate_after",
-          [](arena::Journal& journal, std::uint64_t number) {
-            unwrap(journal.truncate_after(number));
-          },
-          without_gil)
-      .def(
-          "restart_at",
-          [](arena::Journal& journal, std::uint64_t number) { unwrap(journal.restart_at(number)); },
-          without_gil)
-      .def("close", [](arena::Journal& journal) { unwrap(journal.close()); }, without_gil);
-  py::class_<SharedLogReader>(module, "LogReader")
-      .def(py::init<const std::string&, const std::string&, bool>(), without_gil)
-      .def("first", &SharedLogReader::first, without_gil)
-      .def("record", &SharedLogReader::record)
-      .def("skip_damage", &SharedLogReader::skip_damage, without_gil)
-      .def("first_number", &SharedLogReader::first_number, without_gil)
-      .def("numbered", &SharedLogReader::numbered)
-      .def("close", &SharedLogReader::close, without_gil);
-  py::class_<SharedConsumer>(module, "Consumer")
-      .def(py::init<const std::string&, const std::string&>(), without_gil)
-      .def("read_batch", &SharedConsumer::read_batch)
-      .def("commit", &SharedConsumer::commit, without_gil)
-      .def("skip_damage", &SharedConsumer::skip_damage, without_gil)
-      .def("place", &SharedConsumer::place, without_gil)
-      .def("remove", &SharedConsumer::remove, without_gil)
-      .def("close", &SharedConsumer::close, without_gil);
+  define_journal(module);
+  define_log_reader(module);
+  define_consumer(module);
 }
 
 }  // namespace varve::python

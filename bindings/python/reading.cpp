@@ -45,8 +45,8 @@ class Store {
     closed_ = true;
     views_.clear();
   }
-  std::string info() const { return output::info_json(unwrap(open()->info())).text(); }
-  std::string verify(bool quick, unsigned threads) const {
+  RawText info() const { return {output::info_json(unwrap(open()->info())).text()}; }
+  RawText verify(bool quick, unsigned threads) const {
     VerifyRequest request;
     request.quick = quick;
     request.threads = threads;
@@ -54,10 +54,10 @@ class Store {
     const auto began = std::chrono::steady_clock::now();
     const VerifyReport report = unwrap(open()->verify(request, findings));
     const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
-    return output::verify_json(report, findings, took.count()).text();
+    return {output::verify_json(report, findings, took.count()).text()};
   }
-  std::string plan(const ScanArguments& arguments) const {
-    return unwrap(open()->plan(request(arguments))).text();
+  RawText plan(const ScanArguments& arguments) const {
+    return {unwrap(open()->plan(request(arguments))).text()};
   }
   std::vector<std::string> unused_options(const ScanArguments& arguments) const {
     ScanRequest wanted;
@@ -70,10 +70,10 @@ class Store {
   bool can_partition() const {
     return std::ranges::count(source_format().filters(), "partition", &FilterSpec::name) != 0;
   }
-  std::string partitions(const ScanArguments& arguments, std::uint64_t bytes) const {
+  RawText partitions(const ScanArguments& arguments, std::uint64_t bytes) const {
     ScanRequest wanted = request(arguments);
     wanted.options[jss::k_partition_bytes_option] = std::to_string(bytes);
-    return unwrap(open()->plan(wanted)).text();
+    return {unwrap(open()->plan(wanted)).text()};
   }
   std::vector<std::string> tables() const {
     std::vector<std::string> names;
@@ -119,9 +119,12 @@ class Store {
     }
     return columns;
   }
-  GetResult get(const std::string& key, const std::string& payload, FindingSink& findings) const {
-    return unwrap(
+  // The document, and the raw bytes if there are any.
+  auto get(const std::string& key, const std::string& payload, SharedFindings& findings) const {
+    GetResult result = unwrap(
         store::get(*open(), key, render_of(payload, views_.source().open.options), findings));
+    return std::pair(RawText{result.document.text()},
+                     result.raw ? std::optional(RawText{*std::move(result.raw)}) : std::nullopt);
   }
   py::tuple sql(const std::string& statement, const py::dict& parameters,
                 const ScanArguments& arguments,
@@ -268,7 +271,7 @@ class LineScan {
     }
   }
   // Empty at the end.
-  std::string next() {
+  RawText next() {
     const std::scoped_lock lock(mutex_);
     std::string lines;
     while (scan_ && lines.empty()) {
@@ -284,7 +287,7 @@ class LineScan {
         append_lines(*rows, lines);
       }
     }
-    return lines;
+    return {std::move(lines)};
   }
   void close() {
     const std::scoped_lock lock(mutex_);
@@ -364,16 +367,14 @@ py::object result_stream(const std::vector<std::string>& names, const py::list& 
   return as_capsule(std::move(stream));
 }
 
-py::bytes export_scan(const Store& store, const ScanArguments& arguments,
-                      const exports::ExportOptions& options, SharedFindings& findings) {
-  return unlocked([&] {
-    const auto view = store.open();
-    ScanRequest request = store.request(arguments);
-    request.strict = arguments.strict;
-    expand_structs(view->schema(request.face), request.columns);
-    return export_rows({store.source_format(), *view, store.path()}, std::move(request), options,
-                       findings);
-  });
+RawText export_scan(const Store& store, const ScanArguments& arguments,
+                    const exports::ExportOptions& options, SharedFindings& findings) {
+  const auto view = store.open();
+  ScanRequest request = store.request(arguments);
+  request.strict = arguments.strict;
+  expand_structs(view->schema(request.face), request.columns);
+  return {export_rows({store.source_format(), *view, store.path()}, std::move(request), options,
+                      findings)};
 }
 
 // Ends a scan without the interpreter's lock: its thread is waited for.
@@ -432,19 +433,10 @@ void define_reading(py::module_& module) {
           Unlocked())
       .def("format", &Store::format)
       .def("close", &Store::close, Unlocked())
-      .def("info", [](const Store& store) { return unlocked([&] { return store.info(); }); })
-      .def("verify",
-           [](const Store& store, bool quick, unsigned threads) {
-             return unlocked([&] { return store.verify(quick, threads); });
-           })
-      .def("plan",
-           [](const Store& store, const ScanArguments& arguments) {
-             return unlocked([&] { return store.plan(arguments); });
-           })
-      .def("partitions",
-           [](const Store& store, const ScanArguments& arguments, std::uint64_t bytes) {
-             return unlocked([&] { return store.partitions(arguments, bytes); });
-           })
+      .def("info", &Store::info, Unlocked())
+      .def("verify", &Store::verify, Unlocked())
+      .def("plan", &Store::plan, Unlocked())
+      .def("partitions", &Store::partitions, Unlocked())
       .def("unused_options", &Store::unused_options)
       .def("can_partition", &Store::can_partition)
       .def("tables", &Store::tables, Unlocked())
@@ -452,23 +444,10 @@ void define_reading(py::module_& module) {
       .def("columns", &Store::columns, Unlocked())
       .def("pushdown", &Store::pushdown, Unlocked())
       .def("path", [](const Store& store) { return py::bytes(store.path()); })
-      .def("get",
-           [](const Store& store, const std::string& key, const std::string& payload,
-              SharedFindings& findings) {
-             const auto [document, raw] = [&] {
-               const WithoutGil unlocked;
-               GetResult result = store.get(key, payload, findings);
-               return std::pair(result.document.text(), std::move(result.raw));
-             }();
-             py::object own = py::none();
-             if (raw) {
-               own = py::bytes(*raw);
-             }
-             return py::make_tuple(py::bytes(document), own);
-           })
+      .def("get", &Store::get, Unlocked())
       .def("sql", &Store::sql)
       .def_static("result_stream", result_stream)
-      .def("export", &export_scan)
+      .def("export", &export_scan, Unlocked())
       .def("arrow", &arrow_stream);
   py::class_<LineScan, std::unique_ptr<LineScan, EndUnlocked>>(module, "LineScan")
       .def(py::init([](const Store& store, const ScanArguments& arguments,
@@ -476,7 +455,7 @@ void define_reading(py::module_& module) {
         const WithoutGil unlocked;
         return std::unique_ptr<LineScan, EndUnlocked>(new LineScan(store, arguments, findings));
       }))
-      .def("next", [](LineScan& scan) { return unlocked([&] { return scan.next(); }); })
+      .def("next", &LineScan::next, Unlocked())
       .def("close", &LineScan::close, Unlocked());
 }
 

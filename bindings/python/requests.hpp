@@ -95,16 +95,37 @@ class SharedFindings final : public FindingSink {
   FindingList unseen_;
 };
 
-// What a call that needs no interpreter gives, as bytes.
-template <class Call>
-py::bytes unlocked(Call&& call) {
-  std::string text;
-  {
-    const WithoutGil away;
-    text = call();
-  }
-  return py::bytes(text);
+// Text that Python receives as bytes. Unlike py::bytes, it can be made without the GIL.
+struct RawText {
+  std::string bytes;
+};
+
+// Access to the object of a handle, for as long as this holds the handle's lock.
+template <class T, class Lock>
+struct Held {
+  Lock lock;
+  T& object;
+
+  T* operator->() const { return &object; }
+};
+
+// Returns a function that adds a method to the class of a handle. The method runs without the GIL.
+template <class Class>
+auto handle_methods(Class methods) {
+  return [methods](const char* name, auto call) mutable {
+    methods.def(name, call, py::call_guard<InHandle>());
+  };
 }
+
+// A base for pybind11's caster of a type that Python receives as what `convert` makes of it.
+template <auto convert>
+struct CastThrough {
+  static constexpr auto name = py::detail::const_name("object");
+
+  static py::handle cast(const auto& value, py::return_value_policy, py::handle) {
+    return py::cast(convert(value)).release();
+  }
+};
 
 void define_following(py::module_& module);
 void define_jobs(py::module_& module);
@@ -113,3 +134,32 @@ void define_reading(py::module_& module);
 void define_writing(py::module_& module);
 
 }  // namespace varve::python
+
+// These run once a call has the GIL again.
+namespace pybind11::detail {
+
+template <>
+struct type_caster<varve::python::RawText> {
+  static constexpr auto name = const_name("bytes");
+
+  static handle cast(const varve::python::RawText& text, return_value_policy, handle) {
+    return bytes(text.bytes).release();
+  }
+};
+
+// A call may return a Result: Python receives its value, or its error as an exception.
+template <class T>
+struct type_caster<varve::Result<T>> {
+  static constexpr auto name = const_name("object");
+
+  static handle cast(varve::Result<T> result, return_value_policy, handle) {
+    if constexpr (std::is_void_v<T>) {
+      varve::python::unwrap(std::move(result));
+      return none().release();
+    } else {
+      return pybind11::cast(varve::python::unwrap(std::move(result))).release();
+    }
+  }
+};
+
+}  // namespace pybind11::detail

@@ -84,8 +84,8 @@ class Writer {
   std::mutex mutex_;
 };
 
-std::string keep_up(const std::string& verb, const std::string& path, const std::string& format,
-                    const std::string& target, unsigned threads, bool dry_run, Words words) {
+RawText keep_up(const std::string& verb, const std::string& path, const std::string& format,
+                const std::string& target, unsigned threads, bool dry_run, Words words) {
   io::FileSystem& files = io::posix_file_system();
   store::Located at;
   if (verb == "init") {
@@ -112,47 +112,40 @@ std::string keep_up(const std::string& verb, const std::string& path, const std:
              : verb == "recover" ? at.format->recover(files, at.path, request)
              : verb == "compact" ? at.format->compact(files, at.path, request)
                                  : at.format->backup(files, at.path, target, request));
-  return output::write_json(verb, at.path, at.format->name(), report).text();
+  return {output::write_json(verb, at.path, at.format->name(), report).text()};
 }
 
 // Returns the report and a warning, which may be empty.
-py::tuple salvage(const std::string& path, const std::string& format, const std::string& target,
-                  unsigned threads, const std::optional<std::string>& max_loss, bool replace,
-                  const Words& source_options, const Words& words) {
-  std::string warning;
-  const py::bytes report = unlocked([&] {
-    io::FileSystem& files = io::posix_file_system();
-    SalvageRequest request;
-    request.target = target;
-    request.threads = threads;
-    if (max_loss) {
-      request.max_loss = unwrap(store::parse_max_loss(*max_loss));
-    }
-    if (replace) {
-      unwrap(store::finish_killed_swap(files, path));
-    }
-    const store::Located at = locate(path, format);
-    request.options = options_of(*at.format, words);
-    request.options.insert(source_options.begin(), source_options.end());
-    if (!target.empty()) {
-      unwrap(store::keep_output_outside(formats(), files, at.path, target));
-    }
-    FindingList findings;
-    auto salvaged = unwrap(store::salvage(*at.format, files, at.path, request, replace, findings));
-    warning = std::move(salvaged.warning);
-    return to_json(salvaged.report).text();
-  });
-  return py::make_tuple(report, py::bytes(warning));
+std::pair<RawText, RawText> salvage(const std::string& path, const std::string& format,
+                                    const std::string& target, unsigned threads,
+                                    const std::optional<std::string>& max_loss, bool replace,
+                                    const Words& source_options, const Words& words) {
+  io::FileSystem& files = io::posix_file_system();
+  SalvageRequest request;
+  request.target = target;
+  request.threads = threads;
+  if (max_loss) {
+    request.max_loss = unwrap(store::parse_max_loss(*max_loss));
+  }
+  if (replace) {
+    unwrap(store::finish_killed_swap(files, path));
+  }
+  const store::Located at = locate(path, format);
+  request.options = options_of(*at.format, words);
+  request.options.insert(source_options.begin(), source_options.end());
+  if (!target.empty()) {
+    unwrap(store::keep_output_outside(formats(), files, at.path, target));
+  }
+  FindingList findings;
+  auto salvaged = unwrap(store::salvage(*at.format, files, at.path, request, replace, findings));
+  return {{to_json(salvaged.report).text()}, {std::move(salvaged.warning)}};
 }
 
-py::bytes restore(const std::string& backup, const std::string& target, bool replace,
-                  bool dry_run) {
-  return unlocked([&] {
-    store::RestoreRequest request{backup, target, replace};
-    request.write.dry_run = dry_run;
-    const auto restored = unwrap(store::restore(formats(), io::posix_file_system(), request));
-    return output::write_json("restore", backup, restored.format->name(), restored.report).text();
-  });
+RawText restore(const std::string& backup, const std::string& target, bool replace, bool dry_run) {
+  store::RestoreRequest request{backup, target, replace};
+  request.write.dry_run = dry_run;
+  const auto restored = unwrap(store::restore(formats(), io::posix_file_system(), request));
+  return {output::write_json("restore", backup, restored.format->name(), restored.report).text()};
 }
 
 }  // namespace
@@ -165,13 +158,10 @@ void define_writing(py::module_& module) {
       .def("sync", &Writer::sync, Handled())
       .def("close", &Writer::close, Handled())
       .def("abandon", &Writer::abandon, Handled());
-  module.def("salvage", &salvage);
-  module.def("restore", &restore);
-  module.def("keep_up", [](const std::string& verb, const std::string& path,
-                           const std::string& format, const std::string& target, unsigned threads,
-                           bool dry_run, const Words& words) {
-    return unlocked([&] { return keep_up(verb, path, format, target, threads, dry_run, words); });
-  });
+  const py::call_guard<WithoutGil> without_gil;
+  module.def("salvage", &salvage, without_gil);
+  module.def("restore", &restore, without_gil);
+  module.def("keep_up", &keep_up, without_gil);
 }
 
 }  // namespace varve::python

@@ -74,24 +74,22 @@ Result<Arguments> read_arguments(int count, const char* const* texts) {
 class Observer final : public TableObserver {
  public:
   explicit Observer(bool skip_damage) : skip_damage_(skip_damage) {}
-  Result<void> found(TableKind, Finding finding) override {
+  Result<void> found(Finding finding) override {
     if (finding.code == model::k_no_index_code) {
       sqlite3_log(SQLITE_WARNING, "varve: %s", finding.message.c_str());
     }
     if (finding.severity != Severity::error) {
       return {};
     }
-    Error error = to_error(finding);
+    Error refusal = to_error(finding);
     if (finding.verdict == Verdict::torn || skip_damage_) {
-      sqlite3_log(SQLITE_WARNING, "varve: %s", error.text().c_str());
+      sqlite3_log(SQLITE_WARNING, "varve: %s", refusal.text().c_str());
       return {};
     }
-    error.message +=
+    refusal.message +=
         " (create the table with the third argument 'skip damage' to read the intact records)";
-    return std::unexpected(std::move(error));
+    return std::unexpected(std::move(refusal));
   }
-  void ended(Verdict) override {}
-  void failed(const Error&) override {}
 
  private:
   bool skip_damage_;
@@ -110,7 +108,9 @@ class OpenedTable final : private Owned, public Table {
         Table(connection, *Owned::tables, Owned::observer, kind) {}
 };
 
-Result<NamedTable> locate_table(const Arguments& arguments) {
+Result<std::unique_ptr<OpenedTable>> open_table(sqlite3* connection, int count,
+                                                const char* const* texts) {
+  VARVE_ASSIGN(const Arguments arguments, read_arguments(count, texts));
   VARVE_ASSIGN(const store::Located located,
                store::locate(formats(), io::posix_file_system(), arguments.path));
   StoreSource source;
@@ -123,38 +123,26 @@ Result<NamedTable> locate_table(const Arguments& arguments) {
   const std::string name = arguments.table.substr(0, arguments.table.find(" with "));
   const std::string extra =
       std::string(model::k_first_extra_columns) + arguments.table.substr(name.size());
-  VARVE_ASSIGN(NamedTable table, find_table(source, name));
-  table.source = with_extra_columns(table.source, extra);
-  return table;
+  VARVE_ASSIGN(const NamedTable table, find_table(source, name));
+  VARVE_ASSIGN(auto tables, StoreTables::open(with_extra_columns(table.source, extra)));
+  return std::make_unique<OpenedTable>(connection, std::move(tables), table.kind, arguments);
 }
 
 int connect(sqlite3* connection, void*, int count, const char* const* texts, sqlite3_vtab** out,
             char** error) {
   // Not from the triggers and views of a database that somebody else has made.
   sqlite3_vtab_config(connection, SQLITE_VTAB_DIRECTONLY);
-  const auto refused = [&](const Error& why) {
-    *error = sqlite3_mprintf("varve: %s", why.text().c_str());
-    return SQLITE_ERROR;
-  };
   try {
-    const auto arguments = read_arguments(count, texts);
-    if (!arguments) {
-      return refused(arguments.error());
-    }
-    const auto table = locate_table(*arguments);
+    auto table = open_table(connection, count, texts);
     if (!table) {
-      return refused(table.error());
+      *error = sqlite3_mprintf("varve: %s", table.error().text().c_str());
+      return SQLITE_ERROR;
     }
-    auto tables = StoreTables::open(table->source);
-    if (!tables) {
-      return refused(tables.error());
+    const int rc = declare_table(connection, (*table)->shape(), error);
+    if (rc == SQLITE_OK) {
+      *out = table->release();
     }
-    const int rc = declare_table(connection, (*tables)->shape(table->kind), error);
-    if (rc != SQLITE_OK) {
-      return rc;
-    }
-    *out = new OpenedTable(connection, *std::move(tables), table->kind, *arguments);
-    return SQLITE_OK;
+    return rc;
   } catch (const std::exception& e) {
     *error = sqlite3_mprintf("varve: %s", e.what());
     return SQLITE_NOMEM;

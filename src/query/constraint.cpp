@@ -44,38 +44,6 @@ struct Range {
   }
 };
 
-// Doubles from here on are no longer told apart from their whole neighbours.
-constexpr double k_exact = 9007199254740992.0;
-
-// Narrows by a comparison with a number; what cannot be used is left to SQLite.
-void narrow_by_double(Range& range, Operator op, double value) {
-  if (!(std::fabs(value) < k_exact)) {
-    return;
-  }
-  const auto below = static_cast<std::int64_t>(std::floor(value));
-  const auto above = static_cast<std::int64_t>(std::ceil(value));
-  switch (op) {
-    case Operator::above:
-      range.at_least(below + 1);
-      break;
-    case Operator::at_least:
-      range.at_least(above);
-      break;
-    case Operator::below:
-      range.at_most(above - 1);
-      break;
-    case Operator::at_most:
-      range.at_most(below);
-      break;
-    case Operator::equal:
-      range.at_least(above);
-      range.at_most(below);
-      break;
-    default:
-      break;
-  }
-}
-
 void narrow_by_integer(Range& range, Operator op, std::int64_t value) {
   switch (op) {
     case Operator::above:
@@ -101,6 +69,24 @@ void narrow_by_integer(Range& range, Operator op, std::int64_t value) {
       break;
     default:
       break;
+  }
+}
+
+// Doubles from here on are no longer told apart from their whole neighbours.
+constexpr double k_exact = 9007199254740992.0;
+
+// Compares with the integer next to a number; what cannot be used is left to SQLite.
+void narrow_by_double(Range& range, Operator op, double value) {
+  if (!(std::fabs(value) < k_exact)) {
+    return;
+  }
+  const auto below = static_cast<std::int64_t>(std::floor(value));
+  const auto above = static_cast<std::int64_t>(std::ceil(value));
+  if (op == Operator::equal) {
+    range.at_least(above);
+    range.at_most(below);
+  } else {
+    narrow_by_integer(range, op, op == Operator::above || op == Operator::at_most ? below : above);
   }
 }
 
@@ -191,7 +177,10 @@ class Compiler {
       return take_text(column, constraint.op, value);
     }
     if (constraint.op == Operator::one_of) {
-      return take_numbers(column, value);
+      if (std::vector<std::string> values; values_of(column, constraint.op, value, values)) {
+        push_values(column, values, predicate_);
+      }
+      return true;
     }
     Range& range = ranges_[constraint.column];
     narrow(range, constraint.op, value);
@@ -232,15 +221,6 @@ class Compiler {
       return false;
     }
     if (op == Operator::glob && !is_plain_prefix(values.front())) {
-      return true;
-    }
-    push_values(column, values, predicate_);
-    return true;
-  }
-
-  bool take_numbers(const TableColumn& column, sqlite3_value* value) {
-    std::vector<std::string> values;
-    if (!values_of(column, Operator::one_of, value, values)) {
       return true;
     }
     push_values(column, values, predicate_);

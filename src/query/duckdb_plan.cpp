@@ -38,6 +38,17 @@ std::vector<PlanNode> plan_list(PlanMember member) {
   return list;
 }
 
+// The elements of an array, or the values of an object.
+std::vector<PlanNode> plan_children(PlanNode node) {
+  std::vector<PlanNode> children = plan_list(PlanNode(node));
+  if (simdjson::dom::object members; node.get(members) == simdjson::SUCCESS) {
+    for (const auto member : members) {
+      children.push_back(member.value);
+    }
+  }
+  return children;
+}
+
 // The values that a column may have; by default, all.
 struct Accepted {
   std::int64_t first = PlanLimits::min();
@@ -208,18 +219,12 @@ std::vector<Accepted> read_scan(PlanNode scan, const TableShape& shape, std::vec
 using PlanPath = std::vector<PlanNode>;
 
 std::vector<PlanPath> find_scans(PlanNode node, std::string_view table) {
-  std::vector<PlanNode> below = plan_list(PlanNode(node));
-  if (simdjson::dom::object members; node.get(members) == simdjson::SUCCESS) {
-    for (const auto member : members) {
-      below.push_back(member.value);
-    }
-  }
   std::vector<PlanPath> scans;
   if (plan_text(node["type"]) == "LOGICAL_GET" &&
       plan_text(node["function_data"]["table"]) == table) {
     scans.emplace_back();
   }
-  for (const PlanNode child : below) {
+  for (const PlanNode child : plan_children(node)) {
     std::ranges::move(find_scans(child, table), std::back_inserter(scans));
   }
   for (PlanPath& path : scans) {
@@ -352,14 +357,9 @@ void append_without_names(PlanNode node, std::string& out) {
 }
 
 bool has_text(PlanNode node, std::string_view part) {
-  std::vector<PlanNode> children = plan_list(PlanNode(node));
-  if (const auto members = plan_value<simdjson::dom::object>(PlanNode(node))) {
-    for (const auto [key, value] : *members) {
-      children.push_back(value);
-    }
-  }
   return plan_text(node["value"]).contains(part) ||
-         std::ranges::any_of(children, [&](PlanNode child) { return has_text(child, part); });
+         std::ranges::any_of(plan_children(node),
+                             [&](PlanNode child) { return has_text(child, part); });
 }
 
 }  // namespace

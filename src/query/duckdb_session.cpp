@@ -165,14 +165,18 @@ Result<void> DuckdbSession::add_table(Offered offered) {
     table.terms_checked = true;
     table.reverse = added.reverse;
     table.enough_rows = added.enough_rows;
-    table.found = [this, &added](Finding finding) {
+    table.found = [this](Finding finding) {
       const std::scoped_lock lock(mutex_);
-      return observer_.found(added.kind, std::move(finding));
+      return observer_.found(std::move(finding));
     };
     table.ended = [this](const Result<Verdict>& verdict) {
       const std::scoped_lock lock(mutex_);
       scan_ended_ = true;
-      verdict ? observer_.ended(*verdict) : observer_.failed(verdict.error());
+      if (verdict) {
+        observer_.verdict = worse(observer_.verdict, *verdict);
+      } else {
+        observer_.error = verdict.error();
+      }
     };
     return table;
   };
@@ -405,10 +409,10 @@ Result<Verdict> DuckdbSession::finish(const Result<void>& outcome) {
   database_.reset();
   report_findings();
   if (outcome) {
-    return observer_.verdict();
+    return observer_.verdict;
   }
-  if (observer_.error() || outcome.error().reason != reasons::k_duckdb) {
-    return std::unexpected(observer_.error().value_or(outcome.error()));
+  if (observer_.error || outcome.error().reason != reasons::k_duckdb) {
+    return std::unexpected(observer_.error.value_or(outcome.error()));
   }
   // On one line, and without DuckDB's quotation of the statement's wrapper.
   std::string message = outcome.error().message;

@@ -138,23 +138,8 @@ void start_duckdb_scan(DuckdbHandle info) {
   });
 }
 
-// Keeps the first refusal of a finding.
-class JudgedFindings final : public FindingSink {
- public:
-  explicit JudgedFindings(const DuckdbTable& table) : table_(table) {}
-  void add(Finding finding) override {
-    if (outcome) {
-      outcome = table_.found(std::move(finding));
-    }
-  }
-  Result<void> outcome;
-
- private:
-  const DuckdbTable& table_;
-};
-
 Result<std::optional<Batch>> next_of_stream(DuckdbScan& scan) {
-  JudgedFindings findings(*scan.table);
+  JudgedFindings findings(scan.table->found);
   VARVE_ASSIGN(auto batch, scan.stream->next(findings));
   VARVE_TRY(findings.outcome);
   if (scan.new_copy && !batch) {

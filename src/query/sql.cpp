@@ -110,13 +110,9 @@ Json pushed_json(const Predicate& predicate) {
 }
 
 Json scan_json(const PlannedScan& scan) {
-  Json columns = Json::array();
-  for (const std::string& name : scan.columns) {
-    columns.push(name);
-  }
   return Json::object()
       .set("table", to_text(scan.table))
-      .set("columns", std::move(columns))
+      .set("columns", Json::Array(scan.columns.begin(), scan.columns.end()))
       .set("empty", scan.empty)
       .set("pushed_down", pushed_json(scan.predicate))
       .set("plan", scan.plan);
@@ -153,7 +149,7 @@ struct Counting {
 // nullopt if the statement does more.
 Result<std::optional<Counting>> prepare_counting(StoreTables& tables, SqlObserver& observer,
                                                  std::string_view statement) {
-  observer.count_rows();
+  observer.row_weight = 1;
   VARVE_ASSIGN(auto connection, SqlConnection::open(tables, observer));
   auto prepared = connection->prepare(statement);
   if (!prepared || !connection->only_counts(statement)) {
@@ -174,14 +170,14 @@ Result<std::optional<Verdict>> run_counting(StoreTables& tables, std::string_vie
     return std::nullopt;
   }
   const auto pushed = push_rows(*counting->connection, counting->statement.get(), sink);
-  if (observer.counted_too_many()) {
+  if (observer.too_many_values) {
     return std::nullopt;
   }
   for (Finding& finding : held.findings()) {
     findings.add(std::move(finding));
   }
   VARVE_TRY(pushed);
-  return observer.verdict();
+  return observer.verdict;
 }
 
 }  // namespace
@@ -206,7 +202,7 @@ Result<Verdict> run_sql(StoreTables& tables, std::string_view statement, Finding
   VARVE_ASSIGN(const auto connection, SqlConnection::open(tables, observer));
   VARVE_ASSIGN(const Statement prepared, connection->prepare(statement));
   VARVE_TRY(push_rows(*connection, prepared.get(), sink));
-  return observer.verdict();
+  return observer.verdict;
 }
 
 Result<Json> plan_sql(StoreTables& tables, std::string_view statement) {

@@ -20,6 +20,8 @@ struct DescribedColumn {
   std::string name;
   std::string type;
   std::string note;
+  bool hidden = false;
+  bool is_argument = false;
 };
 
 std::string note_on(const TableColumn& column, const Field* field) {
@@ -41,8 +43,10 @@ Result<std::vector<DescribedColumn>> describe_table(const StoreSource& source,
     const std::vector<Field>& fields = shape.schema->fields;
     const std::size_t count = engine == SqlEngine::sqlite ? shape.columns.size() : fields.size();
     for (std::size_t i = 0; i < count; ++i) {
-      columns.push_back({shape.columns[i].name, model::sqlite_type(shape.columns[i].type),
-                         note_on(shape.columns[i], i < fields.size() ? &fields[i] : nullptr)});
+      const TableColumn& column = shape.columns[i];
+      columns.push_back({column.name, model::sqlite_type(column.type),
+                         note_on(column, i < fields.size() ? &fields[i] : nullptr), column.hidden,
+                         column.is_argument});
     }
     return columns;
   }
@@ -124,8 +128,9 @@ Result<std::string> expand_listing(const StoreSource& source, std::string_view s
     return "describe " + base::in_quotes(tokens[2].value);
   }
   VARVE_ASSIGN(const auto columns, describe_table(source, tokens[count - 1].value, engine));
-  for (const auto& [name, type, note] : columns) {
-    rows.push_back(fmt::format("{}, '{}', '{}'", base::in_quotes(name, '\''), type, note));
+  for (const DescribedColumn& column : columns) {
+    rows.push_back(fmt::format("{}, '{}', '{}'", base::in_quotes(column.name, '\''), column.type,
+                               column.note));
   }
   return fmt::format("with t(name, type, note) as (values ({})) select * from t",
                      fmt::join(rows, "), ("));
@@ -140,12 +145,11 @@ std::string known_columns(const StoreSource& source, std::string_view statement,
                                                 : std::vector<DescribedColumn>();
     bool hidden = false;
     for (std::size_t i = 0; columns && i < columns->size(); ++i) {
-      const auto& [name, type, note] = (*columns)[i];
-      if (!note.starts_with("filter")) {
+      const DescribedColumn& column = (*columns)[i];
+      if (!column.is_argument) {
         out += i == 0 ? "; " + table + " has " : ", ";
-        out +=
-            note.ends_with("on request") && !std::exchange(hidden, true) ? "and outside `*`, " : "";
-        out += name;
+        out += column.hidden && !std::exchange(hidden, true) ? "and outside `*`, " : "";
+        out += column.name;
       }
     }
   }

@@ -59,9 +59,9 @@ int is_interrupted(void*) { return base::is_interrupted() ? 1 : 0; }
 
 }  // namespace
 
-Result<void> SqlObserver::found(TableKind, Finding finding) {
+Result<void> SqlObserver::found(Finding finding) {
   if (finding.severity == Severity::error) {
-    verdict_ = worse(verdict_, finding.verdict);
+    verdict = worse(verdict, finding.verdict);
   }
   std::string key =
       fmt::format("{}\n{}\n{}\n{}", finding.file, finding.offset, finding.code, finding.message);
@@ -74,31 +74,23 @@ Result<void> SqlObserver::found(TableKind, Finding finding) {
 Result<std::unique_ptr<SqlConnection>> SqlConnection::open(StoreTables& tables,
                                                            SqlObserver& observer) {
   std::unique_ptr<SqlConnection> out(new SqlConnection(tables, observer));
-  int rc = sqlite3_open_v2(":memory:", &out->connection_,
-                           SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX,
-                           out->scratch_.name.c_str());
+  VARVE_TRY(out->require_ok(
+      sqlite3_open_v2(":memory:", &out->connection_,
+                      SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX,
+                      out->scratch_.name.c_str())));
+  VARVE_TRY(out->require_ok(add_text_functions(out->connection_)));
   for (const TableKind kind : k_table_kinds) {
-    out->shapes_[std::string(to_text(kind))] = &tables.shape(kind);
+    VARVE_TRY(out->add_table(std::string(to_text(kind)), tables, kind));
   }
-  if (rc == SQLITE_OK) {
-    rc = add_text_functions(out->connection_);
-  }
-  if (rc == SQLITE_OK) {
-    rc = add_tables(out->connection_, tables, observer);
-  }
-  if (rc == SQLITE_OK) {
-    // Its argument can differ in every row, so only the first warning counts.
-    rc = add_time_function(out->connection_, [self = out.get()](const std::string& text) {
-      if (!std::exchange(self->has_time_warning_, true)) {
-        self->warn(text);
-      }
-    });
-  }
-  if (rc == SQLITE_OK && observer.counting()) {
-    rc = add_weighted_count(out->connection_, observer.row_weight());
-  }
-  if (rc != SQLITE_OK) {
-    return out->error(rc);
+  // Its argument can differ in every row, so only the first warning counts.
+  const auto warn_of_time = [self = out.get()](const std::string& text) {
+    if (!std::exchange(self->has_time_warning_, true)) {
+      self->warn(text);
+    }
+  };
+  VARVE_TRY(out->require_ok(add_time_function(out->connection_, warn_of_time)));
+  if (observer.row_weight) {
+    VARVE_TRY(out->require_ok(add_weighted_count(out->connection_, &*observer.row_weight)));
   }
   const auto& options = tables.source().request.options;
   if (const auto scratch = options.find("scratch-dir"); scratch != options.end()) {
@@ -143,25 +135,29 @@ Result<void> SqlConnection::add_named_tables(std::string_view statement,
     VARVE_ASSIGN(auto tables,
                  StoreTables::open(extra_columns ? with_extra_columns(table.source, *extra_columns)
                                                  : table.source));
-    StoreTables& kept = *opened_.emplace_back(std::move(tables));
-    shapes_[table.name] = &kept.shape(table.kind);
-    if (const int rc = add_table(connection_, table.name, kept, table.kind, observer_);
-        rc != SQLITE_OK) {
-      return error(rc);
-    }
+    VARVE_TRY(add_table(table.name, *opened_.emplace_back(std::move(tables)), table.kind));
   }
   return {};
 }
 
+Result<void> SqlConnection::add_table(const std::string& name, StoreTables& tables,
+                                      TableKind kind) {
+  shapes_[name] = &tables.shape(kind);
+  return require_ok(query::add_table(connection_, name, tables, kind, observer_));
+}
+
+Result<void> SqlConnection::require_ok(int code) const {
+  return code == SQLITE_OK ? Result<void>() : error(code);
+}
+
 Result<void> SqlConnection::execute(const std::string& text) {
-  const int rc = sqlite3_exec(connection_, text.c_str(), nullptr, nullptr, nullptr);
-  return rc == SQLITE_OK ? Result<void>() : error(rc);
+  return require_ok(sqlite3_exec(connection_, text.c_str(), nullptr, nullptr, nullptr));
 }
 
 // What a scan failed with is the better story than SQLite's.
 std::unexpected<Error> SqlConnection::error(int code, std::string_view statement) const {
-  if (observer_.error()) {
-    return std::unexpected(*observer_.error());
+  if (observer_.error) {
+    return std::unexpected(*observer_.error);
   }
   const std::string text = sqlite3_errmsg(connection_);
   switch (code & 0xFF) {
@@ -191,7 +187,7 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
   if (text.find('\0') != std::string_view::npos) {
     return refuse("the statement contains a NUL byte");
   }
-  observer_.set_names_collation(hidden_collations(text).in_row_values);
+  observer_.names_collation = hidden_collations(text).in_row_values;
   if (depends_on_case_mapping(text) && watch_case_mapping(connection_, missed_case_) != SQLITE_OK) {
     return error(sqlite3_errcode(connection_));
   }

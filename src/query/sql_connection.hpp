@@ -20,36 +20,15 @@ namespace varve::query {
 class SqlObserver final : public TableObserver {
  public:
   // `planned`: where scans are noted instead of being run; may be null.
-  SqlObserver(FindingSink& findings, std::vector<PlannedScan>* planned)
-      : findings_(findings), planned_(planned) {}
-  Result<void> found(TableKind table, Finding finding) override;
-  void ended(Verdict verdict) override { verdict_ = worse(verdict_, verdict); }
-  void failed(const Error& error) override { error_ = error; }
-  std::vector<PlannedScan>* planning() override { return planned_; }
-  std::int64_t* row_weight() override { return counting_ ? &weight_ : nullptr; }
-  void too_many_values() override { too_many_values_ = true; }
-  bool names_collation() const override { return names_collation_; }
-  bool checks_units() const override { return true; }
-  void set_names_collation(bool names) { names_collation_ = names; }
-
-  // From now on tables count (row_counts.hpp).
-  void count_rows() { counting_ = true; }
-  bool counting() const { return counting_; }
-  bool counted_too_many() const { return too_many_values_; }
-
-  Verdict verdict() const { return verdict_; }
-  const std::optional<Error>& error() const { return error_; }
+  SqlObserver(FindingSink& findings, std::vector<PlannedScan>* planned) : findings_(findings) {
+    planning = planned;
+    checks_units = true;
+  }
+  Result<void> found(Finding finding) override;
 
  private:
   FindingSink& findings_;
-  std::vector<PlannedScan>* planned_;
   std::unordered_set<std::string> told_;
-  Verdict verdict_ = Verdict::clean;
-  std::optional<Error> error_;
-  bool counting_ = false;
-  bool names_collation_ = false;
-  bool too_many_values_ = false;
-  std::int64_t weight_ = 1;
 };
 
 // A database in memory with the tables and views of a store, where nothing can be written,
@@ -83,7 +62,10 @@ class SqlConnection {
       : tables_(tables),
         observer_(observer),
         scratch_(tables.source().request.max_memory_bytes / 4) {}
+  // The error for a result code of SQLite, unless that is SQLITE_OK.
+  Result<void> require_ok(int code) const;
   Result<void> execute(const std::string& text);
+  Result<void> add_table(const std::string& name, StoreTables& tables, TableKind kind);
   // Opens and adds the named tables that the statement may use, in place of earlier ones.
   // `extra_columns`: see with_extra_columns(); nullopt for all.
   Result<void> add_named_tables(std::string_view statement,

@@ -49,8 +49,8 @@ int connect(sqlite3* connection, void* host, int, const char* const*, sqlite3_vt
   const auto& given = *static_cast<const Host*>(host);
   // Since 3.47, SQLite reports the key's columns as used, which would leave nothing to count. A key
   // serves only a statement that scans a table several times, and one that counts does not.
-  const int rc = declare_table(connection, given.tables.shape(given.kind), error,
-                               given.observer.row_weight() == nullptr);
+  const int rc =
+      declare_table(connection, given.tables.shape(given.kind), error, !given.observer.row_weight);
   if (rc != SQLITE_OK) {
     return rc;
   }
@@ -198,8 +198,8 @@ double share_of(Operator op, const TableColumn& column) {
 // of a GROUP BY in order, which makes it one pass. Adds the columns to the plan.
 bool orders_groups(Table& table, sqlite3_index_info* info, ScanPlan& plan) {
 #if SQLITE_VERSION_NUMBER >= 3038000
-  if (table.observer().row_weight() == nullptr || info->nOrderBy == 0 ||
-      sqlite3_vtab_distinct(info) != 1 || !counted_columns(table.shape(), plan)) {
+  if (!table.observer().row_weight || info->nOrderBy == 0 || sqlite3_vtab_distinct(info) != 1 ||
+      !counted_columns(table.shape(), plan)) {
     return false;
   }
   std::vector<std::size_t> grouped;
@@ -270,7 +270,7 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
     }
     // SQLite drops the collation of one column of `(a, b) IN (SELECT ...)` if a table takes it.
     if (column.type == ColumnType::text && !column.is_argument &&
-        table.observer().names_collation() && literal_of(info, i) == nullptr) {
+        table.observer().names_collation && literal_of(info, i) == nullptr) {
       continue;
     }
     if (op == Operator::equal && column.filter != nullptr && takes_list(info, i)) {
@@ -361,16 +361,6 @@ int add_table(sqlite3* connection, const std::string& name, StoreTables& tables,
   return sqlite3_create_module_v2(connection, name.c_str(), &module,
                                   new Host{tables, observer, kind},
                                   [](void* host) { delete static_cast<Host*>(host); });
-}
-
-int add_tables(sqlite3* connection, StoreTables& tables, TableObserver& observer) {
-  for (const TableKind kind : k_table_kinds) {
-    const int rc = add_table(connection, std::string(to_text(kind)), tables, kind, observer);
-    if (rc != SQLITE_OK) {
-      return rc;
-    }
-  }
-  return SQLITE_OK;
 }
 
 }  // namespace varve::query

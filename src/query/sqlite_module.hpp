@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,32 +29,30 @@ class TableObserver {
  public:
   virtual ~TableObserver() = default;
   // Findings on the way of a scan, as they are met. An error ends the query with its text.
-  virtual Result<void> found(TableKind table, Finding finding) = 0;
-  // The verdict of a scan that came to its end.
-  virtual void ended(Verdict verdict) = 0;
-  // What a scan failed with; the query fails too.
-  virtual void failed(const Error& error) = 0;
-  // Not null: scans are not run but noted there, and have no rows.
-  virtual std::vector<PlannedScan>* planning() { return nullptr; }
-  // Not null: tables give, where they can (row_counts.hpp), a row a value and put there how many
-  // rows it stands for. One cursor at a time.
-  virtual std::int64_t* row_weight() { return nullptr; }
-  // There are more values than a counting table holds: the query fails and must be run without.
-  virtual void too_many_values() {}
-  // Whether the statement being compiled may hide a collation in a row value (sql_text.hpp).
-  virtual bool names_collation() const { return false; }
-  // Whether the owner checks the units of a statement's times. Otherwise each table checks its own.
-  virtual bool checks_units() const { return false; }
+  virtual Result<void> found(Finding finding) = 0;
 
+  // Set by the owner.
+  // Not null: scans are not run but noted there, and have no rows.
+  std::vector<PlannedScan>* planning = nullptr;
+  // With a value: tables give, where they can (row_counts.hpp), a row a value and put there how
+  // many rows it stands for. One cursor at a time.
+  std::optional<std::int64_t> row_weight;
+  bool names_collation =
+      false;                  // the statement being compiled may hide one in a row (sql_text.hpp)
+  bool checks_units = false;  // of a statement's times; otherwise each table checks its own
+
+  // Set by the tables.
+  Verdict verdict = Verdict::clean;  // the worst of the scans that came to their end
+  std::optional<Error> error;        // what a scan failed with; the query fails too
+  // There are more values than a counting table holds: the query fails and must be run without.
+  bool too_many_values = false;
   TableShapes shapes;  // of the tables that have this observer
   // Each cursor has a share of it while it scans without a filter.
   std::shared_ptr<const void> open_scans = std::make_shared<char>();
 };
 
-// Adds the tables of a store to a connection, each under its name: log, state, units, segments,
-// findings. Gives SQLite's result code. `tables` and `observer` outlive the connection.
-int add_tables(sqlite3* connection, StoreTables& tables, TableObserver& observer);
-// Adds one of them under any name.
+// Adds a table of a store to a connection. Gives SQLite's result code. `tables` and `observer`
+// outlive the connection.
 int add_table(sqlite3* connection, const std::string& name, StoreTables& tables, TableKind kind,
               TableObserver& observer);
 

@@ -2,6 +2,7 @@
 #include "query/store_tables.hpp"
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <set>
 #include <utility>
@@ -127,19 +128,8 @@ bool is_face(TableKind kind) { return kind == TableKind::log || kind == TableKin
 }  // namespace
 
 std::string_view to_text(TableKind kind) {
-  switch (kind) {
-    case TableKind::log:
-      return "log";
-    case TableKind::state:
-      return "state";
-    case TableKind::units:
-      return "units";
-    case TableKind::segments:
-      return "segments";
-    case TableKind::findings:
-      return "findings";
-  }
-  return "";
+  constexpr std::array k_names{"log", "state", "units", "segments", "findings"};
+  return k_names[static_cast<std::size_t>(kind)];
 }
 
 void push_values(const TableColumn& column, const std::vector<std::string>& values,

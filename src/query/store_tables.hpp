@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -95,6 +96,19 @@ struct TableRequest {
   bool reverse = false;
   // Not 0: the caller will probably stop after this many rows, so the scan does not run ahead.
   std::uint64_t expected_rows = 0;
+};
+
+// Passes findings to `judge` until it refuses one, and keeps that refusal.
+struct JudgedFindings final : FindingSink {
+  explicit JudgedFindings(std::function<Result<void>(Finding)> call) : judge(std::move(call)) {}
+  void add(Finding finding) override {
+    if (outcome) {
+      outcome = judge(std::move(finding));
+    }
+  }
+
+  std::function<Result<void>(Finding)> judge;
+  Result<void> outcome;
 };
 
 class StoreTables;

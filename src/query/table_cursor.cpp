@@ -14,25 +14,6 @@ namespace varve::query {
 
 namespace {
 
-// Hands findings to the observer until it has had enough.
-class Findings final : public FindingSink {
- public:
-  Findings(TableObserver& observer, TableKind table) : observer_(observer), table_(table) {}
-  void add(Finding finding) override {
-    if (refusal) {
-      return;
-    }
-    if (auto taken = observer_.found(table_, std::move(finding)); !taken) {
-      refusal = std::move(taken).error();
-    }
-  }
-  std::optional<Error> refusal;
-
- private:
-  TableObserver& observer_;
-  TableKind table_;
-};
-
 void give_unsigned(sqlite3_context* context, std::uint64_t value) {
   if (value <= static_cast<std::uint64_t>(std::numeric_limits<sqlite3_int64>::max())) {
     sqlite3_result_int64(context, static_cast<sqlite3_int64>(value));
@@ -111,38 +92,34 @@ Cursor::~Cursor() {
 }
 
 int Cursor::filter(int plan_number, const char* plan_text, sqlite3_value** values) {
+  return conclude(start_loop(plan_number, plan_text, values));
+}
+
+Result<void> Cursor::start_loop(int plan_number, const char* plan_text, sqlite3_value** values) {
   table_.unused_cursor_ = nullptr;
   stream_.reset();
   open_scan_.reset();
   copy_ = nullptr;
   Loop& loop = loops_[plan_number];
-  Result<void> checked;
   if (loop.scans++ == 0) {
     loop.plan = ScanPlan::parse(plan_text);
     loop.first_bytes_read = first_bytes_read_;
-    if (!table_.observer().checks_units()) {
-      checked = check_running_time_units(table_.connection(), table_.observer().shapes);
+    if (!table_.observer().checks_units) {
+      VARVE_TRY(check_running_time_units(table_.connection(), table_.observer().shapes));
     }
   }
-  if (checked) {
-    checked = check_time_operands(table_.shape(), loop.plan, values);
-  }
-  if (!checked) {
-    return fail(checked.error());
-  }
+  VARVE_TRY(check_time_operands(table_.shape(), loop.plan, values));
   keep_arguments(loop.plan, values);
   note_operands(loop, values);
   if (!loop.copy) {
     if (!needs_copy(loop, values)) {
       return start_scan(loop.plan, values);
     }
-    if (const int rc = make_copy(loop, values); rc != SQLITE_OK) {
-      return rc;
-    }
+    VARVE_TRY(make_copy(loop, values));
   }
   copy_ = loop.copy.get();
-  const auto found = copy_->find(values);
-  return found ? next() : fail(found.error());
+  VARVE_TRY(copy_->find(values));
+  return advance();
 }
 
 // A copy has only the rows that pass the conditions which have not varied, so it goes when one
@@ -165,7 +142,7 @@ void Cursor::note_operands(Loop& loop, sqlite3_value** values) const {
 }
 
 bool Cursor::needs_copy(const Loop& loop, sqlite3_value** values) const {
-  if (table_.observer().planning() != nullptr || table_.observer().row_weight() != nullptr) {
+  if (table_.observer().planning != nullptr || table_.observer().row_weight.has_value()) {
     return false;
   }
   bool narrow = false;  // the store can look the varying values up
@@ -198,7 +175,7 @@ bool Cursor::needs_copy(const Loop& loop, sqlite3_value** values) const {
           io::read_meter().bytes_read() - loop.first_bytes_read >= bytes / 2);
 }
 
-int Cursor::make_copy(Loop& loop, sqlite3_value** values) {
+Result<void> Cursor::make_copy(Loop& loop, sqlite3_value** values) {
   ScanPlan whole = loop.plan;
   whole.direction = 0;
   whole.expected_rows = 0;
@@ -210,26 +187,19 @@ int Cursor::make_copy(Loop& loop, sqlite3_value** values) {
   // The sort for the index takes as much again, and a statement may have several copies.
   const std::uint64_t cache_bytes = table_.tables().source().request.max_memory_bytes / 8;
   auto copy = std::make_unique<TableCopy>(table_.shape(), loop.plan, loop.varies);
-  auto done = copy->begin(cache_bytes,
-                          [this](sqlite3_context* result, std::size_t at) { column(result, at); });
-  int rc = start_scan(whole, values);
-  for (; rc == SQLITE_OK && done && !at_end_; rc = next()) {
-    done = copy->add_row();
+  VARVE_TRY(copy->begin(cache_bytes,
+                        [this](sqlite3_context* result, std::size_t at) { column(result, at); }));
+  VARVE_TRY(start_scan(whole, values));
+  while (!at_end_) {
+    VARVE_TRY(copy->add_row());
+    VARVE_TRY(advance());
   }
-  if (rc != SQLITE_OK) {
-    return rc;
-  }
-  if (done) {
-    done = copy->build_index();
-  }
-  if (!done) {
-    return fail(done.error());
-  }
+  VARVE_TRY(copy->build_index());
   loop.copy = std::move(copy);
-  return SQLITE_OK;
+  return {};
 }
 
-int Cursor::start_scan(const ScanPlan& plan, sqlite3_value** values) {
+Result<void> Cursor::start_scan(const ScanPlan& plan, sqlite3_value** values) {
   batch_ = {};
   row_ = 0;
   row_id_ = 0;
@@ -237,38 +207,30 @@ int Cursor::start_scan(const ScanPlan& plan, sqlite3_value** values) {
   direction_ = plan.direction;
   std::optional<TableRequest> request =
       table_request(table_.connection(), table_.shape(), plan, values);
-  if (table_.observer().planning() != nullptr) {
+  if (table_.observer().planning != nullptr) {
     return note(plan, request);
   }
   if (!request) {
-    return SQLITE_OK;
+    return {};
   }
   if (view_ == nullptr) {
-    auto view = table_.tables().view();
-    if (!view) {
-      return fail(view.error());
-    }
-    view_ = *std::move(view);
+    VARVE_ASSIGN(view_, table_.tables().view());
   }
   auto counted = counted_columns(table_.shape(), plan);
-  counting_ = table_.observer().row_weight() != nullptr && counted;
+  counting_ = table_.observer().row_weight.has_value() && counted;
   if (counting_) {
     counted_ = *std::move(counted);
     return fetch_counts(*std::move(request));
   }
   lines_wanted_ = table_.shape().columns.back().is_line && request->columns.back();
-  auto stream = table_.tables().start(view_, table_.kind(), *request);
-  if (!stream) {
-    return fail(stream.error());
-  }
-  stream_ = *std::move(stream);
+  VARVE_ASSIGN(stream_, table_.tables().start(view_, table_.kind(), *request));
   // A scan with a filter may have only one row.
   open_scan_ = request->predicate.terms.empty() ? table_.observer().open_scans : nullptr;
   at_end_ = false;
   return fetch();
 }
 
-int Cursor::note(const ScanPlan& plan, const std::optional<TableRequest>& request) {
+Result<void> Cursor::note(const ScanPlan& plan, const std::optional<TableRequest>& request) {
   PlannedScan scan;
   scan.table = table_.kind();
   scan.countable = counted_columns(table_.shape(), plan).has_value();
@@ -280,77 +242,74 @@ int Cursor::note(const ScanPlan& plan, const std::optional<TableRequest>& reques
         scan.columns.push_back(table_.shape().columns[i].name);
       }
     }
-    auto read = table_.tables().plan(table_.kind(), *request);
-    if (!read) {
-      return fail(read.error());
-    }
-    scan.plan = *std::move(read);
+    VARVE_ASSIGN(scan.plan, table_.tables().plan(table_.kind(), *request));
   }
-  table_.observer().planning()->push_back(std::move(scan));
-  return SQLITE_OK;
+  table_.observer().planning->push_back(std::move(scan));
+  return {};
 }
 
-int Cursor::fail(const Error& error) {
+int Cursor::conclude(const Result<void>& outcome) {
+  if (outcome) {
+    return SQLITE_OK;
+  }
   at_end_ = true;
-  table_.observer().failed(error);
-  return table_.fail(error);
+  table_.observer().error = outcome.error();
+  return table_.fail(outcome.error());
+}
+
+Result<std::optional<Batch>> Cursor::next_batch(TableStream& stream) {
+  TableObserver& observer = table_.observer();
+  JudgedFindings findings([&](Finding finding) { return observer.found(std::move(finding)); });
+  auto batch = stream.next(findings);
+  VARVE_TRY(findings.outcome);
+  if (batch && !*batch) {
+    observer.verdict = worse(observer.verdict, stream.verdict());
+  }
+  return batch;
 }
 
 // Scans to the end at once: SQLite wants the values in order.
-int Cursor::fetch_counts(TableRequest request) {
+Result<void> Cursor::fetch_counts(TableRequest request) {
   const CountMapper mapper(counted_);
   request.mapper = &mapper;
   request.keyed = false;
-  auto stream = table_.tables().start(view_, table_.kind(), request);
-  if (!stream) {
-    return fail(stream.error());
-  }
+  VARVE_ASSIGN(const auto stream, table_.tables().start(view_, table_.kind(), request));
   RowCounts counts;
-  Findings findings(table_.observer(), table_.kind());
   for (;;) {
-    auto batch = (*stream)->next(findings);
-    if (!batch || findings.refusal) {
-      return fail(findings.refusal ? *findings.refusal : batch.error());
-    }
-    if (!*batch) {
+    VARVE_ASSIGN(const auto batch, next_batch(*stream));
+    if (!batch) {
       break;
     }
-    if (!counts.add(**batch)) {
-      table_.observer().too_many_values();
-      return SQLITE_ERROR;
+    if (!counts.add(*batch)) {
+      table_.observer().too_many_values = true;
+      return fail(ErrorCode::limit, "sql", "too many values to count by batch");
     }
   }
-  table_.observer().ended((*stream)->verdict());
   counts_ = counts.take();
   row_id_ = 1;
   show_count();
-  return SQLITE_OK;
+  return {};
 }
 
 // What the row stands for.
 void Cursor::show_count() {
   at_end_ = count_at() == counts_.size();
   if (!at_end_) {
-    *table_.observer().row_weight() = counts_[count_at()].second;
+    table_.observer().row_weight = counts_[count_at()].second;
   }
 }
 
-int Cursor::fetch() {
-  Findings findings(table_.observer(), table_.kind());
+Result<void> Cursor::fetch() {
   do {
-    auto batch = stream_->next(findings);
-    if (!batch || findings.refusal) {
-      return fail(findings.refusal ? *findings.refusal : batch.error());
-    }
-    if (!*batch) {
+    VARVE_ASSIGN(auto batch, next_batch(*stream_));
+    if (!batch) {
       at_end_ = true;
       batch_ = {};
-      table_.observer().ended(stream_->verdict());
       stream_.reset();
       open_scan_.reset();
-      return SQLITE_OK;
+      return {};
     }
-    batch_ = std::move(**batch);
+    batch_ = *std::move(batch);
   } while (batch_.rows == 0);
   row_ = 0;
   ++row_id_;
@@ -358,7 +317,7 @@ int Cursor::fetch() {
   if (lines_wanted_) {
     split_lines();
   }
-  return SQLITE_OK;
+  return {};
 }
 
 // Batches follow each other in order, but the rows of one need not.
@@ -413,20 +372,22 @@ void Cursor::give_argument(sqlite3_context* context, std::size_t at) const {
   sqlite3_result_error(context, message.c_str(), -1);
 }
 
-int Cursor::next() {
+int Cursor::next() { return conclude(advance()); }
+
+Result<void> Cursor::advance() {
   if (copy_ != nullptr) {
-    const auto found = copy_->next();
-    at_end_ = !found.value_or(false);
-    return found ? SQLITE_OK : fail(found.error());
+    VARVE_ASSIGN(const bool found, copy_->next());
+    at_end_ = !found;
+    return {};
   }
   if (counting_) {
     ++row_id_;
     show_count();
-    return SQLITE_OK;
+    return {};
   }
   if (++row_ < batch_.rows) {
     ++row_id_;
-    return SQLITE_OK;
+    return {};
   }
   return fetch();
 }

@@ -74,17 +74,22 @@ class Cursor : public sqlite3_vtab_cursor {
     std::unique_ptr<TableCopy> copy;
   };
 
+  Result<void> start_loop(int plan_number, const char* plan_text, sqlite3_value** values);
+  Result<void> advance();
   void note_operands(Loop& loop, sqlite3_value** values) const;
   bool needs_copy(const Loop& loop, sqlite3_value** values) const;
-  int make_copy(Loop& loop, sqlite3_value** values);
-  int start_scan(const ScanPlan& plan, sqlite3_value** values);
+  Result<void> make_copy(Loop& loop, sqlite3_value** values);
+  Result<void> start_scan(const ScanPlan& plan, sqlite3_value** values);
   void sort_batch();
-  int fetch();
-  int fetch_counts(TableRequest request);
+  Result<void> fetch();
+  Result<void> fetch_counts(TableRequest request);
   void show_count();
   std::size_t count_at() const { return static_cast<std::size_t>(row_id_ - 1); }
-  int fail(const Error& error);
-  int note(const ScanPlan& plan, const std::optional<TableRequest>& request);
+  // The next batch of the stream; nullopt at its end, which the observer is told.
+  Result<std::optional<Batch>> next_batch(TableStream& stream);
+  // SQLite's result code. An error ends the scan.
+  int conclude(const Result<void>& outcome);
+  Result<void> note(const ScanPlan& plan, const std::optional<TableRequest>& request);
   void split_lines();
   void keep_arguments(const ScanPlan& plan, sqlite3_value** values);
   void give_argument(sqlite3_context* context, std::size_t at) const;

@@ -43,9 +43,9 @@ varve_batch_option(varve_objects "$<$<CONFIG:Release>:-O3>" base model arena kla
 set_source_files_properties(encoders/arrow/arrow_codes.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The extension for SQLite has its own objects of some of these, and takes only the others.
 set_source_files_properties(query/constraint.cpp query/sqlite_module.cpp query/table_cursor.cpp
-                            query/time_comparison.cpp query/time_function.cpp
+                            query/time_comparison.cpp
                             query/table_copy.cpp query/time_units.cpp query/bytecode.cpp
-                            query/sqlite_text.cpp PROPERTIES UNITY_GROUP query_module)
+                            query/sqlite_functions.cpp PROPERTIES UNITY_GROUP query_module)
 set_source_files_properties(query/sql.cpp query/sql_connection.cpp query/sql_advice.cpp
                             query/sqlite_scratch.cpp query/duckdb_session.cpp query/duckdb_sql.cpp
                             query/name_binding.cpp query/typed_numbers.cpp

@@ -13,9 +13,8 @@ SQLITE_EXTENSION_INIT1
 #include "model/extra_columns.hpp"
 #include "model/uri_option.hpp"
 #include "query/named_tables.hpp"
-#include "query/sqlite_text.hpp"
+#include "query/sqlite_functions.hpp"
 #include "query/table_cursor.hpp"
-#include "query/time_function.hpp"
 #include "store/open.hpp"
 
 namespace varve::query {

@@ -17,7 +17,6 @@
 #include "query/row_counts.hpp"
 #include "query/sql_advice.hpp"
 #include "query/time_comparison.hpp"
-#include "query/time_function.hpp"
 
 namespace varve::query {
 

@@ -10,9 +10,9 @@
 
 #include "query/name_binding.hpp"
 #include "query/result_type.hpp"
+#include "query/sqlite_functions.hpp"
 #include "query/sqlite_module.hpp"
 #include "query/sqlite_scratch.hpp"
-#include "query/sqlite_text.hpp"
 
 namespace varve::query {
 

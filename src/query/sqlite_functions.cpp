@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "query/sqlite_text.hpp"
+#include "query/sqlite_functions.hpp"
 
 #include <algorithm>
 #include <new>
+#include <utility>
 
+#include "base/time_text.hpp"
 #include "query/constraint.hpp"
 #include "query/text_search.hpp"
+#include "varve/file_system.hpp"
 
 namespace varve::query {
 
@@ -34,21 +37,37 @@ void call_case_mapping(sqlite3_context* context, sqlite3_value** values) {
   return_text(context, text);
 }
 
+void call_varve_time(sqlite3_context* context, sqlite3_value** values) {
+  const std::string text = text_of(values[0]);
+  const auto about = [&](std::string_view remark) {
+    return "varve_time('" + text.substr(0, 64) + "'): " + std::string(remark);
+  };
+  const auto time = base::parse_typed_time(text, io::system_environment().now_us());
+  if (!time) {
+    sqlite3_result_error(context, about(base::k_time_forms).c_str(), -1);
+    return;
+  }
+  if (!time->warning.empty()) {
+    (*static_cast<const WarnOfTime*>(sqlite3_user_data(context)))(about(time->warning));
+  }
+  sqlite3_result_int64(context, time->microseconds);
+}
+
 // The function is null if any argument is.
 template <auto call>
+void call_unless_null(sqlite3_context* context, int count, sqlite3_value** values) try {
+  if (std::ranges::count(values, values + count, SQLITE_NULL, sqlite3_value_type) == 0) {
+    call(context, values);
+  }
+} catch (const std::bad_alloc&) {
+  sqlite3_result_error_nomem(context);
+}
+
+template <auto call>
 int add_text_function(sqlite3* connection, const char* name, int arguments, void* data = nullptr) {
-  const auto shielded = [](sqlite3_context* context, int count, sqlite3_value** values) {
-    try {
-      if (std::ranges::count(values, values + count, SQLITE_NULL, sqlite3_value_type) == 0) {
-        call(context, values);
-      }
-    } catch (const std::bad_alloc&) {
-      sqlite3_result_error_nomem(context);
-    }
-  };
   return sqlite3_create_function(connection, name, arguments,
                                  SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS, data,
-                                 shielded, nullptr, nullptr);
+                                 call_unless_null<call>, nullptr, nullptr);
 }
 
 // The host of the extension may have its own function of that name, which must stay.
@@ -59,6 +78,15 @@ bool compiles_on(sqlite3* connection, const char* statement) {
 }
 
 }  // namespace
+
+int add_time_function(sqlite3* connection, WarnOfTime warn) {
+  // DETERMINISTIC makes SQLite evaluate '1h ago' once per run instead of once per row. DIRECTONLY
+  // keeps the function out of indexes and generated columns, where its result would go stale.
+  return sqlite3_create_function_v2(
+      connection, "varve_time", 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_DIRECTONLY,
+      new WarnOfTime(std::move(warn)), call_unless_null<call_varve_time>, nullptr, nullptr,
+      [](void* owned) { delete static_cast<WarnOfTime*>(owned); });
+}
 
 int add_text_functions(sqlite3* connection) {
   const int rc = compiles_on(connection, "select casefold('')")

@@ -71,15 +71,8 @@ class Explorer::Call {
     if (what == "overview") {
       return overview();
     }
-    if (what == "map") {
-      return from_check([](const CheckResult& result, const HttpRequest& request) {
-        return map_document(result, request);
-      });
-    }
-    if (what == "findings") {
-      return from_check([](const CheckResult& result, const HttpRequest& request) {
-        return findings_document(result, request);
-      });
+    if (what == "map" || what == "findings") {
+      return from_check(what == "map" ? map_document : findings_document);
     }
     if (what == "records") {
       return records();
@@ -125,8 +118,7 @@ class Explorer::Call {
     return response;
   }
 
-  template <class Make>
-  HttpResponse from_check(Make make) {
+  HttpResponse from_check(decltype(map_document)* make) {
     const ExploredStore::CheckState state = store_.check();
     if (state.result == nullptr) {
       return document_answer(Json::object()

@@ -54,10 +54,8 @@ HttpResponse failed_answer(const Error& error) {
 }
 
 HttpResponse refused_answer(int status, std::string_view reason, std::string_view message) {
-  Error error;
-  error.code = ErrorCode::invalid_argument;
-  error.reason = reason;
-  error.message = message;
+  const Error error =
+      fail(ErrorCode::invalid_argument, std::string(reason), std::string(message)).error();
   return document_answer(output::error_json(error, exit_code(error)), status);
 }
 

@@ -49,24 +49,17 @@ Json fields_json(const Schema& schema) {
 }
 
 // Rows up to a number; what lies behind it is only counted by a flag.
-class RowList final : public ExplainSink {
- public:
+struct RowList final : ExplainSink {
   bool add(ExplainRow row) override {
-    if (count_ == k_most_explain_rows) {
-      cut_ = true;
-      return false;
+    cut = rows.size() == k_most_explain_rows;
+    if (!cut) {
+      rows.push_back(output::explain_row_json(row));
     }
-    ++count_;
-    rows_.push(output::explain_row_json(row));
-    return true;
+    return !cut;
   }
-  Json take() { return std::move(rows_); }
-  bool cut() const { return cut_; }
 
- private:
-  Json rows_ = Json::array();
-  std::size_t count_ = 0;
-  bool cut_ = false;
+  Json::Array rows;
+  bool cut = false;
 };
 
 // As text, so that the numbers in a job's arguments stay numbers.
@@ -105,17 +98,16 @@ Result<Json> explain_document(const ExploredStore& store, io::FileSystem& files,
     return bad_parameter("offset", "missing");
   }
   const output::ExplainTarget target{&files, &store.format(), store.path(), store.open_options()};
-  RowList rows;
+  RowList listed;
   FindingList findings(k_most_findings);
-  output::StoreExplainer explainer(target, rows, findings);
+  output::StoreExplainer explainer(target, listed, findings);
   VARVE_ASSIGN(const Verdict verdict, explainer.run({file, offset}));
-  Json list = rows.take();
   return Json::object()
       .set("schema", "varve.explain/1")
       .set("path", store.path())
       .set("format", store.format().name())
-      .set("rows", std::move(list))
-      .set("rows_cut", rows.cut())
+      .set("rows", std::move(listed.rows))
+      .set("rows_cut", listed.cut)
       .set("verdict", to_text(verdict))
       .set("findings", output::findings_json(findings));
 }

@@ -95,11 +95,8 @@ bool is_asked_for(const Finding& finding, const std::string& severity, const std
 
 Result<Json> map_document(const CheckResult& result, const HttpRequest& request) {
   Json json = Json::object();
-  Json kinds = Json::array();
-  for (const std::string& kind : result.units.kinds()) {
-    kinds.push(kind);
-  }
-  json.set("schema", "varve.picture/1").set("kinds", std::move(kinds));
+  const auto& kinds = result.units.kinds();
+  json.set("schema", "varve.picture/1").set("kinds", Json::Array(kinds.begin(), kinds.end()));
   if (request.parameter("file") == nullptr) {
     return all_files(result.units, request, std::move(json));
   }

@@ -22,23 +22,6 @@ constexpr std::size_t k_findings_told = 20;
 // Above it a cursor is taken for "the end".
 constexpr std::uint64_t k_greatest_cursor = UINT64_MAX >> 1;
 
-// What a scan finds on its way, told from another thread.
-class SharedFindings final : public FindingSink {
- public:
-  void add(Finding finding) override {
-    const std::scoped_lock lock(mutex_);
-    findings_.add(std::move(finding));
-  }
-  FindingList snapshot() const {
-    const std::scoped_lock lock(mutex_);
-    return findings_;
-  }
-
- private:
-  mutable std::mutex mutex_;
-  FindingList findings_{k_findings_told};
-};
-
 struct PageRow {
   std::string line;
   std::uint64_t cut_from = 0;  // bytes of the whole line, if what a user stored was left out
@@ -108,7 +91,7 @@ class RecordList {
     std::deque<Batch> kept;  // rendered only at the end: most may be passed over
     while (true) {
       VARVE_ASSIGN(const bool more, fetch());
-      if (!more || seq_at(position_).value_or(seq) >= seq) {
+      if (!more || seq_of(*batch_, position_).value_or(seq) >= seq) {
         break;
       }
       kept.push_back(model::slice_batch(*batch_, position_++, 1));
@@ -137,21 +120,17 @@ class RecordList {
   }
 
   bool ended() const { return ended_; }
-  FindingList findings() const { return findings_->snapshot(); }
+  const FindingList& findings() const { return findings_; }
 
  private:
   // True if the batch has a row at the position.
   Result<bool> fetch() {
     while (!ended_ && (!batch_ || position_ == batch_->rows)) {
-      VARVE_ASSIGN(batch_, scan_->next(*findings_));
+      VARVE_ASSIGN(batch_, scan_->next(findings_));
       position_ = 0;
       ended_ = !batch_;
     }
     return !ended_;
-  }
-
-  std::optional<std::uint64_t> seq_at(std::size_t position) const {
-    return seq_of(*batch_, position);
   }
 
   std::optional<std::uint64_t> seq_of(const Batch& batch, std::size_t position) const {
@@ -199,7 +178,7 @@ class RecordList {
   ReadingFiles first_files_;
   ReadingFiles files_;
   std::shared_ptr<StoreView> view_;
-  std::shared_ptr<SharedFindings> findings_ = std::make_shared<SharedFindings>();
+  FindingList findings_{k_findings_told};
   std::optional<Batch> batch_;
   std::size_t position_ = 0;
   bool ended_ = false;
@@ -253,12 +232,8 @@ Json page_json(const RecordQuery& query, const std::string& generation,
       .set("rows", std::move(list))
       .set("more", more)
       .set("verdict", to_text(findings.verdict()))
-      .set("findings", output::findings_json(findings));
-  Json warnings = Json::array();
-  for (const std::string& warning : query.warnings) {
-    warnings.push(warning);
-  }
-  json.set("warnings", std::move(warnings));
+      .set("findings", output::findings_json(findings))
+      .set("warnings", Json::Array(query.warnings.begin(), query.warnings.end()));
   if (by_seq && !rows.empty() && rows.front().seq && rows.back().seq) {
     json.set("first_seq", *rows.front().seq).set("last_seq", *rows.back().seq);
   }

@@ -157,16 +157,13 @@ Json filters_json(const Format& format, Face face) {
     if (!base::lists_word(filter.verbs, verb_of(face))) {
       continue;
     }
-    Json choices = Json::array();
-    for (const std::string& choice : base::split_words(filter.choices)) {
-      choices.push(choice);
-    }
+    const std::vector<std::string> choices = base::split_words(filter.choices);
     list.push(Json::object()
                   .set("name", filter.name)
                   .set("value", filter.value_name)
                   .set("help", filter.help)
                   .set("repeatable", filter.repeatable)
-                  .set("choices", std::move(choices)));
+                  .set("choices", Json::Array(choices.begin(), choices.end())));
   }
   return list;
 }

@@ -41,6 +41,10 @@ def sql(path: pathlib.Path, engine: str, *words: object) -> list[tuple[Any, ...]
     return [tuple(row.values()) for row in rows]
 
 
+def bytes_read(process: object = "self") -> int:
+    return int(pathlib.Path(f"/proc/{process}/io").read_text(encoding="ascii").split()[1])
+
+
 def did(account: int) -> str:
     return f"did:web:u{account}.example.org"
 

@@ -34,6 +34,7 @@ from query_support import (
     VARVE,
     Row,
     archive,
+    bytes_read,
     commit,
     did,
     marker,
@@ -61,10 +62,6 @@ def address(account: int, second: int) -> str:
 def post(account: int, second: int, kind: str = "create", root: str = "", text: str = "") -> Row:
     reply = {"reply": {"root": {"uri": root}}} if root else {}
     return commit(account, 0, POST, kind, text=text, **reply) | {"rkey": tid(second)}
-
-
-def bytes_read(process: object = "self") -> int:
-    return int(pathlib.Path(f"/proc/{process}/io").read_text(encoding="ascii").split()[1])
 
 
 class Explorer:

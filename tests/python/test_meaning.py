@@ -5,13 +5,14 @@ from __future__ import annotations
 
 import datetime
 import itertools
+import os
 import re
 import sqlite3
 import unittest
 import warnings
 
 import varve
-from query_support import ENGINES, LIKE, SMALL, archive, commit, run, scratch, sql, uri
+from query_support import ENGINES, LIKE, SMALL, archive, bytes_read, commit, run, scratch, sql, uri
 
 PATH = archive(
     [commit(0, n, text=text, tags=["2026"]) for n, text in enumerate(["3.10", "3.1", "2026", "d"])]
@@ -155,6 +156,23 @@ class Numbers(unittest.TestCase):
             for engine in engines:
                 with self.subTest(condition, engine=engine):
                     self.assertEqual(self.said(value, condition, engine), "")
+
+
+class Cost(unittest.TestCase):
+    def test_the_warnings_read_no_rows(self):
+        statement = "select 1 from log where cid in (select cid from posts where text = :v) limit 0"
+        paths = [
+            archive([commit(0, n, text=os.urandom(200).hex()) for n in range(count)], 1000, 1 << 30)
+            for count in (100, 5000)
+        ]
+        for engine in ENGINES:
+            costs = []
+            for path in paths:
+                before = bytes_read()  # includes the programs that have ended
+                said = run("sql", "--engine", engine, path, "--param=v=3.10", statement).stderr
+                costs.append(bytes_read() - before)
+                self.assertIn("write posts.cid", said)
+            self.assertLess(costs[1] - costs[0], 100_000, engine)  # of a megabyte
 
 
 class Types(unittest.TestCase):

@@ -101,6 +101,17 @@ class Loop(Application):
         self.write("go", "")
         self.assertEqual({one.result(PATIENCE_S) for one in handles}, {1})
 
+    def test_waiting_jobs_cost_no_thread_and_no_connection(self):
+        worker, started, costs = self.worker("--async-jobs", "200"), 0, []
+        for count in 10, 190:
+            self.shop.wait.enqueue_many([("many",)] * count)
+            started += count
+            until(lambda started=started: self.notes()["many"] == started)
+            process = f"/proc/{worker.pid}"
+            costs.append(len(os.listdir(f"{process}/task")) + len(os.listdir(f"{process}/fd")))
+        self.write("go", "")
+        self.assertLess(costs[1] - costs[0], 20)  # the plain slots may still have been connecting
+
     def test_a_timeout_and_a_cancellation_reach_only_their_own_job(self):
         worker = self.worker("--async-jobs", "3")
         other, cancelled = self.shop.wait.enqueue_many([("other",), ("cancelled",)])

@@ -17,6 +17,7 @@ using PositionPair = std::pair<std::uint64_t, std::uint64_t>;
 inline PositionPair pair_of(arena::Position position) {
   return {position.generation, position.offset};
 }
+
 inline auto bounds_of(arena::RecordNumbers numbers) {
   return std::pair(numbers.first, numbers.end);
 }

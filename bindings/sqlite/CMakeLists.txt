@@ -4,8 +4,8 @@ set(varve_query "${PROJECT_SOURCE_DIR}/src/query")
 add_library(varve_sqlite MODULE
   extension.cpp "${varve_query}/constraint.cpp" "${varve_query}/sqlite_module.cpp"
   "${varve_query}/table_cursor.cpp" "${varve_query}/time_comparison.cpp"
-  "${varve_query}/table_copy.cpp"
-  "${varve_query}/time_units.cpp" "${varve_query}/bytecode.cpp" "${varve_query}/sqlite_functions.cpp")
+  "${varve_query}/table_copy.cpp" "${varve_query}/time_units.cpp"
+  "${varve_query}/bytecode.cpp" "${varve_query}/sqlite_functions.cpp")
 set_target_properties(varve_sqlite PROPERTIES PREFIX "" CXX_VISIBILITY_PRESET hidden
                                               VISIBILITY_INLINES_HIDDEN ON)
 target_compile_definitions(varve_sqlite PRIVATE VARVE_SQLITE_EXTENSION)

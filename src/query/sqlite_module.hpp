@@ -37,9 +37,10 @@ class TableObserver {
   // With a value: tables give, where they can (row_counts.hpp), a row a value and put there how
   // many rows it stands for. One cursor at a time.
   std::optional<std::int64_t> row_weight;
-  bool names_collation =
-      false;                  // the statement being compiled may hide one in a row (sql_text.hpp)
-  bool checks_units = false;  // of a statement's times; otherwise each table checks its own
+  // Whether the statement being compiled may hide a collation in a row value (sql_text.hpp).
+  bool names_collation = false;
+  // Whether the owner checks the units of a statement's times. Otherwise each table checks its own.
+  bool checks_units = false;
 
   // Set by the tables.
   Verdict verdict = Verdict::clean;  // the worst of the scans that came to their end

@@ -201,9 +201,8 @@ Result<bool> MirrorDirectory::publish(const std::string& name, const std::string
   VARVE_ASSIGN(const io::FileIdentity identity, work_->identity_of(downloaded));
   own_.emplace(name, Own{mark, identity.modified_ns});
   VARVE_TRY(save());
-  (void)jss::remove_index(*directory_, name);
-  VARVE_TRY(work_->rename(downloaded, *directory_, name));
-  (void)jss::remove_index(*directory_, name);  // `varve index` may have just published another
+  VARVE_TRY(jss::unlink_with_index(*directory_, name,
+                                   [&] { return work_->rename(downloaded, *directory_, name); }));
   VARVE_TRY(directory_->sync());
   VARVE_TRY(work_->sync());
   // The mark of the old generation goes with the next change of the list.
@@ -225,9 +224,8 @@ Result<void> MirrorDirectory::copy_gap(const model::Gap& gap) {
 }
 
 Result<void> MirrorDirectory::remove(const std::string& name) {
-  (void)jss::remove_index(*directory_, name);
-  VARVE_TRY(directory_->remove_file(name));
-  (void)jss::remove_index(*directory_, name);
+  VARVE_TRY(
+      jss::unlink_with_index(*directory_, name, [&] { return directory_->remove_file(name); }));
   VARVE_TRY(directory_->sync());
   own_.erase(name);
   return save();

@@ -146,9 +146,8 @@ class RetentionPass {
       return noted;
     }
     VARVE_TRY(remove_saved_tails(directory_, name));
-    (void)jss::remove_index(directory_, name);
-    VARVE_TRY(directory_.remove_file(name));
-    (void)jss::remove_index(directory_, name);  // `varve index` may have just published another
+    VARVE_TRY(
+        jss::unlink_with_index(directory_, name, [&] { return directory_.remove_file(name); }));
     VARVE_TRY(directory_.sync());
     lock.reset();  // frees the blocks
     if (!noted) {

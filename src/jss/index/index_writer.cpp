@@ -196,4 +196,12 @@ Result<void> remove_index(const io::Directory& home, std::string_view name) {
   return (*folder)->sync();
 }
 
+Result<void> unlink_with_index(const io::Directory& home, std::string_view name,
+                               const std::function<Result<void>()>& unlink) {
+  (void)remove_index(home, name);  // first, so that a crash leaves no index without its segment
+  VARVE_TRY(unlink());
+  (void)remove_index(home, name);  // `varve index` may have just published another
+  return {};
+}
+
 }  // namespace varve::jss

@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -54,5 +55,10 @@ class IndexWriter {
 // Durably removes the index of the segment `name` in `home`, if there is one. A caller that is
 // about to purge rows does so even if this fails; update_index() reports such an index later.
 Result<void> remove_index(const io::Directory& home, std::string_view name);
+
+// Calls `unlink`, which removes the segment `name` or renames another file over it, so that no
+// index of the old segment remains. The caller syncs `home`.
+Result<void> unlink_with_index(const io::Directory& home, std::string_view name,
+                               const std::function<Result<void>()>& unlink);
 
 }  // namespace varve::jss

@@ -297,6 +297,19 @@ TEST(JssSideIndex, ACompactionDuringABuildSucceedsAndLeavesNoOldIndex) {
   }
 }
 
+TEST(JssSideIndex, OneThatIsPublishedJustBeforeItsSegmentIsUnlinkedGoesToo) {
+  Indexed archive(rows_to_index(300), 50);
+  const auto home = archive.files.open_directory(k_indexed).value();
+  const std::string name = *segment_name(0);
+  EXPECT_TRUE(unlink_with_index(*home, name, [&] {
+    EXPECT_FALSE(archive.files.identity_of(k_first_index));
+    EXPECT_EQ(archive.update().built, 1U);
+    return home->remove_file(name);
+  }));
+  EXPECT_FALSE(archive.files.identity_of(k_first_segment));
+  EXPECT_FALSE(archive.files.identity_of(k_first_index));
+}
+
 // Each index is absent or valid. With `is_complete`, none is absent.
 std::string judge_indexes(io::SimulatedFileSystem& files, bool is_complete) {
   const auto archive = Archive::open(files, k_indexed).value();

@@ -401,8 +401,7 @@ Result<void> RecordedArchive::set_note(const jss::RecordNote& note) {
 Result<std::string> RecordedArchive::read_file(std::string_view name) {
   constexpr std::uint64_t k_max_bytes = std::uint64_t{512} << 20;
   const std::lock_guard lock(mutex_);
-  const io::FileIdentity file = place_->directory->identity_of(name).value_or(io::FileIdentity());
-  return jss::read_note_file(*place_->directory, name, std::min(file.size_bytes, k_max_bytes));
+  return jss::read_note_file(*place_->directory, name, k_max_bytes);
 }
 
 Result<void> RecordedArchive::write_file(std::string_view name, std::string_view text) {

@@ -68,10 +68,8 @@ void RecordNote::fit_to(std::uint64_t last_seq) {
 }
 
 Result<RecordNote> read_record_note(const io::Directory& directory) {
-  const auto identity = directory.identity_of(k_record_note_name);
-  const std::uint64_t size = identity ? identity->size_bytes : 0;
-  VARVE_ASSIGN(const std::string text, read_note_file(directory, k_record_note_name,
-                                                      std::min(size, k_max_record_note_bytes)));
+  VARVE_ASSIGN(const std::string text,
+               read_note_file(directory, k_record_note_name, k_max_record_note_bytes));
   NoteJson reader;
   const auto parsed = reader.parse(text, k_record_note_schema);
   RecordNote note;

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 
 #include "jss/codec/encode.hpp"
+#include "jss/write/record_note.hpp"
 #include "tests/jss/view_support.hpp"
 #include "varve/jss.hpp"
 #include "varve/jss_compact.hpp"
@@ -126,6 +127,22 @@ TEST_F(JssForeignFiles, CompactNamesLeftoversAndKeepsTheOnlyCopyOfASegment) {
   ASSERT_EQ(std::ranges::count(report->actions, "remove", &WriteReport::Action::what), 1);
   EXPECT_EQ(report->actions.front().file, "segments/seg_0000000000.jss.tmp");
   EXPECT_TRUE(fs::exists(data / "segments/seg_0000000007.jss.tmp"));
+}
+
+TEST(JssRecordNote, IsReadWholeIfARecorderReplacesItMeanwhile) {
+  io::SimulatedFileSystem files;
+  ASSERT_TRUE(Writer::create(files, "/a"));
+  const auto home = files.open_directory("/a").value();
+  RecordNote note;
+  ASSERT_TRUE(write_record_note(*home, note, *segment_name(0)));
+  note.source = "https://a-longer-note.example.org";
+  bool is_replaced = false;
+  files.set_hook([&](const io::Call& call) {
+    if (call.kind == io::CallKind::open && !std::exchange(is_replaced, true)) {
+      EXPECT_TRUE(write_record_note(*home, note, *segment_name(0)));
+    }
+  });
+  EXPECT_EQ(read_record_note(*home).value(), note);
 }
 
 }  // namespace

@@ -3,17 +3,14 @@
 
 #include <algorithm>
 #include <atomic>
-#include <exception>
 #include <memory>
-#include <mutex>
 #include <optional>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "base/ordered_work.hpp"
 #include "base/reasons.hpp"
-#include "base/start_thread.hpp"
 #include "jss/codec/layout.hpp"
 #include "mirror/mirror_parts.hpp"
 #include "mirror/mirror_reuse.hpp"
@@ -214,52 +211,15 @@ class Download {
     return std::unexpected(std::move(error));
   }
 
+  // The first failure cancels the other parts, whose own errors then say nothing.
   Result<void> fetch_parts() {
-    const auto threads = std::clamp<std::size_t>(file_->parts(), 1, options_.parts_at_once);
-    std::vector<std::exception_ptr> thrown(threads);
-    const auto fetch = [&](std::size_t thread) {
-      try {
-        fetch_what_is_left();
-      } catch (...) {
-        thrown[thread] = std::current_exception();
-        failed_ = true;
-      }
-    };
-    std::vector<std::jthread> workers;
-    for (std::size_t i = 1; i < threads; ++i) {
-      if (auto worker = base::start_thread([&fetch, i] { fetch(i); })) {  // else fewer do the work
-        workers.push_back(*std::move(worker));
-      }
-    }
-    fetch(0);
-    workers.clear();
-    for (const std::exception_ptr& exception : thrown) {
-      if (exception) {
-        std::rethrow_exception(exception);
-      }
-    }
-    if (error_) {
-      return std::unexpected(*error_);
-    }
-    return {};
-  }
-
-  void fetch_what_is_left() {
-    for (;;) {
-      const std::size_t part = next_part_++;
-      if (part >= file_->parts() || failed_) {
-        return;
-      }
-      auto fetched = fetch_part(part);
-      if (!fetched) {
-        const std::lock_guard lock(mutex_);
-        failed_ = true;
-        if (!error_) {
-          error_ = std::move(fetched).error();
-        }
-        return;
-      }
-    }
+    const std::size_t parts = file_->parts();
+    const auto threads = std::clamp<std::size_t>(parts, 1, options_.parts_at_once);
+    return base::work_on_each(
+        parts, static_cast<unsigned>(threads), parts, [this](std::size_t part) {
+          const Result<void> fetched = failed_ ? Result<void>() : fetch_part(part);
+          return !fetched && !failed_.exchange(true) ? fetched : Result<void>();
+        });
   }
 
   // Each attempt begins where the last one broke off.
@@ -349,10 +309,7 @@ class Download {
   std::unique_ptr<PartFile> file_;
   std::vector<HeldRange> held_;
   std::atomic<std::uint64_t> reused_ = 0;
-  std::atomic<std::size_t> next_part_ = 0;
   std::atomic<bool> failed_ = false;
-  std::mutex mutex_;
-  std::optional<Error> error_;
 };
 
 }  // namespace

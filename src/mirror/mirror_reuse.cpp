@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
-#include "base/pipeline.hpp"
+#include "base/ordered_work.hpp"
 #include "jss/codec/layout.hpp"
 
 namespace varve::serve {
@@ -101,26 +101,13 @@ class ChecksumComparison {
       : archive_(archive), segment_(segment), generation_(generation), options_(options) {}
 
   Result<void> run(std::span<Candidate> candidates) {
-    struct Group {
-      std::span<Candidate> members;
-      Result<void> outcome;
-    };
     const std::size_t size = takes_several_ranges(candidates) ? k_ranges_per_request : 1;
     const unsigned threads = std::max(options_.parts_at_once, 1U);
-    Result<void> outcome;
-    base::run_ordered_pipeline<Group>(
-        threads, threads,
-        [&]() -> std::optional<Group> {
-          const auto members = candidates.first(std::min(size, candidates.size()));
-          candidates = candidates.subspan(members.size());
-          return members.empty() ? std::nullopt : std::optional(Group{members, {}});
-        },
-        [&](Group& group, unsigned) { group.outcome = compare(group.members); },
-        [&](Group& group) {
-          outcome = std::move(group.outcome);
-          return outcome.has_value();
-        });
-    return outcome;
+    const std::size_t groups = (candidates.size() + size - 1) / size;
+    return base::work_on_each(groups, threads, threads, [&](std::size_t group) {
+      const auto rest = candidates.subspan(group * size);
+      return compare(rest.first(std::min(size, rest.size())));
+    });
   }
 
  private:

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "base/checksum.hpp"
-#include "base/pipeline.hpp"
+#include "base/ordered_work.hpp"
 #include "base/text_coding.hpp"
 #include "encoders/arrow/arrow_ipc.hpp"
 #include "encoders/column_traits.hpp"
@@ -93,7 +93,6 @@ struct PendingRowGroup {
   const std::string* partition = nullptr;
   std::vector<Batch> batches;
   bool ends_file = false;
-  Result<std::string> encoded = {};
 };
 
 }  // namespace
@@ -203,31 +202,23 @@ Result<void> DatasetRows::flush(const Take& take) {
     makers_.push_back(std::move(maker));
   }
   auto file = std::make_unique<FileInMemory>();
-  const auto append = [&](PendingRowGroup& group) -> Result<void> {
-    VARVE_ASSIGN(const std::string encoded, std::move(group.encoded));
+  const auto encode = [&](std::string& encoded, std::size_t at, unsigned worker) -> Result<void> {
+    VARVE_ASSIGN(encoded, makers_[worker]->make(groups[at].batches));
+    groups[at].batches.clear();
+    return {};
+  };
+  const auto append = [&](const std::string& encoded, std::size_t at) -> Result<bool> {
+    const PendingRowGroup& group = groups[at];
     VARVE_TRY(file->parquet.add(encoded));
     if (group.ends_file) {
       VARVE_TRY(file->parquet.finish(layout_.metadata));
       VARVE_TRY(take(*group.partition, file->out.content));
       file = std::make_unique<FileInMemory>();
     }
-    return {};
+    return true;
   };
-  std::size_t next = 0;
-  Result<void> outcome;
-  base::run_ordered_pipeline<PendingRowGroup>(
-      threads, std::size_t{2} * threads,
-      [&] {
-        return next < groups.size() ? std::optional(std::move(groups[next++])) : std::nullopt;
-      },
-      [&](PendingRowGroup& group, unsigned worker) {
-        group.encoded = makers_[worker]->make(group.batches);
-        group.batches.clear();
-      },
-      [&](PendingRowGroup& group) {
-        outcome = append(group);
-        return outcome.has_value();
-      });
+  Result<void> outcome =
+      base::work_in_order<std::string>(groups.size(), threads, 2 * threads, encode, append);
   partitions_.clear();
   rows_ = 0;
   memory_bytes_ = 0;

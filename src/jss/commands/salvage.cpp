@@ -8,7 +8,7 @@
 #include <deque>
 #include <utility>
 
-#include "base/pipeline.hpp"
+#include "base/ordered_work.hpp"
 #include "base/reasons.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/verdict_sink.hpp"
@@ -36,7 +36,6 @@ namespace {
 struct SalvageWork {
   FrameRef frame;
   std::uint32_t index = 0;
-  std::optional<Error> error;
   std::optional<Finding> fault;
   BlockCheck check;
   base::Bytes bytes;  // prefix and frame, if they are to be written
@@ -170,32 +169,17 @@ class MemberSalvage {
     for (unsigned i = 0; i < threads_; ++i) {
       workers.emplace_back(shared_.request.max_memory_bytes);
     }
-    std::uint32_t next = 0;
-    std::vector<std::unique_ptr<SalvageWork>> idle;
-    Result<void> outcome;
-    base::run_ordered_pipeline<std::unique_ptr<SalvageWork>>(
-        threads_, 2 * threads_,
-        [&]() -> std::optional<std::unique_ptr<SalvageWork>> {
-          if (next == walk_.frames.size()) {
-            return std::nullopt;
-          }
-          auto work = idle.empty() ? std::make_unique<SalvageWork>() : std::move(idle.back());
-          if (!idle.empty()) {
-            idle.pop_back();
-          }
-          work->frame = walk_.frames[next];
-          work->index = next++;
-          return work;
+    return base::work_in_order<SalvageWork>(
+        walk_.frames.size(), threads_, 2 * threads_,
+        [&](SalvageWork& work, std::size_t at, unsigned worker) {
+          work.frame = walk_.frames[at];
+          work.index = static_cast<std::uint32_t>(at);
+          return decode(work, workers[worker]);
         },
-        [&](std::unique_ptr<SalvageWork>& work, unsigned worker) {
-          decode(*work, workers[worker]);
-        },
-        [&](std::unique_ptr<SalvageWork>& work) {
-          outcome = take_block(*work);
-          idle.push_back(std::move(work));
-          return outcome.has_value();
+        [this](const SalvageWork& work, std::size_t) -> Result<bool> {
+          VARVE_TRY(take_block(work));
+          return true;
         });
-    return outcome;
   }
 
   struct Worker {
@@ -204,25 +188,13 @@ class MemberSalvage {
     DeepVerifier::Scratch scratch;
   };
 
-  void decode(SalvageWork& work, Worker& worker) const {
-    work.error.reset();
-    work.fault.reset();
-    auto fault = worker.reader.read(segment_, work.frame, work.index, work.block);
-    if (!fault) {
-      work.error = std::move(fault).error();
-      return;
-    }
-    work.fault = *std::move(fault);
+  Result<void> decode(SalvageWork& work, Worker& worker) const {
+    VARVE_ASSIGN(work.fault, worker.reader.read(segment_, work.frame, work.index, work.block));
     if (work.fault) {
-      return;
+      return {};
     }
-    auto check =
-        deep_.check(work.frame, work.index, work.block, worker.reader.frame(), worker.scratch);
-    if (!check) {
-      work.error = std::move(check).error();
-      return;
-    }
-    work.check = *std::move(check);
+    VARVE_ASSIGN(work.check, deep_.check(work.frame, work.index, work.block, worker.reader.frame(),
+                                         worker.scratch));
     work.summary.summarize(work.block.columns);
     if (out_) {
       work.bytes.clear();
@@ -230,12 +202,10 @@ class MemberSalvage {
       writer.u64le(work.frame.frame_bytes);
       writer.bytes(worker.reader.frame());
     }
+    return {};
   }
 
   Result<void> take_block(const SalvageWork& work) {
-    if (work.error) {
-      return std::unexpected(*work.error);
-    }
     const FrameRef& frame = work.frame;
     VARVE_TRY(lose_gap(frame.offset));
     at_ = frame.end();

@@ -19,7 +19,7 @@
 
 #include "base/bytes.hpp"
 #include "base/ensure.hpp"
-#include "base/pipeline.hpp"
+#include "base/ordered_work.hpp"
 #include "base/reasons.hpp"
 #include "io/descriptor_limit.hpp"
 #include "jss/index/index_upkeep.hpp"
@@ -257,33 +257,23 @@ class Pass {
                                k_max_segments_at_a_time, std::max<std::size_t>(count, 1)}));
     threads_a_segment_ = std::max(1U, threads / at_a_time);
     kept_bytes_per_segment_ = k_max_kept_frame_bytes / at_a_time;
-    struct Job {
-      std::size_t member = 0;
-      Result<std::optional<RewrittenSegment>> outcome;
-    };
-    std::size_t next = 0;
-    Result<void> outcome;
-    base::run_ordered_pipeline<Job>(
-        at_a_time, at_a_time,
-        [&]() -> std::optional<Job> {
-          return next == count ? std::nullopt : std::optional(Job{next++, {}});
+    using Outcome = Result<std::optional<RewrittenSegment>>;
+    return base::work_in_order<Outcome>(
+        count, at_a_time, at_a_time,
+        [&](Outcome& outcome, std::size_t member, unsigned) -> Result<void> {
+          outcome = rewrite(member, accounts);
+          return {};
         },
-        [&](Job& job, unsigned) { job.outcome = rewrite(job.member, accounts); },
-        [&](Job& job) {
+        [&](Outcome& outcome, std::size_t member) -> Result<bool> {
           ++report_.segments_examined;
-          if (!job.outcome && expired(job.member, job.outcome.error())) {
-            return true;
+          if (!outcome && !expired(member, outcome.error())) {
+            return std::unexpected(std::move(outcome).error());
           }
-          if (!job.outcome) {
-            outcome = std::unexpected(std::move(job.outcome).error());
-            return false;
-          }
-          if (*job.outcome) {
-            report_.rewritten.push_back(**std::move(job.outcome));
+          if (outcome && *outcome) {
+            report_.rewritten.push_back(**std::move(outcome));
           }
           return true;
         });
-    return outcome;
   }
 
   // The blocks of a segment that may hold rows of the accounts concerned.

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/pipeline.hpp"
+#include "base/ordered_work.hpp"
 #include "jss/codec/block.hpp"
 #include "jss/codec/press.hpp"
 #include "jss/read/tail.hpp"
@@ -34,85 +34,41 @@ Error damage(const SegmentFile& file, std::uint64_t offset, std::uint64_t length
 
 // One frame on its way through the pipeline. The objects are used again.
 struct FrameWork {
-  FrameRef frame;
   base::Bytes bytes;
   Block block;
   BlockSummary summary;
-  Result<void> read;
-  std::optional<Fault> fault;
 };
 
 // Decodes all frames and adds them to the summary, in order.
-class FrameReplay {
- public:
-  FrameReplay(const SegmentFile& file, const std::vector<FrameRef>& frames, unsigned threads)
-      : file_(file), frames_(frames), threads_(base::thread_count(threads)), decoders_(threads_) {}
-
-  Result<void> run(SegmentSummary& summary) {
-    Result<void> outcome;
-    base::run_ordered_pipeline<std::unique_ptr<FrameWork>>(
-        threads_, 2 * threads_, [this] { return produce(); },
-        [this](std::unique_ptr<FrameWork>& work, unsigned worker) { decode(*work, worker); },
-        [&](std::unique_ptr<FrameWork>& work) {
-          outcome = commit(*work, summary);
-          idle_.push_back(std::move(work));
-          return outcome.has_value();
-        });
-    return outcome;
-  }
-
- private:
-  std::optional<std::unique_ptr<FrameWork>> produce() {
-    if (next_ == frames_.size()) {
-      return std::nullopt;
+Result<void> replay_frames(const SegmentFile& file, const std::vector<FrameRef>& frames,
+                           unsigned threads, SegmentSummary& summary) {
+  threads = base::thread_count(threads);
+  std::vector<FrameDecoder> decoders(threads);
+  const auto refuse = [&](const FrameRef& frame, const char* reason, std::string message) {
+    return std::unexpected(damage(file, frame.offset, frame.end() - frame.offset, "block", reason,
+                                  std::move(message)));
+  };
+  const auto decode = [&](FrameWork& work, std::size_t at, unsigned worker) -> Result<void> {
+    work.bytes.resize(frames[at].frame_bytes);
+    VARVE_TRY(file.read(work.bytes, frames[at].zstd_offset()));
+    if (const auto fault = decoders[worker].decode(work.bytes, k_max_body_bytes, work.block)) {
+      return refuse(frames[at], k_decode,
+                    std::string("a frame of the segment does not decode: ") + fault->word);
     }
-    std::unique_ptr<FrameWork> work;
-    if (idle_.empty()) {
-      work = std::make_unique<FrameWork>();
-    } else {
-      work = std::move(idle_.back());
-      idle_.pop_back();
-    }
-    work->frame = frames_[next_++];
-    return work;
-  }
-
-  void decode(FrameWork& work, unsigned worker) {
-    work.bytes.resize(work.frame.frame_bytes);
-    work.read = file_.read(work.bytes, work.frame.zstd_offset());
-    if (work.read) {
-      work.fault = decoders_[worker].decode(work.bytes, k_max_body_bytes, work.block);
-      if (!work.fault) {
-        work.summary.summarize(work.block.columns);
-      }
-    }
-  }
-
-  Result<void> commit(const FrameWork& work, SegmentSummary& summary) const {
-    VARVE_TRY(work.read);
-    const FrameRef& frame = work.frame;
-    if (work.fault) {
-      return std::unexpected(
-          damage(file_, frame.offset, frame.end() - frame.offset, "block", k_decode,
-                 std::string("a frame of the segment does not decode: ") + work.fault->word));
-    }
-    const IndexEntry entry = implied_entry(frame, work.block);
+    work.summary.summarize(work.block.columns);
+    return {};
+  };
+  const auto add = [&](const FrameWork& work, std::size_t at) -> Result<bool> {
+    const IndexEntry entry = implied_entry(frames[at], work.block);
     if (entry.event_count != 0 && summary.event_count() != 0 &&
         entry.min_seq <= summary.max_seq()) {
-      return std::unexpected(damage(file_, frame.offset, frame.end() - frame.offset, "block",
-                                    k_corrupt_segment, "sequence numbers do not ascend"));
+      return refuse(frames[at], k_corrupt_segment, "sequence numbers do not ascend");
     }
     summary.add(work.summary, entry);
-    return {};
-  }
-
-  const SegmentFile& file_;
-  const std::vector<FrameRef>& frames_;
-  unsigned threads_;
-  std::vector<FrameDecoder> decoders_;
-  std::vector<std::unique_ptr<FrameWork>> idle_;
-  std::size_t next_ = 0;
-};
+    return true;
+  };
+  return base::work_in_order<FrameWork>(frames.size(), threads, 2 * threads, decode, add);
+}
 
 // What the walk met that is no tail: committed bytes are hurt, so nothing may be cut.
 std::optional<Error> refusal_of(const SegmentFile& file, const SegmentWalk& walk) {
@@ -203,7 +159,7 @@ Result<RecoveryDecision> decide_recovery(SegmentFile& file, const RecoveryOption
   if (auto refusal = refusal_of(file, walk)) {
     return std::unexpected(*std::move(refusal));
   }
-  VARVE_TRY(FrameReplay(file, walk.frames, options.threads).run(decision.summary));
+  VARVE_TRY(replay_frames(file, walk.frames, options.threads, decision.summary));
   // A caller that does not complete seals appends or seals next.
   decision.saves_header = !head.oddities.empty() && !options.complete_seals;
   decision.tail = walk.tail;

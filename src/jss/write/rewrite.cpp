@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/checksum.hpp"
-#include "base/pipeline.hpp"
+#include "base/ordered_work.hpp"
 #include "base/reasons.hpp"
 #include "engine/replace_file.hpp"
 #include "io/take_after.hpp"
@@ -68,13 +68,13 @@ Result<void> load(const SegmentFile& file, FrameDecoder& decoder, BlockWork& wor
 }
 
 // The place of a frame that is kept or still fits; otherwise null.
-base::Bytes* place_of_frame(KeptFrames& kept, const BlockWork& work) {
-  base::Bytes& place = kept.by_block[work.index];
+base::Bytes* place_of_frame(KeptFrames& kept, const OpenSegment& segment, std::uint32_t block) {
+  base::Bytes& place = kept.by_block[block];
   if (place.empty()) {
-    if (work.entry.compressed_size > kept.free_bytes) {
+    if (segment.entry(block).compressed_size > kept.free_bytes) {
       return nullptr;
     }
-    kept.free_bytes -= work.entry.compressed_size;
+    kept.free_bytes -= segment.entry(block).compressed_size;
   }
   return &place;
 }
@@ -239,60 +239,27 @@ Result<std::uint64_t> replace_segment(io::Directory& home, const std::string& na
 Result<void> each_block(const OpenSegment& segment, const std::vector<std::uint32_t>& blocks,
                         unsigned threads, const Transform& transform, const Collect& collect,
                         KeptFrames* kept) {
-  using Item = std::unique_ptr<BlockWork>;
   threads = base::thread_count(threads);
   std::vector<FrameDecoder> decoders(threads);
   std::vector<base::ZstdEncoder> encoders;
   for (unsigned i = 0; i < threads; ++i) {
     encoders.emplace_back(k_compression_level);
   }
-  std::vector<Item> idle;
-  std::size_t next = 0;
-  Result<void> outcome;
-  struct Loaded {
-    Item work;
-    Result<void> read;
-    base::Bytes* kept_frame = nullptr;
-  };
-  base::run_ordered_pipeline<Loaded>(
-      threads, 2 * threads,
-      [&]() -> std::optional<Loaded> {
-        if (next == blocks.size()) {
-          return std::nullopt;
-        }
-        Loaded item;
-        if (idle.empty()) {
-          item.work = std::make_unique<BlockWork>();
-        } else {
-          item.work = std::move(idle.back());
-          idle.pop_back();
-        }
-        item.work->index = blocks[next++];
-        item.work->entry = segment.entry(item.work->index);
-        item.work->changed = false;
-        item.kept_frame = kept != nullptr ? place_of_frame(*kept, *item.work) : nullptr;
-        return item;
+  std::vector<base::Bytes*> places(blocks.size());
+  for (std::size_t at = 0; kept != nullptr && at < blocks.size(); ++at) {
+    places[at] = place_of_frame(*kept, segment, blocks[at]);
+  }
+  return base::work_in_order<BlockWork>(
+      blocks.size(), threads, 2 * threads,
+      [&](BlockWork& work, std::size_t at, unsigned worker) -> Result<void> {
+        work.index = blocks[at];
+        work.entry = segment.entry(work.index);
+        work.changed = false;
+        VARVE_TRY(load(*segment.file, decoders[worker], work, places[at]));
+        transform(work, encoders[worker]);
+        return {};
       },
-      [&](Loaded& item, unsigned worker) {
-        item.read = load(*segment.file, decoders[worker], *item.work, item.kept_frame);
-        if (item.read) {
-          transform(*item.work, encoders[worker]);
-        }
-      },
-      [&](Loaded& item) {
-        if (!item.read) {
-          outcome = std::move(item.read);
-          return false;
-        }
-        auto more = collect(*item.work);
-        idle.push_back(std::move(item.work));
-        if (!more) {
-          outcome = std::unexpected(std::move(more).error());
-          return false;
-        }
-        return *more;
-      });
-  return outcome;
+      [&](BlockWork& work, std::size_t) { return collect(work); });
 }
 
 std::vector<std::uint32_t> all_blocks(const OpenSegment& segment) {

@@ -31,8 +31,12 @@ struct Envelope {
   std::uint64_t max_seq = 0;
   std::int64_t min_witnessed_at = 0;
   std::int64_t max_witnessed_at = 0;
+  friend bool operator==(const Envelope&, const Envelope&) = default;
 };
 Envelope envelope_of(const SegmentSummary& summary);
+inline Envelope envelope_of(const Header& header) {
+  return {header.min_seq, header.max_seq, header.min_witnessed_at, header.max_witnessed_at};
+}
 
 // What sealing writes: the footer first, then, when it is durable, the header.
 struct SealedParts {

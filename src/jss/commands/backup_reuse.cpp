@@ -40,10 +40,7 @@ class EarlierRows {
   static std::unique_ptr<EarlierRows> open(std::unique_ptr<io::File> file, const Header& own) {
     auto adopted = file ? SegmentFile::adopt(std::move(file), "").value_or(nullptr) : nullptr;
     const SegmentHead head = adopted ? read_head(*adopted).value_or(SegmentHead()) : SegmentHead();
-    const auto bounds = [](const Header& h) {
-      return std::tuple(h.min_seq, h.max_seq, h.min_witnessed_at, h.max_witnessed_at);
-    };
-    if (head.state != SegmentState::sealed || bounds(head.header) != bounds(own) ||
+    if (head.state != SegmentState::sealed || envelope_of(head.header) != envelope_of(own) ||
         head.header.event_count <= own.event_count) {
       return nullptr;
     }

@@ -18,6 +18,7 @@
 #include "engine/piece.hpp"
 #include "io/join.hpp"
 #include "jss/codec/block.hpp"
+#include "jss/codec/encode.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/salvage_gaps.hpp"
 #include "jss/read/gap_notes.hpp"
@@ -163,10 +164,8 @@ struct SegmentVersions {
 
   // A compaction keeps the bounds, and their times are in microseconds.
   bool bounds_agree() const {
-    const auto bounds = [](const Header& h) {
-      return std::tuple(h.min_seq, h.max_seq, h.min_witnessed_at, h.max_witnessed_at);
-    };
-    return copied.state == SegmentState::sealed && bounds(own.header) == bounds(copied.header);
+    return copied.state == SegmentState::sealed &&
+           envelope_of(own.header) == envelope_of(copied.header);
   }
 };
 

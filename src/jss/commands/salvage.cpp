@@ -138,7 +138,7 @@ class MemberSalvage {
     if ((segment_.trusted() || lost_its_end) && old.min_seq <= old.max_seq &&
         old.min_witnessed_at <= old.max_witnessed_at &&
         (!seq_before_ || old.min_seq > *seq_before_) && old.max_seq < choice_.seq_behind) {
-      out.push_back({old.min_seq, old.max_seq, old.min_witnessed_at, old.max_witnessed_at});
+      out.push_back(envelope_of(old));
     }
     const auto& aside = shared_.highest_aside;
     if (aside && (!shared_.last_seq || aside->max_seq > *shared_.last_seq) &&

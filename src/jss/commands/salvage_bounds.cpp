@@ -26,10 +26,7 @@ struct BoundedSegment {
 
 Result<BoundedSegment> read_bounded(io::Directory& archive, const Member& member) {
   if (member.head.state == SegmentState::sealed) {
-    const Header& header = member.head.header;
-    return BoundedSegment{
-        member.label,
-        {header.min_seq, header.max_seq, header.min_witnessed_at, header.max_witnessed_at}};
+    return BoundedSegment{member.label, envelope_of(member.head.header)};
   }
   VARVE_ASSIGN(const auto active, ActiveSegment::resume(archive, member.label, 1));
   const std::uint64_t rows = active->summary().event_count();

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "jss/codec/encode.hpp"
-#include "jss/codec/segment_summary.hpp"
+#include "jss/write/rewrite.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::jss {
@@ -21,7 +21,10 @@ class SalvagedSegment {
                                                          const std::string& name);
 
   // A length prefix and its frame, decoded: `entry` has all but the offset.
-  Result<void> add(base::ByteSpan prefix_and_frame, const BlockSummary& rows, IndexEntry entry);
+  Result<void> add(base::ByteSpan prefix_and_frame, const BlockSummary& rows,
+                   const IndexEntry& entry) {
+    return staged_.add_block(prefix_and_frame, rows, entry);
+  }
   // In the place of a block that is lost: no rows, the bounds of `entry`. Only of sealed segments;
   // in an active one the reference looks at nothing behind such a block.
   Result<void> add_empty(const IndexEntry& entry);
@@ -31,14 +34,10 @@ class SalvagedSegment {
   Result<void> leave_active();
 
  private:
-  explicit SalvagedSegment(std::unique_ptr<io::File> file);
-  Result<void> write(std::size_t at_least);
+  explicit SalvagedSegment(std::unique_ptr<io::File> file) : file_(std::move(file)) {}
 
   std::unique_ptr<io::File> file_;
-  std::uint64_t written_ = 0;
-  std::uint64_t end_ = k_first_frame_offset;
-  base::Bytes pending_;
-  SegmentSummary summary_;
+  StagedSegment staged_{*file_};
 };
 
 }  // namespace varve::jss

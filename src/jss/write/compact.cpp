@@ -412,7 +412,6 @@ class Pass {
 
   Result<void> write_anew(const HeldSegment& held, DropMarks& marks, KeptFrames& kept,
                           StagedSegment& staged, IndexWriter* index) const {
-    SegmentSummary summary;
     auto moved = each_block(
         *held.segment, all_blocks(*held.segment), threads_a_segment_,
         [&](BlockWork& work, base::ZstdEncoder& encoder) {
@@ -420,28 +419,18 @@ class Pass {
           drop_rows(work, marks.by_block[work.index], encoder);
         },
         [&](BlockWork& work) -> Result<bool> {
-          IndexEntry entry = work.entry;  // the bounds stay
-          entry.offset = staged.end();
-          if (work.changed) {
-            entry.compressed_size = work.pressed.entry.compressed_size;
-            entry.uncompressed_size = work.pressed.entry.uncompressed_size;
-            entry.event_count = work.pressed.entry.event_count;
-          }
-          summary.add(work.changed ? work.pressed.summary : work.summary, entry);
           if (index != nullptr) {
-            index->add(work.block.columns, entry, marks.by_block[work.index]);
+            index->add(work.block.columns, work.entry, marks.by_block[work.index]);
           }
-          VARVE_TRY(staged.add(work.changed ? work.pressed.bytes : work.frame));
+          // The bounds stay.
+          VARVE_TRY(work.changed ? staged.add_block(work.pressed, work.entry)
+                                 : staged.add_block(work.frame, work.summary, work.entry));
           return true;
         },
         &kept);
     VARVE_TRY(moved);
-    VARVE_ENSURE(summary.entries().size() == held.blocks());
-    const Header& old = held.header();
-    const Envelope envelope{old.min_seq, old.max_seq, old.min_witnessed_at, old.max_witnessed_at};
-    base::ZstdEncoder encoder(k_compression_level);
-    VARVE_ASSIGN(const SealedParts parts, encode_footer(summary, staged.end(), envelope, encoder));
-    return staged.seal(parts.footer, parts.header_bytes);
+    VARVE_ENSURE(staged.summary().entries().size() == held.blocks());
+    return staged.seal(envelope_of(held.header()));
   }
 
   io::FileSystem& files_;

@@ -66,20 +66,16 @@ Result<void> write_merged(const OpenSegment& segment, const Envelope& envelope,
                           unsigned threads) {
   const std::vector<IndexEntry>& index = *segment.footer->index;
   base::ZstdEncoder encoder(k_compression_level);
-  SegmentSummary summary;
   BlockBuilder rows;
   base::Bytes body;
   PressedBlock pressed;
   const auto collect = [&](BlockWork& work) -> Result<bool> {
-    const std::size_t number = summary.entries().size();
+    const std::size_t number = staged.summary().entries().size();
     const std::size_t begin = number == 0 ? 0 : ends[number - 1];
     const auto parts = std::span(index).subspan(begin, ends[number] - begin);
-    IndexEntry entry = work.entry;
     if (parts.size() == 1) {
-      entry.offset = staged.end();
       work.summary.summarize(work.block.columns);
-      summary.add(work.summary, entry);
-      VARVE_TRY(staged.add(work.frame));
+      VARVE_TRY(staged.add_block(work.frame, work.summary, work.entry));
       return true;
     }
     for (std::size_t row = 0; row < work.block.columns.rows; ++row) {
@@ -90,21 +86,14 @@ Result<void> write_merged(const OpenSegment& segment, const Envelope& envelope,
     }
     if (work.index + 1 == ends[number]) {
       press_block(rows, encoder, body, pressed);
-      entry = merged_bounds(parts);
-      entry.offset = staged.end();
-      entry.compressed_size = pressed.entry.compressed_size;
-      entry.uncompressed_size = pressed.entry.uncompressed_size;
-      entry.event_count = pressed.entry.event_count;
-      summary.add(pressed.summary, entry);
-      VARVE_TRY(staged.add(pressed.bytes));
+      VARVE_TRY(staged.add_block(pressed, merged_bounds(parts)));
       rows.clear();
     }
     return true;
   };
   VARVE_TRY(each_block(
       segment, all_blocks(segment), threads, [](BlockWork&, base::ZstdEncoder&) {}, collect));
-  VARVE_ASSIGN(const SealedParts sealed, encode_footer(summary, staged.end(), envelope, encoder));
-  return staged.seal(sealed.footer, sealed.header_bytes);
+  return staged.seal(envelope);
 }
 
 // Returns the size of the new file.
@@ -173,10 +162,8 @@ Result<void> merge_sealed_segments(io::FileSystem& files, const std::string& pat
     }
     std::uint64_t bytes = held.segment->file->size();
     if (!request.dry_run) {
-      const Header& old = held.header();
-      const Envelope envelope{old.min_seq, old.max_seq, old.min_witnessed_at, old.max_witnessed_at};
-      VARVE_ASSIGN(bytes, replace_with_merged(*held.segment, envelope, ends, *place.directory,
-                                              member.label, request.threads));
+      VARVE_ASSIGN(bytes, replace_with_merged(*held.segment, envelope_of(held.header()), ends,
+                                              *place.directory, member.label, request.threads));
     }
     report.actions.push_back({member.name,
                               fmt::format("merge {} blocks into {}", held.blocks(), ends.size()), 0,

@@ -191,6 +191,26 @@ Result<void> StagedSegment::add(base::ByteSpan prefix_and_frame) {
   return pending_.size() >= k_rewrite_bytes ? write() : Result<void>();
 }
 
+Result<void> StagedSegment::add_block(base::ByteSpan prefix_and_frame, const BlockSummary& rows,
+                                      IndexEntry entry) {
+  entry.offset = end();
+  summary_.add(rows, entry);
+  return add(prefix_and_frame);
+}
+
+Result<void> StagedSegment::add_block(const PressedBlock& block, IndexEntry bounds) {
+  bounds.compressed_size = block.entry.compressed_size;
+  bounds.uncompressed_size = block.entry.uncompressed_size;
+  bounds.event_count = block.entry.event_count;
+  return add_block(block.bytes, block.summary, bounds);
+}
+
+Result<void> StagedSegment::seal(const Envelope& envelope) {
+  base::ZstdEncoder encoder(k_compression_level);
+  VARVE_ASSIGN(const SealedParts parts, encode_footer(summary_, end(), envelope, encoder));
+  return seal(parts.footer, parts.header_bytes);
+}
+
 bool StagedSegment::took(std::size_t block, base::ByteSpan prefix_and_frame) const {
   return block < hashes_.size() && hashes_[block] == base::xxh3_64(prefix_and_frame);
 }

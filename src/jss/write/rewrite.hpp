@@ -39,7 +39,7 @@ Result<HeldSegment> hold_segment(Archive& archive, std::size_t member, const io:
 Result<std::vector<RewrittenSegment::Range>> save_unknown_bytes(const HeldSegment& held,
                                                                 io::Directory& home, bool dry_run);
 
-// The frames of a new segment, which has a temporary name meanwhile.
+// Writes a new segment from front to back. The caller syncs it, and gives it its name.
 class StagedSegment {
  public:
   explicit StagedSegment(io::File& file);
@@ -50,16 +50,26 @@ class StagedSegment {
   Result<void> add(base::ByteSpan prefix_and_frame);
   // Writes the rest, and the header last.
   Result<void> seal(base::ByteSpan footer, const HeaderBytes& header);
+
+  // Instead of those two, for a segment whose footer is made from its rows. `entry` has all but the
+  // offset; of `bounds`, only the seqs and times count.
+  Result<void> add_block(base::ByteSpan prefix_and_frame, const BlockSummary& rows,
+                         IndexEntry entry);
+  Result<void> add_block(const PressedBlock& block, IndexEntry bounds);
+  Result<void> seal(const Envelope& envelope);
+  const SegmentSummary& summary() const { return summary_; }
+
+  // Writes what was added, for a segment that stays active.
+  Result<void> write();
   // Whether these are the bytes that add() took for that block.
   bool took(std::size_t block, base::ByteSpan prefix_and_frame) const;
 
  private:
-  Result<void> write();
-
   io::File& file_;
   std::uint64_t written_ = 0;
   base::Bytes pending_;
   std::vector<std::uint64_t> hashes_;  // by block
+  SegmentSummary summary_;
 };
 
 struct SegmentRewrite {

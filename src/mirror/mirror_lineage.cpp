@@ -229,11 +229,7 @@ bool predates_loss(std::span<const model::Gap> recorded, const RemoteSegment& se
 }
 
 bool is_earlier_generation(const io::Directory& directory, const RemoteSegment& segment) {
-  auto opened = directory.open_file(segment.name, io::OpenMode::read);
-  if (!opened) {
-    return false;
-  }
-  const auto file = jss::SegmentFile::adopt(*std::move(opened), segment.name);
+  const auto file = jss::SegmentFile::open(directory, segment.name);
   const auto head = file ? jss::read_head(**file) : std::unexpected(file.error());
   if (!head || head->state != jss::SegmentState::sealed || !has_all_rows(head->header, segment)) {
     return false;

@@ -38,8 +38,7 @@ Result<std::uint64_t> cut_torn_tail(io::Directory& directory) {
   const std::string& name = segments.back().name;
   VARVE_ASSIGN(const auto file, directory.open_file(name, io::OpenMode::read_write));
   VARVE_TRY(file->lock(io::LockKind::exclusive));
-  VARVE_ASSIGN(auto readable, directory.open_file(name, io::OpenMode::read));
-  VARVE_ASSIGN(const auto segment, jss::SegmentFile::adopt(std::move(readable), name));
+  VARVE_ASSIGN(const auto segment, jss::SegmentFile::open(directory, name));
   VARVE_ASSIGN(const auto decision, jss::decide_recovery(*segment, {.threads = 1}));
   if (decision.step != jss::RecoveryStep::truncate) {
     return 0;

@@ -16,7 +16,6 @@ inline constexpr std::uint64_t k_header_bytes = 256;
 inline constexpr std::string_view k_magic = "jss0";
 inline constexpr std::uint16_t k_version = 1;
 
-inline constexpr std::uint64_t k_magic_offset = 0;
 inline constexpr std::uint64_t k_checksum_offset = 4;  // u64; 0 means active
 inline constexpr std::uint64_t k_version_offset = 12;  // u16; the checksum covers from here on
 inline constexpr std::uint64_t k_block_count_offset = 14;
@@ -61,8 +60,6 @@ inline constexpr std::uint64_t k_row_fixed_bytes = 34;
 inline constexpr std::uint32_t k_max_block_rows = std::uint32_t{1} << 18;
 inline constexpr std::uint64_t k_max_collection_bytes = 255;
 inline constexpr std::uint64_t k_max_did_bytes = 65535;
-inline constexpr std::uint64_t k_max_rkey_bytes = 255;
-inline constexpr std::uint64_t k_max_rev_bytes = 255;
 
 // Section 5.2: kinds and sentinels.
 enum class Kind : std::uint8_t {
@@ -134,7 +131,6 @@ inline constexpr std::uint64_t k_max_segment_number = 3'656'158'440'062'975;  //
 
 // Section 13.2: what the reference's writer uses.
 inline constexpr std::uint32_t k_default_block_rows = 4096;
-inline constexpr std::uint64_t k_rotation_bytes = std::uint64_t{256} << 20;  // of block frames
 
 // Section 2. `checksum` is 0 for an active file, whose other fields mean nothing.
 struct Header {

@@ -5,7 +5,7 @@
 #include <tuple>
 #include <unordered_map>
 
-#include "base/checksum.hpp"
+#include "jss/payload/row_identity.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/state/tombstones.hpp"
 #include "jss/write/rewrite.hpp"
@@ -182,7 +182,7 @@ class ReuseSearch {
         out_.obstacle = "the compacted rows exceed --max-memory";
         return false;
       }
-      dropped.push_back({row->seq, path_hash(*row), base::xxh3_64(base::as_bytes(row->did))});
+      dropped.push_back({row->seq, path_hash(*row), account_hash(*row)});
       ended_paths_.try_emplace(dropped.back().path);
     }
     return own == nullptr && !older.is_damaged();
@@ -195,14 +195,8 @@ class ReuseSearch {
         wanted->second = row.seq;
       }
     } else if (ends_account(row.kind, row.payload)) {
-      ended_accounts_[base::xxh3_64(base::as_bytes(row.did))] = row.seq;
+      ended_accounts_[account_hash(row)] = row.seq;
     }
-  }
-
-  std::uint64_t path_hash(const Event& row) {
-    key_ = {static_cast<char>(row.collection.size()), static_cast<char>(row.rkey.size())};
-    return base::xxh3_64(
-        base::as_bytes(key_.append(row.collection).append(row.rkey).append(row.did)));
   }
 
   Archive& archive_;
@@ -213,7 +207,6 @@ class ReuseSearch {
   std::uint64_t dropped_rows_ = 0;
   // By hash, the seq of the last tombstone; 0 while there is none.
   std::unordered_map<std::uint64_t, std::uint64_t> ended_paths_, ended_accounts_;
-  std::string key_;
 };
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include "jss/index/side_index.hpp"
 #include "jss/read/archive_memory.hpp"
 #include "jss/read/block_reader.hpp"
+#include "jss/read/tail.hpp"
 #include "jss/read/walker.hpp"
 #include "jss/write/record_note.hpp"
 
@@ -181,19 +182,33 @@ struct Totals {
   std::optional<std::uint64_t> first_seq, last_seq;
   std::optional<std::int64_t> first_time, last_time;
 
-  void take(std::uint64_t min_seq, std::uint64_t max_seq, std::int64_t min_time,
-            std::int64_t max_time) {
-    first_seq = std::min(first_seq.value_or(min_seq), min_seq);
-    last_seq = std::max(last_seq.value_or(max_seq), max_seq);
-    first_time = std::min(first_time.value_or(min_time), min_time);
-    last_time = std::max(last_time.value_or(max_time), max_time);
+  // `bounds`: a Header or an IndexEntry.
+  void widen(const auto& bounds) {
+    first_seq = std::min(first_seq.value_or(UINT64_MAX), bounds.min_seq);
+    last_seq = std::max(last_seq.value_or(0), bounds.max_seq);
+    first_time = std::min(first_time.value_or(INT64_MAX), bounds.min_witnessed_at);
+    last_time = std::max(last_time.value_or(INT64_MIN), bounds.max_witnessed_at);
+  }
+  void add_block(const FrameRef& frame, std::uint64_t block_bytes, const IndexEntry& rows) {
+    records += rows.event_count;
+    body_bytes += block_bytes;
+    frame_bytes += frame.frame_bytes;
+    if (rows.event_count != 0) {
+      widen(rows);
+    }
+  }
+  void add_header(const Header& header, bool has_bloom) {
+    units += 1 + std::uint64_t{header.block_count} * 2 + (has_bloom ? 1 : 0);
+    records += header.event_count;
+    if (header.block_count != 0) {
+      widen(header);
+    }
   }
 };
 
 // Decodes the blocks of an active segment for its numbers.
 Result<void> count_active(const OpenSegment& segment, const SegmentWalk& walk,
                           std::uint64_t max_memory_bytes, Totals& totals) {
-  totals.units += walk.frames.size() + (walk.tail == TailState::whole ? 0 : 1);
   if (segment.file->size() > k_max_decoded_active_bytes) {
     totals.records_known = false;
     return {};
@@ -206,16 +221,7 @@ Result<void> count_active(const OpenSegment& segment, const SegmentWalk& walk,
       totals.records_known = false;
       continue;
     }
-    const BlockColumns& c = block.columns;
-    totals.records += c.rows;
-    totals.body_bytes += block.body.size();
-    totals.frame_bytes += walk.frames[i].frame_bytes;
-    if (c.rows != 0) {
-      const auto [min_seq, max_seq] = std::minmax_element(c.seq, c.seq + c.rows);
-      const auto [min_time, max_time] =
-          std::minmax_element(c.witnessed_at, c.witnessed_at + c.rows);
-      totals.take(*min_seq, *max_seq, *min_time, *max_time);
-    }
+    totals.add_block(walk.frames[i], block.body.size(), implied_entry(walk.frames[i], block));
   }
   return {};
 }
@@ -223,34 +229,22 @@ Result<void> count_active(const OpenSegment& segment, const SegmentWalk& walk,
 // The same where somebody keeps in mind what is in the frames.
 Result<void> count_known(ArchiveMemory& memory, const OpenSegment& segment, const SegmentWalk& walk,
                          std::uint64_t max_memory_bytes, Totals& totals) {
-  totals.units += walk.frames.size() + (walk.tail == TailState::whole ? 0 : 1);
   VARVE_ASSIGN(const FrameList frames, memory.frames(segment, walk, max_memory_bytes));
   for (const auto& facts : frames) {
     if (!facts->decodes) {
       totals.records_known = false;
       continue;
     }
-    const IndexEntry& e = facts->entry;
-    totals.records += e.event_count;
-    totals.body_bytes += facts->body_bytes;
-    totals.frame_bytes += facts->frame.frame_bytes;
-    if (e.event_count != 0) {
-      totals.take(e.min_seq, e.max_seq, e.min_witnessed_at, e.max_witnessed_at);
-    }
+    totals.add_block(facts->frame, facts->body_bytes, facts->entry);
   }
   return {};
 }
 
 void count_sealed(const OpenSegment& segment, Totals& totals) {
-  const Header& h = segment.head.header;
-  totals.units += 1 + std::uint64_t{h.block_count} * 2 + (segment.footer->did_bloom ? 1 : 0);
-  totals.records += h.event_count;
+  totals.add_header(segment.head.header, segment.footer->did_bloom.has_value());
   for (const IndexEntry& e : *segment.footer->index) {
     totals.body_bytes += e.uncompressed_size;
     totals.frame_bytes += e.compressed_size;
-  }
-  if (h.block_count != 0) {
-    totals.take(h.min_seq, h.max_seq, h.min_witnessed_at, h.max_witnessed_at);
   }
 }
 
@@ -350,7 +344,8 @@ class InfoGatherer {
       info_.bytes += member.identity.size_bytes;
       info_.bytes_allocated += member.identity.allocated_bytes;
       if (headers_must_do(member)) {
-        take_header(member);
+        totals_.add_header(member.head.header, true);
+        info_.tail = "sealed";
       } else {
         VARVE_TRY(take_whole(i));
       }
@@ -425,16 +420,6 @@ class InfoGatherer {
     return footer_bytes_ > k_max_footer_bytes;
   }
 
-  void take_header(const Member& member) {
-    const Header& h = member.head.header;
-    totals_.units += 2 + std::uint64_t{h.block_count} * 2;
-    totals_.records += h.event_count;
-    if (h.block_count != 0) {
-      totals_.take(h.min_seq, h.max_seq, h.min_witnessed_at, h.max_witnessed_at);
-    }
-    info_.tail = "sealed";
-  }
-
   Result<void> take_whole(std::size_t member) {
     VARVE_ASSIGN(const auto segment,
                  archive_.open_segment(member, {.max_memory_bytes = max_memory_}));
@@ -444,6 +429,7 @@ class InfoGatherer {
     if (segment->trusted()) {
       count_sealed(*segment, totals_);
     } else if (segment->head.state == SegmentState::active) {
+      totals_.units += walk.frames.size() + (walk.tail == TailState::whole ? 0 : 1);
       VARVE_TRY(archive_.memory() != nullptr
                     ? count_known(*archive_.memory(), *segment, walk, max_memory_, totals_)
                     : count_active(*segment, walk, max_memory_, totals_));

@@ -32,8 +32,7 @@ Result<std::vector<std::string>> active_names(const StorePlace& place) {
   }
   VARVE_ASSIGN(const auto segments, list_segments(*place.directory));
   for (const NumberedSegment& segment : segments) {
-    VARVE_ASSIGN(auto file, place.directory->open_file(segment.name, io::OpenMode::read));
-    VARVE_ASSIGN(const auto opened, SegmentFile::adopt(std::move(file), segment.name));
+    VARVE_ASSIGN(const auto opened, SegmentFile::open(*place.directory, segment.name));
     VARVE_ASSIGN(const bool unborn, is_unborn(*opened));
     VARVE_ASSIGN(const SegmentHead head, read_head(*opened));
     if (unborn || head.state == SegmentState::active) {
@@ -110,8 +109,7 @@ Result<Json> recover_segment(const StorePlace& place, const std::string& name,
     VARVE_ASSIGN(writing, place.directory->open_file(name, io::OpenMode::read_write));
     VARVE_TRY(writing->lock(io::LockKind::exclusive));
   }
-  VARVE_ASSIGN(auto file, place.directory->open_file(name, io::OpenMode::read));
-  VARVE_ASSIGN(const auto segment, SegmentFile::adopt(std::move(file), name));
+  VARVE_ASSIGN(const auto segment, SegmentFile::open(*place.directory, name));
   VARVE_ASSIGN(RecoveryDecision decision,
                decide_recovery(*segment, {.threads = request.threads, .complete_seals = true}));
   if (writing) {

@@ -57,8 +57,7 @@ Result<void> seal_with_bounds(io::Directory& archive, const BoundedSegment& segm
     VARVE_TRY(active->seal());
   }
   VARVE_ASSIGN(const auto out, archive.open_file(segment.name, io::OpenMode::read_write));
-  VARVE_ASSIGN(auto in, archive.open_file(segment.name, io::OpenMode::read));
-  VARVE_ASSIGN(const auto file, SegmentFile::adopt(std::move(in), segment.name));
+  VARVE_ASSIGN(const auto file, SegmentFile::open(archive, segment.name));
   VARVE_ASSIGN(SegmentHead head, read_head(*file));
   head.header.min_seq = segment.bounds.min_seq;
   head.header.max_seq = segment.bounds.max_seq;

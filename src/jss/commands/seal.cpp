@@ -58,8 +58,7 @@ Result<bool> seal_if_merging(const StorePlace& place, const std::string& name,
 // What sealing would write, found out by reading alone.
 Result<void> rehearse(const StorePlace& place, const ToSeal& active, const std::string& shown,
                       const WriteRequest& request, WriteReport& report) {
-  VARVE_ASSIGN(auto file, place.directory->open_file(active.name, io::OpenMode::read));
-  VARVE_ASSIGN(const auto segment, SegmentFile::adopt(std::move(file), active.name));
+  VARVE_ASSIGN(const auto segment, SegmentFile::open(*place.directory, active.name));
   VARVE_ASSIGN(const RecoveryDecision decision,
                decide_recovery(*segment, {.threads = request.threads, .complete_seals = false}));
   const bool has_rows = decision.summary.event_count() != 0;

@@ -26,6 +26,13 @@ class SegmentFile {
       std::shared_ptr<const io::File> file, std::string name,
       std::optional<std::uint64_t> horizon_bytes = std::nullopt);
 
+  // Opens the file of that name for reading.
+  static Result<std::unique_ptr<SegmentFile>> open(const io::Directory& directory,
+                                                   const std::string& name) {
+    VARVE_ASSIGN(auto file, directory.open_file(name, io::OpenMode::read));
+    return adopt(std::move(file), name);
+  }
+
   const std::string& name() const { return name_; }
   const std::string& path() const { return file_->path(); }
   const io::File& file() const { return *file_; }
@@ -40,6 +47,16 @@ class SegmentFile {
   // An error as above if the file is now shorter than it was; checked before damage is reported,
   // so that a file cut under the reader is not called damaged.
   Result<void> still_whole() const;
+  // The error of a writer that refuses these bytes of the file.
+  Error damage(std::uint64_t offset, std::uint64_t length, std::string unit, std::string reason,
+               std::string message) const {
+    Error error = fail(ErrorCode::damaged, std::move(reason), std::move(message), path()).error();
+    error.offset = offset;
+    error.length = length;
+    error.unit = std::move(unit);
+    return error;
+  }
+
   // True if the file was written to since it was opened.
   Result<bool> touched() const;
   // Takes the file's size now as the end: for who follows a live writer. Not while others read.

@@ -72,8 +72,7 @@ Result<std::unique_ptr<ActiveSegment>> ActiveSegment::resume(io::Directory& dire
                                                              const RowsBefore& before) {
   VARVE_ASSIGN(auto file, directory.open_file(name, io::OpenMode::read_write));
   VARVE_TRY(file->lock(io::LockKind::exclusive));
-  VARVE_ASSIGN(auto reading, directory.open_file(name, io::OpenMode::read));
-  VARVE_ASSIGN(const auto segment, SegmentFile::adopt(std::move(reading), name));
+  VARVE_ASSIGN(const auto segment, SegmentFile::open(directory, name));
   VARVE_ASSIGN(RecoveryDecision decision,
                decide_recovery(*segment, {.threads = threads, .complete_seals = false}));
   if (decision.summary.event_count() != 0) {

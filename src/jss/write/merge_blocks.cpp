@@ -120,8 +120,7 @@ Result<bool> seal_merged(const StorePlace& place, const std::string& name,
     return false;
   }
   OpenSegment segment;
-  VARVE_ASSIGN(auto file, place.directory->open_file(name, io::OpenMode::read));
-  VARVE_ASSIGN(segment.file, SegmentFile::adopt(std::move(file), name));
+  VARVE_ASSIGN(segment.file, SegmentFile::open(*place.directory, name));
   auto footer = std::make_shared<Footer>();
   footer->index = summary.entries();
   segment.footer = std::move(footer);

@@ -97,12 +97,9 @@ class Patcher {
     VARVE_ASSIGN(const HeldSegment held, hold_segment(*archive_, member, *place_.directory, true));
     if (held.header().did_bloom_offset !=
         held.header().footer_offset + held.blocks() * k_index_entry_bytes) {
-      Error error;
-      error.code = ErrorCode::damaged;
-      error.path = held.segment->file->path();
-      error.reason = k_invalid_footer;
-      error.message = "the block index does not end where the segment bloom begins";
-      return std::unexpected(std::move(error));
+      return fail(ErrorCode::damaged, k_invalid_footer,
+                  "the block index does not end where the segment bloom begins",
+                  held.segment->file->path());
     }
     // First only find out. Rows that have their value already are counted here.
     std::vector<std::uint32_t> blocks = all_blocks(*held.segment);

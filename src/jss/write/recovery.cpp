@@ -19,19 +19,6 @@ namespace {
 
 constexpr std::size_t k_compare_bytes = std::size_t{256} << 10;
 
-Error damage(const SegmentFile& file, std::uint64_t offset, std::uint64_t length, const char* unit,
-             const char* reason, std::string message) {
-  Error error;
-  error.code = ErrorCode::damaged;
-  error.path = file.path();
-  error.offset = offset;
-  error.length = length;
-  error.unit = unit;
-  error.reason = reason;
-  error.message = std::move(message);
-  return error;
-}
-
 // One frame on its way through the pipeline. The objects are used again.
 struct FrameWork {
   base::Bytes bytes;
@@ -45,8 +32,8 @@ Result<void> replay_frames(const SegmentFile& file, const std::vector<FrameRef>&
   threads = base::thread_count(threads);
   std::vector<FrameDecoder> decoders(threads);
   const auto refuse = [&](const FrameRef& frame, const char* reason, std::string message) {
-    return std::unexpected(damage(file, frame.offset, frame.end() - frame.offset, "block", reason,
-                                  std::move(message)));
+    return std::unexpected(
+        file.damage(frame.offset, frame.end() - frame.offset, "block", reason, std::move(message)));
   };
   const auto decode = [&](FrameWork& work, std::size_t at, unsigned worker) -> Result<void> {
     work.bytes.resize(frames[at].frame_bytes);
@@ -74,20 +61,20 @@ Result<void> replay_frames(const SegmentFile& file, const std::vector<FrameRef>&
 std::optional<Error> refusal_of(const SegmentFile& file, const SegmentWalk& walk) {
   for (const FrameRef& frame : walk.frames) {
     if (frame.prefix_differs()) {
-      return damage(file, frame.offset, frame.prefix_bytes, "block", k_corrupt_segment,
-                    "the length prefix of an intact frame is wrong");
+      return file.damage(frame.offset, frame.prefix_bytes, "block", k_corrupt_segment,
+                         "the length prefix of an intact frame is wrong");
     }
   }
   if (!walk.gaps.empty() && walk.gaps.front().is_header()) {
-    return damage(file, 0, walk.gaps.front().length, "header", k_corrupt_segment,
-                  "the header is too short: the first frame begins too early");
+    return file.damage(0, walk.gaps.front().length, "header", k_corrupt_segment,
+                       "the header is too short: the first frame begins too early");
   }
   if (!walk.gaps.empty()) {
-    return damage(file, walk.gaps.front().offset, walk.gaps.front().length, "block",
-                  k_corrupt_segment, "the bytes between two frames are not a frame");
+    return file.damage(walk.gaps.front().offset, walk.gaps.front().length, "block",
+                       k_corrupt_segment, "the bytes between two frames are not a frame");
   }
   if (walk.too_many) {
-    return damage(file, walk.frames_end, 0, "block", k_corrupt_segment, "more than 2^20 blocks");
+    return file.damage(walk.frames_end, 0, "block", k_corrupt_segment, "more than 2^20 blocks");
   }
   return std::nullopt;
 }
@@ -177,8 +164,8 @@ Result<RecoveryDecision> decide_recovery(SegmentFile& file, const RecoveryOption
     // A power cut during a seal may keep only some sectors of the footer.
     if (is_unreadable && !matches) {
       return std::unexpected(
-          damage(file, walk.frames_end, file.size() - walk.frames_end, "block", k_corrupt_segment,
-                 "a crash cannot explain the bytes after the last intact frame"));
+          file.damage(walk.frames_end, file.size() - walk.frames_end, "block", k_corrupt_segment,
+                      "a crash cannot explain the bytes after the last intact frame"));
     }
     if (matches && !is_unreadable) {
       decision.step = RecoveryStep::complete_seal;

@@ -22,26 +22,13 @@ namespace {
 
 constexpr std::size_t k_rewrite_bytes = std::size_t{4} << 20;
 
-std::unexpected<Error> refused(const SegmentFile& file, std::string reason, std::uint64_t offset,
-                               std::uint64_t length, std::string unit, std::string message) {
-  Error error;
-  error.code = ErrorCode::damaged;
-  error.path = file.path();
-  error.offset = offset;
-  error.length = length;
-  error.unit = std::move(unit);
-  error.reason = std::move(reason);
-  error.message = std::move(message);
-  return std::unexpected(std::move(error));
-}
-
 // Reads one block and decodes it. `kept` may be null; it supplies the frame or takes a copy.
 Result<void> load(const SegmentFile& file, FrameDecoder& decoder, BlockWork& work,
                   base::Bytes* kept) {
   const IndexEntry& entry = work.entry;
   const std::size_t bytes = k_length_prefix_bytes + std::size_t{entry.compressed_size};
   const auto damaged = [&](const char* reason, std::string message) {
-    return refused(file, reason, entry.offset, bytes, "block", std::move(message));
+    return std::unexpected(file.damage(entry.offset, bytes, "block", reason, std::move(message)));
   };
   if (kept != nullptr && !kept->empty()) {
     work.frame = std::exchange(*kept, {});
@@ -83,8 +70,7 @@ base::Bytes* place_of_frame(KeptFrames& kept, const OpenSegment& segment, std::u
 Result<void> read_back_segment(const io::Directory& home, const std::string& name,
                                const SegmentRewrite& rewrite, const StagedSegment& staged,
                                OpenSegment& made) {
-  VARVE_ASSIGN(auto file, home.open_file(name, io::OpenMode::read));
-  VARVE_ASSIGN(made.file, SegmentFile::adopt(std::move(file), name));
+  VARVE_ASSIGN(made.file, SegmentFile::open(home, name));
   VARVE_ASSIGN(made.head, read_head(*made.file));
   if (made.head.state == SegmentState::sealed) {
     VARVE_ASSIGN(
@@ -93,7 +79,8 @@ Result<void> read_back_segment(const io::Directory& home, const std::string& nam
                     {.first_only = true, .max_memory_bytes = k_max_body_bytes}, made.findings));
   }
   if (!made.trusted() || made.head.header.event_count != rewrite.rows()) {
-    return refused(*made.file, k_corrupt_segment, 0, 0, "header", "its header or footer is wrong");
+    return std::unexpected(
+        made.file->damage(0, 0, "header", k_corrupt_segment, "its header or footer is wrong"));
   }
   const std::vector<std::uint32_t> blocks = all_blocks(made);
   const std::vector<std::uint32_t>& encoded = rewrite.blocks != nullptr ? *rewrite.blocks : blocks;
@@ -104,8 +91,9 @@ Result<void> read_back_segment(const io::Directory& home, const std::string& nam
       frame.resize(k_length_prefix_bytes + std::size_t{entry.compressed_size});
       VARVE_TRY(made.file->read(frame, entry.offset));
       if (!staged.took(block, frame)) {
-        return refused(*made.file, k_corrupt_segment, entry.offset, frame.size(), "block",
-                       "a copied block differs from the original");
+        return std::unexpected(made.file->damage(entry.offset, frame.size(), "block",
+                                                 k_corrupt_segment,
+                                                 "a copied block differs from the original"));
       }
     }
   }
@@ -128,10 +116,12 @@ Result<HeldSegment> hold_segment(Archive& archive, std::size_t member, const io:
   const SegmentFile& file = *held.segment->file;
   if (!held.segment->trusted()) {
     if (held.segment->findings.empty()) {
-      return refused(file, k_corrupt_segment, 0, 0, "header", "the segment is not sealed");
+      return std::unexpected(
+          file.damage(0, 0, "header", k_corrupt_segment, "the segment is not sealed"));
     }
     const Finding& first = held.segment->findings.front();
-    return refused(file, first.code, first.offset, first.length, first.unit, first.message);
+    return std::unexpected(
+        file.damage(first.offset, first.length, first.unit, first.code, first.message));
   }
   if (held.lock) {
     // Another rewriter may have put a new file there between the two openings.

@@ -14,12 +14,6 @@ namespace varve::jss {
 
 namespace {
 
-Result<std::unique_ptr<SegmentFile>> open_segment(const io::Directory& directory,
-                                                  const NumberedSegment& segment) {
-  VARVE_ASSIGN(auto file, directory.open_file(segment.name, io::OpenMode::read));
-  return SegmentFile::adopt(std::move(file), segment.name);
-}
-
 // The header of a sealed segment whose checksum holds; none for an active one.
 Result<std::optional<Header>> sealed_header(SegmentFile& file) {
   VARVE_ASSIGN(const bool unborn, is_unborn(file));
@@ -69,7 +63,7 @@ Result<Header> settled_header(SegmentFile& file) {
 Result<RowsBefore> rows_before(const io::Directory& directory,
                                std::span<const NumberedSegment> before) {
   for (const NumberedSegment& earlier : std::views::reverse(before)) {
-    VARVE_ASSIGN(const auto file, open_segment(directory, earlier));
+    VARVE_ASSIGN(const auto file, SegmentFile::open(directory, earlier.name));
     const auto header = settled_header(*file);
     if (!header && header.error().code == ErrorCode::io) {
       return std::unexpected(header.error());
@@ -101,7 +95,7 @@ Result<bool> last_is_active(const io::Directory& directory,
   if (segments.empty()) {
     return false;
   }
-  VARVE_ASSIGN(const auto file, open_segment(directory, segments.back()));
+  VARVE_ASSIGN(const auto file, SegmentFile::open(directory, segments.back().name));
   VARVE_ASSIGN(const auto header, sealed_header(*file));
   return !header.has_value();
 }
@@ -111,7 +105,7 @@ Result<std::uint64_t> last_settled_seq(const io::Directory& directory,
   std::uint64_t last = 0;
   for (; !segments.empty(); segments = segments.first(segments.size() - 1)) {
     const NumberedSegment& segment = segments.back();
-    VARVE_ASSIGN(const auto file, open_segment(directory, segment));
+    VARVE_ASSIGN(const auto file, SegmentFile::open(directory, segment.name));
     VARVE_ASSIGN(const Header header, settled_header(*file));
     last = std::max(last, header.max_seq);
     // The bounds of a segment that lost its rows are history, and need not lie above those of the

@@ -6,13 +6,14 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <span>
 
 #include "base/assert.hpp"
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
+#include "base/whole_number.hpp"
 #include "io/disk_reserve.hpp"
+#include "io/small_file.hpp"
 
 namespace varve::exports {
 
@@ -38,9 +39,7 @@ std::expected<std::unique_ptr<io::Directory>, output::OutputError> directory_for
   if (!directory) {
     return std::unexpected(output::OutputError{directory.error(), output::k_cannot_create});
   }
-  if (const auto replaceable = output::check_replaceable(**directory, path); !replaceable) {
-    return std::unexpected(replaceable.error());
-  }
+  VARVE_TRY(output::check_replaceable(**directory, path));
   return std::move(*directory);
 }
 
@@ -52,13 +51,7 @@ Result<std::string> read_small(io::Directory& directory, const std::string& name
                                                : std::unexpected(std::move(file).error());
   }
   VARVE_ASSIGN(const io::FileIdentity identity, (*file)->identity());
-  if (identity.size_bytes > k_most_mark_bytes) {
-    return std::string();
-  }
-  std::string text(static_cast<std::size_t>(identity.size_bytes), '\0');
-  VARVE_ASSIGN(const std::size_t got, (*file)->read_at(std::as_writable_bytes(std::span(text)), 0));
-  text.resize(got);
-  return text;
+  return io::read_up_to(**file, identity.size_bytes > k_most_mark_bytes ? 0 : k_most_mark_bytes);
 }
 
 struct KeptMark {
@@ -75,23 +68,15 @@ KeptMark parse_mark(std::string_view text) {
     line = text.substr(0, end);
     text.remove_prefix(std::min(end + 1, text.size()));
   }
-  KeptMark kept;
-  const auto number = [](std::string_view digits, std::uint64_t& out) {
-    const auto parsed = std::from_chars(digits.data(), digits.data() + digits.size(), out);
-    return parsed.ec == std::errc() && parsed.ptr == digits.data() + digits.size();
-  };
-  if (lines[0] != k_mark_magic || !number(lines[1], kept.mark.rows) ||
-      !number(lines[2], kept.bytes)) {
-    return {};
-  }
-  kept.mark.digest = lines[3];
-  kept.identity = lines[4];
+  const auto rows = base::whole_number<std::uint64_t>(lines[1]);
+  const auto bytes = base::whole_number<std::uint64_t>(lines[2]);
   const auto state = base::from_base64(lines[5]);
-  if (!state) {
+  if (lines[0] != k_mark_magic || !rows || !bytes || !state) {
     return {};
   }
-  kept.mark.state = base::as_text(*state);
-  return kept;
+  return {{*rows, std::string(lines[3]), std::string(base::as_text(*state))},
+          *bytes,
+          std::string(lines[4])};
 }
 
 }  // namespace
@@ -99,26 +84,20 @@ KeptMark parse_mark(std::string_view text) {
 std::expected<std::unique_ptr<StagedOutput>, output::OutputError> StagedOutput::create(
     io::FileSystem& files, io::Environment& environment, const std::string& path, bool force) {
   const io::SplitPath split = io::split_path(path);
-  auto directory = directory_for(files, path, force);
-  if (!directory) {
-    return std::unexpected(directory.error());
-  }
-  auto file = output::stage_output(**directory, environment, split.name);
+  VARVE_ASSIGN(auto directory, directory_for(files, path, force));
+  auto file = output::stage_output(*directory, environment, split.name);
   if (!file) {
     return std::unexpected(output::OutputError{file.error(), output::k_cannot_create});
   }
   return std::unique_ptr<StagedOutput>(
-      new StagedOutput(environment, std::move(*directory), std::move(*file), split, force));
+      new StagedOutput(environment, std::move(directory), std::move(*file), split, force));
 }
 
 std::expected<std::unique_ptr<StagedOutput>, output::OutputError> StagedOutput::take_up(
     io::FileSystem& files, io::Environment& environment, const std::string& path, bool force) {
   const io::SplitPath split = io::split_path(path);
-  auto directory = directory_for(files, path, force);
-  if (!directory) {
-    return std::unexpected(directory.error());
-  }
-  auto file = io::StagedFile::take_up(**directory, "." + split.name + ".partial");
+  VARVE_ASSIGN(auto directory, directory_for(files, path, force));
+  auto file = io::StagedFile::take_up(*directory, "." + split.name + ".partial");
   if (!file) {
     const bool locked = file.error().code == ErrorCode::locked;
     return std::unexpected(output::OutputError{
@@ -126,7 +105,7 @@ std::expected<std::unique_ptr<StagedOutput>, output::OutputError> StagedOutput::
   }
   file->keep();
   std::unique_ptr<StagedOutput> out(
-      new StagedOutput(environment, std::move(*directory), std::move(*file), split, force));
+      new StagedOutput(environment, std::move(directory), std::move(*file), split, force));
   out->taken_up_ = true;
   return out;
 }
@@ -153,16 +132,11 @@ Result<ExportMark> StagedOutput::read_mark(const std::string& identity) {
 }
 
 Result<void> StagedOutput::begin_anew() {
-  VARVE_TRY(remove_mark());
+  VARVE_TRY(io::remove_if_present(*directory_, mark_name()));
   VARVE_TRY(file_.file().truncate(0));
   buffer_.clear();
   writer_ = model::CheckedWriter();
   return {};
-}
-
-Result<void> StagedOutput::remove_mark() {
-  const auto removed = directory_->remove_file(mark_name());
-  return removed || removed.error().system_errno == ENOENT ? Result<void>() : removed;
 }
 
 Result<void> StagedOutput::keep(const ExportMark& mark, const std::string& identity) {
@@ -231,7 +205,7 @@ Result<void> StagedOutput::publish() {
   VARVE_ASSERT(buffer_.empty() && !full_disk_);
   VARVE_TRY(file_.publish(name_, force_ ? io::Replace::yes : io::Replace::no));
   // A mark without its file is of no use to anybody.
-  return taken_up_ ? remove_mark() : Result<void>();
+  return taken_up_ ? io::remove_if_present(*directory_, mark_name()) : Result<void>();
 }
 
 }  // namespace varve::exports

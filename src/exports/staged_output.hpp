@@ -58,7 +58,6 @@ class StagedOutput final : public output::ByteSink {
         name_(to.name),
         force_(force) {}
   std::string mark_name() const { return file_.name() + ".mark"; }
-  Result<void> remove_mark();
 
   io::Environment& environment_;
   std::unique_ptr<io::Directory> directory_;

@@ -14,6 +14,7 @@
 #include "base/whole_number.hpp"
 #include "io/join.hpp"
 #include "io/publish.hpp"
+#include "io/small_file.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/index/index_writer.hpp"
@@ -104,10 +105,7 @@ Result<void> MirrorDirectory::load() {
   if (!file) {
     return file.error().system_errno == ENOENT ? save() : std::unexpected(file.error());
   }
-  VARVE_ASSIGN(const io::FileIdentity identity, (*file)->identity());
-  std::string text(std::min(identity.size_bytes, k_most_list_bytes), '\0');
-  VARVE_ASSIGN(const std::size_t n, (*file)->read_at(std::as_writable_bytes(std::span(text)), 0));
-  text.resize(n);
+  VARVE_ASSIGN(const std::string text, io::read_up_to(**file, k_most_list_bytes));
   std::istringstream lines(text);
   std::string line;
   std::getline(lines, line);

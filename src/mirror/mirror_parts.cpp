@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "io/small_file.hpp"
 
 namespace varve::serve {
 
@@ -24,29 +25,14 @@ bool is_plain_etag(const std::string& etag) {
          std::ranges::all_of(etag, [](char c) { return c > 0x20 && c < 0x7F; });
 }
 
-Result<void> remove_if_there(io::Directory& directory, const std::string& name) {
-  auto removed = directory.remove_file(name);
-  if (!removed && removed.error().system_errno != ENOENT) {
-    return removed;
-  }
-  return {};
-}
-
-Result<std::string> read_text(const io::File& file) {
-  std::string text(k_most_state_bytes, '\0');
-  VARVE_ASSIGN(const std::size_t n, file.read_at(std::as_writable_bytes(std::span(text)), 0));
-  text.resize(n);
-  return text;
-}
-
 }  // namespace
 
 std::string part_file_name(const std::string& segment) { return segment + ".part"; }
 std::string state_file_name(const std::string& segment) { return segment + ".state"; }
 
 Result<void> discard_parts(io::Directory& work, const std::string& segment) {
-  VARVE_TRY(remove_if_there(work, state_file_name(segment)));
-  return remove_if_there(work, part_file_name(segment));
+  VARVE_TRY(io::remove_if_present(work, state_file_name(segment)));
+  return io::remove_if_present(work, part_file_name(segment));
 }
 
 PartFile::PartFile(std::unique_ptr<io::File> data, std::unique_ptr<io::File> state,
@@ -70,7 +56,7 @@ Result<std::unique_ptr<PartFile>> PartFile::resume(io::Directory& work, const st
   if (!data || !state) {
     return nullptr;
   }
-  VARVE_ASSIGN(const std::string text, read_text(**state));
+  VARVE_ASSIGN(const std::string text, io::read_up_to(**state, k_most_state_bytes));
   VARVE_ASSIGN(const io::FileIdentity identity, (*data)->identity());
   std::unique_ptr<PartFile> out(new PartFile(*std::move(data), *std::move(state), {}, part_bytes));
   return out->load(text, identity.size_bytes) ? std::move(out) : nullptr;

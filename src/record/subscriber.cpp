@@ -7,6 +7,7 @@
 
 #include "base/pipeline.hpp"
 #include "base/reasons.hpp"
+#include "io/small_file.hpp"
 #include "model/cursor.hpp"
 
 namespace varve::serve {
@@ -55,11 +56,9 @@ Result<void> Subscriber::load_dictionary() {
   }
   VARVE_ASSIGN(const auto file,
                world_.files.open_file(options_.dictionary_file, io::OpenMode::read));
-  VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
-  if (identity.size_bytes <= k_max_frame_dictionary_bytes) {
-    base::Bytes bytes(identity.size_bytes);
-    VARVE_TRY(file->read_at(bytes, 0));
-    dictionary_ = FrameDictionary::load(base::as_text(bytes));
+  VARVE_ASSIGN(const std::string bytes, io::read_up_to(*file, k_max_frame_dictionary_bytes + 1));
+  if (bytes.size() <= k_max_frame_dictionary_bytes) {
+    dictionary_ = FrameDictionary::load(bytes);
   }
   if (!dictionary_) {
     return fail(ErrorCode::invalid_argument, "zstd-dictionary",

@@ -14,6 +14,7 @@
 #include "base/words.hpp"
 #include "engine/tree_walk.hpp"
 #include "io/publish.hpp"
+#include "io/small_file.hpp"
 #include "model/deletion_keys.hpp"
 #include "model/descriptor.hpp"
 
@@ -95,9 +96,7 @@ void HiddenRows::remove(const ExportJob& job, const std::string& id) {
 Result<void> HiddenRows::read_accounts(const std::string& id) {
   const std::string path = path_of(job_, id) + "/" + k_hidden_accounts;
   VARVE_ASSIGN(const auto file, job_.files.open_file(path, io::OpenMode::read));
-  VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
-  std::string text(identity.size_bytes, '\0');
-  VARVE_TRY(file->read_at(std::as_writable_bytes(std::span(text)), 0));
+  VARVE_ASSIGN(const std::string text, io::read_up_to(*file, UINT64_MAX));
   std::istringstream lines(text.substr(text.find('\n') + 1));
   if (with_hash_line(lines.view()) != text) {
     return fail(ErrorCode::damaged, "checksum", "the list of hidden accounts is corrupt", path);

@@ -8,6 +8,7 @@
 #include "base/checksum.hpp"
 #include "base/ensure.hpp"
 #include "io/publish.hpp"
+#include "io/small_file.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/segment_directory.hpp"
@@ -189,10 +190,7 @@ Result<void> remove_index(const io::Directory& home, std::string_view name) {
   }
   // The temporary file of a writer that was killed has the same hashes.
   (void)remove_leftover(**folder, *target + std::string(k_temporary_suffix), false);
-  if (auto removed = (*folder)->remove_file(*target);
-      !removed && removed.error().system_errno != ENOENT) {
-    return removed;
-  }
+  VARVE_TRY(io::remove_if_present(**folder, *target));
   return (*folder)->sync();
 }
 

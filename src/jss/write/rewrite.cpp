@@ -10,6 +10,7 @@
 #include "base/ordered_work.hpp"
 #include "base/reasons.hpp"
 #include "engine/replace_file.hpp"
+#include "io/small_file.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/index/index_writer.hpp"
@@ -214,10 +215,7 @@ Result<void> StagedSegment::seal(base::ByteSpan footer, const HeaderBytes& heade
 Result<std::uint64_t> replace_segment(io::Directory& home, const std::string& name,
                                       const SegmentRewrite& rewrite) {
   const std::string staging = name + std::string(k_temporary_suffix);
-  if (auto removed = home.remove_file(staging);
-      !removed && removed.error().system_errno != ENOENT) {
-    return std::unexpected(std::move(removed).error());
-  }
+  VARVE_TRY(io::remove_if_present(home, staging));
   VARVE_ASSIGN(auto staged, io::StagedFile::create(home, staging));
   // So that nobody who cleans up takes it for a leftover.
   VARVE_TRY(staged.file().lock(io::LockKind::exclusive));

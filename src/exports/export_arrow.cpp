@@ -5,7 +5,6 @@
 #include "encoders/arrow/arrow_ipc.hpp"
 #include "encoders/arrow/owned_array.hpp"
 #include "exports/export_staged.hpp"
-#include "exports/export_typed.hpp"
 
 namespace varve::exports {
 
@@ -47,7 +46,7 @@ class ArrowExport final : public StagedExporter, private BatchSink {
     return more ? Result<void>() : std::unexpected(more.error());
   }
   BatchSink& sink() override { return *this; }
-  Result<void> finish() override {
+  Result<void> finish(const ScanSummary& /*summary*/) override {
     const auto more = writer_.end();
     return more ? Result<void>() : std::unexpected(more.error());
   }

@@ -6,7 +6,7 @@
 #include "encoders/clickhouse/clickhouse.hpp"
 #include "exports/clickhouse_client.hpp"
 #include "exports/clickhouse_history.hpp"
-#include "exports/export_typed.hpp"
+#include "exports/export_target.hpp"
 #include "store/continued_scan.hpp"
 
 namespace varve::exports {
@@ -57,8 +57,8 @@ Result<std::vector<std::size_t>> key_columns(const ExportJob& job,
   const bool all_there = std::ranges::all_of(
       key, [&](std::size_t at) { return std::ranges::find(columns, at) != columns.end(); });
   if (key.empty() || !all_there) {
-    return fail(ErrorCode::invalid_argument, "usage",
-                "--key must name the columns that identify a row, and --columns must include them");
+    return usage_error(
+        "--key must name the columns that identify a row, and --columns must include them");
   }
   return key;
 }

@@ -137,8 +137,7 @@ class FileExport {
       VARVE_ASSIGN(const auto listed, source_gaps(job_, request_.predicate, 0, UINT64_MAX));
       report.gaps.insert(report.gaps.end(), listed.begin(), listed.end());
     }
-    exporter_.scanned({report.rows, report.verdict});
-    return exporter_.finish();
+    return exporter_.finish({report.rows, report.verdict});
   }
 
  private:

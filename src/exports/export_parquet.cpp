@@ -18,7 +18,6 @@
 #include "encoders/parquet/parquet_file.hpp"
 #include "exports/export_resume.hpp"
 #include "exports/export_staged.hpp"
-#include "exports/export_typed.hpp"
 
 namespace varve::exports {
 
@@ -82,13 +81,12 @@ class ParquetExport final : public StagedExporter {
     return {};
   }
   BatchSink& sink() override { return *writer_; }
-  void scanned(const ScanSummary& summary) override { summary_ = summary; }
-  Result<void> finish() override {
+  Result<void> finish(const ScanSummary& summary) override {
     VARVE_TRY(writer_->finish());
     auto metadata = provenance(job_);
-    metadata["varve.rows"] = std::to_string(summary_.rows);
+    metadata["varve.rows"] = std::to_string(summary.rows);
     metadata["varve.seq"] = seqs_.empty() ? "" : fmt::format("{}..{}", seqs_.lowest, seqs_.highest);
-    metadata["varve.verdict"] = to_text(summary_.verdict);
+    metadata["varve.verdict"] = to_text(summary.verdict);
     const auto more = file_->finish(metadata);
     return more ? Result<void>() : std::unexpected(more.error());
   }
@@ -136,8 +134,7 @@ class ParquetExport final : public StagedExporter {
   output::ArrowNode layout_;
   std::vector<std::string> columns_;
   std::optional<int> seq_column_;  // as Parquet counts them, where a log goes by it
-  ScanSummary summary_;
-  std::mutex mutex_;  // over what stands below, and the staging file
+  std::mutex mutex_;               // over what stands below, and the staging file
   std::optional<output::ParquetFile> file_;
   output::NumberRange seqs_;
   std::deque<ExportMark> coming_;                  // behind each batch since

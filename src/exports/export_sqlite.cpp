@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The export target `sqlite`: a table with indexes in a database of its own.
 #include "encoders/sqlite/sqlite_file.hpp"
-#include "exports/export_typed.hpp"
+#include "exports/export_target.hpp"
 #include "exports/staged_output.hpp"
 #include "model/typed_tables.hpp"
 #include "query/store_tables.hpp"
@@ -68,11 +68,10 @@ class SqliteExport final : public Exporter {
     return file_ ? Result<void>() : open(false);
   }
   BatchSink& sink() override { return *file_; }
-  void scanned(const ScanSummary& summary) override { summary_ = summary; }
-  Result<void> finish() override {
+  Result<void> finish(const ScanSummary& summary) override {
     auto notes = provenance(job_);
-    notes[k_all_rows] = std::to_string(summary_.rows);
-    notes["varve.verdict"] = to_text(summary_.verdict);
+    notes[k_all_rows] = std::to_string(summary.rows);
+    notes["varve.verdict"] = to_text(summary.verdict);
     VARVE_TRY(file_->finish(notes, typed_table_));
     return job_.file->refuse_sqlite_journal();
   }
@@ -103,14 +102,13 @@ class SqliteExport final : public Exporter {
   std::unique_ptr<output::SqliteFile> file_;
   std::string identity_;
   std::string typed_table_;
-  ScanSummary summary_;
 };
 
 }  // namespace
 
 Result<std::unique_ptr<Exporter>> make_sqlite(const ExportJob& job) {
   if (job.file == nullptr) {
-    return fail(ErrorCode::invalid_argument, "usage", "--to sqlite needs a file: -o FILE");
+    return usage_error("--to sqlite needs a file: -o FILE");
   }
   VARVE_TRY(typed_columns(job, "sqlite"));
   VARVE_ASSIGN(auto columns, export_columns(job.options, job.view.schema(job.face)));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/export_target.hpp"
 
+#include <algorithm>
 #include <numeric>
 #include <utility>
 #include "model/descriptor.hpp"
@@ -42,24 +43,28 @@ Result<std::vector<model::Gap>> source_gaps(const ExportJob& job, const Predicat
   return found;
 }
 
+std::vector<std::string> split_at_commas(const std::string& list) {
+  std::vector<std::string> parts;
+  for (std::size_t at = 0; at <= list.size(); at += parts.back().size() + 1) {
+    parts.push_back(list.substr(at, list.find(',', at) - at));
+  }
+  return parts;
+}
+
 Result<std::vector<std::size_t>> named_columns(std::string_view option, const std::string& list,
                                                const Schema& schema) {
   std::vector<std::size_t> columns;
-  for (std::size_t at = 0; at <= list.size();) {
-    const std::size_t end = std::min(list.find(',', at), list.size());
-    const std::string name = list.substr(at, end - at);
+  for (const std::string& name : split_at_commas(list)) {
     const int index = schema.find(name);
     if (index < 0) {
       std::string known;
       for (const Field& field : schema.fields) {
         known += (known.empty() ? "" : ", ") + field.name;
       }
-      return fail(ErrorCode::invalid_argument, "usage",
-                  "--" + std::string(option) + ": unknown column \"" + name +
-                      "\" (available: " + known + ")");
+      return usage_error("--" + std::string(option) + ": unknown column \"" + name +
+                         "\" (available: " + known + ")");
     }
     columns.push_back(static_cast<std::size_t>(index));
-    at = end + 1;
   }
   return columns;
 }
@@ -73,6 +78,37 @@ Result<std::vector<std::size_t>> export_columns(const ExportOptions& options,
   std::iota(columns.begin(), columns.end(), std::size_t{0});
   std::erase_if(columns, [&](std::size_t at) { return schema.fields[at].on_request; });
   return columns;
+}
+
+Result<void> refuse_text_options(const ExportOptions& options, std::string_view to) {
+  if (options.payload || options.int64) {
+    return usage_error(std::string(options.payload ? "--payload" : "--int64") +
+                       " does not apply to --to " + std::string(to));
+  }
+  return {};
+}
+
+Result<std::vector<std::string>> typed_columns(const ExportJob& job, std::string_view to) {
+  VARVE_TRY(refuse_text_options(job.options, to));
+  const Schema& schema = job.view.schema(job.face);
+  VARVE_ASSIGN(const auto chosen, export_columns(job.options, schema));
+  std::vector<std::string> names;
+  for (const std::size_t at : chosen) {
+    if (std::ranges::find(names, schema.fields[at].name) != names.end()) {
+      return usage_error("--columns names " + schema.fields[at].name + " twice");
+    }
+    if (job.options.columns.has_value() || !schema.fields[at].computed) {
+      names.push_back(schema.fields[at].name);
+    }
+  }
+  return names;
+}
+
+std::map<std::string, std::string> provenance(const ExportJob& job) {
+  return {{"varve.format", std::string(job.format.name())},
+          {"varve.source", job.source},
+          {"varve.table", job.face == Face::state ? "state" : "log"},
+          {"varve.version", std::string(version())}};
 }
 
 }  // namespace varve::exports

@@ -2,10 +2,12 @@
 // The forms that an export can write, each in a file of its own.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "encoders/byte_sink.hpp"
 #include "exports/export.hpp"
@@ -31,10 +33,8 @@ class Exporter {
   // write what stands before the rows.
   virtual Result<void> begin(ScanRequest& request) = 0;
   virtual BatchSink& sink() = 0;
-  // Called before finish() with what the scan came to.
-  virtual void scanned(const ScanSummary& /*summary*/) {}
   // Called once after the last row, unless the scan failed.
-  virtual Result<void> finish() { return {}; }
+  virtual Result<void> finish(const ScanSummary& /*summary*/) { return {}; }
 };
 
 class StagedOutput;
@@ -76,10 +76,21 @@ Result<void> pass_gap(const ExportJob& job, const model::Continuity& how);
 Result<std::vector<model::Gap>> source_gaps(const ExportJob& job, const Predicate& rows,
                                             std::uint64_t from, std::uint64_t to);
 
+// Empty parts count too.
+std::vector<std::string> split_at_commas(const std::string& list);
 // The indexes of the columns in a list with commas, the value of that option.
 Result<std::vector<std::size_t>> named_columns(std::string_view option, const std::string& list,
                                                const Schema& schema);
 // The indexes of the columns that --columns names, or of all.
 Result<std::vector<std::size_t>> export_columns(const ExportOptions& options, const Schema& schema);
+
+Result<void> refuse_text_options(const ExportOptions& options, std::string_view to);
+
+// The columns that --columns names, or all but the computed ones. Refuses the options that only say
+// how text is rendered.
+Result<std::vector<std::string>> typed_columns(const ExportJob& job, std::string_view to);
+
+// Where the rows come from, for the metadata of the output: varve.source and so on.
+std::map<std::string, std::string> provenance(const ExportJob& job);
 
 }  // namespace varve::exports

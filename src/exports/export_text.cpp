@@ -5,7 +5,6 @@
 #include "encoders/text/csv.hpp"
 #include "encoders/text/json_lines.hpp"
 #include "exports/export_staged.hpp"
-#include "exports/export_typed.hpp"
 
 namespace varve::exports {
 
@@ -49,12 +48,12 @@ class Csv final : public StagedExporter, private BatchSink {
     return {};
   }
   BatchSink& sink() override { return *this; }
-  Result<void> finish() override {
+  Result<void> finish(const ScanSummary& /*summary*/) override {
     VARVE_TRY(write_header());
     if (renderer_.wrote_formula()) {
       observer_.warn(std::string(output::k_formula_warning));
     }
-    return StagedExporter::finish();
+    return {};
   }
 
  private:
@@ -83,7 +82,7 @@ class Csv final : public StagedExporter, private BatchSink {
 
 Result<std::unique_ptr<Exporter>> make_json_lines(const ExportJob& job) {
   if (job.options.columns.has_value()) {
-    return fail(ErrorCode::invalid_argument, "usage", "--columns does not apply to --to jsonl");
+    return usage_error("--columns does not apply to --to jsonl");
   }
   return std::make_unique<JsonLines>(job);
 }

@@ -179,6 +179,13 @@ Result<void> list_parts(const io::Directory& directory, const std::string& parti
   return {};
 }
 
+// Durably creates an empty file.
+Result<void> create_note(io::Directory& root, const std::string& name) {
+  VARVE_ASSIGN(const auto file, root.open_file(name, io::OpenMode::create));
+  VARVE_TRY(file->sync());
+  return root.sync();
+}
+
 // Removes the notes of every --until but `keep`.
 Result<void> remove_untils(io::Directory& root, const std::string& keep) {
   VARVE_ASSIGN(const auto entries, root.list());
@@ -388,11 +395,9 @@ bool DatasetDirectory::has_note(const std::string& name) const {
 Result<void> DatasetDirectory::set_note(const std::string& name, bool present) {
   const std::string whole = std::string(k_marker_prefix) + name;
   if (present) {
-    VARVE_ASSIGN(const auto note, root_->open_file(whole, io::OpenMode::create));
-    VARVE_TRY(note->sync());
-  } else {
-    VARVE_TRY(root_->remove_file(whole));
+    return create_note(*root_, whole);
   }
+  VARVE_TRY(root_->remove_file(whole));
   return root_->sync();
 }
 
@@ -454,12 +459,8 @@ Result<void> DatasetDirectory::change_options(std::uint64_t options,
                                               std::optional<std::int64_t> until_us) {
   options_ = options;
   until_name_ = until_us ? fmt::format("{}{}", k_until_prefix, *until_us) : "";
-  if (!until_us || root_->identity_of(until_name_)) {
-    return {};
-  }
-  VARVE_ASSIGN(const auto file, root_->open_file(until_name_, io::OpenMode::create));
-  VARVE_TRY(file->sync());
-  return root_->sync();
+  return !until_us || root_->identity_of(until_name_) ? Result<void>()
+                                                      : create_note(*root_, until_name_);
 }
 
 Result<void> DatasetDirectory::commit(DatasetState state) {
@@ -475,9 +476,7 @@ Result<void> DatasetDirectory::commit(DatasetState state) {
 }
 
 Result<void> DatasetDirectory::record_gap(const model::Gap& gap) {
-  VARVE_ASSIGN(const auto file, root_->open_file(gap_name(gap), io::OpenMode::create));
-  VARVE_TRY(file->sync());
-  return root_->sync();
+  return create_note(*root_, gap_name(gap));
 }
 
 Result<void> DatasetDirectory::move_deletes_place(const DeletesPlace& place) {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "encoders/column_traits.hpp"
+#include "engine/function_sink.hpp"
 #include "exports/dataset/columns.hpp"
 #include "exports/dataset/deletes.hpp"
 #include "exports/dataset/directory.hpp"
@@ -17,7 +18,7 @@
 #include "exports/dataset/settings.hpp"
 #include "exports/export_parquet.hpp"
 #include "exports/export_resume.hpp"
-#include "exports/export_typed.hpp"
+#include "exports/export_target.hpp"
 #include "exports/output_file.hpp"
 #include "model/gap_list.hpp"
 #include "model/table_options.hpp"
@@ -37,10 +38,7 @@ std::optional<std::size_t> time_field(const Schema& schema) {
 Result<std::vector<output::PartitionKey>> partition_keys(const std::string& list,
                                                          const Schema& schema) {
   std::vector<output::PartitionKey> keys;
-  for (std::size_t at = 0; at <= list.size();) {
-    const std::size_t end = std::min(list.find(',', at), list.size());
-    const std::string name = list.substr(at, end - at);
-    at = end + 1;
+  for (const std::string& name : split_at_commas(list)) {
     if (std::ranges::find(keys, name, &output::PartitionKey::name) != keys.end()) {
       return usage_error("--partition-by names " + name + " twice");
     }
@@ -123,14 +121,12 @@ Result<std::string> hidden_rows_id(const ExportJob& job, const std::string& plac
 
 // Ends the request at the last row before its --until, so that the cursor stays there.
 Result<void> stop_at_until(const ExportJob& job, ScanRequest& request) {
-  struct LastSeq final : BatchSink {
-    Result<bool> consume(Batch batch) override {
-      seq = batch.columns[static_cast<std::size_t>(batch.schema->find("seq"))].value<std::uint64_t>(
-          0);
-      return false;
-    }
-    std::uint64_t seq = 0;
-  } last;
+  std::uint64_t last_seq = 0;
+  model::FunctionSink last([&](const Batch& batch) -> Result<bool> {
+    last_seq =
+        batch.columns[static_cast<std::size_t>(batch.schema->find("seq"))].value<std::uint64_t>(0);
+    return false;
+  });
   ScanRequest backwards;
   backwards.predicate.seq_last = request.predicate.seq_last;
   backwards.predicate.until_us = request.predicate.until_us;
@@ -142,10 +138,10 @@ Result<void> stop_at_until(const ExportJob& job, ScanRequest& request) {
   if (found.verdict > Verdict::torn) {
     return {};
   }
-  request.predicate.seq_last = last.seq;
+  request.predicate.seq_last = last_seq;
   // The shortened request misses a recorded gap that follows its last row.
-  if (ignored.warnings() != 0 && last.seq != UINT64_MAX) {
-    backwards.predicate.seq_first = last.seq + 1;
+  if (ignored.warnings() != 0 && last_seq != UINT64_MAX) {
+    backwards.predicate.seq_first = last_seq + 1;
     FindingList later;
     VARVE_TRY(job.view.scan(backwards, last, later));
     for (Finding& finding : later.findings()) {

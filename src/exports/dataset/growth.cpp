@@ -15,6 +15,7 @@
 #include <functional>
 #include <utility>
 
+#include "engine/function_sink.hpp"
 #include "exports/dataset/deletes.hpp"
 #include "exports/dataset/rebuild.hpp"
 #include "exports/export_resume.hpp"
@@ -135,9 +136,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
 
   // The cursor at the end of the request, after checking that the log continues up to there.
   Result<model::Cursor> pass_log(const ScanRequest& request) {
-    struct Skip final : BatchSink {
-      Result<bool> consume(Batch) override { return true; }
-    } skip;
+    model::FunctionSink skip([](const Batch&) -> Result<bool> { return true; });
     ScanRequest log;
     log.predicate = request.predicate;
     log.columns = {"seq"};

@@ -6,9 +6,9 @@
 #include <charconv>
 #include <chrono>
 #include <cstdlib>
+#include <memory>
 #include <optional>
 
-#include "encoders/clickhouse/clickhouse.hpp"
 #include "remote/remote_view.hpp"
 
 namespace varve::exports {
@@ -61,20 +61,49 @@ bool may_pass(int status, int code) {
                    : status >= 500;
 }
 
+Result<std::string> post_statement(serve::HttpClient& client, const std::string& url,
+                                   const std::string& sql, const std::string& body) {
+  serve::RemoteRequest request;
+  request.method = "POST";
+  request.target = "/?query=" + serve::encode_in_query(sql);
+  request.headers.emplace("Content-Type", "application/octet-stream");
+  request.body = body;
+  request.max_bytes = k_max_reply_bytes;
+  const serve::RemoteOptions& options = client.options();
+  serve::RetryPauses pauses(options);
+  for (unsigned attempt = 1;; ++attempt) {
+    auto answer = client.exchange(request);
+    serve::RemoteFailure failure = answer ? serve::RemoteFailure() : answer.error();
+    std::string_view reason = "clickhouse";
+    if (answer) {
+      const auto exception = exception_in(*answer);
+      if (!exception) {
+        return std::move(answer->body);
+      }
+      if (exception->code == 0 && (answer->status == 429 || answer->status == 503)) {
+        failure = serve::refusal_of(*answer, options);  // a gateway's rate limit
+      } else {
+        failure.error.message = "HTTP " + std::to_string(answer->status) +
+                                (exception->text.empty() ? "" : ": ") + exception->text;
+        failure.may_pass = may_pass(answer->status, exception->code);
+      }
+      if (exception->code == k_unknown_format_code) {
+        reason = output::k_clickhouse_unknown_format;
+      }
+    }
+    if (!pauses.wait_after(failure)) {
+      return fail(ErrorCode::io, std::string(reason),
+                  "the request to ClickHouse failed (attempt " + std::to_string(attempt) +
+                      "): " + failure.error.message,
+                  url);
+    }
+  }
+}
+
 }  // namespace
 
-struct ClickHouseClient::Impl {
-  std::string url;
-  std::unique_ptr<serve::HttpClient> client;
-};
-
-ClickHouseClient::ClickHouseClient(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-
-ClickHouseClient::~ClickHouseClient() = default;
-
-Result<std::unique_ptr<ClickHouseClient>> ClickHouseClient::create(const std::string& url,
-                                                                   const std::string& ca_file,
-                                                                   unsigned attempts) {
+Result<output::ClickHousePost> connect_clickhouse(const std::string& url,
+                                                  const std::string& ca_file, unsigned attempts) {
   const auto address = serve::RemoteAddress::parse(url);
   if (!address || address->origin.size() + (url.ends_with('/') ? 1 : 0) != url.size()) {
     return fail(ErrorCode::invalid_argument, "usage",
@@ -104,48 +133,11 @@ Result<std::unique_ptr<ClickHouseClient>> ClickHouseClient::create(const std::st
     return fail(ErrorCode::invalid_argument, "usage",
                 "CLICKHOUSE_USER and CLICKHOUSE_PASSWORD must not contain line breaks");
   }
-  auto impl = std::make_unique<Impl>();
-  impl->url = address->origin;
-  VARVE_ASSIGN(impl->client, serve::HttpClient::create(*address, std::move(options)));
-  return std::unique_ptr<ClickHouseClient>(new ClickHouseClient(std::move(impl)));
-}
-
-Result<std::string> ClickHouseClient::post(const std::string& sql, const std::string& body) {
-  serve::RemoteRequest request;
-  request.method = "POST";
-  request.target = "/?query=" + serve::encode_in_query(sql);
-  request.headers.emplace("Content-Type", "application/octet-stream");
-  request.body = body;
-  request.max_bytes = k_max_reply_bytes;
-  const serve::RemoteOptions& options = impl_->client->options();
-  serve::RetryPauses pauses(options);
-  for (unsigned attempt = 1;; ++attempt) {
-    auto answer = impl_->client->exchange(request);
-    serve::RemoteFailure failure = answer ? serve::RemoteFailure() : answer.error();
-    std::string_view reason = "clickhouse";
-    if (answer) {
-      const auto exception = exception_in(*answer);
-      if (!exception) {
-        return std::move(answer->body);
-      }
-      if (exception->code == 0 && (answer->status == 429 || answer->status == 503)) {
-        failure = serve::refusal_of(*answer, options);  // a gateway's rate limit
-      } else {
-        failure.error.message = "HTTP " + std::to_string(answer->status) +
-                                (exception->text.empty() ? "" : ": ") + exception->text;
-        failure.may_pass = may_pass(answer->status, exception->code);
-      }
-      if (exception->code == k_unknown_format_code) {
-        reason = output::k_clickhouse_unknown_format;
-      }
-    }
-    if (!pauses.wait_after(failure)) {
-      return fail(ErrorCode::io, std::string(reason),
-                  "the request to ClickHouse failed (attempt " + std::to_string(attempt) +
-                      "): " + failure.error.message,
-                  impl_->url);
-    }
-  }
+  VARVE_ASSIGN(const std::shared_ptr<serve::HttpClient> client,
+               serve::HttpClient::create(*address, std::move(options)));
+  return [client, origin = address->origin](const std::string& sql, const std::string& body) {
+    return post_statement(*client, origin, sql, body);
+  };
 }
 
 }  // namespace varve::exports

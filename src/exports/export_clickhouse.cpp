@@ -106,11 +106,10 @@ Result<void> load_clickhouse(const ExportJob& job, ScanRequest request) {
   table.name = options.table;
   table.columns = indexes(*table.schema, request.columns);
   VARVE_ASSIGN(table.key, key_columns(job, table.columns));
-  VARVE_ASSIGN(const auto client,
-               ClickHouseClient::create(options.url, options.ca_file, k_attempts));
+  VARVE_ASSIGN(const output::ClickHousePost post,
+               connect_clickhouse(options.url, options.ca_file, k_attempts));
   const bool by_seq = job.face == Face::log && job.format.has_seq() &&
                       std::ranges::count(request.columns, "seq") != 0;
-  const output::ClickHousePost post = std::bind_front(&ClickHouseClient::post, client.get());
   VARVE_ASSIGN(const auto sink,
                output::ClickHouseSink::create(
                    table, by_seq ? table.schema->find("seq") : -1,

@@ -5,16 +5,12 @@
 #include <array>
 
 #include "jss/codec/layout.hpp"
+#include "record/decisions.hpp"
 #include "record/row_mark.hpp"
 
 namespace varve::serve {
 
 namespace {
-
-struct AccountCase {
-  bool (*applies)(const AccountFacts&);
-  Ruling ruling;
-};
 
 // The last row that has ended all records of the account.
 std::uint64_t account_end(const AccountFacts& f) { return std::max(f.sync_seq, f.deletion_seq); }
@@ -25,7 +21,7 @@ bool states_records(const AccountFacts& f) {
 }
 
 // The first case that applies decides. Any other event is stored.
-constexpr std::array k_account_cases = std::to_array<AccountCase>({
+constexpr std::array k_account_cases = std::to_array<DecisionCase<AccountFacts, Ruling>>({
     // The account was deleted later. A delete revives nothing, so it may still be stored.
     {[](const AccountFacts& f) { return states_records(f) && f.precedes_deletion; },
      Ruling::superseded},
@@ -80,12 +76,7 @@ std::string revision_text(Revision rev) {
 }
 
 Ruling apply_account_rule(const AccountFacts& facts) {
-  for (const AccountCase& one : k_account_cases) {
-    if (one.applies(facts)) {
-      return one.ruling;
-    }
-  }
-  return Ruling::store;
+  return decide(k_account_cases, facts, Ruling::store);
 }
 
 }  // namespace varve::serve

@@ -9,22 +9,6 @@ namespace {
 
 using model::History;
 
-template <class Facts, class Answer>
-struct DecisionCase {
-  bool (*applies)(const Facts&);
-  Answer answer;
-};
-
-template <class Cases, class Facts, class Answer>
-Answer decide(const Cases& cases, const Facts& facts, Answer otherwise) {
-  for (const auto& one : cases) {
-    if (one.applies(facts)) {
-      return one.answer;
-    }
-  }
-  return otherwise;
-}
-
 bool has_waited(const SilenceFacts& f) { return f.is_idle || f.is_long; }
 bool is_mute(const SilenceFacts& f) {
   return f.is_seeking && !f.has_answered && !f.has_event && !f.is_filtered;

@@ -10,6 +10,22 @@
 
 namespace varve::serve {
 
+template <class Facts, class Answer>
+struct DecisionCase {
+  bool (*applies)(const Facts&);
+  Answer answer;
+};
+
+template <class Cases, class Facts, class Answer>
+Answer decide(const Cases& cases, const Facts& facts, Answer otherwise) {
+  for (const auto& one : cases) {
+    if (one.applies(facts)) {
+      return one.answer;
+    }
+  }
+  return otherwise;
+}
+
 // A connection has had no event for a few seconds, or for --idle-exit.
 struct SilenceFacts {
   bool is_idle = false;  // --idle-exit has passed

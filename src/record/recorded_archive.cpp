@@ -279,10 +279,17 @@ Result<void> RecordedArchive::set_aside(std::vector<jss::RejectedMessage>& messa
   return guarded(save);
 }
 
-Result<void> RecordedArchive::record_gap(const model::Gap& gap) {
+Result<void> RecordedArchive::write_after_rows(
+    const std::function<Result<void>(const std::string& segment)>& write) {
   return guarded([&]() -> Result<void> {
     VARVE_TRY(sync());
     VARVE_ASSIGN(const std::string segment, last_segment());
+    return write(segment);
+  });
+}
+
+Result<void> RecordedArchive::record_gap(const model::Gap& gap) {
+  return write_after_rows([&](const std::string& segment) {
     counters_.last_gap_s = whole_seconds(world_.environment.now_us());
     return jss::record_gap(*place_->directory, gap, segment);
   });
@@ -391,9 +398,7 @@ Result<jss::RecordNote> RecordedArchive::note() {
 }
 
 Result<void> RecordedArchive::set_note(const jss::RecordNote& note) {
-  return guarded([&]() -> Result<void> {
-    VARVE_TRY(sync());
-    VARVE_ASSIGN(const std::string segment, last_segment());
+  return write_after_rows([&](const std::string& segment) {
     return jss::write_record_note(*place_->directory, note, segment);
   });
 }
@@ -405,9 +410,7 @@ Result<std::string> RecordedArchive::read_file(std::string_view name) {
 }
 
 Result<void> RecordedArchive::write_file(std::string_view name, std::string_view text) {
-  return guarded([&]() -> Result<void> {
-    VARVE_TRY(sync());
-    VARVE_ASSIGN(const std::string segment, last_segment());
+  return write_after_rows([&](const std::string& segment) {
     return jss::write_note_file(*place_->directory, name, text, segment);
   });
 }
@@ -418,31 +421,20 @@ Result<std::unique_ptr<StoreView>> RecordedArchive::open_view() {
 }
 
 Result<void> RecordedArchive::read(const Predicate& predicate, const jss::EventVisitor& visit) {
-  ScanRequest request;
-  request.predicate = predicate;
-  request.threads = 1;
   VARVE_ASSIGN(const auto rows, open_view());
-  FindingList ignored(0);
-  return jss::scan_events(*rows, std::move(request), ignored, visit);
+  return scan_readable(*rows, predicate, UINT64_MAX, false, visit);
 }
 
 Result<void> RecordedArchive::scan(const Predicate& predicate, std::uint64_t limit, bool reverse,
                                    const std::function<void(const jss::Event&)>& visit) {
-  ScanRequest request;
-  request.predicate = predicate;
-  request.limit = limit;
-  request.reverse = reverse;
-  request.threads = 1;
   VARVE_TRY(guarded([this] { return sync(); }));
   // The lock keeps retention away. A read that a compaction disturbs is no failure of the archive.
   const std::lock_guard lock(mutex_);
   VARVE_ASSIGN(const auto view, jss::format().open(world_.files, path_, {}));
-  FindingList ignored(0);
-  return jss::scan_events(*view, std::move(request), ignored,
-                          [&](std::span<const jss::Event> events) -> Result<bool> {
-                            std::ranges::for_each(events, std::cref(visit));
-                            return true;
-                          });
+  return scan_readable(*view, predicate, limit, reverse, [&](std::span<const jss::Event> events) {
+    std::ranges::for_each(events, std::cref(visit));
+    return true;
+  });
 }
 
 Result<std::vector<RowMark>> RecordedArchive::marks(const Predicate& predicate, std::uint64_t limit,

@@ -87,6 +87,9 @@ class RecordedArchive {
   RecordedArchive(RecordWorld& world, std::string path, const RecordOptions& options,
                   RecordCounters& counters);
   Result<void> guarded(const std::function<Result<void>()>& step);
+  // Makes all rows durable, and then writes a file that takes the permissions of `segment`.
+  Result<void> write_after_rows(
+      const std::function<Result<void>(const std::string& segment)>& write);
   Result<void> lock();
   Result<void> open_writer();
   Result<void> read_times();

@@ -71,9 +71,7 @@ Result<void> Recorder::run() {
     if (finished() && last.cause != Cause::fatal) {
       last = Turn(Cause::finished);  // the caller reports a failure of the archive
     } else if (attempt_.steps == k_max_idle_steps) {
-      last =
-          fail(ErrorCode::io, "network", "the server's answers contradict each other", host().name)
-              .error();
+      last = host_fault("the server's answers contradict each other").error();
     } else if (last.cause == Cause::lost &&
                is_key_refusal(last.error, host().subscriber.remote())) {
       last.cause = Cause::key_refused;
@@ -99,9 +97,8 @@ Flow<> Recorder::take_step(RecordStep step, const Turn& last) {
               !std::exchange(attempt_.skips_anchor, true)) {
             return {};  // the host may have lost only rows that are recorded
           }
-          return fail(ErrorCode::io, "network",
-                      "the next events are too old for the stream, and not yet in a sealed segment",
-                      host().name);
+          return host_fault(
+              "the next events are too old for the stream, and not yet in a sealed segment");
         }
       }
       return backfill();

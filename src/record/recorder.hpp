@@ -147,6 +147,8 @@ class Recorder {
   Result<void> record_gap(const Hole& hole);
   Result<SourceArchive> list_source();
   std::unexpected<Turn> refuse(const std::string& why);
+  // Ends the step because of a fault of the current host.
+  std::unexpected<Turn> host_fault(std::string message, Cause cause = Cause::lost) const;
 
   RecordHost& host() const { return hosts_.current(); }
   bool is_legacy() const { return host().subscriber.address().legacy; }

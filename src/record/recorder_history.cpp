@@ -46,6 +46,10 @@ std::unexpected<Turn> Recorder::refuse(const std::string& why) {
                            host().name));
 }
 
+std::unexpected<Turn> Recorder::host_fault(std::string message, Cause cause) const {
+  return turn(cause, source_error(0, "network", std::move(message), host().name));
+}
+
 Result<SourceArchive> Recorder::list_source() {
   const Subscriber& subscriber = host().subscriber;
   auto source = SourceArchive::open(world_, subscriber.address().server, subscriber.remote());

@@ -210,17 +210,13 @@ Flow<> Recorder::take_notice(const StreamChunk::Other& other) {
       return {};
     case Kind::error:
       // The server's archive shows how far a hole reaches.
-      return turn(
-          other.name == k_cursor_too_old || other.text.contains(model::k_hole_reason)
-              ? Cause::too_old
-              : Cause::lost,
-          fail(ErrorCode::io, "network",
-               "the server ended the stream: " + other.name + ": " + other.text, host().name)
-              .error());
+      return host_fault("the server ended the stream: " + other.name + ": " + other.text,
+                        other.name == k_cursor_too_old || other.text.contains(model::k_hole_reason)
+                            ? Cause::too_old
+                            : Cause::lost);
     case Kind::broken:
       ++host().broken_messages;
-      return fail(ErrorCode::io, "network", "a compressed message could not be decompressed",
-                  host().name);
+      return host_fault("a compressed message could not be decompressed");
     case Kind::rejected:
       attempt_.began_with_rejection |= !connection_.has_event;
       connection_.active_us = world_.steady_us();
@@ -376,10 +372,7 @@ Flow<> Recorder::end_quiet_connection() {
     }
   }
   counters_.stalled = 1;
-  return turn(Cause::stalled,
-              fail(ErrorCode::io, "network",
-                   fmt::format("the server has sent no event for {} s", quiet_s), host().name)
-                  .error());
+  return host_fault(fmt::format("the server has sent no event for {} s", quiet_s), Cause::stalled);
 }
 
 Flow<> Recorder::check_lag(std::int64_t event_us) {
@@ -410,10 +403,7 @@ Flow<> Recorder::check_lag(std::int64_t event_us) {
   }
   // If the next host is no better, the local clock is the likely cause.
   tolerated_lag_us_ = lag_us;
-  return turn(Cause::behind,
-              fail(ErrorCode::io, "network",
-                   fmt::format("the server is {} s behind", lag_us / 1'000'000), host().name)
-                  .error());
+  return host_fault(fmt::format("the server is {} s behind", lag_us / 1'000'000), Cause::behind);
 }
 
 }  // namespace varve::serve

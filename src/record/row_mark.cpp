@@ -2,6 +2,7 @@
 #include "record/row_mark.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace varve::serve {
@@ -25,22 +26,24 @@ bool is_much_later(std::int64_t time, std::int64_t other) {
   return clamped_time(time) - clamped_time(other) > k_max_clock_step_us;
 }
 
-Result<std::vector<RowMark>> scan_marks(StoreView& view, const Predicate& predicate,
-                                        std::uint64_t limit, bool reverse) {
+Result<void> scan_readable(StoreView& view, const Predicate& predicate, std::uint64_t limit,
+                           bool reverse, const jss::EventVisitor& visit) {
   ScanRequest request;
   request.predicate = predicate;
   request.limit = limit;
   request.reverse = reverse;
   request.threads = 1;
   FindingList ignored(0);
+  return jss::scan_events(view, std::move(request), ignored, visit);
+}
+
+Result<std::vector<RowMark>> scan_marks(StoreView& view, const Predicate& predicate,
+                                        std::uint64_t limit, bool reverse) {
   std::vector<RowMark> marks;
-  VARVE_TRY(jss::scan_events(view, std::move(request), ignored,
-                             [&](std::span<const jss::Event> events) -> Result<bool> {
-                               for (const jss::Event& event : events) {
-                                 marks.push_back(RowMark::of(event));
-                               }
-                               return true;
-                             }));
+  VARVE_TRY(scan_readable(view, predicate, limit, reverse, [&](std::span<const jss::Event> events) {
+    std::ranges::transform(events, std::back_inserter(marks), RowMark::of);
+    return true;
+  }));
   return marks;
 }
 

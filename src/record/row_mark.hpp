@@ -37,7 +37,10 @@ std::uint64_t whole_seconds(std::int64_t time_us);
 // Whether `time` is later than `other` by more than the clock of one server can step back.
 bool is_much_later(std::int64_t time, std::int64_t other);
 
-// The marks of the first `limit` readable rows that match, or with `reverse` of the last ones.
+// Visits the first `limit` readable rows that match, or with `reverse` the last ones.
+Result<void> scan_readable(StoreView& view, const Predicate& predicate, std::uint64_t limit,
+                           bool reverse, const jss::EventVisitor& visit);
+// The marks of those rows.
 Result<std::vector<RowMark>> scan_marks(StoreView& view, const Predicate& predicate,
                                         std::uint64_t limit, bool reverse = false);
 

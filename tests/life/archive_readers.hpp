@@ -31,6 +31,10 @@ class LifeDatabase {
   LifeDatabase(ArchiveNow& archive, const std::string& url) : now_(archive), life_(archive.life) {
     if (url.empty()) {
       const std::string path = scratch_ / "app.db";
+      // Each new directory ticks the clock, which must not depend on the depth of TMPDIR.
+      const std::int64_t start_ns = life_.environment.now_ns();
+      must(life_.disk.add_directory(fs::path(path).parent_path()));
+      life_.environment.set_now_ns(start_ns + 4'000'000);
       must(life_.disk.put(path, {}));  // for the lock next to it
       life_.disk.settle();
       sql_ = must(exports::open_sqlite(life_.disk, path, "life_"));

@@ -3,7 +3,9 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <charconv>
+#include <cstring>
 #include <string_view>
 
 #if defined(__x86_64__)
@@ -13,6 +15,7 @@
 #include "base/bytes.hpp"
 #include "base/escaped_text.hpp"
 #include "base/text_coding.hpp"
+#include "model/column_types.hpp"
 
 namespace varve::output {
 
@@ -189,6 +192,119 @@ char* write_csv_value(char* to, ColumnType type, const Column& column, std::size
   return to;
 }
 
+// The digits of a number below 100,000,000 as eight bytes, the first in the lowest. Each step
+// halves the lanes, and divides all of them by one multiplication.
+[[gnu::always_inline]] inline std::uint64_t eight_digits(std::uint64_t number) {
+  const std::uint64_t fours = number / 10'000 | number % 10'000 << 32;
+  const std::uint64_t hundreds = (fours * 10'486 >> 20) & 0x0000007F0000007F;
+  const std::uint64_t twos = hundreds | (fours - 100 * hundreds) << 16;
+  const std::uint64_t tens = (twos * 103 >> 10) & 0x000F000F000F000F;
+  return tens | (twos - 10 * tens) << 8;
+}
+
+// Whether none of these values needs quotes or starts a formula. One pass over all of them costs
+// far less than a check of each.
+bool is_plain_text(const std::uint32_t* offsets, std::size_t count, const char* data) {
+  const std::string_view all(data + offsets[0], offsets[count] - offsets[0]);
+  return std::ranges::none_of(std::string_view("\",\r\n"),
+                              [&](char c) { return all.contains(c); }) &&
+         std::none_of(offsets, offsets + count, [&](std::uint32_t at) {
+           return at != offsets[count] && starts_formula(data[at]);
+         });
+}
+
+constexpr std::size_t k_tile_rows = 64;
+// A copy of a fixed size needs no call and no branch, so a field is copied with what follows it.
+constexpr std::size_t k_short_field_bytes = 64;
+constexpr std::array<char, k_short_field_bytes> k_empty_text = {'"', '"'};
+
+// The short fields of one column, for a tile of rows. A loop over one column runs several times as
+// fast as one that meets another type at each step.
+class ShortFields {
+ public:
+  ShortFields(ColumnType type, const Column& column, std::size_t rows)
+      : type_(type), column_(column) {
+    if (type != ColumnType::text) {
+      return;
+    }
+    if (column.layout == Column::Layout::dictionary8 && column.validity == nullptr) {
+      const Dictionary& values = *column.dictionary;
+      padded_ = values.data + std::string(k_short_field_bytes, ' ');
+      is_plain_ = is_plain_text(values.offsets.data(), values.size(), padded_.data());
+    } else if (column.layout == Column::Layout::variable) {
+      end_ = column.offsets[rows];
+      is_plain_ = is_plain_text(column.offsets, rows, column.data);
+    }
+  }
+
+  void prepare(std::size_t first, std::size_t count) {
+    if (is_plain_) {
+      prepare_texts(first, count);
+    } else if (column_.layout == Column::Layout::fixed && model::width_of(type_) == 8) {
+      prepare_numbers<std::uint64_t>(first, count);
+    } else if (column_.layout == Column::Layout::fixed && type_ == ColumnType::uint32) {
+      prepare_numbers<std::uint32_t>(first, count);
+    }
+    for (std::size_t i = 0; column_.validity != nullptr && i < count; ++i) {
+      fields_[i] = column_.is_null(first + i) ? std::string_view() : fields_[i];
+    }
+  }
+  // The field as CSV, at the start of k_short_field_bytes that can be read. Empty if it is not
+  // short.
+  std::string_view operator[](std::size_t i) const { return fields_[i]; }
+  ColumnType type() const { return type_; }
+  const Column& column() const { return column_; }
+
+ private:
+  void prepare_texts(std::size_t first, std::size_t count) {
+    const bool has_codes = column_.layout == Column::Layout::dictionary8;
+    const auto* const codes = static_cast<const std::uint8_t*>(column_.values);
+    const std::uint32_t* offsets = has_codes ? column_.dictionary->offsets.data() : column_.offsets;
+    const char* const data = has_codes ? padded_.data() : column_.data;
+    const std::size_t end = has_codes ? padded_.size() : end_;
+    for (std::size_t i = 0; i < count; ++i) {
+      const std::size_t at = has_codes ? codes[first + i] : first + i;
+      const std::size_t size = offsets[at + 1] - offsets[at];
+      const bool is_short = size <= k_short_field_bytes && offsets[at] + k_short_field_bytes <= end;
+      fields_[i] = size == 0 ? std::string_view(k_empty_text.data(), 2)
+                             : std::string_view(data + offsets[at], is_short ? size : 0);
+    }
+  }
+
+  // A number of more than 16 digits is not short, and neither is a negative one.
+  template <class T>
+  void prepare_numbers(std::size_t first, std::size_t count) {
+    constexpr std::uint64_t k_group = 100'000'000;
+    constexpr std::uint64_t k_zero_digits = 0x3030303030303030;
+    const T* const numbers = static_cast<const T*>(column_.values) + first;
+    for (std::size_t i = 0; i < count; ++i) {
+      const std::uint64_t number = numbers[i];
+      if (i != 0 && number == numbers[i - 1]) {
+        fields_[i] = fields_[i - 1];
+        continue;
+      }
+      char* const digits = digits_.data() + 16 * i;
+      const std::uint64_t low = eight_digits(number % k_group);
+      base::store_le(digits + 8, low | k_zero_digits);
+      int leading_zeros = 8 + std::countr_zero(low | std::uint64_t{1} << 56) / 8;
+      if (number >= k_group) {
+        const std::uint64_t high = eight_digits(number / k_group % k_group);
+        base::store_le(digits, high | k_zero_digits);
+        leading_zeros = number < k_group * k_group ? std::countr_zero(high) / 8 : 16;
+      }
+      fields_[i] = {digits + leading_zeros, digits + 16};
+    }
+  }
+
+  std::array<std::string_view, k_tile_rows> fields_;
+  std::array<char, 16 * k_tile_rows + k_short_field_bytes> digits_{};
+  ColumnType type_;
+  const Column& column_;
+  bool is_plain_ = false;
+  std::size_t end_ = 0;  // of the column's data
+  std::string padded_;   // the data of its dictionary
+};
+
 // Enough for all fields of a column, each with its separator.
 std::size_t max_column_bytes(const Column& column, std::size_t rows) {
   std::size_t bytes = 0;
@@ -216,16 +332,31 @@ std::string CsvRenderer::header() const {
 }
 
 void CsvRenderer::map(Batch& batch) const {
-  std::size_t most = 4 * batch.rows;
+  std::size_t most = 4 * batch.rows + k_short_field_bytes;
+  std::vector<ShortFields> tile;
+  tile.reserve(columns_.size());
   for (const std::size_t at : columns_) {
+    tile.emplace_back(schema_.fields[at].type, batch.columns[at], batch.rows);
     most += max_column_bytes(batch.columns[at], batch.rows);
   }
   batch.mapped.clear();
   append_written(batch.mapped, most, [&](char* to) {
     for (std::size_t row = 0; row < batch.rows; ++row) {
+      for (std::size_t i = 0; row % k_tile_rows == 0 && i < tile.size(); ++i) {
+        tile[i].prepare(row, std::min(k_tile_rows, batch.rows - row));
+      }
       const char* const begin = to;
-      for (const std::size_t at : columns_) {
-        to = write_csv_value(to, schema_.fields[at].type, batch.columns[at], row, guard_);
+      for (const ShortFields& fields : tile) {
+        if (const std::string_view field = fields[row % k_tile_rows]; !field.empty()) {
+          constexpr std::size_t k_half = k_short_field_bytes / 2;
+          std::memcpy(to, field.data(), k_half);
+          if (field.size() > k_half) {
+            std::memcpy(to + k_half, field.data() + k_half, k_half);
+          }
+          to += field.size();
+        } else {
+          to = write_csv_value(to, fields.type(), fields.column(), row, guard_);
+        }
         *to++ = ',';
       }
       to -= columns_.empty() ? 0 : 1;

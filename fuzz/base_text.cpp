@@ -11,16 +11,17 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const ByteSpan bytes{reinterpret_cast<const std::byte*>(data), size};
   const std::string_view text = as_text(bytes);
   const Bytes copy(bytes.begin(), bytes.end());
-  std::string base32;
-  append_base32(base32, bytes);
+  const auto to_base32 = [](ByteSpan from) {
+    std::string out(base32_size(from.size()), ' ');
+    write_base32(out.data(), from);
+    return out;
+  };
   if (from_hex(to_hex(bytes)) != copy || from_base64(to_base64(bytes)) != copy ||
-      from_base32(base32) != copy) {
+      from_base32(to_base32(bytes)) != copy) {
     std::abort();
   }
   if (const auto decoded = from_base32(text)) {
-    std::string again;
-    append_base32(again, *decoded);
-    if (again != text) {
+    if (to_base32(*decoded) != text) {
       std::abort();
     }
   }

@@ -1,38 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "base/json_writer.hpp"
 
+#include <chrono>
+
 #include "base/escaped_text.hpp"
 #include "base/text_coding.hpp"
 
 namespace varve::base {
 
 namespace {
-
-struct CivilDate {
-  std::int64_t year = 0;
-  unsigned month = 0;
-  unsigned day = 0;
-};
-
-// The proleptic Gregorian date of a day counted from 1970-01-01. Counts in years that begin in
-// March, so that the leap day is the last one, and in eras of 400 years, which are all alike.
-CivilDate civil_from_days(std::int64_t days) {
-  constexpr std::int64_t k_days_before_1970 = 719'468;  // from 0000-03-01
-  constexpr std::int64_t k_days_an_era = 146'097;
-  days += k_days_before_1970;
-  const std::int64_t era = (days >= 0 ? days : days - (k_days_an_era - 1)) / k_days_an_era;
-  const auto day_of_era = static_cast<unsigned>(days - era * k_days_an_era);
-  const unsigned year_of_era =
-      (day_of_era - day_of_era / 1460 + day_of_era / 36'524 - day_of_era / 146'096) / 365;
-  const unsigned day_of_year =
-      day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-  const unsigned shifted_month = (5 * day_of_year + 2) / 153;  // 0 is March
-  CivilDate out;
-  out.day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-  out.month = shifted_month < 10 ? shifted_month + 3 : shifted_month - 9;
-  out.year = static_cast<std::int64_t>(year_of_era) + era * 400 + (out.month <= 2 ? 1 : 0);
-  return out;
-}
 
 void append_digits(std::string& out, std::uint64_t value, unsigned digits) {
   char text[20];
@@ -94,9 +70,12 @@ void append_rfc3339(std::string& out, std::int64_t microseconds) {
     rest += k_day_us;
     --day;
   }
-  const CivilDate date = civil_from_days(day);
+  // The calendar repeats every 400 years, and std::chrono does not reach all of them.
+  constexpr std::int64_t k_era_days = 146'097;
+  const std::chrono::year_month_day date(
+      std::chrono::sys_days(std::chrono::days(day % k_era_days)));
   // Years of other than four digits have no RFC 3339 form; they are written as they are.
-  std::int64_t year = date.year;
+  std::int64_t year = static_cast<int>(date.year()) + day / k_era_days * 400;
   if (year < 0) {
     out += '-';
     year = -year;
@@ -110,8 +89,8 @@ void append_rfc3339(std::string& out, std::int64_t microseconds) {
     out += before;
     append_digits(out, static_cast<std::uint64_t>(value), digits);
   };
-  part('-', date.month, 2);
-  part('-', date.day, 2);
+  part('-', static_cast<unsigned>(date.month()), 2);
+  part('-', static_cast<unsigned>(date.day()), 2);
   part('T', rest / 3'600'000'000, 2);
   part(':', rest / 60'000'000 % 60, 2);
   part(':', rest / 1'000'000 % 60, 2);

@@ -228,12 +228,6 @@ char* write_base32(char* to, ByteSpan bytes) {
   return write_first_digits(to, eight_base32_digits(group), base32_size(left));
 }
 
-void append_base32(std::string& out, ByteSpan bytes) {
-  const std::size_t at = out.size();
-  out.resize(at + base32_size(bytes.size()));
-  write_base32(out.data() + at, bytes);
-}
-
 std::optional<Bytes> from_base32(std::string_view text) {
   return from_digits<5>(text, k_base32_inverse);
 }

@@ -26,7 +26,6 @@ std::string to_base64(ByteSpan bytes);
 // Accepts the unpadded and the padded form; refuses foreign characters and loose bits.
 std::optional<Bytes> from_base64(std::string_view text);
 
-void append_base32(std::string& out, ByteSpan bytes);
 std::optional<Bytes> from_base32(std::string_view text);
 
 // True for well-formed UTF-8: shortest forms, no surrogates, nothing above U+10FFFF.

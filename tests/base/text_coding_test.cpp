@@ -38,13 +38,18 @@ std::string other_base32(ByteSpan bytes) {
   return out;
 }
 
+std::string written_base32(ByteSpan bytes) {
+  std::string out(base32_size(bytes.size()), ' ');
+  write_base32(out.data(), bytes);
+  return out;
+}
+
 TEST(TextCoding, AgreesWithOthersAndComesBack) {
   std::mt19937_64 random(1);
   for (std::size_t length = 0; length < 300; ++length) {
     const Bytes bytes = random_bytes(random, length);
     EXPECT_EQ(to_base64(bytes), other_base64(bytes));
-    std::string base32;
-    append_base32(base32, bytes);
+    const std::string base32 = written_base32(bytes);
     EXPECT_EQ(base32, other_base32(bytes));
     EXPECT_EQ(from_base64(to_base64(bytes)), bytes);
     EXPECT_EQ(from_base32(base32), bytes);
@@ -57,9 +62,7 @@ TEST(TextCoding, RfcVectors) {
   EXPECT_EQ(to_base64(as_bytes("fooba")), "Zm9vYmE");
   EXPECT_EQ(from_base64("Zm9vYmE="), from_base64("Zm9vYmE"));
   EXPECT_EQ(from_base64("Zm9vYg=="), from_base64("Zm9vYg"));
-  std::string base32;
-  append_base32(base32, as_bytes("foobar"));
-  EXPECT_EQ(base32, "mzxw6ytboi");
+  EXPECT_EQ(written_base32(as_bytes("foobar")), "mzxw6ytboi");
   EXPECT_EQ(to_hex(as_bytes("\x01\xAB")), "01ab");
   EXPECT_EQ(from_hex("01Ab"), from_hex("01aB"));
 }

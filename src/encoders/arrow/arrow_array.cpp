@@ -73,16 +73,6 @@ std::unexpected<Error> too_long(const Field& field) {
 
 constexpr std::size_t k_largest = std::numeric_limits<std::int32_t>::max();
 
-// Adjacent values are all UTF-8 if their concatenation is and none starts inside a character.
-bool are_all_utf8(const std::uint32_t* offsets, std::size_t count, const char* data) {
-  const std::uint32_t end = offsets[count];
-  return end == offsets[0] ||
-         (base::is_utf8({data + offsets[0], end - offsets[0]}) &&
-          std::none_of(offsets, offsets + count, [&](std::uint32_t at) {
-            return at != end && (static_cast<unsigned char>(data[at]) & 0xC0U) == 0x80U;
-          }));
-}
-
 bool needs_escaping(const Field& field, const Column& column, std::size_t rows) {
   if (field.type != ColumnType::text) {
     return false;

@@ -26,12 +26,6 @@ struct PackedValues {
   std::string_view all() const {
     return {data + offsets.front(), offsets.back() - offsets.front()};
   }
-  // True if the whole is UTF-8 and no value begins inside a character.
-  bool are_utf8() const {
-    return base::is_utf8(all()) && std::ranges::none_of(offsets, [&](std::uint32_t at) {
-             return at != offsets.back() && (static_cast<unsigned char>(data[at]) & 0xC0) == 0x80;
-           });
-  }
 };
 
 // Copies the values into the memory of a vector with a single call, and sets `texts` to them. A
@@ -71,7 +65,8 @@ bool fill_packed(const Field& field, const Column& column, std::size_t first, st
   const PackedValues values =
       has_codes ? PackedValues{column.dictionary->data.data(), column.dictionary->offsets}
                 : PackedValues{column.data, {column.offsets + first, rows + 1}};
-  if (field.type == ColumnType::text && !values.are_utf8()) {
+  if (field.type == ColumnType::text &&
+      !are_all_utf8(values.offsets.data(), values.offsets.size() - 1, values.data)) {
     return false;
   }
   DuckdbText* const texts = texts_of(vector);

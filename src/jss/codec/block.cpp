@@ -56,6 +56,19 @@ const T* wide_column(std::byte* at, std::uint32_t rows) {
 
 }  // namespace
 
+IndexEntry bounds_of(const BlockColumns& columns) {
+  if (columns.rows == 0) {
+    return {};
+  }
+  const auto [min_seq, max_seq] = std::ranges::minmax(std::span(columns.seq, columns.rows));
+  const auto [first, last] = std::ranges::minmax(std::span(columns.witnessed_at, columns.rows));
+  return {.event_count = columns.rows,
+          .min_seq = min_seq,
+          .max_seq = max_seq,
+          .min_witnessed_at = first,
+          .max_witnessed_at = last};
+}
+
 std::optional<Fault> Block::decode() {
   columns = BlockColumns{};
   const std::uint64_t size = body.size();

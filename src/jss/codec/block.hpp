@@ -37,6 +37,9 @@ struct BlockColumns {
   StringColumn payload;
 };
 
+// The count and the bounds of the rows; all zero if there are none.
+IndexEntry bounds_of(const BlockColumns& columns);
+
 // The words of the faults of decoding, in the order of the rules of section 4.
 inline constexpr const char* k_body_too_short = "body-too-short";
 inline constexpr const char* k_body_row_count = "row-count";

@@ -3,7 +3,10 @@
 // taken for one if 96 bits of their XXH3-128 agree. 16 bytes a slot, at most half of them used.
 #pragma once
 
+#include <algorithm>
+#include <bit>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "jss/codec/bloom.hpp"
@@ -12,21 +15,34 @@ namespace varve::jss {
 
 class DidSet {
  public:
-  // True if the key was not there.
+  // True if the key was not there. That cannot be predicted, so nothing here branches on it.
   bool insert(const BloomKey& key) {
-    if ((count_ + 1) * 2 > slots_.size()) {
-      grow();
+    if ((count_ + 1) * 2 > slots_.size()) [[unlikely]] {
+      reserve(count_ + 1);
     }
     Slot& slot = find(key);
-    if (slot.round == round_) {
-      return false;
-    }
+    const bool is_new = slot.round != round_;
     slot = {key.high, key.folded, round_};
-    ++count_;
-    return true;
+    count_ += std::uint64_t{is_new};
+    return is_new;
   }
-  // Asks the processor for the memory that insert(key) will look at first.
-  void prefetch(const BloomKey& key) const {
+  // Makes space for `count` keys, which then take bytes_for(count).
+  [[gnu::noinline]] void reserve(std::uint64_t count) {
+    if (bytes_for(count) <= memory_bytes()) {
+      return;
+    }
+    for (const Slot& slot : std::exchange(slots_, Slots(bytes_for(count) / sizeof(Slot)))) {
+      if (slot.round == round_) {
+        find({slot.high, slot.folded}) = slot;
+      }
+    }
+  }
+  static std::uint64_t bytes_for(std::uint64_t count) {
+    return std::bit_ceil(std::max<std::uint64_t>(2 * count, 1024)) * sizeof(Slot);
+  }
+  // Asks the processor for the memory that insert(key) will look at first. Unless it is inlined
+  // early, g++ takes this for a function without effect and drops its calls.
+  [[gnu::always_inline]] void prefetch(const BloomKey& key) const {
     if (!slots_.empty()) {
       __builtin_prefetch(&slots_[key.high & (slots_.size() - 1)]);
     }
@@ -48,27 +64,20 @@ class DidSet {
     std::uint32_t folded = 0;
     std::uint32_t round = 0;  // used if it is the set's
   };
+  using Slots = std::vector<Slot>;
 
+  // Its only branch is taken for a slot of another key.
   Slot& find(const BloomKey& key) {
-    const std::size_t mask = slots_.size() - 1;
-    std::size_t at = key.high & mask;
-    while (slots_[at].round == round_ &&
-           (slots_[at].high != key.high || slots_[at].folded != key.folded)) {
-      at = (at + 1) & mask;
-    }
-    return slots_[at];
-  }
-  void grow() {
-    std::vector<Slot> old = std::move(slots_);
-    slots_.assign(old.empty() ? 1024 : old.size() * 2, Slot{});
-    for (const Slot& slot : old) {
-      if (slot.round == round_) {
-        find({slot.high, slot.folded}) = slot;
+    for (std::size_t at = key.high;; ++at) {
+      Slot& slot = slots_[at & (slots_.size() - 1)];
+      const std::uint64_t if_used = -std::uint64_t{slot.round == round_};
+      if ((((slot.high ^ key.high) | (slot.folded ^ key.folded)) & if_used) == 0) {
+        return slot;
       }
     }
   }
 
-  std::vector<Slot> slots_;
+  Slots slots_;
   std::uint64_t count_ = 0;
   std::uint32_t round_ = 1;
 };

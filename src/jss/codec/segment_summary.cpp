@@ -16,21 +16,10 @@ void BlockSummary::count_name(std::string_view name, std::uint32_t rows) {
 }
 
 void BlockSummary::summarize(const BlockColumns& columns) {
-  entry_ = IndexEntry{};
+  entry_ = bounds_of(columns);
   dids_.clear();
   names_.clear();
   name_numbers_.clear();
-  entry_.event_count = columns.rows;
-  if (columns.rows == 0) {
-    return;
-  }
-  const auto [min_seq, max_seq] = std::minmax_element(columns.seq, columns.seq + columns.rows);
-  entry_.min_seq = *min_seq;
-  entry_.max_seq = *max_seq;
-  const auto [first, last] =
-      std::minmax_element(columns.witnessed_at, columns.witnessed_at + columns.rows);
-  entry_.min_witnessed_at = *first;
-  entry_.max_witnessed_at = *last;
   std::string_view last_did;
   for (std::size_t row = 0; row < columns.rows; ++row) {
     const std::string_view did = columns.did.at(row);

@@ -208,8 +208,8 @@ class MemberVerifier {
       findings_.add(*std::move(task.fault));
       return;
     }
-    report_.counts.records += task.check.rows;
-    report_.intact_records += task.check.rows;
+    report_.counts.records += task.check.bounds.event_count;
+    report_.intact_records += task.check.bounds.event_count;
     deep_.add(task.index, task.check, findings_);
   }
 

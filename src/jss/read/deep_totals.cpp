@@ -11,35 +11,43 @@ void DeepVerifier::add(std::uint32_t index, const BlockCheck& check, FindingSink
   for (const Finding& finding : check.findings) {
     findings.add(finding);
   }
-  if (check.rows != 0) {
-    // A trusted index has been asked already.
-    if (rows_ != 0 && !deep_ && check.min_seq <= max_seq_) {
-      Finding finding = strict_finding(
-          Severity::error, "block-overlap", segment_.file->name(), check.offset, check.length,
-          "block", "the block begins at or below the last seq of the preceding blocks",
-          max_seq_ + 1, check.min_seq);
+  if (const IndexEntry& rows = check.bounds; rows.event_count != 0) {
+    const auto report = [&](Severity severity, const char* code, const char* message,
+                            std::uint64_t expected, std::uint64_t actual) {
+      Finding finding = strict_finding(severity, code, segment_.file->name(), check.offset,
+                                       check.length, "block", message, expected, actual);
       finding.index = index;
       findings.add(std::move(finding));
-    } else if (rows_ != 0 && check.first_seq <= last_seq_) {
-      Finding finding =
-          strict_finding(Severity::warning, "rows-not-ascending", segment_.file->name(),
-                         check.offset, check.length, "block",
-                         "the seq of the block's first row is not above that of the preceding row",
-                         last_seq_ + 1, check.first_seq);
-      finding.index = index;
-      findings.add(std::move(finding));
+    };
+    if (rows_ == 0) {
+      bounds_ = rows;
+    } else if (!deep_ && rows.min_seq <= bounds_.max_seq) {  // a trusted index was asked already
+      report(Severity::error, "block-overlap",
+             "the block begins at or below the last seq of the preceding blocks",
+             bounds_.max_seq + 1, rows.min_seq);
+    } else if (check.first_seq <= last_seq_) {
+      report(Severity::warning, "rows-not-ascending",
+             "the seq of the block's first row is not above that of the preceding row",
+             last_seq_ + 1, check.first_seq);
     }
-    min_seq_ = rows_ == 0 ? check.min_seq : std::min(min_seq_, check.min_seq);
-    max_seq_ = rows_ == 0 ? check.max_seq : std::max(max_seq_, check.max_seq);
-    min_time_ = rows_ == 0 ? check.min_time : std::min(min_time_, check.min_time);
-    max_time_ = rows_ == 0 ? check.max_time : std::max(max_time_, check.max_time);
+    bounds_.min_seq = std::min(bounds_.min_seq, rows.min_seq);
+    bounds_.max_seq = std::max(bounds_.max_seq, rows.max_seq);
+    bounds_.min_witnessed_at = std::min(bounds_.min_witnessed_at, rows.min_witnessed_at);
+    bounds_.max_witnessed_at = std::max(bounds_.max_witnessed_at, rows.max_witnessed_at);
     last_seq_ = check.last_seq;
-    rows_ += check.rows;
+    rows_ += rows.event_count;
   }
   most_dids_ = std::max<std::uint64_t>(most_dids_, check.dids.size());
   for (const BlockCheck::NameCount& name : check.names) {
     name_rows_[name.id] += name.rows;
     name_occurs_[name.id] = true;
+  }
+  // The header's count spares the set its growth. It is not verified yet, so the size of the
+  // file limits what a false count can cost.
+  const std::uint64_t expected =
+      std::min<std::uint64_t>(segment_.head.header.unique_did_count, segment_.file->size() / 16);
+  if (!check.dids.empty() && DidSet::bytes_for(expected) <= max_memory_bytes_) {
+    dids_.reserve(expected);
   }
   // The set of a large segment is not in any cache: ask for what comes a few keys later.
   constexpr std::size_t k_ahead = 12;
@@ -68,7 +76,8 @@ void DeepVerifier::finish(FindingSink& findings) {
 
 void DeepVerifier::finish_totals(FindingSink& findings) {
   const Header& h = segment_.head.header;
-  const auto differ = [&](const char* message, std::uint64_t expected, std::uint64_t actual) {
+  const auto differ = [&](const std::string& message, std::uint64_t expected,
+                          std::uint64_t actual) {
     findings.add(mismatch(0, k_header_bytes, "header", message, expected, actual));
   };
   if (rows_ != h.event_count) {
@@ -84,16 +93,8 @@ void DeepVerifier::finish_totals(FindingSink& findings) {
     differ("the header's unique_did_count does not match the number of distinct DIDs",
            h.unique_did_count, dids_.size());
   }
-  if (rows_ != 0 && (min_seq_ < h.min_seq || max_seq_ > h.max_seq)) {
-    const bool below = min_seq_ < h.min_seq;
-    differ("a row's seq is outside the header's bounds", below ? h.min_seq : h.max_seq,
-           below ? min_seq_ : max_seq_);
-  }
-  if (rows_ != 0 && (min_time_ < h.min_witnessed_at || max_time_ > h.max_witnessed_at)) {
-    const bool below = min_time_ < h.min_witnessed_at;
-    differ("a row's witnessed_at is outside the header's bounds",
-           static_cast<std::uint64_t>(below ? h.min_witnessed_at : h.max_witnessed_at),
-           static_cast<std::uint64_t>(below ? min_time_ : max_time_));
+  if (rows_ != 0) {
+    compare_bounds(bounds_, h, "the header's bounds", differ);
   }
   if (!segment_.footer->did_bloom && dids_.size() != 0) {
     findings.add(mismatch(h.did_bloom_offset, 0, "segment bloom",

@@ -3,7 +3,7 @@
 #include "jss/read/deep_verify.hpp"
 
 #include <algorithm>
-#include <cstring>
+#include <functional>
 #include <utility>
 
 namespace varve::jss {
@@ -41,6 +41,43 @@ class IdCache {
   const std::unordered_map<std::string_view, std::uint32_t>& ids_;
   std::array<Slot, 256> slots_;
 };
+
+// In the order of their first rows. `seen` is only scratch memory.
+std::vector<BloomKey> distinct_dids(const BlockColumns& columns, DidSet& seen) {
+  seen.clear();
+  seen.reserve(columns.rows);
+  std::vector<BloomKey> keys(columns.rows);
+  std::size_t hashed = 0;
+  std::string_view last;
+  for (std::uint32_t row = 0; row < columns.rows; ++row) {
+    if (const std::string_view did = columns.did.at(row); !did.empty() && did != last) {
+      last = did;
+      keys[hashed] = BloomKey::of(did);
+      seen.prefetch(keys[hashed++]);
+    }
+  }
+  std::size_t distinct = 0;
+  for (const BloomKey key : std::span(keys).first(hashed)) {
+    keys[distinct] = key;
+    distinct += std::size_t{seen.insert(key)};
+  }
+  keys.resize(distinct);
+  return keys;
+}
+
+// The first DID of the block that the bloom omits; empty if it has all. `keys` are those DIDs.
+std::string_view first_denied(const BloomView& bloom, std::span<const BloomKey> keys,
+                              const BlockColumns& columns) {
+  const auto admitted = [&](const BloomKey& key) { return bloom.may_contain(key); };
+  if (std::ranges::all_of(keys, admitted)) {
+    return {};
+  }
+  std::uint32_t row = 0;
+  while (columns.did.at(row).empty() || admitted(BloomKey::of(columns.did.at(row)))) {
+    ++row;
+  }
+  return columns.did.at(row);
+}
 
 }  // namespace
 
@@ -110,40 +147,21 @@ DeepVerifier::DeepVerifier(const OpenSegment& segment, std::uint64_t max_memory_
 
 void DeepVerifier::check_bounds(Context& c) const {
   const BlockColumns& columns = c.block.columns;
-  BlockCheck& out = c.out;
-  out.rows = columns.rows;
+  const IndexEntry& rows = c.out.bounds = bounds_of(columns);
   if (columns.rows != 0) {
-    const auto [min_seq, max_seq] = std::minmax_element(columns.seq, columns.seq + columns.rows);
-    const auto [min_time, max_time] =
-        std::minmax_element(columns.witnessed_at, columns.witnessed_at + columns.rows);
-    out.first_seq = columns.seq[0];
-    out.last_seq = columns.seq[columns.rows - 1];
-    out.min_seq = *min_seq;
-    out.max_seq = *max_seq;
-    out.min_time = *min_time;
-    out.max_time = *max_time;
+    c.out.first_seq = columns.seq[0];
+    c.out.last_seq = columns.seq[columns.rows - 1];
   }
   if (c.entry == nullptr) {
     return;
   }
-  if (out.rows != c.entry->event_count) {
+  if (columns.rows != c.entry->event_count) {
     c.differ("the block's row count does not match its index entry", c.entry->event_count,
-             out.rows);
+             columns.rows);
   }
-  if (out.rows == 0) {
-    return;
-  }
-  if (out.min_seq < c.entry->min_seq || out.max_seq > c.entry->max_seq) {
-    const bool below = out.min_seq < c.entry->min_seq;
-    c.differ("a row's seq is outside the bounds of its block",
-             below ? c.entry->min_seq : c.entry->max_seq, below ? out.min_seq : out.max_seq);
-  }
-  if (out.min_time < c.entry->min_witnessed_at || out.max_time > c.entry->max_witnessed_at) {
-    const bool below = out.min_time < c.entry->min_witnessed_at;
-    c.differ(
-        "a row's witnessed_at is outside the bounds of its block",
-        static_cast<std::uint64_t>(below ? c.entry->min_witnessed_at : c.entry->max_witnessed_at),
-        static_cast<std::uint64_t>(below ? out.min_time : out.max_time));
+  if (columns.rows != 0) {
+    compare_bounds(rows, *c.entry, "the bounds of its block",
+                   std::bind_front(&Context::differ, &c));
   }
 }
 
@@ -157,10 +175,10 @@ void DeepVerifier::check_order(Context& c) const {
       break;
     }
   }
-  if (c.out.rows != 0 && c.out.min_seq == 0) {
+  if (columns.rows != 0 && c.out.bounds.min_seq == 0) {
     c.warn("seq-zero", "a row has seq 0, which is reserved for \"before the first row\"", 1, 0);
   }
-  if (c.out.rows == 0 && segment_.head.state == SegmentState::active) {
+  if (columns.rows == 0 && segment_.head.state == SegmentState::active) {
     c.warn("empty-block-in-active",
            "an active segment contains an empty block; the reference implementation ignores "
            "everything after it",
@@ -243,37 +261,14 @@ Result<void> DeepVerifier::check_dids(Context& c, Scratch& scratch) const {
                    std::string("the block bloom filter cannot be decoded: ") + bloom.error().word,
                    bloom.error().expected.value, bloom.error().actual.value));
   }
-  scratch.dids.clear();
-  scratch.did_rows.clear();
-  std::string_view last;
-  for (std::uint32_t row = 0; row < columns.rows; ++row) {
-    const std::string_view did = columns.did.at(row);
-    if (did.empty() || did == last) {
-      continue;
-    }
-    last = did;
-    const BloomKey key = BloomKey::of(did);
-    if (!scratch.dids.insert(key)) {
-      continue;
-    }
-    c.out.dids.push_back(key);
-    scratch.did_rows.push_back(row);
-    // By the time that the second loop asks, the segment's bloom has come from memory.
-    if (footer.did_bloom) {
-      footer.did_bloom->prefetch(key);
-    }
+  c.out.dids = distinct_dids(columns, scratch.dids);
+  // By the time that it is asked, the segment's bloom has come from memory.
+  for (std::size_t i = 0; footer.did_bloom && i < c.out.dids.size(); ++i) {
+    footer.did_bloom->prefetch(c.out.dids[i]);
   }
-  std::string_view denied_by_block;
-  std::string_view denied_by_segment;
-  for (std::size_t i = 0; i < c.out.dids.size(); ++i) {
-    const BloomKey& key = c.out.dids[i];
-    if (bloom && denied_by_block.empty() && !bloom->may_contain(key)) {
-      denied_by_block = columns.did.at(scratch.did_rows[i]);
-    }
-    if (footer.did_bloom && denied_by_segment.empty() && !footer.did_bloom->may_contain(key)) {
-      denied_by_segment = columns.did.at(scratch.did_rows[i]);
-    }
-  }
+  const std::string_view denied_by_block = bloom ? first_denied(*bloom, c.out.dids, columns) : "";
+  const std::string_view denied_by_segment =
+      footer.did_bloom ? first_denied(*footer.did_bloom, c.out.dids, columns) : "";
   if (!denied_by_block.empty()) {
     c.add(mismatch(
         blob_at, scratch.blob.size(), "block bloom",
@@ -287,15 +282,11 @@ Result<void> DeepVerifier::check_dids(Context& c, Scratch& scratch) const {
         "the segment bloom filter omits one of a block's DIDs: " + std::string(denied_by_segment),
         1, 0));
   }
-  if (bloom) {
-    c.out.bloom_parameters_known = true;
-    c.out.bloom_parameters = bloom->parameters();
-    if (bloom->count() < c.out.dids.size()) {  // a rewrite may leave a higher count
-      c.add(strict_finding(Severity::warning, "bloom-count-differs", segment_.file->name(), blob_at,
-                           scratch.blob.size(), "block bloom",
-                           "the block bloom filter counts fewer DIDs than the block contains",
-                           c.out.dids.size(), bloom->count()));
-    }
+  if (bloom && bloom->count() < c.out.dids.size()) {  // a rewrite may leave a higher count
+    c.add(strict_finding(Severity::warning, "bloom-count-differs", segment_.file->name(), blob_at,
+                         scratch.blob.size(), "block bloom",
+                         "the block bloom filter counts fewer DIDs than the block contains",
+                         c.out.dids.size(), bloom->count()));
   }
   return {};
 }

@@ -21,18 +21,14 @@ namespace varve::jss {
 struct BlockCheck {
   std::vector<Finding> findings;  // of the block alone
   std::uint64_t offset = 0, length = 0;
-  std::uint32_t rows = 0;
+  IndexEntry bounds;                          // and the count of its rows
   std::uint64_t first_seq = 0, last_seq = 0;  // of the first and last row
-  std::uint64_t min_seq = 0, max_seq = 0;
-  std::int64_t min_time = 0, max_time = 0;
-  std::vector<BloomKey> dids;  // the distinct ones that are not empty
+  std::vector<BloomKey> dids;                 // the distinct ones that are not empty
   struct NameCount {
     std::uint32_t id = 0;
     std::uint32_t rows = 0;  // of the collection; 0 for a sentinel
   };
   std::vector<NameCount> names;  // that occur in the block
-  bool bloom_parameters_known = false;
-  BloomParameters bloom_parameters;
 };
 
 class DeepVerifier {
@@ -43,7 +39,6 @@ class DeepVerifier {
   // A worker's memory.
   struct Scratch {
     DidSet dids;
-    std::vector<std::uint32_t> did_rows;  // where each of them stands first
     base::Bytes blob;
     std::vector<std::uint32_t> counts;  // by id, zero between blocks
     base::Bytes mask;
@@ -59,10 +54,9 @@ class DeepVerifier {
   // Compares the totals.
   void finish(FindingSink& findings);
 
-  std::uint64_t rows() const { return rows_; }
   bool has_rows() const { return rows_ != 0; }
-  std::uint64_t min_seq() const { return min_seq_; }
-  std::uint64_t max_seq() const { return max_seq_; }
+  std::uint64_t min_seq() const { return bounds_.min_seq; }
+  std::uint64_t max_seq() const { return bounds_.max_seq; }
 
  private:
   struct Context;  // of one block
@@ -73,6 +67,20 @@ class DeepVerifier {
   Result<void> check_dids(Context& c, Scratch& scratch) const;
   Result<void> check_frame(Context& c, base::ByteSpan frame) const;
 
+  // Calls differ(message, expected, actual) where `rows` leave the bounds of an entry or a header.
+  static void compare_bounds(const IndexEntry& rows, const auto& bounds, const std::string& name,
+                             const auto& differ) {
+    const auto compare = [&](const char* field, auto least, auto most, auto lower, auto upper) {
+      if (least < lower || most > upper) {
+        differ(std::string("a row's ") + field + " is outside " + name,
+               static_cast<std::uint64_t>(least < lower ? lower : upper),
+               static_cast<std::uint64_t>(least < lower ? least : most));
+      }
+    };
+    compare("seq", rows.min_seq, rows.max_seq, bounds.min_seq, bounds.max_seq);
+    compare("witnessed_at", rows.min_witnessed_at, rows.max_witnessed_at, bounds.min_witnessed_at,
+            bounds.max_witnessed_at);
+  }
   void finish_totals(FindingSink& findings);
   void finish_names(FindingSink& findings);
   void finish_strict(FindingSink& findings);
@@ -88,8 +96,7 @@ class DeepVerifier {
   bool complete_ = true;
   bool dids_complete_ = true;
   std::uint64_t rows_ = 0;
-  std::uint64_t min_seq_ = 0, max_seq_ = 0;
-  std::int64_t min_time_ = 0, max_time_ = 0;
+  IndexEntry bounds_;  // of all rows so far
   std::uint64_t last_seq_ = 0;
   DidSet dids_;
   std::uint64_t most_dids_ = 0;  // in one block

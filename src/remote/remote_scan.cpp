@@ -12,8 +12,8 @@
 
 #include "base/pipeline.hpp"
 #include "base/reasons.hpp"
-#include "jss/read/displaced_rows.hpp"
 #include "jss/read/log_scan.hpp"
+#include "jss/read/segment_gap.hpp"
 #include "model/cursor.hpp"
 #include "remote/remote_entries.hpp"
 #include "remote/remote_extent.hpp"

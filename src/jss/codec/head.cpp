@@ -19,11 +19,9 @@ constexpr int k_most_looks = 8;
 // for whatever an encoder adds.
 constexpr std::uint64_t k_most_collection_bytes = std::uint64_t{2} << 32;
 
-// What steps 5 to 8 ask of a header; each names the field that fails.
+// What steps 5 to 8 ask of a header.
 struct HeaderRule {
   bool holds;
-  std::uint64_t field_offset;
-  std::uint64_t field_bytes;
   const char* message;
   Number expected;
   Number actual;
@@ -32,28 +30,24 @@ struct HeaderRule {
 std::optional<HeaderRule> first_broken_layout_rule(const Header& h, std::uint64_t size) {
   const auto number = [](std::uint64_t v) { return Number::decimal(v); };
   const HeaderRule rules[] = {
-      {h.footer_offset >= k_header_bytes, k_footer_offset_offset, 8,
-       "footer_offset points inside the header", number(k_header_bytes), number(h.footer_offset)},
-      {h.footer_offset <= size, k_footer_offset_offset, 8,
-       "footer_offset is past the end of the file", number(size), number(h.footer_offset)},
-      {h.block_index_offset == h.footer_offset, k_block_index_offset_offset, 8,
-       "block_index_offset does not equal footer_offset", number(h.footer_offset),
-       number(h.block_index_offset)},
-      {h.block_index_offset <= h.did_bloom_offset, k_did_bloom_offset_offset, 8,
-       "did_bloom_offset points before the block index", number(h.block_index_offset),
-       number(h.did_bloom_offset)},
-      {h.did_bloom_offset <= h.block_did_bloom_offset, k_block_did_bloom_offset_offset, 8,
+      {h.footer_offset >= k_header_bytes, "footer_offset points inside the header",
+       number(k_header_bytes), number(h.footer_offset)},
+      {h.footer_offset <= size, "footer_offset is past the end of the file", number(size),
+       number(h.footer_offset)},
+      {h.block_index_offset == h.footer_offset, "block_index_offset does not equal footer_offset",
+       number(h.footer_offset), number(h.block_index_offset)},
+      {h.block_index_offset <= h.did_bloom_offset, "did_bloom_offset points before the block index",
+       number(h.block_index_offset), number(h.did_bloom_offset)},
+      {h.did_bloom_offset <= h.block_did_bloom_offset,
        "block_did_bloom_offset points before the segment bloom filter", number(h.did_bloom_offset),
        number(h.block_did_bloom_offset)},
-      {h.block_did_bloom_offset <= h.collection_index_offset, k_collection_index_offset_offset, 8,
+      {h.block_did_bloom_offset <= h.collection_index_offset,
        "collection_index_offset points before the block bloom filters",
        number(h.block_did_bloom_offset), number(h.collection_index_offset)},
-      {h.collection_index_offset <= size, k_collection_index_offset_offset, 8,
-       "collection_index_offset is past the end of the file", number(size),
-       number(h.collection_index_offset)},
+      {h.collection_index_offset <= size, "collection_index_offset is past the end of the file",
+       number(size), number(h.collection_index_offset)},
       // Of step 19, ahead of the checksum, which would run over all that follows.
       {size - h.collection_index_offset <= k_most_collection_bytes,
-       k_collection_index_offset_offset, 8,
        "the file extends past the largest possible collection index",
        number(h.collection_index_offset + k_most_collection_bytes), number(size)},
   };

@@ -412,9 +412,7 @@ std::uint64_t counted_records(const SalvageReport& report) {
 // it.
 Result<void> count_emptied_segment(Archive& archive, std::size_t member, SalvageReport& report,
                                    FindingSink& findings) {
-  VARVE_ASSIGN(const auto rows,
-               find_row_gap(member + 1, archive.members().size(),
-                            [&](std::size_t at) { return archive.open_segment(at, {}); }));
+  VARVE_ASSIGN(const auto rows, find_row_gap(archive, member + 1));
   if (!rows) {
     return {};
   }

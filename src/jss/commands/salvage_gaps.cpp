@@ -84,9 +84,7 @@ Result<std::optional<std::uint64_t>> last_seq_if_below(Archive& log, std::uint64
                           [&](const Member& one) { return one.head.header.max_seq >= seq; })) {
     return std::nullopt;
   }
-  VARVE_ASSIGN(const auto end, find_row_gap(members.size(), members.size(), [&](std::size_t at) {
-                 return log.open_segment(at, {});
-               }));
+  VARVE_ASSIGN(const auto end, find_row_gap(log, members.size()));
   return end && end->last_seq_before < seq ? std::optional(end->last_seq_before) : std::nullopt;
 }
 

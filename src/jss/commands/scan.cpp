@@ -8,7 +8,6 @@
 #include "io/ability.hpp"
 #include "io/descriptor_limit.hpp"
 #include "jss/commands/view.hpp"
-#include "jss/read/displaced_rows.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/log_scan.hpp"
 #include "jss/read/lookup.hpp"

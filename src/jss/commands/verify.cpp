@@ -301,9 +301,7 @@ Result<bool> is_emptied_segment(Archive& log, std::size_t member) {
       member + 1 == log.members().size()) {
     return false;
   }
-  VARVE_ASSIGN(const auto rows, find_row_gap(member + 1, log.members().size(), [&](std::size_t at) {
-                 return log.open_segment(at, {});
-               }));
+  VARVE_ASSIGN(const auto rows, find_row_gap(log, member + 1));
   return rows.has_value();
 }
 

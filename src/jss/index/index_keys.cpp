@@ -6,6 +6,7 @@
 
 #include "base/checksum.hpp"
 #include "jss/payload/cbor_item.hpp"
+#include "jss/payload/identifiers.hpp"
 
 namespace varve::jss {
 
@@ -75,9 +76,7 @@ void append_index_keys(const BlockColumns& block, std::size_t row, WitnessedRang
   const std::string_view collection = block.collection.at(row);
   if (!is_punctual_create(block, row, findable)) {
     std::string uri;
-    uri.reserve(did.size() + collection.size() + block.rkey.at(row).size() + sizeof "at:////");
-    uri.append("at://").append(did).append("/").append(collection).append("/");
-    keys.push_back(IndexKey::path(uri.append(block.rkey.at(row))));
+    keys.push_back(IndexKey::path(record_uri(did, collection, block.rkey.at(row), uri)));
   }
   // A commit without a collection passes every filter for collections.
   if (collection == k_indexed_posts || collection.empty()) {

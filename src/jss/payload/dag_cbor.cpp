@@ -140,13 +140,6 @@ struct CheckHandler {
   bool null(bool) { return true; }
 };
 
-// Walks with a handler that makes nothing.
-template <class Handler>
-std::optional<Fault> look(base::ByteSpan payload, Handler& handler) {
-  bool fine = true;
-  return DagCborWalk(payload, handler).run(fine);
-}
-
 template <bool Reversible>
 std::optional<Fault> append_json(std::string& out, base::ByteSpan payload) {
   JsonHandler<Reversible> handler(out);
@@ -175,7 +168,8 @@ std::optional<Fault> append_dag_cbor_for_clients(std::string& out, base::ByteSpa
 
 std::optional<Fault> check_dag_cbor(base::ByteSpan payload) {
   CheckHandler handler;
-  return look(payload, handler);
+  bool fine = true;
+  return DagCborWalk(payload, handler).run(fine);
 }
 
 bool is_account_deletion(base::ByteSpan payload) { return MarkerBody::read(payload).is_deleted(); }

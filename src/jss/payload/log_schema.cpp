@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/payload/log_schema.hpp"
 
+#include "base/bytes.hpp"
+
 namespace varve::jss {
 
 const Schema& log_schema() {
@@ -22,6 +24,22 @@ const Schema& log_schema() {
       {.name = "at.row", .type = uint32, .role = ColumnRole::position},
   }};
   return schema;
+}
+
+Event event_at(const Batch& log, std::size_t row) {
+  const std::vector<Column>& c = log.columns;
+  const auto number = [&]<class T>(LogColumn column, T zero) {
+    return c[column].layout == Column::Layout::absent ? zero : c[column].value<T>(row);
+  };
+  return {number(k_log_seq, std::uint64_t{}),
+          number(k_log_witnessed_at, std::int64_t{}),
+          number(k_log_indexed_at, std::int64_t{}),
+          number(k_log_kind, std::uint8_t{}),
+          c[k_log_did].bytes(row),
+          c[k_log_collection].bytes(row),
+          c[k_log_rkey].bytes(row),
+          c[k_log_rev].bytes(row),
+          base::as_bytes(c[k_log_payload].bytes(row))};
 }
 
 Result<Projection> make_projection(const std::vector<std::string>& names) {

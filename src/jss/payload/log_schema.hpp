@@ -8,6 +8,7 @@
 
 #include "engine/row_batcher.hpp"
 #include "varve/batch.hpp"
+#include "varve/jss_event.hpp"
 #include "varve/result.hpp"
 
 namespace varve::jss {
@@ -31,6 +32,9 @@ enum LogColumn : std::size_t {
 };
 
 const Schema& log_schema();
+
+// A column that the scan was not asked for reads as zeros or as empty text.
+Event event_at(const Batch& log, std::size_t row);
 
 using model::Projection;
 // The named columns; all but the computed ones if `names` is empty. ErrorCode::invalid_argument for

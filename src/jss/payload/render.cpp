@@ -17,7 +17,6 @@
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/log_schema.hpp"
-#include "jss/payload/render_payload.hpp"
 #include "jss/payload/render_streams.hpp"
 #include "jss/state/state.hpp"
 
@@ -31,6 +30,51 @@ constexpr std::size_t k_fixed_room_bytes = 320;
 char* put(char* to, std::string_view text) {
   base::copy_bytes(to, text.data(), text.size());
   return to + text.size();
+}
+
+constexpr std::byte k_cbor_null{0xF6};
+
+void append_record(std::string& out, const base::Sha256* digest, base::ByteSpan payload) {
+  if (payload.empty()) {
+    out += ",\"cid\":null,\"record\":null";
+    return;
+  }
+  const std::size_t before = out.size();
+  if (digest != nullptr) {
+    out += ",\"cid\":\"";
+    append_digest_cid(out, *digest);
+    out += "\",\"record\":";
+  } else {
+    out += ",\"cid\":null,\"record\":";
+  }
+  if (append_dag_cbor_json(out, payload)) {
+    out.resize(before);
+    out += ",\"cid\":null,\"record\":null,\"payload\":";
+    base::append_json_bytes(out, payload);
+  } else if (payload.size() == 1 && payload[0] == k_cbor_null) {
+    // "record":null alone means that there is no payload.
+    out += ",\"payload\":";
+    base::append_json_bytes(out, payload);
+  }
+}
+
+// Appends `,"cid":...` and the payload in the form asked for. `digest` is that of the payload if
+// the row carries a record, and else null.
+void append_payload_members(std::string& out, const base::Sha256* digest, base::ByteSpan payload,
+                            const RenderOptions& options) {
+  if (options.payload == PayloadForm::json) {
+    append_record(out, digest, payload);
+    return;
+  }
+  out += ",\"cid\":";
+  if (digest != nullptr && !check_dag_cbor(payload)) {
+    out += '"';
+    append_digest_cid(out, *digest);
+    out += '"';
+  } else {
+    out += "null";
+  }
+  model::JsonLine(out, options, true).payload("payload", payload);
 }
 
 // Writes rows of one batch of either face.
@@ -71,20 +115,6 @@ class LineWriter {
       }
       write_end(row);
     }
-  }
-
-  Event event(std::size_t row) const {
-    Event e;
-    e.seq = number<std::uint64_t>(k_log_seq, row);
-    e.witnessed_at = number<std::int64_t>(k_log_witnessed_at, row);
-    e.indexed_at = number<std::int64_t>(k_log_indexed_at, row);
-    e.kind = kind_of(row);
-    e.did = c_[k_log_did].bytes(row);
-    e.collection = c_[k_log_collection].bytes(row);
-    e.rkey = c_[k_log_rkey].bytes(row);
-    e.rev = c_[k_log_rev].bytes(row);
-    e.payload = base::as_bytes(payloads_.bytes(row));
-    return e;
   }
 
  private:
@@ -202,14 +232,24 @@ bool has_all_state_fields(const Batch& batch) {
       [&](StateColumn column) { return batch.columns[column].layout == Column::Layout::absent; });
 }
 
+// A line without its payload needs none if the scan has computed the CID.
+bool prints_scanned_cid(const Batch& batch, const RenderOptions& options) {
+  return options.payload == PayloadForm::none &&
+         batch.columns[k_state_cid].layout != Column::Layout::absent;
+}
+
 // Fields that the scan left out are null.
 void render_projected_state(const Batch& batch, const RenderOptions& options, std::string& out) {
   model::JsonLine line(out, options);
   for (std::size_t row = 0; row < batch.rows; ++row) {
-    const base::ByteSpan payload = base::as_bytes(batch.columns[k_state_payload].bytes(row));
-    const base::Sha256 digest = base::sha256(payload);
     line.columns(batch, k_state_did, k_state_rev, row);
-    append_payload_members(out, payload.empty() ? nullptr : &digest, payload, options);
+    if (prints_scanned_cid(batch, options)) {
+      line.column(batch, k_state_cid, row);
+    } else {
+      const base::ByteSpan payload = base::as_bytes(batch.columns[k_state_payload].bytes(row));
+      const base::Sha256 digest = base::sha256(payload);
+      append_payload_members(out, payload.empty() ? nullptr : &digest, payload, options);
+    }
     line.column(batch, k_state_seq, row);
     line.end_line();
   }
@@ -221,20 +261,19 @@ void render_rows(Face face, const Batch& batch, const RenderOptions& options, st
   if (batch.rows == 0) {
     return;
   }
-  if (face == Face::state && !has_all_state_fields(batch)) {
+  if (face == Face::state && (!has_all_state_fields(batch) || prints_scanned_cid(batch, options))) {
     render_projected_state(batch, options, out);
     return;
   }
-  LineWriter writer(face, batch, options, out);
   if (face == Face::state || options.as.empty()) {
-    writer.write_all(batch.rows);
+    LineWriter(face, batch, options, out).write_all(batch.rows);
     return;
   }
   for (std::size_t row = 0; row < batch.rows; ++row) {
     if (options.as != "v1") {
-      append_stream_v2(out, writer.event(row));
+      append_stream_v2(out, event_at(batch, row));
       out += '\n';
-    } else if (append_stream_v1(out, writer.event(row))) {
+    } else if (append_stream_v1(out, event_at(batch, row))) {
       out += '\n';
     }
   }

@@ -11,19 +11,17 @@ namespace varve::jss {
 
 namespace {
 
+std::string& begin_member(std::string& out, std::string_view key) {
+  return out.append(",\"").append(key).append("\":");
+}
+
 void text_member(std::string& out, std::string_view key, std::string_view value) {
-  out += ",\"";
-  out += key;
-  out += "\":";
-  base::append_json_text_or_bytes(out, value);
+  base::append_json_text_or_bytes(begin_member(out, key), value);
 }
 
 template <class Integer>
 void integer_member(std::string& out, std::string_view key, Integer value) {
-  out += ",\"";
-  out += key;
-  out += "\":";
-  base::append_integer(out, value);
+  base::append_integer(begin_member(out, key), value);
 }
 
 // The payload under `key` (null if it is empty), or its bytes under "payload". True if it was
@@ -31,9 +29,7 @@ void integer_member(std::string& out, std::string_view key, Integer value) {
 bool payload_member(std::string& out, std::string_view key, base::ByteSpan payload,
                     bool for_clients) {
   const std::size_t size_before = out.size();
-  out += ",\"";
-  out += key;
-  out += "\":";
+  begin_member(out, key);
   if (payload.empty()) {
     out += "null";
     return false;

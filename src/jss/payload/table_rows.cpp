@@ -14,6 +14,7 @@
 #include "jss/payload/cbor_item.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
+#include "jss/payload/identifiers.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/state/tombstones.hpp"
 
@@ -313,9 +314,8 @@ Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows)
   for (const std::uint32_t row : rows) {
     std::size_t next = 0;
     if (wanted_[k_table_uri]) {
-      uri.assign("at://").append(from[k_log_did].bytes(row)).append("/");
-      uri.append(table_.collection).append("/").append(from[k_log_rkey].bytes(row));
-      builder.add_bytes(next++, uri);
+      builder.add_bytes(next++, record_uri(from[k_log_did].bytes(row), table_.collection,
+                                           from[k_log_rkey].bytes(row), uri));
     }
     if (wanted_[k_table_did]) {
       builder.add_bytes(next++, from[k_log_did].bytes(row));

@@ -2,58 +2,19 @@
 #include "jss/read/archive.hpp"
 
 #include <algorithm>
-#include <cerrno>
 #include <utility>
 
 #include "base/reasons.hpp"
-#include "engine/renamed_segments.hpp"
-#include "engine/tree_walk.hpp"
 #include "io/ability.hpp"
 #include "io/file_pins.hpp"
-#include "io/join.hpp"
 #include "io/same_state.hpp"
-#include "io/system_file.hpp"
-#include "jss/codec/names.hpp"
 #include "jss/read/active_bounds.hpp"
 #include "jss/read/archive_memory.hpp"
-#include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
-#include "jss/read/server_directory.hpp"
 
 namespace varve::jss {
 
 namespace {
-
-std::shared_ptr<const Dictionary> dictionary_of(const std::string& label) {
-  auto dictionary = std::make_shared<Dictionary>();
-  dictionary->add(label);
-  return dictionary;
-}
-
-Finding note(const char* code, std::string file, std::string message) {
-  Finding finding = make_finding(code, "", file, 0, 0, "file", std::move(message));
-  finding.severity = Severity::note;
-  return finding;
-}
-
-// A listed segment that is gone says nothing about the store: the read can be repeated.
-template <class T>
-Result<void> unless_removed(const Result<T>& result) {
-  if (result) {
-    return {};
-  }
-  if (result.error().system_errno != ENOENT) {
-    return std::unexpected(result.error());
-  }
-  return fail(ErrorCode::locked, reasons::k_changed_while_reading,
-              "the segment was removed while the archive was read, as retention does; run the "
-              "command again",
-              result.error().path);
-}
-
-constexpr model::SegmentNaming k_segment_naming{
-    k_name_prefix, "0123456789abcdefghijklmnopqrstuvwxyz", k_name_suffix,
-    [](std::string_view name) { return segment_number(name) || is_temporary_name(name); }};
 
 // Each further attempt needs a removal, or a seal and a compaction, within the previous one.
 constexpr int k_max_pin_attempts = 10;
@@ -94,17 +55,6 @@ Result<bool> index_confirms_header(const SegmentFile& file, const Header& header
   return end == header.footer_offset && rows == header.event_count;
 }
 
-const Member* find_unchanged(const Archive* earlier, const io::DirectoryEntry& entry) {
-  if (earlier == nullptr) {
-    return nullptr;
-  }
-  const auto known = std::ranges::lower_bound(earlier->members(), entry.name, {}, &Member::label);
-  const bool unchanged = known != earlier->members().end() && known->label == entry.name &&
-                         known->head.state == SegmentState::sealed &&
-                         io::same_state(known->identity, entry.identity);
-  return unchanged ? &*known : nullptr;
-}
-
 }  // namespace
 
 struct Archive::Pins final : model::PinnedFiles, ActiveBounds {
@@ -124,42 +74,6 @@ std::optional<Finding> missing_between(const Member& before, const Member& after
   finding.expected = Number::decimal(*before.number + 1);
   finding.actual = Number::decimal(*after.number);
   return finding;
-}
-
-Result<std::unique_ptr<Archive>> Archive::open(io::FileSystem& files, const std::string& path,
-                                               std::shared_ptr<ArchiveMemory> memory) {
-  std::unique_ptr<Archive> archive(new Archive(files.anchored(), path, std::move(memory)));
-  VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
-  if (identity.type == io::FileType::directory) {
-    VARVE_TRY(archive->add_directory());
-    return archive;
-  }
-  VARVE_ASSIGN(auto file, files.open_file(path, io::OpenMode::read));
-  VARVE_TRY(archive->add_member("", io::split_path(path).name, std::move(file)));
-  return archive;
-}
-
-Result<std::unique_ptr<Archive>> Archive::list(io::FileSystem& files,
-                                               const std::shared_ptr<const StorePlace>& place,
-                                               const Archive* earlier, bool skips_links) {
-  const io::Directory& directory = *place->directory;
-  std::unique_ptr<Archive> archive(new Archive(files.anchored(), directory.path(), nullptr));
-  if (place->single_file) {
-    VARVE_ASSIGN(archive, open(files, io::join(directory.path(), *place->single_file)));
-    archive->members_.front().name = *place->single_file;
-  } else {
-    archive->directory_ = {place, &directory};
-    VARVE_ASSIGN(const auto entries, list_entries(directory));
-    VARVE_TRY(archive->add_members(entries, earlier, skips_links));
-  }
-  for (std::size_t at = 0; at < archive->members_.size(); ++at) {
-    // A segment that was just removed is absent from the next listing.
-    if (const auto verified = archive->bounds_verified(at);
-        !verified && verified.error().code != ErrorCode::locked) {
-      return std::unexpected(verified.error());
-    }
-  }
-  return archive;
 }
 
 std::unique_ptr<Archive> Archive::copy_over(io::FileSystem& files) const {
@@ -236,103 +150,6 @@ std::unique_ptr<Archive> Archive::of_log(io::FileSystem& files, std::string path
   return archive;
 }
 
-Result<void> Archive::add_directory() {
-  VARVE_ASSIGN(directory_, files_.open_directory(path_));
-  VARVE_ASSIGN(auto entries, list_entries(*directory_));
-  const auto is_segment = [](const io::DirectoryEntry& e) { return segment_number(e.name); };
-  has_folders_ = std::ranges::any_of(entries, [](const io::DirectoryEntry& e) {
-    return e.identity.type == io::FileType::directory;
-  });
-  // A data directory of the reference keeps its segments one level down.
-  if (std::none_of(entries.begin(), entries.end(), is_segment) &&
-      std::any_of(entries.begin(), entries.end(), [](const io::DirectoryEntry& e) {
-        return e.name == "segments" && e.identity.type == io::FileType::directory;
-      })) {
-    VARVE_ASSIGN(directory_, directory_->open_directory("segments"));
-    VARVE_ASSIGN(entries, list_entries(*directory_));
-    prefix_ = "segments/";
-  }
-  VARVE_TRY(add_members(entries));
-  return require_members();
-}
-
-Result<std::vector<std::unique_ptr<Archive>>> Archive::other_logs() const {
-  std::vector<std::unique_ptr<Archive>> logs;
-  if (!has_folders_) {
-    return logs;
-  }
-  VARVE_ASSIGN(const auto root, files_.open_directory(path_));
-  VARVE_ASSIGN(const auto folders, find_log_folders(*root));
-  for (const std::string& folder : folders) {
-    if (folder.empty() || folder + '/' == prefix_) {
-      continue;
-    }
-    std::unique_ptr<Archive> log(new Archive(files_, path_, nullptr));
-    log->prefix_ = folder + '/';
-    VARVE_ASSIGN(log->directory_, model::open_directory_below(*root, folder));
-    VARVE_ASSIGN(const auto entries, list_entries(*log->directory_));
-    VARVE_TRY(log->add_members(entries));
-    VARVE_TRY(log->require_members());
-    logs.push_back(std::move(log));
-  }
-  return logs;
-}
-
-Result<void> Archive::add_members(const std::vector<io::DirectoryEntry>& entries,
-                                  const Archive* earlier, bool skips_links) {
-  notes_ = model::find_renamed_segments(entries, k_segment_naming, prefix_);
-  for (const io::DirectoryEntry& entry : entries) {
-    if (is_temporary_name(entry.name)) {
-      notes_.push_back(note("stale-temporary", prefix_ + entry.name,
-                            "left over from an interrupted rewrite; readers ignore it"));
-      continue;
-    }
-    if (entry.name == k_gaps_note_name) {
-      VARVE_ASSIGN(gaps_, read_gaps(*directory_));
-      for (const model::Gap& gap : gaps_) {
-        notes_.push_back(recorded_gap_finding(gap, prefix_ + entry.name));
-      }
-    }
-    if (!segment_number(entry.name)) {
-      continue;
-    }
-    if (!skips_links) {
-      VARVE_TRY(refuse_link(*directory_, entry));
-    }
-    if (entry.identity.type != io::FileType::regular) {
-      notes_.push_back(note("not-a-regular-file", prefix_ + entry.name,
-                            "has a segment name but is not a regular file; ignored"));
-      continue;
-    }
-    if (const Member* const known = find_unchanged(earlier, entry)) {
-      members_.push_back(*known);
-      continue;
-    }
-    auto file = open_by_name(entry.name);
-    if (!file && file.error().system_errno == ENOENT &&
-        std::ranges::all_of(members_, [&](const Member& older) {
-          const auto found = directory_->identity_of(older.label);
-          return !found && found.error().system_errno == ENOENT;
-        })) {
-      members_.clear();  // retention removed the oldest segments after the listing
-      continue;
-    }
-    VARVE_TRY(unless_removed(file));
-    VARVE_TRY(add_member(prefix_ + entry.name, entry.name, *std::move(file)));
-    const io::FileIdentity& opened = members_.back().identity;
-    // Where a system numbers files differently in a listing, the times are still the same.
-    if (!opened.same_object(entry.identity) && opened.modified_ns != entry.identity.modified_ns) {
-      replaced_ = true;
-    }
-  }
-  if (!members_.empty()) {
-    last_label_ = members_.back().label;
-    last_state_ = members_.back().head.state;
-  }
-  replaced_ = replaced_ && has_sealed_more();
-  return {};
-}
-
 // A compaction drops a row only in favour of a sealed one. So until another segment is sealed,
 // every generation of the members folds to the same state. True if in doubt.
 bool Archive::has_sealed_more() const {
@@ -347,28 +164,6 @@ bool Archive::has_sealed_more() const {
   std::array<std::byte, k_header_bytes> raw{};
   return !file || (*file)->read_at(raw, 0).value_or(0) != raw.size() ||
          load_header(raw.data()).checksum != 0;
-}
-
-Result<void> Archive::require_members() const {
-  if (members_.empty()) {
-    return fail(ErrorCode::not_a_store, "not_a_store", "the directory contains no segment files",
-                path_);
-  }
-  return {};
-}
-
-Result<void> Archive::add_member(std::string name, std::string label,
-                                 std::unique_ptr<io::File> file) {
-  VARVE_ASSIGN(const auto segment, SegmentFile::adopt(std::move(file), name));
-  Member member;
-  member.number = segment_number(label);
-  member.label_dictionary = dictionary_of(label);
-  member.name = std::move(name);
-  member.label = std::move(label);
-  VARVE_ASSIGN(member.head, read_head(*segment));
-  member.identity = segment->identity();
-  members_.push_back(std::move(member));
-  return {};
 }
 
 Result<std::unique_ptr<Archive>> Archive::as_it_is_now() const {
@@ -397,14 +192,12 @@ std::optional<Error> Archive::overlap() const {
   return std::nullopt;
 }
 
-std::vector<std::optional<std::size_t>> Archive::take_over(const Archive& old) {
-  std::vector<std::optional<std::size_t>> out;
+void Archive::take_over(const Archive& old) {
   std::size_t at = 0;  // both ascend by name
   for (Member& member : members_) {
     while (at < old.members_.size() && old.members_[at].name < member.name) {
       ++at;
     }
-    out.emplace_back();
     if (at == old.members_.size() || old.members_[at].name != member.name) {
       continue;
     }
@@ -415,10 +208,8 @@ std::vector<std::optional<std::size_t>> Archive::take_over(const Archive& old) {
         before.head.raw == member.head.raw) {
       member.hash_holds = before.hash_holds;
       member.index_confirms = before.index_confirms;
-      out.back() = at;
     }
   }
-  return out;
 }
 
 void Archive::forget_unsealed() {
@@ -438,8 +229,8 @@ Result<std::shared_ptr<const io::File>> Archive::file_of(std::size_t index) cons
     return pinned;
   }
   auto file = open_by_name(members_[index].label);
-  if (directory_ != nullptr) {
-    VARVE_TRY(unless_removed(file));
+  if (!file && directory_ != nullptr) {
+    return listed_segment_error(std::move(file).error());
   }
   VARVE_TRY(file);
   return std::shared_ptr<const io::File>(*std::move(file));

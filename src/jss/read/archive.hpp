@@ -119,9 +119,9 @@ class Archive {
   // The error of a sealed segment that does not begin above the rows of those before it (section
   // 15), by the headers; nullopt if they ascend.
   std::optional<Error> overlap() const;
-  // For each member its index in `old`, an earlier look at the same archive, if the file is still
-  // the same; that its checksum holds is then known here too.
-  std::vector<std::optional<std::size_t>> take_over(const Archive& old);
+  // Takes from `old`, an earlier look at the same archive, what was verified of the files that are
+  // still the same.
+  void take_over(const Archive& old);
   // Forgets the members that are not sealed: what a compaction does not look at.
   void forget_unsealed();
 

@@ -2,7 +2,6 @@
 #include "jss/read/archive_memory.hpp"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "io/same_state.hpp"
@@ -29,30 +28,12 @@ bool facts_admit(const FrameFacts& facts, const RowFilter& filter) {
          });
 }
 
-bool bloom_admits(const FrameFacts& facts, const RowFilter& filter) {
-  if (!filter.has_dids() || facts.did_bloom.empty()) {
-    return true;
-  }
-  const auto bloom = BloomView::parse(facts.did_bloom);
-  return !bloom || std::ranges::any_of(filter.did_keys(), [&](const BloomKey& key) {
-    return bloom->may_contain(key);
-  });
-}
-
 std::uint64_t bytes_of(const FrameFacts& facts) {
   std::uint64_t bytes = sizeof facts + facts.did_bloom.size();
   for (const std::string& name : facts.names) {
     bytes += sizeof(std::string) + name.size();
   }
   return bytes;
-}
-
-Result<std::uint64_t> last_bytes_of(const SegmentFile& file, const FrameRef& frame) {
-  std::array<std::byte, 8> bytes{};
-  const auto count = std::min<std::uint64_t>(bytes.size(), frame.frame_bytes);
-  VARVE_TRY(
-      file.read(std::span(bytes).first(static_cast<std::size_t>(count)), frame.end() - count));
-  return base::u64le(bytes.data());
 }
 
 void learn(const BlockColumns& columns, BlockSummary& summary, FrameFacts& facts) {
@@ -86,8 +67,10 @@ std::vector<std::uint32_t> select_frames(const FrameList& frames, const RowQuery
   std::vector<std::uint32_t> out;
   for (std::uint32_t i = 0; i < frames.size(); ++i) {
     const FrameFacts& facts = *frames[i];
-    if (!facts.decodes || (skip_by_entry(facts.entry, query) == SkipReason::none &&
-                           facts_admit(facts, query.filter) && bloom_admits(facts, query.filter))) {
+    if (!facts.decodes ||
+        (skip_by_entry(facts.entry, query) == SkipReason::none &&
+         facts_admit(facts, query.filter) &&
+         (!query.filter.has_dids() || bloom_admits(facts.did_bloom, query.filter)))) {
       out.push_back(i);
     }
   }
@@ -117,6 +100,15 @@ void ArchiveMemory::keep_footer(const Member& member, std::shared_ptr<const Foot
   }
 }
 
+void ArchiveMemory::forget_footers_before(const Member& oldest) {
+  Footers& known = footers_.get();
+  const base::MutexLock lock(known.mutex);
+  while (!known.by_name.empty() && known.by_name.begin()->first < oldest.label) {
+    known.bytes -= held_bytes(*known.by_name.begin()->second.footer);
+    known.by_name.erase(known.by_name.begin());
+  }
+}
+
 Result<FrameList> ArchiveMemory::frames(const OpenSegment& segment, const SegmentWalk& walk,
                                         std::uint64_t max_memory_bytes) {
   Frames& known = frames_.get();
@@ -137,14 +129,14 @@ Result<FrameList> ArchiveMemory::frames(const OpenSegment& segment, const Segmen
     if (same_place && untouched) {
       continue;
     }
-    VARVE_ASSIGN(const std::uint64_t last_bytes, last_bytes_of(file, frame));
-    if (same_place && known.list[i]->last_bytes == last_bytes) {
+    VARVE_ASSIGN(const std::uint64_t stamp, read_frame_stamp(file, frame));
+    if (same_place && known.list[i]->stamp == stamp) {
       continue;
     }
     known.forget(i);  // the segment was cut there, and written anew
     auto facts = std::make_shared<FrameFacts>();
     facts->frame = frame;
-    facts->last_bytes = last_bytes;
+    facts->stamp = stamp;
     VARVE_ASSIGN(const auto fault, reader.read(segment, frame, i, block));
     if (!fault) {
       learn(block.columns, summary, *facts);

@@ -22,8 +22,8 @@ namespace varve::jss {
 // One frame of an active segment. Immutable once made.
 struct FrameFacts {
   FrameRef frame;
-  std::uint64_t last_bytes = 0;  // of the frame, with its content checksum: tells it from another
-  bool decodes = false;          // else nothing below is known
+  std::uint64_t stamp = 0;  // see frame_stamp()
+  bool decodes = false;     // else nothing below is known
   std::uint64_t body_bytes = 0;
   IndexEntry entry;  // bounds and count
   KindMask kinds = 0;
@@ -48,6 +48,8 @@ class ArchiveMemory {
   // Null if it is not known.
   std::shared_ptr<const Footer> footer(const Member& member) const;
   void keep_footer(const Member& member, std::shared_ptr<const Footer> footer);
+  // Frees the footers of the segments that retention has removed.
+  void forget_footers_before(const Member& oldest);
   // What is in the frames of an active segment. Those that are new are decoded, which may take its
   // time; others who ask wait for it. Errors: of reading; what was learned until then is kept.
   Result<FrameList> frames(const OpenSegment& segment, const SegmentWalk& walk,

@@ -2,6 +2,7 @@
 #include "jss/read/block_reader.hpp"
 
 #include <algorithm>
+#include <array>
 #include <string>
 #include <string_view>
 
@@ -44,6 +45,18 @@ Finding decode_finding(const SegmentFile& file, const FrameRef& frame, std::uint
 }
 
 }  // namespace
+
+std::uint64_t frame_stamp(const FrameRef& frame, base::ByteSpan end_of_frame) {
+  std::array<std::byte, sizeof(std::uint64_t)> last{};
+  std::ranges::copy(end_of_frame.last(std::min(last.size(), end_of_frame.size())), last.begin());
+  return base::u64le(last.data()) ^ frame.end();
+}
+
+Result<std::uint64_t> read_frame_stamp(const SegmentFile& file, const FrameRef& frame) {
+  base::Bytes last(std::min<std::size_t>(sizeof(std::uint64_t), frame.frame_bytes));
+  VARVE_TRY(file.read(last, frame.end() - last.size()));
+  return frame_stamp(frame, last);
+}
 
 Result<std::optional<Fault>> BlockReader::attempt(const SegmentFile& file, const FrameRef& frame,
                                                   Block& block) {

@@ -11,6 +11,11 @@
 
 namespace varve::jss {
 
+// Distinguishes a frame from another one at its place, by its last bytes: the checksum of its
+// content.
+std::uint64_t frame_stamp(const FrameRef& frame, base::ByteSpan end_of_frame);
+Result<std::uint64_t> read_frame_stamp(const SegmentFile& file, const FrameRef& frame);
+
 class BlockReader {
  public:
   explicit BlockReader(std::uint64_t max_memory_bytes) : max_memory_bytes_(max_memory_bytes) {}

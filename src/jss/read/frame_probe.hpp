@@ -14,6 +14,8 @@ namespace varve::jss {
 // The fewest bytes that can begin a frame: a prefix and the zstd magic.
 inline constexpr std::uint64_t k_least_frame_bytes = k_length_prefix_bytes + 4;
 
+inline constexpr std::string_view k_zstd_magic_text = "\x28\xb5\x2f\xfd";
+
 // Small reads at ascending places, served from one page-sized window.
 class WindowReader {
  public:

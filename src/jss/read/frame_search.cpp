@@ -70,9 +70,7 @@ Result<std::optional<FrameRef>> FrameSearch::in_header() {
   const auto there =
       std::span(raw).first(static_cast<std::size_t>(std::min<std::uint64_t>(raw.size(), end_)));
   VARVE_TRY(file_.read(there, 0));
-  std::array<std::byte, sizeof k_zstd_magic> magic;
-  base::store_le(magic.data(), k_zstd_magic);
-  if (std::ranges::search(there, magic).empty()) {
+  if (!base::as_text(there).contains(k_zstd_magic_text)) {
     return std::optional<FrameRef>();
   }
   VARVE_ASSIGN(const Hunt hunt, hunt_frame(file_, 0, end_, policy_, prover_, budget_));
@@ -89,13 +87,10 @@ Result<Hunt> FrameSearch::with_short_prefix(std::uint64_t at, std::span<const Fr
   const auto there = std::span(raw).first(
       static_cast<std::size_t>(std::min<std::uint64_t>(raw.size(), end_ - at)));
   VARVE_TRY(file_.read(there, at));
-  std::array<std::byte, sizeof k_zstd_magic> magic;
-  base::store_le(magic.data(), k_zstd_magic);
-  const auto found = std::ranges::search(there, magic);
-  if (found.empty()) {
+  const std::size_t prefix_bytes = base::as_text(there).find(k_zstd_magic_text);
+  if (prefix_bytes == std::string_view::npos) {
     return Hunt{};
   }
-  const auto prefix_bytes = static_cast<std::uint64_t>(found.begin() - there.begin());
   VARVE_ASSIGN(const FrameExtent extent,
                probe_frame(reader_, at + prefix_bytes, end_, budget_.blocks));
   if (extent.kind != FrameExtent::Kind::complete) {

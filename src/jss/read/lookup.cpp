@@ -2,7 +2,6 @@
 #include "jss/read/lookup.hpp"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "engine/row_batcher.hpp"
@@ -21,19 +20,6 @@ constexpr std::uint64_t k_slow_lookup_bytes = std::uint64_t{64} << 20;
 // So many accounts occur in a large share of the blocks. A server then reads the other blocks too,
 // once, so that its next lookup reads no bloom filter and no block in vain.
 constexpr std::size_t k_many_accounts = 16;
-
-// A frame ends with the checksum of its content.
-std::uint64_t frame_stamp(const FrameRef& frame, base::ByteSpan end_of_frame) {
-  std::array<std::byte, sizeof(std::uint64_t)> last{};
-  std::ranges::copy(end_of_frame.last(std::min(last.size(), end_of_frame.size())), last.begin());
-  return base::u64le(last.data()) ^ frame.end();
-}
-
-Result<std::uint64_t> read_frame_stamp(const SegmentFile& file, const FrameRef& frame) {
-  base::Bytes last(std::min<std::size_t>(sizeof(std::uint64_t), frame.frame_bytes));
-  VARVE_TRY(file.read(last, frame.end() - last.size()));
-  return frame_stamp(frame, last);
-}
 
 Finding missing_index_warning(const Archive& archive) {
   Finding slow;

@@ -42,26 +42,15 @@ const Dictionary& kind_dictionary() {
 }
 
 Column fixed_column(const void* values) {
-  Column column;
-  column.layout = Column::Layout::fixed;
-  column.values = values;
-  return column;
+  return {.layout = Column::Layout::fixed, .values = values};
 }
 
 Column code_column(const std::uint8_t* codes, const Dictionary& dictionary) {
-  Column column;
-  column.layout = Column::Layout::dictionary8;
-  column.values = codes;
-  column.dictionary = &dictionary;
-  return column;
+  return {.layout = Column::Layout::dictionary8, .values = codes, .dictionary = &dictionary};
 }
 
 Column string_column(const std::uint32_t* offsets, const char* data) {
-  Column column;
-  column.layout = Column::Layout::variable;
-  column.offsets = offsets;
-  column.data = data;
-  return column;
+  return {.layout = Column::Layout::variable, .offsets = offsets, .data = data};
 }
 
 // Fills the columns of one batch.

@@ -11,7 +11,6 @@
 namespace varve::jss {
 
 namespace {
-constexpr std::string_view k_segments_directory = "segments";
 
 // Whether the file system has no such lock for the file, so that nobody can tell who uses it.
 bool cannot_lock(const Error& error) {
@@ -41,6 +40,25 @@ Result<bool> is_only_copy(const io::Directory& directory, const std::string& nam
 
 }  // namespace
 
+bool has_segments_below(const std::vector<io::DirectoryEntry>& entries) {
+  const auto is_segment = [](const auto& entry) { return segment_number(entry.name).has_value(); };
+  return std::ranges::none_of(entries, is_segment) &&
+         std::ranges::any_of(entries, [](const auto& entry) {
+           return entry.name == k_segments_directory &&
+                  entry.identity.type == io::FileType::directory;
+         });
+}
+
+std::unexpected<Error> listed_segment_error(Error error) {
+  if (error.system_errno != ENOENT) {
+    return std::unexpected(std::move(error));
+  }
+  return fail(ErrorCode::locked, reasons::k_changed_while_reading,
+              "the segment was removed while the archive was read, as retention does; run the "
+              "command again",
+              error.path);
+}
+
 Result<StorePlace> open_place(io::FileSystem& files, const std::string& path) {
   StorePlace place;
   VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
@@ -54,13 +72,7 @@ Result<StorePlace> open_place(io::FileSystem& files, const std::string& path) {
   }
   VARVE_ASSIGN(place.directory, files.open_directory(path));
   VARVE_ASSIGN(auto entries, place.directory->list());
-  const bool here = std::ranges::any_of(entries, [](const io::DirectoryEntry& entry) {
-    return segment_number(entry.name).has_value();
-  });
-  const bool below = std::ranges::any_of(entries, [](const io::DirectoryEntry& entry) {
-    return entry.name == k_segments_directory && entry.identity.type == io::FileType::directory;
-  });
-  if (!here && below) {
+  if (has_segments_below(entries)) {
     VARVE_ASSIGN(place.directory, place.directory->open_directory(k_segments_directory));
     VARVE_ASSIGN(entries, place.directory->list());
     place.prefix = std::string(k_segments_directory) + "/";

@@ -32,8 +32,15 @@ struct StorePlace {
   bool is_archive() const { return !single_file.has_value(); }
 };
 
-// Opens the directory of an existing store. A data directory of the reference, which keeps its
-// segments one level down, is understood.
+// A data directory of the reference keeps its segments one level down.
+inline constexpr std::string_view k_segments_directory = "segments";
+bool has_segments_below(const std::vector<io::DirectoryEntry>& entries);
+
+// The error for a listed segment that cannot be opened. One that is gone says nothing about the
+// store: ErrorCode::locked, and the read can be repeated.
+std::unexpected<Error> listed_segment_error(Error error);
+
+// Opens the directory of an existing store. A data directory of the reference is understood.
 Result<StorePlace> open_place(io::FileSystem& files, const std::string& path);
 
 // As open_place(), for a command that changes the store. ErrorCode::locked if the directory belongs

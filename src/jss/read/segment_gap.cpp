@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "jss/codec/names.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/scan_plan.hpp"
@@ -15,7 +16,9 @@ namespace varve::jss {
 namespace {
 
 // Bounds that include the first or the last row of a segment; max_seq is 0 if it has no rows.
-Result<IndexEntry> edge_bounds(const OpenSegment& segment, bool first) {
+Result<IndexEntry> edge_bounds(Archive& archive, std::size_t member, bool first) {
+  VARVE_ASSIGN(const auto opened, archive.open_segment(member, {}));
+  const OpenSegment& segment = *opened;
   IndexEntry bounds;
   if (segment.trusted()) {
     bounds.min_seq = segment.head.header.min_seq;
@@ -53,8 +56,7 @@ Result<std::uint64_t> first_kept_seq(Archive& archive) {
         head.state == SegmentState::sealed && head.header.max_seq != 0) {
       return head.header.min_seq;
     }
-    VARVE_ASSIGN(const auto segment, archive.open_segment(at, {}));
-    VARVE_ASSIGN(const IndexEntry bounds, edge_bounds(*segment, true));
+    VARVE_ASSIGN(const IndexEntry bounds, edge_bounds(archive, at, true));
     if (bounds.max_seq != 0) {
       return bounds.min_seq;
     }
@@ -88,18 +90,15 @@ model::Gap RowGap::gap(std::string cause) const {
   return out;
 }
 
-Result<std::optional<RowGap>> find_row_gap(std::size_t after, std::size_t count,
-                                           const SegmentOpener& open) {
+Result<std::optional<RowGap>> find_row_gap(Archive& archive, std::size_t after) {
   RowGap gap;
   for (std::size_t at = after; at-- > 0 && gap.last_seq_before == 0;) {
-    VARVE_ASSIGN(const auto segment, open(at));
-    VARVE_ASSIGN(const IndexEntry bounds, edge_bounds(*segment, false));
+    VARVE_ASSIGN(const IndexEntry bounds, edge_bounds(archive, at, false));
     gap.last_seq_before = bounds.max_seq;
     gap.last_time_before = bounds.max_witnessed_at;
   }
-  for (std::size_t at = after; at < count && gap.first_seq_after == 0; ++at) {
-    VARVE_ASSIGN(const auto segment, open(at));
-    VARVE_ASSIGN(const IndexEntry bounds, edge_bounds(*segment, true));
+  for (std::size_t at = after; at < archive.members().size() && gap.first_seq_after == 0; ++at) {
+    VARVE_ASSIGN(const IndexEntry bounds, edge_bounds(archive, at, true));
     gap.first_seq_after = bounds.min_seq;
     gap.first_time_after = bounds.min_witnessed_at;
   }
@@ -125,9 +124,7 @@ Result<std::optional<Hole>> hole_before(Archive& archive, std::size_t member) {
   if (!finding) {
     return std::nullopt;
   }
-  VARVE_ASSIGN(const auto rows, find_row_gap(member, archive.members().size(), [&](std::size_t at) {
-                 return archive.open_segment(at, {});
-               }));
+  VARVE_ASSIGN(const auto rows, find_row_gap(archive, member));
   // Until a row follows an unsealed segment, nothing suggests that it lacks any.
   if (!rows || (only_unsealed && rows->first_seq_after == 0)) {
     return std::nullopt;
@@ -173,9 +170,7 @@ Result<model::LogExtent> log_extent(Archive& archive) {
     } else if (const Member& before = archive.members()[at - 1];
                before.head.state == SegmentState::refused) {
       // A scan reports the fault itself, but a reader that resumes must also stop here.
-      VARVE_ASSIGN(const auto rows, find_row_gap(at, count, [&](std::size_t member) {
-                     return archive.open_segment(member, {});
-                   }));
+      VARVE_ASSIGN(const auto rows, find_row_gap(archive, at));
       if (rows) {
         extent.holes.push_back(rows->gap(before.label + " is cut short or unreadable"));
       }
@@ -232,6 +227,32 @@ Result<std::vector<Finding>> missing_segments(Archive& archive, std::uint64_t fi
     }
   }
   return findings;
+}
+
+void report_displaced_rows(std::span<const model::SegmentBounds> sealed, const std::string& folder,
+                           const ScanRequest& request, ScanSummary& summary,
+                           FindingSink& findings) {
+  if (summary.verdict == Verdict::damaged || summary.rows >= request.limit ||
+      request.predicate.empty()) {
+    return;
+  }
+  for (auto before = sealed.begin(), after = before; before != sealed.end(); before = after) {
+    after = std::find_if(before + 1, sealed.end(),
+                         [&](const auto& one) { return one.first > before->last; });
+    if (after == before + 1 || (after != sealed.end() && after->first == before->last + 1)) {
+      continue;
+    }
+    const model::SegmentBounds next = after != sealed.end() ? *after : model::SegmentBounds();
+    const RowGap rows{before->last, next.first, next.earliest_us, before->latest_us};
+    if (rows.gap("").may_hold(request.predicate)) {
+      findings.add(make_finding("segment-overlap", k_stage_verify,
+                                folder + segment_name((before + 1)->id).value_or(""), 0, 0,
+                                "segment",
+                                "the segment repeats earlier sequence numbers, so rows after seq " +
+                                    std::to_string(before->last) + " may be missing"));
+      summary.verdict = worse(summary.verdict, Verdict::damaged);
+    }
+  }
 }
 
 }  // namespace varve::jss

@@ -28,13 +28,9 @@ struct RowGap {
   model::Gap gap(std::string cause) const;
 };
 
-// Opens a segment, with its footer, by its position in the archive.
-using SegmentOpener = std::function<Result<std::shared_ptr<OpenSegment>>(std::size_t)>;
-
-// Examines the place before position `after` of `count` segments. Returns nullopt if the
-// sequence numbers on both sides are consecutive.
-Result<std::optional<RowGap>> find_row_gap(std::size_t after, std::size_t count,
-                                           const SegmentOpener& open);
+// Examines the place before the member `after`, which may be the count of members. Returns nullopt
+// if the sequence numbers on both sides are consecutive.
+Result<std::optional<RowGap>> find_row_gap(Archive& archive, std::size_t after);
 
 struct Hole {
   model::Gap gap;   // a recorded one is not damage
@@ -68,5 +64,12 @@ std::vector<model::SegmentBounds> sealed_bounds(const Archive& archive);
 // [first_seq, last_seq].
 Result<std::vector<Finding>> missing_segments(Archive& archive, std::uint64_t first_seq = 0,
                                               std::uint64_t last_seq = UINT64_MAX);
+
+// A segment that repeats earlier rows may have been copied over another one, and a scan whose
+// filter skips it sees neither an overlap nor a missing name. Adds `segment-overlap` to a scan that
+// found no damage, if such a copy is where rows of its ranges belong. `folder` precedes the
+// segment's name.
+void report_displaced_rows(std::span<const model::SegmentBounds> sealed, const std::string& folder,
+                           const ScanRequest& request, ScanSummary& summary, FindingSink& findings);
 
 }  // namespace varve::jss

@@ -153,42 +153,20 @@ bool names_admit(const NameSelection& selection, base::ByteSpan mask) {
   return !has_name && selection.nameless;
 }
 
-// Asks the blooms of the blocks, one at a time.
-class BlockBlooms {
- public:
-  BlockBlooms(const OpenSegment& segment, const RowFilter& filter)
-      : segment_(segment), filter_(filter) {}
-
-  // False only if the block has no row of any wanted DID. A bloom that does not decode admits.
-  Result<bool> admit(std::uint32_t block) {
-    VARVE_ASSIGN(const base::ByteSpan blob, blob_of(block));
-    const auto bloom = BloomView::parse(blob);
-    if (!bloom) {
-      return true;
-    }
-    return std::any_of(filter_.did_keys().begin(), filter_.did_keys().end(),
-                       [&](const BloomKey& key) { return bloom->may_contain(key); });
+// The bloom of a block: in the footer's bytes if they were kept, and else read into `memory`.
+Result<base::ByteSpan> block_bloom(const OpenSegment& segment, std::uint32_t block,
+                                   base::Bytes& memory) {
+  const Footer& footer = *segment.footer;
+  const Header& header = segment.head.header;
+  const std::uint64_t offset = block_bloom_offset(header, footer, block);
+  if (!footer.bytes.empty()) {
+    return base::ByteSpan(footer.bytes)
+        .subspan(static_cast<std::size_t>(offset - header.footer_offset), footer.bloom_size_bytes);
   }
-
- private:
-  Result<base::ByteSpan> blob_of(std::uint32_t block) {
-    const Footer& footer = *segment_.footer;
-    const Header& header = segment_.head.header;
-    const std::uint64_t offset = block_bloom_offset(header, footer, block);
-    if (!footer.bytes.empty()) {
-      return base::ByteSpan(footer.bytes)
-          .subspan(static_cast<std::size_t>(offset - header.footer_offset),
-                   footer.bloom_size_bytes);
-    }
-    blob_.resize(footer.bloom_size_bytes);
-    VARVE_TRY(segment_.file->read(blob_, offset));
-    return base::ByteSpan(blob_);
-  }
-
-  const OpenSegment& segment_;
-  const RowFilter& filter_;
-  base::Bytes blob_;
-};
+  memory.resize(footer.bloom_size_bytes);
+  VARVE_TRY(segment.file->read(memory, offset));
+  return base::ByteSpan(memory);
+}
 
 }  // namespace
 
@@ -198,6 +176,13 @@ SkipReason skip_by_header(const Header& header, const RowQuery& query) {
 
 SkipReason skip_by_entry(const IndexEntry& entry, const RowQuery& query) {
   return skip_by_bounds(entry, query);
+}
+
+bool bloom_admits(base::ByteSpan blob, const RowFilter& filter) {
+  const auto bloom = BloomView::parse(blob);
+  return !bloom || std::ranges::any_of(filter.did_keys(), [&](const BloomKey& key) {
+    return bloom->may_contain(key);
+  });
 }
 
 bool denies_dids(const Footer& footer, const RowQuery& query) {
@@ -215,7 +200,7 @@ Result<BlockSelection> select_blocks(const OpenSegment& segment, const RowQuery&
     return selection;
   }
   const NameSelection names = select_names(*footer.collections, segment.head.header, query.filter);
-  BlockBlooms blooms(segment, query.filter);
+  base::Bytes memory;
   for (std::uint32_t block = 0; block < footer.index->size(); ++block) {
     switch (skip_by_bounds((*footer.index)[block], query)) {
       case SkipReason::empty:
@@ -235,8 +220,8 @@ Result<BlockSelection> select_blocks(const OpenSegment& segment, const RowQuery&
       continue;
     }
     if (query.filter.has_dids()) {
-      VARVE_ASSIGN(const bool admitted, blooms.admit(block));
-      if (!admitted) {
+      VARVE_ASSIGN(const base::ByteSpan blob, block_bloom(segment, block, memory));
+      if (!bloom_admits(blob, query.filter)) {
         ++selection.skipped_by_bloom;
         continue;
       }

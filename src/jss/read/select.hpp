@@ -62,6 +62,8 @@ struct BlockSelection {
   bool segment_bloom_denies = false;  // then no block is selected
 };
 
+// False only if the bloom has none of the filter's DIDs. One that does not decode admits all.
+bool bloom_admits(base::ByteSpan blob, const RowFilter& filter);
 // True if the segment's bloom says that none of the query's DIDs is in it.
 bool denies_dids(const Footer& footer, const RowQuery& query);
 // The blocks of a trusted segment that a query must read. Its file is needed only for the blooms of

@@ -125,10 +125,7 @@ Result<std::optional<Finding>> check_server_position(const Archive& archive,
     return std::nullopt;
   }
   VARVE_ASSIGN(const auto now, archive.as_it_is_now());
-  const std::size_t count = now->members().size();
-  VARVE_ASSIGN(const auto end, find_row_gap(count, count, [&](std::size_t member) {
-                 return now->open_segment(member, {});
-               }));
+  VARVE_ASSIGN(const auto end, find_row_gap(*now, now->members().size()));
   if (!end || end->last_seq_before >= database.last_seq) {
     return std::nullopt;
   }

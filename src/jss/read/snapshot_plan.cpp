@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/read/snapshot_plan.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
-#include "base/bytes.hpp"
+#include "jss/read/archive_memory.hpp"
 #include "jss/read/select.hpp"
 
 namespace varve::jss {
@@ -12,8 +14,7 @@ namespace varve::jss {
 namespace {
 
 constexpr std::size_t k_max_kinds = 4;
-constexpr std::uint64_t k_max_footer_memory_bytes = std::uint64_t{1} << 30;
-constexpr std::uint64_t k_shelf_bytes = std::uint64_t{256} << 20;
+constexpr std::uint64_t k_kept_footer_bytes = std::uint64_t{256} << 20;
 
 Result<void> check_count(std::string_view what, std::size_t count, std::size_t most) {
   if (count > most) {
@@ -55,12 +56,7 @@ Result<RowQuery> query_of(const SnapshotRequest& request, const SnapshotLimits& 
 }
 
 std::unexpected<Error> damaged(const Member& member, std::string reason, std::string message) {
-  Error error;
-  error.code = ErrorCode::damaged;
-  error.path = member.name;
-  error.reason = std::move(reason);
-  error.message = std::move(message);
-  return std::unexpected(std::move(error));
+  return fail(ErrorCode::damaged, std::move(reason), std::move(message), member.name);
 }
 
 // The sealed members. What a planner cannot plan around is an error: a header that is refused, and
@@ -80,6 +76,27 @@ Result<std::vector<std::size_t>> sealed_members(const Archive& archive) {
     return std::unexpected(*std::move(overlap));
   }
   return out;
+}
+
+// The member with its footer, as it is now; without its file unless the query needs that. A segment
+// that opening refuses is an error.
+Result<std::shared_ptr<OpenSegment>> open_to_plan(Archive& archive, const ArchiveMemory* memory,
+                                                  std::size_t index, const RowQuery& query) {
+  const Member& member = archive.members()[index];
+  if (auto footer = memory != nullptr ? memory->footer(member) : nullptr) {
+    VARVE_ASSIGN(const bool same, archive.still_same(index));
+    if (same && (!query.filter.has_dids() || denies_dids(*footer, query))) {
+      return std::make_shared<OpenSegment>(
+          OpenSegment{nullptr, member.head, std::move(footer), {}});
+    }
+  }
+  VARVE_ASSIGN(auto segment, archive.open_segment(index, {.first_only = true}));
+  if (!segment->trusted()) {
+    return segment->findings.empty()
+               ? damaged(member, k_corrupt_segment, "the segment is no longer sealed")
+               : damaged(member, segment->findings.front().code, segment->findings.front().message);
+  }
+  return segment;
 }
 
 std::vector<SnapshotPlan::Blocks> runs_of(const std::vector<std::uint32_t>& blocks) {
@@ -152,66 +169,9 @@ class Page {
 
 }  // namespace
 
-std::string checksum_text(std::uint64_t checksum) {
-  std::string out;
-  for (int shift = 60; shift >= 0; shift -= 4) {
-    out += "0123456789abcdef"[(checksum >> shift) & 15];
-  }
-  return out;
-}
+std::string checksum_text(std::uint64_t checksum) { return fmt::format("{:016x}", checksum); }
 
-Result<std::shared_ptr<const OpenSegment>> FooterShelf::open(Archive& archive, std::size_t index,
-                                                             const RowQuery& query) {
-  kept_.resize(archive.members().size());
-  std::shared_ptr<const OpenSegment>& kept = kept_[index];
-  if (kept) {
-    VARVE_ASSIGN(const bool same, archive.still_same(index));
-    if (same && (!query.filter.has_dids() || denies_dids(*kept->footer, query))) {
-      return kept;
-    }
-    if (same) {
-      VARVE_ASSIGN(auto segment, archive.open_file(index));
-      // hash_holds falls when the file has been replaced since that look.
-      if (archive.members()[index].hash_holds) {
-        segment->footer = kept->footer;
-        return segment;
-      }
-    }
-    bytes_left_ += held_bytes(*kept->footer);
-    kept.reset();
-  }
-  VARVE_ASSIGN(auto segment,
-               archive.open_segment(
-                   index, {.first_only = true, .max_memory_bytes = k_max_footer_memory_bytes}));
-  if (!segment->trusted()) {
-    const Member& member = archive.members()[index];
-    return segment->findings.empty()
-               ? damaged(member, k_corrupt_segment, "the segment is no longer sealed")
-               : damaged(member, segment->findings.front().code, segment->findings.front().message);
-  }
-  if (const std::uint64_t bytes = held_bytes(*segment->footer); bytes <= bytes_left_) {
-    bytes_left_ -= bytes;
-    auto without_file = std::make_shared<OpenSegment>();
-    without_file->head = segment->head;
-    without_file->footer = segment->footer;
-    kept = std::move(without_file);
-  }
-  return segment;
-}
-
-void FooterShelf::move_to(Archive& fresh, const Archive& old) {
-  kept_.resize(old.members().size());
-  std::vector<std::shared_ptr<const OpenSegment>> moved;
-  for (const auto& before : fresh.take_over(old)) {
-    moved.push_back(before ? std::exchange(kept_[*before], nullptr) : nullptr);
-  }
-  for (const auto& dropped : kept_) {
-    bytes_left_ += dropped ? held_bytes(*dropped->footer) : 0;
-  }
-  kept_ = std::move(moved);
-}
-
-Result<SnapshotPlan> plan_snapshot(Archive& archive, FooterShelf& shelf,
+Result<SnapshotPlan> plan_snapshot(Archive& archive, const ArchiveMemory* memory,
                                    const SnapshotRequest& request, const SnapshotLimits& limits) {
   VARVE_ASSIGN(const RowQuery query, query_of(request, limits));
   VARVE_ASSIGN(const auto sealed, sealed_members(archive));
@@ -233,7 +193,7 @@ Result<SnapshotPlan> plan_snapshot(Archive& archive, FooterShelf& shelf,
         continue;
       }
     }
-    VARVE_ASSIGN(const auto segment, shelf.open(archive, i, query));
+    VARVE_ASSIGN(const auto segment, open_to_plan(archive, memory, i, query));
     VARVE_ASSIGN(const BlockSelection selection, select_blocks(*segment, query));
     if (!selection.blocks.empty() && !page.add(member, *segment, selection.blocks)) {
       plan.planned_through_seq = page.last_seq();
@@ -245,7 +205,6 @@ Result<SnapshotPlan> plan_snapshot(Archive& archive, FooterShelf& shelf,
 
 struct SnapshotPlanner::Impl {
   std::unique_ptr<Archive> archive;
-  FooterShelf shelf{k_shelf_bytes};
 };
 
 SnapshotPlanner::SnapshotPlanner(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -255,20 +214,21 @@ SnapshotPlanner::~SnapshotPlanner() = default;
 
 Result<SnapshotPlanner> SnapshotPlanner::open(io::FileSystem& files, const std::string& path) {
   auto impl = std::make_unique<Impl>();
-  VARVE_ASSIGN(impl->archive, Archive::open(files, path));
+  VARVE_ASSIGN(impl->archive,
+               Archive::open(files, path, std::make_shared<ArchiveMemory>(k_kept_footer_bytes)));
   return SnapshotPlanner(std::move(impl));
 }
 
 Result<void> SnapshotPlanner::refresh() {
-  VARVE_ASSIGN(auto fresh, Archive::open(impl_->archive->files(), impl_->archive->path()));
-  impl_->shelf.move_to(*fresh, *impl_->archive);
+  VARVE_ASSIGN(auto fresh, impl_->archive->as_it_is_now());
+  fresh->take_over(*impl_->archive);
   impl_->archive = std::move(fresh);
   return {};
 }
 
 Result<SnapshotPlan> SnapshotPlanner::plan(const SnapshotRequest& request,
                                            const SnapshotLimits& limits) {
-  return plan_snapshot(*impl_->archive, impl_->shelf, request, limits);
+  return plan_snapshot(*impl_->archive, impl_->archive->memory(), request, limits);
 }
 
 }  // namespace varve::jss

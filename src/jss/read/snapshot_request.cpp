@@ -173,8 +173,7 @@ Result<Json> snapshot_plan_document(Archive& archive, const ScanRequest& request
                model::number_option(request.options, "max-entries", limits.max_entries));
   VARVE_ASSIGN(limits.whole_segment_share,
                share_option(request.options, "whole-segment-share", limits.whole_segment_share));
-  FooterShelf shelf(0);  // one call: nothing would be looked at twice
-  VARVE_ASSIGN(const SnapshotPlan plan, plan_snapshot(archive, shelf, wanted, limits));
+  VARVE_ASSIGN(const SnapshotPlan plan, plan_snapshot(archive, nullptr, wanted, limits));
   Json document = plan.to_json();
   Predicate range;
   range.seq_first = wanted.after_seq.value_or(0) + 1;

@@ -15,11 +15,6 @@ namespace {
 constexpr std::size_t k_scan_bytes = 256 * 1024;
 constexpr std::size_t k_first_look_bytes = 512;
 
-std::string_view magic_text() {
-  static constexpr char k_text[] = {'\x28', '\xb5', '\x2f', '\xfd'};
-  return {k_text, sizeof k_text};
-}
-
 }  // namespace
 
 Result<bool> FrameProver::prove(std::uint64_t offset, std::uint64_t frame_bytes) {
@@ -55,20 +50,10 @@ Result<std::optional<IndexEntry>> FrameProver::implied(const FrameRef& frame) {
 }
 
 IndexEntry implied_entry(const FrameRef& frame, const Block& block) {
-  IndexEntry e;
-  const BlockColumns& c = block.columns;
+  IndexEntry e = bounds_of(block.columns);
   e.offset = frame.offset;
   e.compressed_size = static_cast<std::uint32_t>(frame.frame_bytes);
   e.uncompressed_size = static_cast<std::uint32_t>(block.body.size());
-  e.event_count = c.rows;
-  if (c.rows != 0) {
-    const auto [min_seq, max_seq] = std::minmax_element(c.seq, c.seq + c.rows);
-    const auto [min_time, max_time] = std::minmax_element(c.witnessed_at, c.witnessed_at + c.rows);
-    e.min_seq = *min_seq;
-    e.max_seq = *max_seq;
-    e.min_witnessed_at = *min_time;
-    e.max_witnessed_at = *max_time;
-  }
   return e;
 }
 
@@ -178,8 +163,8 @@ Result<Hunt> hunt_frame(const SegmentFile& file, std::uint64_t first, std::uint6
         static_cast<std::size_t>(std::min<std::uint64_t>(buffer.size(), end - at)));
     VARVE_TRY(file.read(piece, at));
     const std::string_view text = base::as_text(piece);
-    for (std::size_t found = text.find(magic_text()); found != std::string_view::npos;
-         found = text.find(magic_text(), found + 1)) {
+    for (std::size_t found = text.find(k_zstd_magic_text); found != std::string_view::npos;
+         found = text.find(k_zstd_magic_text, found + 1)) {
       VARVE_ASSIGN(const auto frame,
                    try_frame(reader, at + found, end, policy, prover, budget, displaced, left_out));
       if (frame || budget.blocks == 0) {

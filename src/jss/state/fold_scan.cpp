@@ -4,7 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "jss/payload/log_schema.hpp"
+#include "base/bytes.hpp"
+#include "model/column_types.hpp"
 #include "model/cursor.hpp"
 
 namespace varve::jss {
@@ -29,6 +30,47 @@ void FoldWatch::add(Finding finding) {
     refusal_ = std::move(error);
   }
   next_.add(std::move(finding));
+}
+
+void pick_rows(Batch& batch, std::span<const std::uint32_t> rows) {
+  struct Picked {
+    std::vector<char> data;  // an allocation is aligned for every type
+    std::vector<std::uint32_t> offsets;
+    std::vector<std::uint8_t> validity;
+    std::shared_ptr<const void> dictionary_owner;
+  };
+  const auto memory = std::make_shared<std::vector<Picked>>(batch.columns.size());
+  for (std::size_t i = 0; i < batch.columns.size(); ++i) {
+    Column& column = batch.columns[i];
+    if (column.layout == Column::Layout::absent) {
+      continue;
+    }
+    const std::size_t width = column.layout == Column::Layout::dictionary8 ? 1
+                              : column.layout == Column::Layout::dictionary32
+                                  ? 4
+                                  : model::width_of(batch.schema->fields[i].type);
+    Picked& to = (*memory)[i];
+    to.data.resize(width != 0 ? width * rows.size() : column.offsets[batch.rows]);
+    to.offsets.resize(rows.size() + 1);
+    to.validity.resize((rows.size() + 7) / 8);
+    to.dictionary_owner = column.dictionary != nullptr ? batch.owner : nullptr;
+    const auto* const fixed = static_cast<const char*>(column.values);
+    for (std::size_t n = 0; n < rows.size(); ++n) {
+      const auto value =
+          width != 0 ? std::string_view(fixed + rows[n] * width, width) : column.bytes(rows[n]);
+      base::copy_bytes(to.data.data() + to.offsets[n], value.data(), value.size());
+      to.offsets[n + 1] = to.offsets[n] + static_cast<std::uint32_t>(value.size());
+      to.validity[n / 8] |= static_cast<std::uint8_t>(column.is_null(rows[n]) ? 0 : 1U << n % 8);
+    }
+    column = {column.layout,
+              to.data.data(),
+              to.offsets.data(),
+              to.data.data(),
+              column.validity != nullptr ? to.validity.data() : nullptr,
+              column.dictionary};
+  }
+  batch.rows = rows.size();
+  batch.owner = memory;
 }
 
 Result<ScanSummary> scan_batches(StoreView& view, const ScanRequest& request, FindingSink& findings,

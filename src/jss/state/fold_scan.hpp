@@ -7,6 +7,8 @@
 #include <set>
 #include <string>
 
+#include "jss/payload/log_schema.hpp"
+#include "jss/read/select.hpp"
 #include "varve/store.hpp"
 
 namespace varve::jss {
@@ -23,6 +25,18 @@ class FoldWatch final : public FindingSink {
   std::optional<Error> refusal_;
   std::set<std::string> holes_;
 };
+
+// Whether the query selects a row of a batch with the columns of fold_request().
+inline bool wants_row(const RowQuery& query, const Batch& log, std::size_t row) {
+  const std::vector<Column>& c = log.columns;
+  return query.takes_all() || query.wants(c[k_log_seq].value<std::uint64_t>(row),
+                                          c[k_log_witnessed_at].value<std::int64_t>(row),
+                                          c[k_log_kind].value<std::uint8_t>(row),
+                                          c[k_log_did].bytes(row), c[k_log_collection].bytes(row));
+}
+
+// Replaces the batch by a copy of some of its rows.
+void pick_rows(Batch& batch, std::span<const std::uint32_t> rows);
 
 // A scan that passes its batches to a function, which returns false to stop it.
 Result<ScanSummary> scan_batches(StoreView& view, const ScanRequest& request, FindingSink& findings,

@@ -6,7 +6,7 @@
 #include "base/bytes.hpp"
 #include "base/pipeline.hpp"
 #include "jss/payload/log_schema.hpp"
-#include "model/column_types.hpp"
+#include "jss/state/fold_scan.hpp"
 
 namespace varve::jss {
 
@@ -14,40 +14,6 @@ namespace {
 
 std::uint64_t kept_seq(const Batch& batch, std::size_t row) {
   return base::u64le(batch.mapped.data() + row * sizeof(std::uint64_t));
-}
-
-struct PickedColumn {
-  std::vector<char> data;  // an allocation is aligned for every type
-  std::vector<std::uint32_t> offsets;
-  std::vector<std::uint8_t> validity;
-};
-
-// Replaces the batch by a copy of some rows. Its columns have no dictionaries.
-void pick_rows(Batch& batch, const std::vector<std::size_t>& rows) {
-  const auto memory = std::make_shared<std::vector<PickedColumn>>(batch.columns.size());
-  for (std::size_t i = 0; i < batch.columns.size(); ++i) {
-    Column& column = batch.columns[i];
-    if (column.layout == Column::Layout::absent) {
-      continue;
-    }
-    const std::size_t width = model::width_of(batch.schema->fields[i].type);
-    PickedColumn& to = (*memory)[i];
-    to.data.resize(width != 0 ? width * rows.size() : column.offsets[batch.rows]);
-    to.offsets.resize(rows.size() + 1);
-    to.validity.resize((rows.size() + 7) / 8);
-    const auto* const fixed = static_cast<const char*>(column.values);
-    for (std::size_t n = 0; n < rows.size(); ++n) {
-      const auto value =
-          width != 0 ? std::string_view(fixed + rows[n] * width, width) : column.bytes(rows[n]);
-      base::copy_bytes(to.data.data() + to.offsets[n], value.data(), value.size());
-      to.offsets[n + 1] = to.offsets[n] + static_cast<std::uint32_t>(value.size());
-      to.validity[n / 8] |= static_cast<std::uint8_t>(column.is_null(rows[n]) ? 0 : 1U << n % 8);
-    }
-    column = {column.layout, to.data.data(), to.offsets.data(), to.data.data(),
-              column.validity != nullptr ? to.validity.data() : nullptr};
-  }
-  batch.rows = rows.size();
-  batch.owner = memory;
 }
 
 }  // namespace
@@ -100,11 +66,11 @@ Result<void> KeptRows::drain(const ScanRequest& request,
     std::ranges::reverse(batches_);
   }
   const auto pick = [&](Batch& batch, unsigned) {
-    std::vector<std::size_t> rows;
+    std::vector<std::uint32_t> rows;
     for (std::size_t n = 0; n < batch.rows; ++n) {
       const std::size_t row = request.reverse ? batch.rows - 1 - n : n;
       if (is_live(kept_seq(batch, row))) {
-        rows.push_back(row);
+        rows.push_back(static_cast<std::uint32_t>(row));
       }
     }
     pick_rows(batch, rows);

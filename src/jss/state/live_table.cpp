@@ -198,12 +198,7 @@ class LiveTableScan final : private FindingSink {
   }
 
   bool is_selected(const RowQuery& query, const Batch& log, std::size_t row) const {
-    const std::vector<Column>& c = log.columns;
-    return is_wanted_version(log, row) &&
-           query.wants(c[k_log_seq].value<std::uint64_t>(row),
-                       c[k_log_witnessed_at].value<std::int64_t>(row),
-                       c[k_log_kind].value<std::uint8_t>(row), c[k_log_did].bytes(row),
-                       c[k_log_collection].bytes(row));
+    return is_wanted_version(log, row) && wants_row(query, log, row);
   }
 
   Result<void> deliver(Batch batch) {

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "jss/payload/cbor_item.hpp"
+#include "jss/payload/identifiers.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/state/fold_row.hpp"
 #include "model/uri_option.hpp"
@@ -14,9 +15,9 @@ namespace varve::jss {
 
 // The URI of a commit. Replaces the content of `out`, and returns it.
 inline const std::string& record_uri(const Batch& log, std::size_t row, std::string& out) {
-  out.assign("at://").append(log.columns[k_log_did].bytes(row)).append("/");
-  out.append(log.columns[k_log_collection].bytes(row)).append("/");
-  return out.append(log.columns[k_log_rkey].bytes(row));
+  const std::vector<Column>& c = log.columns;
+  return record_uri(c[k_log_did].bytes(row), c[k_log_collection].bytes(row),
+                    c[k_log_rkey].bytes(row), out);
 }
 
 // Thread-safe.

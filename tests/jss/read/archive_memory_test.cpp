@@ -3,6 +3,7 @@
 // between; and it reads less.
 #include <algorithm>
 
+#include "jss/read/archive_memory.hpp"
 #include "model/descriptor.hpp"
 #include "tests/jss/generated_rows.hpp"
 #include "tests/jss/view_support.hpp"
@@ -123,6 +124,21 @@ TEST_F(ArchiveMemoryTest, AnswersStayTheSameWhileTheArchiveChanges) {
     expect_same("hurt");
     EXPECT_EQ(ask(*remembering_, questions()[1]).findings.size(), 1U);
   }
+}
+
+TEST_F(ArchiveMemoryTest, ForgetsTheFootersOfRemovedSegments) {
+  auto writing = Writer::open(files_, "/a", {.block_rows = 20, .rotation_bytes = 2000});
+  ASSERT_TRUE(writing);
+  append(**writing, 300);
+  const auto memory = std::make_shared<ArchiveMemory>(1 << 20);
+  const auto archive = Archive::open(files_, "/a", memory);
+  ASSERT_TRUE(archive && (*archive)->open_segment(0, {}) && (*archive)->open_segment(1, {}));
+  const std::vector<Member>& members = (*archive)->members();
+  ASSERT_NE(memory->footer(members[0]), nullptr);
+  ASSERT_TRUE((*files_.open_directory("/a"))->remove_file(members[0].label));
+  ASSERT_TRUE((*archive)->as_it_is_now());
+  EXPECT_EQ(memory->footer(members[0]), nullptr);
+  EXPECT_NE(memory->footer(members[1]), nullptr);
 }
 
 TEST_F(ArchiveMemoryTest, WhatIsKnownIsNotReadAgain) {

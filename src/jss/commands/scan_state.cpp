@@ -7,10 +7,13 @@
 #include <optional>
 #include <utility>
 
+#include "base/assert.hpp"
 #include "base/reasons.hpp"
+#include "base/sha256_each.hpp"
 #include "engine/state_order.hpp"
 #include "io/read_meter.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/select.hpp"
@@ -30,9 +33,40 @@ constexpr int k_most_passes = 10;
 // Up to this limit the sorted fold is the cheaper one, also where no order is asked for.
 constexpr std::uint64_t k_max_sorted_limit = 50'000;
 
+// Hashes the wanted records on the threads of the scan, so that a fold for their CIDs sorts 32
+// bytes in place of each payload. Batch::mapped gets a digest for each row, or zeros if it has no
+// CID.
+class RecordHasher final : public BatchMapper {
+ public:
+  explicit RecordHasher(const RowQuery& query) : query_(query) {}
+
+  void map(Batch& log) const override {
+    std::vector<base::ByteSpan> records(log.rows);
+    for (std::size_t row = 0; row < log.rows; ++row) {
+      const base::ByteSpan payload = base::as_bytes(log.columns[k_log_payload].bytes(row));
+      if (is_materialization(log.columns[k_log_kind].value<std::uint8_t>(row)) &&
+          wants_row(query_, log, row) && !check_dag_cbor(payload)) {
+        records[row] = payload;
+      }
+    }
+    const std::vector<base::Sha256> digests = base::sha256_each(records);
+    log.mapped = base::as_text(std::as_bytes(std::span(digests)));
+  }
+  // Empty if the row has no CID.
+  static std::string_view digest(const Batch& log, std::size_t row) {
+    constexpr base::Sha256 k_no_digest{};
+    const auto found =
+        std::string_view(log.mapped).substr(row * sizeof k_no_digest, sizeof k_no_digest);
+    return found == base::as_text(k_no_digest) ? std::string_view() : found;
+  }
+
+ private:
+  const RowQuery& query_;
+};
+
 // What is kept of a record in addition to its key.
 struct FoldedValue {
-  bool payload = false;
+  KeptPayload payload = KeptPayload::none;
   LiveMarks* marks = nullptr;  // if set, only the row's number
   BatchSink* tap = nullptr;    // if set, it gets each batch after the fold
 };
@@ -59,11 +93,14 @@ class Folder final : public Fold {
         overlaps_to_->add(to_finding(follows.error()));
       }
     }
+    if (value_.payload == KeptPayload::digest && batch.mapped.empty()) {
+      RecordHasher(query_).map(batch);  // a scan need not map its batches
+    }
     const std::uint64_t first = value_.marks != nullptr ? value_.marks->number_rows(batch) : 0;
     for (std::size_t row = 0; row < batch.rows; ++row) {
       if (auto fields = fold_key_of(batch, row)) {
         if (fields->role == FoldRole::record) {
-          add_value(batch.columns, row, first + row, *fields);
+          add_value(batch, row, first + row, *fields);
         }
         VARVE_TRY(records_.add(*fields));
       }
@@ -74,20 +111,20 @@ class Folder final : public Fold {
   bool overlaps() const { return overlaps_; }
 
  private:
-  void add_value(const std::vector<Column>& c, std::size_t row, std::uint64_t number,
-                 FoldFields& fields) {
+  void add_value(const Batch& log, std::size_t row, std::uint64_t number, FoldFields& fields) {
     // A record that the filters reject still replaces the older ones of its path.
-    if (hidden_.contains(fields.did) ||
-        (!query_.takes_all() &&
-         !query_.wants(fields.seq, c[k_log_witnessed_at].value<std::int64_t>(row),
-                       c[k_log_kind].value<std::uint8_t>(row), fields.did, fields.collection))) {
+    if (hidden_.contains(fields.did) || !wants_row(query_, log, row)) {
       fields.role = FoldRole::tombstone;
     } else if (value_.marks != nullptr) {
       base::store_le(number_.data(), number);
       fields.payload = {number_.data(), number_.size()};
     } else {
-      fields.rev = c[k_log_rev].bytes(row);
-      fields.payload = value_.payload ? c[k_log_payload].bytes(row) : std::string_view();
+      fields.rev = log.columns[k_log_rev].bytes(row);
+      if (value_.payload == KeptPayload::digest) {
+        fields.payload = RecordHasher::digest(log, row);
+      } else if (value_.payload == KeptPayload::whole) {
+        fields.payload = log.columns[k_log_payload].bytes(row);
+      }
     }
   }
 
@@ -197,7 +234,10 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   }
   ScanSummary summary;
   model::ScanDelivery delivery(request, sink, findings, summary);
-  const StateBatchMaker maker(request);
+  // With a low limit, hardly any record is kept, so hashing all of them would be wasted.
+  const bool is_large = request.limit > k_max_sorted_limit;
+  const bool is_unordered = is_large && request.options.contains("unordered");
+  const StateBatchMaker maker(request, is_large && !is_unordered);
   if (query.seq_first && query.seq_last && *query.seq_first > *query.seq_last) {
     VARVE_ASSIGN(summary.verdict, check_complete(*archive_, request.partial, findings));
     return summary;
@@ -222,14 +262,14 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   };
   FindingList repeated(0);  // a second scan meets the findings of the first
 
-  if (request.options.contains("unordered") && request.limit > k_max_sorted_limit) {
+  if (is_unordered) {
     for (const Member& member : archive_->members()) {
       io::read_meter().expect(member.identity.size_bytes);
     }
     LiveMarks marks(maker);
     {
       LiveRecords records(settings);
-      VARVE_TRY(fold(records, {false, &marks}, findings));
+      VARVE_TRY(fold(records, {KeptPayload::none, &marks}, findings));
       if (archive_->replaced()) {
         return changed_between_scans(*archive_);
       }
@@ -251,10 +291,15 @@ Result<ScanSummary> View::scan_state(const ScanRequest& request, BatchSink& sink
   std::optional<FoldKey> delivered_up_to;
   const auto* const tap = dynamic_cast<const FoldTap*>(request.mapper);
   BatchConversion* const tapping = tap != nullptr ? &tap->conversion : nullptr;
+  const RecordHasher hasher(query);
   log.mapper = tapping;
+  if (maker.kept_payload() == KeptPayload::digest) {
+    VARVE_ASSERT(tapping == nullptr);
+    log.mapper = &hasher;
+  }
   do {
     LiveRecords records(settings);
-    VARVE_TRY(fold(records, {maker.needs_payload(), nullptr, tapping},
+    VARVE_TRY(fold(records, {maker.kept_payload(), nullptr, tapping},
                    delivered_up_to ? repeated : findings));
     if (request.limit == 0) {
       break;

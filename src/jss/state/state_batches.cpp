@@ -53,21 +53,27 @@ Column copy_state_texts(std::span<const FoldFields> records, std::string_view Fo
 
 // Fills `record` and `cid`, which are null where the payload does not decode.
 void compute_state_texts(std::span<const FoldFields> records, const model::Projection& wanted,
-                         StateMemory& memory, Batch& batch) {
+                         bool has_digests, StateMemory& memory, Batch& batch) {
   StateTexts& json = memory.texts[k_state_record];
   StateTexts& cid = memory.texts[k_state_cid];
   memory.decodes.assign((records.size() + 7) / 8, 0);
   std::vector<base::ByteSpan> payloads(records.size());
   std::ranges::transform(records, payloads.begin(),
                          [](const FoldFields& record) { return base::as_bytes(record.payload); });
-  const auto digests =
-      base::sha256_each(std::span(payloads).first(wanted[k_state_cid] ? records.size() : 0));
+  const bool hashes = wanted[k_state_cid] && !has_digests;
+  auto digests = base::sha256_each(std::span(payloads).first(hashes ? records.size() : 0));
+  digests.resize(records.size());
   bool all_decode = true;
   for (std::size_t i = 0; i < records.size(); ++i) {
     const base::ByteSpan payload = payloads[i];
-    const auto fault =
-        wanted[k_state_record] ? append_dag_cbor_json(json.data, payload) : check_dag_cbor(payload);
-    if (fault || json.data.size() > UINT32_MAX) {
+    bool decodes = !payload.empty();
+    if (has_digests) {
+      base::copy_bytes(digests[i].data(), payload.data(), payload.size());
+    } else {
+      decodes = !(wanted[k_state_record] ? append_dag_cbor_json(json.data, payload)
+                                         : check_dag_cbor(payload));
+    }
+    if (!decodes || json.data.size() > UINT32_MAX) {
       json.data.resize(json.offsets.back());
       all_decode = false;
     } else {
@@ -203,11 +209,13 @@ class SortedDelivery {
 
 }  // namespace
 
-StateBatchMaker::StateBatchMaker(const ScanRequest& request)
-    : wanted_(model::project(state_schema(), request.columns)), mapper_(request.mapper) {}
-
-bool StateBatchMaker::needs_payload() const {
-  return wanted_[k_state_payload] || wanted_[k_state_cid] || wanted_[k_state_record];
+StateBatchMaker::StateBatchMaker(const ScanRequest& request, bool may_hash)
+    : wanted_(model::project(state_schema(), request.columns)), mapper_(request.mapper) {
+  if (wanted_[k_state_payload] || wanted_[k_state_record]) {
+    kept_ = KeptPayload::whole;
+  } else if (wanted_[k_state_cid]) {
+    kept_ = may_hash ? KeptPayload::digest : KeptPayload::whole;
+  }
 }
 
 Batch StateBatchMaker::make(std::span<const FoldFields> records) const {
@@ -223,7 +231,7 @@ Batch StateBatchMaker::make(std::span<const FoldFields> records) const {
     }
   }
   if (wanted_[k_state_cid] || wanted_[k_state_record]) {
-    compute_state_texts(records, wanted_, *memory, batch);
+    compute_state_texts(records, wanted_, kept_ == KeptPayload::digest, *memory, batch);
   }
   if (wanted_[k_state_seq]) {
     memory->seq.resize(records.size());

@@ -11,20 +11,28 @@
 
 namespace varve::jss {
 
+// What FoldFields::payload holds of a record.
+enum class KeptPayload : std::uint8_t {
+  none,
+  digest,  // its SHA-256, or nothing if it does not decode
+  whole,
+};
+
 // Thread-safe.
 class StateBatchMaker {
  public:
-  // `request` outlives the object.
-  explicit StateBatchMaker(const ScanRequest& request);
+  // `request` outlives the object. With `may_hash`, the caller can supply digests.
+  StateBatchMaker(const ScanRequest& request, bool may_hash);
 
-  // Whether a column needs the records' payloads.
-  bool needs_payload() const;
+  // What the wanted columns need.
+  KeptPayload kept_payload() const { return kept_; }
   // A batch with its own copy of the records, mapped by the request's mapper.
   Batch make(std::span<const FoldFields> records) const;
 
  private:
   model::Projection wanted_;
   const BatchMapper* mapper_;
+  KeptPayload kept_ = KeptPayload::none;
 };
 
 // Merges the ranges and delivers their records, or only those with a key above `after`. Where

@@ -6,6 +6,7 @@
 #include <random>
 #include <set>
 
+#include "io/read_meter.hpp"
 #include "jss/codec/encode.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/payload/dag_cbor.hpp"
@@ -199,6 +200,60 @@ TEST(JssState, ComputedColumnsAndPayloadForms) {
   RenderOptions none;
   none.payload = PayloadForm::none;
   EXPECT_EQ(state_lines(*view, {}, none).at(0).find("record"), std::string::npos);
+}
+
+// Records of `text_bytes` that do not compress. Each tenth payload does not decode or is empty.
+std::unique_ptr<StoreView> archive_of_random_texts(io::FileSystem& files, std::size_t count,
+                                                   std::size_t text_bytes) {
+  EXPECT_TRUE(Writer::create(files, "/a"));
+  auto writer = Writer::open(files, "/a", {.block_rows = 16});
+  std::mt19937_64 random(7);
+  for (std::size_t i = 0; i < count; ++i) {
+    std::string text(text_bytes, ' ');
+    std::ranges::generate(text, [&] { return static_cast<char>('a' + random() % 26); });
+    base::Bytes record;
+    EXPECT_EQ(encode_dag_cbor(R"({"text":")" + text + "\"}", record), nullptr);
+    Row row;
+    row.kind = 1;
+    row.witnessed_at = static_cast<std::int64_t>(i);
+    row.did = "did:plc:" + std::to_string(i % 50);
+    row.collection = "a.b.c";
+    row.rkey = std::to_string(i % (count - 100));
+    row.payload = i % 20 == 0 ? "" : base::as_text(record).substr(i % 10 == 0 ? 1 : 0);
+    EXPECT_TRUE((*writer)->append(row.event()));
+  }
+  EXPECT_TRUE((*writer)->close());
+  return std::move(*format().open(files, "/a", {}));
+}
+
+TEST(JssState, SortsOnlyDigestsForCidsWithoutPayloads) {
+  constexpr std::size_t k_records = 3000;
+  RenderOptions none;
+  none.payload = PayloadForm::none;
+  for (const std::size_t text_bytes : {100U, 1000U}) {
+    io::SimulatedFileSystem files;
+    const auto view = archive_of_random_texts(files, k_records, text_bytes);
+    ScanRequest whole;
+    whole.max_memory_bytes = 128 << 10;
+    ScanRequest hashed = whole;
+    hashed.columns = {"did", "collection", "rkey", "rev", "cid", "seq"};
+    const std::uint64_t before = io::read_meter().bytes_expected();
+    const std::vector<std::string> lines = state_lines(*view, hashed, none);
+    const std::uint64_t scratch_bytes = io::read_meter().bytes_expected() - before;
+    EXPECT_GT(scratch_bytes, 16 * k_records);
+    EXPECT_LT(scratch_bytes, 64 * k_records);
+    ASSERT_EQ(lines.size(), k_records - 100);
+    EXPECT_EQ(lines, state_lines(*view, whole, none));
+    const auto has_no_cid = [](const std::string& line) { return line.contains("\"cid\":null"); };
+    EXPECT_EQ(std::ranges::count_if(lines, has_no_cid), (k_records - 100) / 10);
+
+    hashed.predicate.until_us = whole.predicate.until_us = 2000;
+    EXPECT_EQ(state_lines(*view, hashed, none), state_lines(*view, whole, none));
+    hashed.options["unordered"] = whole.options["unordered"] = "1";
+    EXPECT_EQ(state_lines(*view, hashed, none), state_lines(*view, whole, none));
+    hashed.limit = whole.limit = 70;
+    EXPECT_EQ(state_lines(*view, hashed, none), state_lines(*view, whole, none));
+  }
 }
 
 TEST(JssState, RefusesALogWithAHole) {

@@ -13,6 +13,23 @@
 
 namespace varve::cli {
 
+namespace {
+
+// An archive then sorts only the digests of its payloads, and needs far less scratch space.
+void ask_for_cid_in_place_of_payload(const Schema& schema, ScanRequest& request) {
+  const int cid = schema.find("cid");
+  if (cid < 0 || schema.fields[static_cast<std::size_t>(cid)].role != ColumnRole::derived) {
+    return;
+  }
+  for (const Field& field : schema.fields) {
+    if (field.name == "cid" || (!field.computed && field.name != "payload")) {
+      request.columns.push_back(field.name);
+    }
+  }
+}
+
+}  // namespace
+
 void FindingPrinter::add(Finding finding) {
   if (finding.severity == Severity::note ||
       (finding.code == model::k_recorded_gap && !gaps_.insert(finding.message).second)) {
@@ -63,7 +80,11 @@ Result<ScanRequest> scan_request(const Session& session, const Target& target, F
 Result<int> print_rows(Session& session, const Target& target, StoreView& view,
                        ScanRequest request) {
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
-  const output::LineRenderer renderer(view, request.face, render_options(session, target));
+  const RenderOptions options = render_options(session, target);
+  if (request.face == Face::state && options.payload == PayloadForm::none) {
+    ask_for_cid_in_place_of_payload(view.schema(request.face), request);
+  }
+  const output::LineRenderer renderer(view, request.face, options);
   request.mapper = &renderer;
   output::LineSink sink(renderer, session.out());
   FindingPrinter findings(session, target.path, limit);

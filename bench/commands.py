@@ -23,6 +23,8 @@ from measure import VARVE, Report, options, scratch_directory
 
 DATA = pathlib.Path(os.environ.get("VARVE_BENCH_DATA", "."))
 BARE = "libzstd, one thread"
+BARE_CPU = "libzstd, one thread, processor time"
+NO_PAYLOAD = "state --payload none"
 APPEND_LIMIT = "libzstd, compressing the appended blocks"
 LEVEL = 3  # jss::k_compression_level
 DUCKDB = "DuckDB, the fold of an Arrow table in memory"
@@ -161,6 +163,7 @@ def contenders(archive: pathlib.Path, scratch: pathlib.Path,
     every = {
         "state": lambda: varve("state", archive),
         "state --unordered": lambda: varve("state", "--unordered", archive),
+        NO_PAYLOAD: lambda: varve("state", "--payload", "none", archive, watch_scratch=True),
         "state --limit 10": lambda: varve("state", "--limit", "10", archive),
         "state --partition 0/8": lambda: varve("state", "--partition", "0/8", archive),
         "diff with a copy": diff,
@@ -172,6 +175,8 @@ def contenders(archive: pathlib.Path, scratch: pathlib.Path,
     }
     chosen: dict[str, Callable[[], Usage]] = {BARE: lambda: bare_zstd(archive)}
     chosen.update({name: run for name, run in every.items() if only in name})
+    if any(name.endswith("one thread") for name in chosen if name != BARE):
+        chosen[BARE_CPU] = lambda: bare_zstd(archive, time.process_time)
     if "append" in chosen:
         chosen[APPEND_LIMIT] = lambda: bare_compression(scratch / "appended")
     if "state" in chosen:
@@ -216,6 +221,16 @@ def main() -> None:
         report.notes += [{"name": name, "value": statistics.median(ratios), "unit": "times"},
                          {"name": f"{name}, peak memory", "value": peak, "unit": "MiB"}]
     print()
+    for name in chosen:
+        if name.endswith("one thread") and name != BARE:
+            report.note(f"{name}, of libzstd's processor time",
+                        statistics.median(one[name].cpu / one[BARE_CPU].wall for one in rounds),
+                        "times")
+    if NO_PAYLOAD in chosen:
+        total = sum(file.stat().st_size for file in (DATA / "2m").iterdir())
+        report.note(f"{NO_PAYLOAD} of 2m, scratch",
+                    max(one[NO_PAYLOAD].scratch_bytes for one in rounds) / total,
+                    "per archive byte")
     if APPEND_LIMIT in chosen:
         report.note("append, of libzstd's processor time",
                     statistics.median(one["append"].cpu / one[APPEND_LIMIT].cpu for one in rounds),

@@ -17,7 +17,6 @@
 #include "io/publish.hpp"
 #include "model/beyond_salvage.hpp"
 #include "model/consequences.hpp"
-#include "model/job_queue_format.hpp"
 #include "model/table_options.hpp"
 
 namespace varve::model {
@@ -108,15 +107,6 @@ Result<int> differing_bytes(FileWindow& one, FileWindow& other) {
   return std::min(count, 2);
 }
 
-void add_restore_consequences(const Format& format, io::FileSystem& files, const std::string& copy,
-                              const std::string& store, Json& detail) {
-  if (const JobQueueFormat* const queue = format.descriptor().job_queue) {
-    return queue->tell_restore(files, copy, store, detail);
-  }
-  add_consequence(detail, {"newer_changes_lost", Harm::lost, Bound::at_least, 0,
-                           "whatever was written after the backup stays only in the original"});
-}
-
 }  // namespace
 
 SalvageSource::SalvageSource(const Format& format, io::FileSystem& files, std::string path)
@@ -147,7 +137,7 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
       looking_.options.erase(std::string(option.name));
     }
   }
-  std::vector<std::string> copies;
+  std::vector<FillCopy> copies;
   if (const auto named = request.options.find(k_fill_from_option); named != request.options.end()) {
     VARVE_TRY(refuse_part_of_store(format_, files_, path_));
     for (const auto part : std::views::split(named->second, k_value_separator)) {
@@ -162,14 +152,14 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
   }
   VARVE_ASSIGN(survey_, survey());
   verdict_ = survey_.report ? survey_.report->verdict : Verdict::damaged;
-  for (const std::string& copy : copies) {
+  for (const FillCopy& copy : copies) {
     const bool is_done = !taken_.empty() && survey_.damaged.empty() && loses_nothing(survey_);
-    VARVE_TRY(is_done ? Result<void>() : fill_from(copy, false));
+    VARVE_TRY(is_done ? Result<void>() : fill_from(copy.store, false));
   }
   // Only now, so that no guess takes the place of what an older copy proves.
-  for (const std::string& copy : copies) {
+  for (const FillCopy& copy : copies) {
     if (request.options.contains(k_fill_unproven_option) && !declined_.empty()) {
-      VARVE_TRY(fill_from(copy, true));
+      VARVE_TRY(fill_from(copy.store, true));
     }
   }
   // What is taken is read again when it is written, and must not change into filler meanwhile.
@@ -180,10 +170,13 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
            std::ranges::none_of(format_.descriptor().other_readings, [&](const OtherReading& way) {
              return way.value.empty() && request.options.contains(std::string(way.option));
            });
-  if (loses_nothing(survey_)) {
-    restore_ = Json();
-  } else if (const Json* const from = restore_.find("from")) {
-    add_restore_consequences(format_, files_, std::string(*from->as_text()), path_, restore_);
+  // A restore is best made from the newest backup that verified.
+  std::ranges::stable_sort(copies, {}, &FillCopy::is_unverified);
+  const auto restorable = std::ranges::find_if(
+      copies, [this](const FillCopy& copy) { return restorable_.contains(copy.store); });
+  if (restorable != copies.end() && !loses_nothing(survey_)) {
+    restore_.set("from", restorable->store);
+    tell_restore(format_, files_, restorable->store, path_, restore_);
   }
   if (request.options.contains(k_skip_unreadable_option)) {
     return {};
@@ -417,10 +410,8 @@ Result<bool> SalvageSource::try_offers(std::vector<Offer> offers, bool of_log) {
 
 // A directory of backups would otherwise give each reason once per night.
 void SalvageSource::decline(Offer offer, const std::string& copy) {
-  const Json* const chosen = restore_.find("from");
-  if (!copy.empty() && !offer.patch.read && !offer.is_useless &&
-      (chosen == nullptr || chosen->as_text()->contains(".unverified/"))) {
-    restore_ = Json::object().set("from", copy);
+  if (!copy.empty() && !offer.patch.read && !offer.is_useless) {
+    restorable_.insert(copy);
   }
   if (std::ranges::none_of(declined_, [&](const Offer& known) {
         return known.file == offer.file && known.patch.offset == offer.patch.offset &&

@@ -77,6 +77,7 @@ class SalvageSource {
   Json restore_;                     // its consequences, if it may keep what no fill can
   std::optional<std::uint64_t> lost_end_bytes_;  // see k_end_unproven_option
   bool exact_ = false;
+  std::set<std::string> restorable_;  // the copies that may have what no fill can take
 };
 
 // Empty for the store itself; a path outside it stays as it is.

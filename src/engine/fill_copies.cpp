@@ -3,9 +3,11 @@
 
 #include <algorithm>
 #include <functional>
+#include <iterator>
 #include <map>
 
 #include "base/reasons.hpp"
+#include "engine/backup_name.hpp"
 #include "engine/catalogue_check.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "engine/fill_rules.hpp"
@@ -70,22 +72,44 @@ Result<void> copy_log_files(const Format& format, io::FileSystem& files, const s
   return {};
 }
 
+struct FoundBackup {
+  FillCopy copy;
+  std::optional<BackupName> name;
+  std::uint64_t created_us = 0;
+};
+
+bool is_unverified(const std::string& backup) {
+  return io::split_path(backup).name.ends_with(k_unverified_suffix);
+}
+
+// The numbers of a series count, whatever the clock did. Other names say nothing about age.
+std::vector<FillCopy> newest_first(std::vector<FoundBackup> backups) {
+  const bool is_series =
+      std::ranges::all_of(backups, [](const FoundBackup& one) { return one.name.has_value(); });
+  std::ranges::stable_sort(backups, std::greater(), [is_series](const FoundBackup& one) {
+    return is_series ? one.name->number : one.created_us;
+  });
+  std::vector<FillCopy> out;
+  std::ranges::transform(backups, std::back_inserter(out), &FoundBackup::copy);
+  return out;
+}
+
 }  // namespace
 
-Result<std::vector<std::string>> find_copies(const Format& format, io::FileSystem& files,
-                                             const std::string& store, const std::string& copy) {
+Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& files,
+                                          const std::string& store, const std::string& copy) {
   VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(copy));
   VARVE_ASSIGN(const io::FileIdentity own, files.identity_of(store));
   if (identity.same_object(own)) {
     return fail(ErrorCode::invalid_argument, "fill-from", "this is the store itself, not a copy",
                 copy);
   }
-  std::vector<std::string> places = {copy};
   const bool is_plain =
       !read_catalogue(files, copy) && format.detect(files, copy) != Confidence::none;
   if (is_plain && identity.type == own.type) {
-    return places;
+    return std::vector<FillCopy>{{copy, is_unverified(io::split_path(copy).parent)}};
   }
+  std::vector<std::string> places = {copy};
   if (identity.type == io::FileType::directory && !read_catalogue(files, copy)) {
     VARVE_ASSIGN(const auto directory, files.open_directory(copy));
     VARVE_ASSIGN(auto entries, directory->list());
@@ -95,7 +119,7 @@ Result<std::vector<std::string>> find_copies(const Format& format, io::FileSyste
     }
   }
   const std::string origin = absolute_origin(files, store);
-  std::map<std::string, std::vector<std::string>> by_origin;
+  std::map<std::string, std::vector<FoundBackup>> by_origin;
   for (const std::string& place : places) {
     const auto catalogue = read_catalogue(files, place);
     if (!catalogue || (catalogue->valid && catalogue->format != format.name())) {
@@ -107,16 +131,19 @@ Result<std::vector<std::string>> find_copies(const Format& format, io::FileSyste
     const std::string saved = io::join(place, catalogue->store) +
                               (is_inside ? origin.substr(catalogue->origin.size()) : "");
     if (const auto found = files.identity_of(saved); found && found->type == own.type) {
-      by_origin[is_inside ? origin : catalogue->origin].push_back(saved);
+      by_origin[is_inside ? origin : catalogue->origin].push_back(
+          {{saved, is_unverified(place)},
+           parse_backup_name(io::split_path(place).name),
+           catalogue->created_us});
     }
   }
   if (by_origin.size() > 1 && !by_origin.contains(origin)) {  // the store may have moved
     std::erase_if(by_origin, [&](const auto& one) {
-      return io::split_path(one.second.front()).name != copy_name(origin);
+      return io::split_path(one.second.front().copy.store).name != copy_name(origin);
     });
   }
   if (by_origin.size() == 1 || by_origin.contains(origin)) {
-    return by_origin.size() == 1 ? by_origin.begin()->second : by_origin[origin];
+    return newest_first(by_origin.size() == 1 ? by_origin.begin()->second : by_origin[origin]);
   }
   return fail(ErrorCode::not_a_store, "fill-from",
               "this is not a copy of the " + std::string(format.name()) +

@@ -10,10 +10,15 @@
 
 namespace varve::model {
 
+struct FillCopy {
+  std::string store;
+  bool is_unverified = false;  // `backup --into` found it damaged
+};
+
 // The stores that `copy` stands for: itself, the one in a backup, or those in a directory of
 // backups, the newest first. Of several stores' backups, only those of `store` count.
-Result<std::vector<std::string>> find_copies(const Format& format, io::FileSystem& files,
-                                             const std::string& store, const std::string& copy);
+Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& files,
+                                          const std::string& store, const std::string& copy);
 
 // A salvage that changes no byte of the store at `path`, whose dry run gave `report`.
 Result<SalvageReport> salvage_by_copying(const Format& format, io::FileSystem& files,

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/interrupt.hpp"
-#include "base/json_writer.hpp"
+#include "engine/backup_name.hpp"
 #include "engine/inner_swap.hpp"
 #include "engine/staging_directory.hpp"
 #include "engine/tree_walk.hpp"
@@ -24,7 +24,6 @@ namespace {
 
 constexpr std::string_view k_staged_name = k_inner_new_name;
 constexpr std::string_view k_kept_infix = ".before-";
-constexpr std::string_view k_time_pattern = "00000000T000000Z";
 
 // The directory at `path` by a path whose last component is its own name, not "." or a link.
 Result<std::string> own_path(io::FileSystem& files, const std::string& path) {
@@ -163,14 +162,11 @@ class WholeReplacement {
   }
 
   void choose_aside_name() {
-    std::string time;
-    base::append_rfc3339(time, environment_.now_us());
-    std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
-    time.resize(std::min(time.size(), k_time_pattern.size() - 1));
+    const std::string time = time_in_name(environment_.now_us());
     const std::string name = inside_ ? shelf_of(*request_.format).append(k_inner_original_stem)
                                      : (request_.old == OldTarget::keep ? "" : ".") + split_.name;
     const std::string stem =
-        name + std::string(k_kept_infix) + std::string(request_.verb) + '-' + time + 'Z';
+        name + std::string(k_kept_infix) + std::string(request_.verb) + '-' + time;
     const auto is_taken = [this](const std::string& place) {
       return (inside_ ? files_.identity_of(io::join(path_, place)) : parent_->identity_of(place))
           .has_value();

@@ -6,6 +6,9 @@
 #include <span>
 #include <utility>
 
+#include "model/descriptor.hpp"
+#include "model/job_queue_format.hpp"
+
 namespace varve::model {
 
 namespace {
@@ -90,6 +93,18 @@ std::vector<Consequence> consequences_in(const Json& detail) {
     out.emplace_back(consequence_without_items(entry)).items.assign(items.begin(), items.end());
   }
   return out;
+}
+
+void tell_restore(const Format& format, io::FileSystem& files, const std::string& backup,
+                  const std::string& replaced, Json& detail) {
+  if (const JobQueueFormat* const queue = format.descriptor().job_queue) {
+    queue->tell_restore(files, backup, replaced, detail);
+  } else if (!replaced.empty()) {
+    add_consequence(detail,
+                    {"newer_changes_lost", Harm::lost, Bound::at_least, 0,
+                     "whatever was written after the backup stays only in the original, and "
+                     "new records will take its numbers"});
+  }
 }
 
 std::string count_of(std::uint64_t count, std::string_view one, std::string_view many) {

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "varve/json.hpp"
+#include "varve/store.hpp"
 
 namespace varve::model {
 
@@ -47,6 +47,11 @@ struct Consequence {
 // Appends it to the array "consequences" of `detail`.
 void add_consequence(Json& detail, Consequence consequence);
 std::vector<Consequence> consequences_in(const Json& detail);
+
+// Adds what follows if the store at `backup` is restored in place of the one at `replaced`, which
+// is empty if there is none.
+void tell_restore(const Format& format, io::FileSystem& files, const std::string& backup,
+                  const std::string& replaced, Json& detail);
 
 // "1 job" or "12,293 jobs", for messages. `many` defaults to `one` with an "s".
 std::string count_of(std::uint64_t count, std::string_view one, std::string_view many = {});

@@ -10,12 +10,12 @@
 
 #include "base/bytes.hpp"
 #include "base/ensure.hpp"
-#include "base/json_writer.hpp"
-#include "base/whole_number.hpp"
+#include "engine/backup_name.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "engine/staging_directory.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/read_meter.hpp"
+#include "model/consequences.hpp"
 #include "model/lost_records.hpp"
 #include "store/backup_directory.hpp"
 #include "store/compare_copies.hpp"
@@ -25,34 +25,9 @@ namespace varve::store {
 
 namespace {
 
-constexpr std::size_t k_series_time_bytes = std::string_view("00000000T000000Z").size();
-
 constexpr std::string_view k_hold_text =
     "This backup may be the last copy of records that the store has lost.\n"
     "`varve backup --keep-last` does not remove it while this file exists.\n";
-
-// As in a backup's name.
-std::string series_time(std::int64_t time_us) {
-  std::string time;
-  base::append_rfc3339(time, time_us);
-  std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
-  return time.substr(0, k_series_time_bytes - 1) + 'Z';
-}
-
-// Of a name that SeriesBackup can have made. A backup that its owner renamed has left the series.
-std::optional<SeriesEntry> parse_series_name(std::string_view name) {
-  SeriesEntry entry{.name = std::string(name), .verified = !name.ends_with(k_unverified_suffix)};
-  name.remove_suffix(entry.verified ? 0 : k_unverified_suffix.size());
-  const std::size_t time = name.rfind('-');
-  const std::size_t dash = name.substr(0, time).rfind('-');
-  if (dash == std::string_view::npos || name.size() != time + 1 + k_series_time_bytes) {
-    return std::nullopt;
-  }
-  const auto number = base::whole_number<std::uint32_t>(name.substr(dash + 1, time - dash - 1));
-  entry.stem = name.substr(0, dash);
-  entry.number = number.value_or(0);
-  return number ? std::optional(entry) : std::nullopt;
-}
 
 void add_sentence(std::string& text, const std::string& sentence) {
   text += (text.empty() ? "" : "; ") + sentence;
@@ -84,19 +59,17 @@ class SeriesBackup {
     const std::string above = io::split_path(origin_).parent;
     const bool is_inner = names_log() && format_.detect(files_, above) != Confidence::none;
     placement_ = placement_of(format_, files_, is_inner ? above : origin_);
-    const std::string name =
-        fmt::format("{}-{:06}-{}", stem_, last_number_ + 1, series_time(environment_.now_us()));
-    const std::string unverified = name + std::string(k_unverified_suffix);
+    const std::string name = fmt::format("{}-{:06}-{}", stem_, last_number_ + 1,
+                                         model::time_in_name(environment_.now_us()));
+    const std::string unverified = name + std::string(model::k_unverified_suffix);
     VARVE_ASSIGN(WriteReport report, copy(unverified));
     if (!request_.dry_run) {
       VARVE_TRY(verify(unverified));
       VARVE_TRY(home_->rename_no_replace(unverified, *home_, name));
       VARVE_TRY(home_->sync());
     }
-    Json::Object detail = *report.detail.as_object();
-    std::erase_if(detail, [](const auto& member) { return member.first == "target"; });
-    report.detail =
-        Json(std::move(detail)).set("target", place_of(name)).set("verified", !request_.dry_run);
+    model::remove_member(report.detail, "target");
+    report.detail.set("target", place_of(name)).set("verified", !request_.dry_run);
     VARVE_TRY(prune(request_.dry_run ? path_ : place_of(name), report));
     return report;
   }
@@ -236,7 +209,8 @@ class SeriesBackup {
       return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
     }
     if (then->created_us) {
-      then->last_repair = series_time(static_cast<std::int64_t>(*then->created_us) - 1'000'000);
+      then->last_repair =
+          model::time_in_name(static_cast<std::int64_t>(*then->created_us) - 1'000'000);
     }
     facts.reborn = then->created_us
                        ? now->birth > *then->created_us
@@ -384,18 +358,19 @@ Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::s
   VARVE_ASSIGN(const auto entries, home->list());
   std::vector<SeriesEntry> out;
   for (const io::DirectoryEntry& found : entries) {
-    auto entry = parse_series_name(found.name);
-    if (!entry || found.identity.type != io::FileType::directory) {
+    const auto name = model::parse_backup_name(found.name);
+    if (!name || found.identity.type != io::FileType::directory) {
       continue;
     }
+    SeriesEntry entry{found.name, name->verified, false, name->stem, name->number};
     const std::string place = io::join(directory, found.name);
     if (const auto catalogue = model::read_catalogue(files, place); catalogue && catalogue->valid) {
-      entry->format = catalogue->format;
-      entry->origin = catalogue->origin;
+      entry.format = catalogue->format;
+      entry.origin = catalogue->origin;
     }
     const auto hold = files.identity_of(io::join(place, k_hold_name));
-    entry->held = hold || hold.error().system_errno != ENOENT;
-    out.push_back(*std::move(entry));
+    entry.held = hold || hold.error().system_errno != ENOENT;
+    out.push_back(std::move(entry));
   }
   std::ranges::sort(out, std::greater(), &SeriesEntry::number);
   return out;

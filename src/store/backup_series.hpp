@@ -19,7 +19,6 @@
 
 namespace varve::store {
 
-inline constexpr std::string_view k_unverified_suffix = ".unverified";
 // The note of step 4. Later backups may no longer show the loss, so it has to be remembered.
 inline constexpr std::string_view k_hold_name = "varve-keep";
 

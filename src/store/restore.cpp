@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/backup_name.hpp"
 #include "engine/catalogue_check.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "engine/inner_swap.hpp"
@@ -20,9 +21,7 @@
 #include "io/join.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
-#include "model/job_queue_format.hpp"
 #include "store/backup_directory.hpp"
-#include "store/backup_series.hpp"
 #include "store/open.hpp"
 #include "store/output_place.hpp"
 #include "store/restored_access.hpp"
@@ -377,14 +376,7 @@ class Restorer {
   }
 
   void find_consequences() {
-    if (const model::JobQueueFormat* const queue = format_->descriptor().job_queue) {
-      queue->tell_restore(files_, source_, guard_ ? request_.target : "", consequences_);
-    } else if (guard_) {
-      model::add_consequence(
-          consequences_, {"newer_changes_lost", model::Harm::lost, model::Bound::at_least, 0,
-                          "whatever was written after the backup stays only in the original, and "
-                          "new records will take its numbers"});
-    }
+    model::tell_restore(*format_, files_, source_, guard_ ? request_.target : "", consequences_);
     if (const auto older = static_cast<std::uint64_t>(
             std::ranges::count(catalogue_.files, true, &model::ListedFile::before_compaction))) {
       model::add_consequence(
@@ -448,7 +440,7 @@ class Restorer {
       out.detail.set("original", kept);
     }
     std::string warning = warning_;
-    if (io::split_path(directory_).name.ends_with(k_unverified_suffix)) {
+    if (io::split_path(directory_).name.ends_with(model::k_unverified_suffix)) {
       warning += warning.empty() ? "" : "; ";
       warning += "this backup did not pass its verification, so run `varve verify` on the store";
     }

@@ -11,6 +11,7 @@
 #include "engine/copy_catalogue.hpp"
 #include "engine/overlay.hpp"
 #include "io/join.hpp"
+#include "model/consequences.hpp"
 #include "store/backup_series.hpp"
 #include "store/restore.hpp"
 
@@ -101,12 +102,11 @@ Result<Restored> restore_latest(std::span<const Format* const> formats, io::File
         warnings.push_back("the older " + entry->name + " may have records that this backup lacks");
       }
     }
-    Json::Object detail = *restored.report.detail.as_object();
     if (const Json* const said = restored.report.detail.find("warning")) {
       warnings.push_back(*said->as_text());
     }
-    std::erase_if(detail, [](const auto& member) { return member.first == "warning"; });
-    restored.report.detail = Json(std::move(detail)).set("backup", request.backup);
+    model::remove_member(restored.report.detail, "warning");
+    restored.report.detail.set("backup", request.backup);
     if (!warnings.empty()) {
       restored.report.detail.set("warning", fmt::format("{}", fmt::join(warnings, "; ")));
     }

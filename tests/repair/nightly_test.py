@@ -115,6 +115,37 @@ class Routine(unittest.TestCase):
         self.assertIn("the policies are those of the copy", said)
         self.assertEqual(policies.read_bytes(), good)
 
+    def test_a_fill_takes_the_newest_backup_whatever_its_name(self) -> None:
+        self.varve("init", "--format", "tay", "jobs")
+        self.varve("job", "add", "jobs", "--worker", "w")
+        os.mkdir("week")
+        for day in ("thursday", "friday"):
+            self.varve("job", "pause", "jobs", day)
+            self.varve("backup", "jobs", "-o", f"week/{day}")
+        policies = Path("jobs/.varve-policies")
+        good = policies.read_bytes()
+        policies.write_bytes(good[:-9])
+        self.varve("salvage", "--replace", "--fill-from", "week", "jobs", code=2)
+        self.assertEqual(policies.read_bytes(), good)
+
+    def test_the_restore_beside_a_fill_is_of_the_newest_verified_backup(self) -> None:
+        def advised(directory: str) -> str:
+            said = self.varve("salvage", "wal", "--fill-from", directory, "--json", code=2)
+            return json.loads(said)["detail"]["fill"]["restore"]["from"]
+        nights = [self.night().name for _ in range(3)]
+        self.log.restart_at(1000)
+        self.log.append_numbered([b"first" * 50, b"second"])
+        self.log.close()
+        rot(next(Path("wal").glob("gen-*/seg_0.bin")), 20)
+        os.rename("b", "old.unverified")
+        self.assertEqual(advised("old.unverified"), f"old.unverified/{nights[2]}/wal")
+        os.rename("old.unverified", "b")
+        os.rename(f"b/{nights[2]}", f"b/{nights[2]}.unverified")
+        self.assertEqual(advised("b"), f"b/{nights[1]}/wal")
+        for name in nights[:2]:
+            os.rename(f"b/{name}", f"b/{name}.unverified")
+        self.assertEqual(advised("b"), f"b/{nights[2]}.unverified/wal")
+
     def test_frames_in_the_middle_of_a_log_are_recommended(self):
         self.log.close()
         for number, is_inside in (5, False), (4, True):

@@ -41,13 +41,14 @@ Result<std::uint64_t> digest_of(std::span<const Offer> offers) {
   return hash.digest();
 }
 
-// Writing the other files anew does nothing about it.
-bool is_lost_start(const Consequence& one) { return one.code == "start_lost"; }
+std::string_view lasting_harms_of(const Format& format) {
+  return format.descriptor().fill != nullptr ? format.descriptor().fill->lasting_harms : "";
+}
 
 // Whether the files can be copied as they are.
-bool needs_no_rewrite(const FillSurvey& survey) {
-  const auto is_harmless = [](const Consequence& one) {
-    return one.harm == Harm::none || is_lost_start(one);
+bool needs_no_rewrite(const FillSurvey& survey, std::string_view lasting_harms) {
+  const auto is_harmless = [&](const Consequence& one) {
+    return one.harm == Harm::none || base::lists_word(lasting_harms, one.code);
   };
   const auto is_repairable = [](const Finding& finding) {
     return finding.severity == Severity::error && !is_beyond_salvage(finding);
@@ -61,9 +62,7 @@ bool needs_no_rewrite(const FillSurvey& survey) {
            std::ranges::none_of(survey.findings, is_repairable)));
 }
 
-bool loses_nothing(const FillSurvey& survey) {
-  return needs_no_rewrite(survey) && !announces_harm(*survey.report);
-}
+bool loses_nothing(const FillSurvey& survey) { return needs_no_rewrite(survey, ""); }
 
 // Whether the store opens, and its errors and warnings outside the log's files. Less is better.
 std::array<std::size_t, 3> side_faults(const FillSurvey& survey) {
@@ -165,7 +164,7 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
   // What is taken is read again when it is written, and must not change into filler meanwhile.
   copies_.admit_no_more_unreadable();
   judge_end();
-  exact_ = needs_no_rewrite(survey_) && !lost_end_bytes_ &&
+  exact_ = needs_no_rewrite(survey_, lasting_harms_of(format_)) && !lost_end_bytes_ &&
            (!taken_.empty() || !store_.unreadable().empty()) &&
            std::ranges::none_of(format_.descriptor().other_readings, [&](const OtherReading& way) {
              return way.value.empty() && request.options.contains(std::string(way.option));
@@ -454,7 +453,7 @@ Result<SalvageReport> SalvageSource::salvage(const SalvageRequest& request, Find
     SalvageReport planned = *survey_.report;
     planned.detail = Json::object();  // it describes a store that is written anew
     for (const Consequence& one : consequences_in(survey_.report->detail)) {
-      if (is_lost_start(one)) {
+      if (base::lists_word(lasting_harms_of(format_), one.code)) {
         add_consequence(planned.detail, one);
       }
     }

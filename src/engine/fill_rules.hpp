@@ -137,6 +137,8 @@ struct FillRules {
   std::string_view covering_checks = {};
   // Sentences on what a clean store may have lost without a trace.
   std::string_view blind_spots = {};
+  // The consequences, separated by spaces, that stay even if the other files are written anew.
+  std::string_view lasting_harms = {};
 };
 
 inline constexpr const char* k_no_witness =

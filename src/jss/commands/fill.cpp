@@ -424,7 +424,8 @@ const model::FillRules& fill_rules() {
       .blind_spots =
           "An archive cannot always show that its newest rows or its oldest segments were deleted. "
           "An exporter that had read the newest then stops with exit code 66, until a recorder "
-          "has fetched them again."};
+          "has fetched them again.",
+      .lasting_harms = "start_lost"};
   return rules;
 }
 

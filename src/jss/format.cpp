@@ -14,6 +14,7 @@
 #include "jss/commands/fill.hpp"
 #include "jss/commands/table_view.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/index/index_layout.hpp"
 #include "jss/read/archive_memory.hpp"
 #include "jss/read/server_directory.hpp"
 #include "jss/state/census.hpp"
@@ -191,7 +192,8 @@ class JssFormat final : public model::WritableFormat<init_store, open_store_appe
         .make_census = make_census,
         .make_remembering = remembering_format,
         .explain_backup_differences = explain_backup_differences,
-        .fill = &fill_rules()};
+        .fill = &fill_rules(),
+        .index_folder = k_index_folder};
     return described;
   }
   std::string_view key_help() const override { return "SEQ, at://DID/COLLECTION/RKEY or @OFFSET"; }

@@ -93,6 +93,9 @@ struct FormatDescriptor {
   const FillRules* fill = nullptr;
   // Sets aside, if it can, the space that a restored or salvaged store needs on a full disk.
   void (*make_reserve)(io::FileSystem& files, const std::string& path) = nullptr;
+  // The folder that `varve index` builds beside a log, and that no backup has. Empty if there is
+  // none.
+  std::string_view index_folder = {};
 };
 
 }  // namespace varve::model

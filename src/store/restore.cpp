@@ -375,6 +375,18 @@ class Restorer {
     return {};
   }
 
+  bool has_index(const std::string& store) const {
+    const model::FormatDescriptor& format = format_->descriptor();
+    const auto root = files_.open_directory(store);
+    if (!root || format.index_folder.empty()) {
+      return false;
+    }
+    const auto entries = model::list_store_entries(**root, format.entries);
+    return entries && std::ranges::any_of(*entries, [&](const model::StoreEntry& entry) {
+             return io::split_path(entry.path).name == format.index_folder;
+           });
+  }
+
   void find_consequences() {
     model::tell_restore(*format_, files_, source_, guard_ ? request_.target : "", consequences_);
     if (const auto older = static_cast<std::uint64_t>(
@@ -384,6 +396,12 @@ class Restorer {
           {"follow_up", model::Harm::none, model::Bound::exact, older,
            "a compaction is due: deleted records remain in " + model::count_of(older, "segment") +
                " until you run `varve compact`"});
+    }
+    if (guard_ && has_index(request_.target) && !has_index(source_)) {
+      model::add_consequence(
+          consequences_,
+          {"follow_up", model::Harm::none, model::Bound::exact, 1,
+           "the backup has no index, so lookups are slow until you run `varve index`"});
     }
     if (request_.announce && !request_.write.dry_run) {
       request_.announce(consequences_);

@@ -184,6 +184,17 @@ class Routine(unittest.TestCase):
             fill = json.loads(self.varve("salvage", copy, "--fill-from", "b", "--json", code=2))
             self.assertIn("could revive", str(fill["detail"]["fill"]["unfilled"]))
 
+    def test_a_restore_says_that_the_index_is_gone(self) -> None:
+        self.varve("init", "--format", "jss", "feed")
+        row = {"kind": "create", "did": "did:plc:a", "collection": "a.b.c", "rkey": "1",
+               "record": {}}
+        self.varve("append", "feed", given=json.dumps(row))
+        self.varve("seal", "feed")
+        self.varve("index", "feed")
+        restore = ("restore", self.night(store="feed"), "-o", "feed", "--replace", "--json")
+        self.assertIn("`varve index`", self.varve(*restore))
+        self.assertNotIn("`varve index`", self.varve(*restore))
+
     def test_pruning_takes_only_unused_backups_of_this_store(self):
         self.filled("other/wal")
         Path("b/lost+found").mkdir(parents=True)

@@ -18,13 +18,22 @@ namespace varve::arena {
 
 namespace {
 
+// So that the advised command can be pasted into a shell.
+std::string quoted_path(const std::string& path) {
+  std::string out = path.starts_with('-') ? "./" : "";
+  for (const char c : path) {
+    out += c == '\'' ? "'\\''" : std::string(1, c);
+  }
+  const bool is_plain = path.find_first_of(" \t\n!\"#$&'()*;<>?[\\`{|~") == std::string::npos;
+  return is_plain ? out : '\'' + out + '\'';
+}
+
 std::unexpected<Error> unusable_place(const PlaceFile& file, const std::string& path,
                                       std::string_view why) {
-  const bool is_plain = path.find_first_of(" \t\"$&()*;<>?|\\") == std::string::npos;
   return fail(ErrorCode::damaged, k_consumer_place,
               fmt::format("consumer {0} cannot continue, because {1}; run `varve recover "
-                          "--rewind-consumer={0} {2}{3}{2}` to continue at the log's first record",
-                          file.name, why, is_plain ? "" : "'", path),
+                          "--rewind-consumer={0} {2}` to continue at the log's first record",
+                          file.name, why, quoted_path(path)),
               io::join(path, file.path()));
 }
 

@@ -7,6 +7,7 @@
 #include "arena/log/consumer_file.hpp"
 #include "engine/salvage_in_place.hpp"
 #include "tests/arena/outbox_support.hpp"
+#include "tests/damage/counting_files.hpp"
 
 namespace varve::arena::test {
 namespace {
@@ -123,6 +124,36 @@ TEST_F(ArenaPlace, AMessageCostsTwoSyncs) {
   EXPECT_NE(journal_->end().generation, generation);
   ASSERT_TRUE(append_twins(*journal_, 1) && mailer_->read_batch(1));
   EXPECT_EQ(calls_of(files_, io::k_all_calls, [&] { return mailer_->commit(); }), 2U);
+}
+
+TEST(ArenaConsumerCost, FollowsItsBatchesAndNotTheBacklog) {
+  const auto bytes_read = [](std::uint64_t backlog) {
+    io::SimulatedFileSystem disk(
+        {.environment = nullptr, .record = false, .mount = io::Mount::local});
+    varve::test::CountingFileSystem files(disk);
+    const auto journal = open_standalone(files, 50'000).value();
+    EXPECT_TRUE(append_twins(*journal, backlog));
+    EXPECT_EQ(take(*open_consumer(files, "mailer"), backlog / 2).end, backlog / 2);
+    files.take_count();
+    const auto mailer = open_consumer(files, "mailer");
+    for (std::uint64_t batch = 0; batch < 20; ++batch) {
+      EXPECT_EQ(take(*mailer, 5).first, backlog / 2 + 5 * batch);
+      EXPECT_NE(journal->drop_consumed().value().dropped, 0U);
+    }
+    return files.take_count();
+  };
+  const std::uint64_t small = bytes_read(2'000);
+  EXPECT_GT(small, 100 * 100U);
+  EXPECT_LT(bytes_read(40'000), 3 * small);
+}
+
+TEST(ArenaConsumerAdvice, QuotesThePathForAShell) {
+  io::SimulatedFileSystem files;
+  ASSERT_TRUE(Journal::open_or_create(files, "/ann's log", quiet_options()));
+  ASSERT_TRUE(Consumer::open(files, "/ann's log", "mailer"));
+  ASSERT_TRUE(files.open_directory("/ann's log/consumers").value()->remove_file("mailer.place"));
+  EXPECT_THAT(Consumer::open(files, "/ann's log", "mailer").error().message,
+              HasSubstr(R"(--rewind-consumer=mailer '/ann'\''s log'`)"));
 }
 
 TEST_F(ArenaPlace, WaitsForTheWritersSyncOnlyIfItMayWait) {

@@ -5,6 +5,7 @@
 #include "engine/fill.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
+#include "model/make_finding.hpp"
 
 namespace varve::model {
 
@@ -34,14 +35,12 @@ bool announces_harm(const SalvageReport& report) {
 }
 
 Finding unreadable_finding(const std::string& path, const UnreadableRange& range) {
-  Finding finding;
-  finding.code = k_unreadable_code;
-  finding.file = relative_to_store(path, range.path);
+  Finding finding = error_finding(
+      std::string(k_unreadable_code), relative_to_store(path, range.path),
+      "the disk cannot read " + count_of(range.length, "byte") + " here; check it first");
   finding.offset = range.offset;
   finding.length = range.length;
   finding.unit = "sector";
-  finding.message =
-      "the disk cannot read " + count_of(range.length, "byte") + " here; check it first";
   return finding;
 }
 

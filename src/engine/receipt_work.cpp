@@ -7,18 +7,15 @@
 
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
+#include "model/make_finding.hpp"
 
 namespace varve::model {
 
 namespace {
 
 Finding note(std::string file, std::string message) {
-  Finding finding;
-  finding.severity = Severity::note;
-  finding.code = "receipt-mismatch";
-  finding.file = std::move(file);
+  Finding finding = note_finding("receipt-mismatch", std::move(file), std::move(message));
   finding.unit = "receipt";
-  finding.message = std::move(message);
   return finding;
 }
 

@@ -2,6 +2,7 @@
 // Checks of a request against the orders and forms in which a format can produce its state.
 #pragma once
 
+#include "model/make_finding.hpp"
 #include "varve/scan.hpp"
 
 namespace varve::model {
@@ -15,11 +16,7 @@ inline Result<void> refuse_reversed_state(const ScanRequest& request) {
 }
 
 inline Finding unused_option(std::string message) {
-  Finding unused;
-  unused.severity = Severity::warning;
-  unused.code = "unused-option";
-  unused.message = std::move(message);
-  return unused;
+  return warning_finding("unused-option", "", std::move(message));
 }
 
 inline void warn_of_state_option(const ScanRequest& request, const std::string& name,

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/make_finding.hpp"
 #include "model/resumable_sink.hpp"
 
 namespace varve::model {
@@ -67,13 +68,11 @@ Result<GapPlace> place_gap(const Gap& gap, const Format& format, StoreView& view
 }
 
 Finding recorded_gap_finding(const Gap& gap, const std::string& file) {
-  Finding finding;
-  finding.severity = Severity::warning;
-  finding.code = k_recorded_gap;
+  Finding finding =
+      warning_finding(std::string(k_recorded_gap), file,
+                      gap.text() + (gap.source.empty() ? "" : " (" + gap.source + ")"));
   finding.stage = "verify";
-  finding.file = file;
   finding.unit = "file";
-  finding.message = gap.text() + (gap.source.empty() ? "" : " (" + gap.source + ")");
   return finding;
 }
 

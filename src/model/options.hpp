@@ -13,6 +13,12 @@
 
 namespace varve::model {
 
+// Empty where the option is absent.
+inline std::string text_option(const std::map<std::string, std::string>& options,
+                               const std::string& name) {
+  const auto found = options.find(name);
+  return found != options.end() ? found->second : std::string();
+}
 // An option that is a whole number in decimal; `fallback` where it is absent.
 Result<std::uint64_t> number_option(const std::map<std::string, std::string>& options,
                                     const std::string& name, std::uint64_t fallback);

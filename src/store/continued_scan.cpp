@@ -9,6 +9,7 @@
 #include "base/assert.hpp"
 #include "base/reasons.hpp"
 #include "engine/batch_slice.hpp"
+#include "model/make_finding.hpp"
 #include "model/resumable_sink.hpp"
 #include "model/snapshot.hpp"
 
@@ -234,12 +235,10 @@ Result<void> ContinuedScan::start(StoreView& view, const ScanRequest& request,
   }
   VARVE_ASSIGN(const std::uint64_t first, first_sequence(view, extent, maker));
   if (first > std::max<std::uint64_t>(wanted, 1)) {
-    Finding finding;
-    finding.severity = Severity::warning;
-    finding.code = "start-unavailable";
-    finding.message = fmt::format("the log starts at record {}; it lacks records {} to {}", first,
-                                  wanted, first - 1);
-    findings.add(std::move(finding));
+    findings.add(
+        model::warning_finding("start-unavailable", "",
+                               fmt::format("the log starts at record {}; it lacks records {} to {}",
+                                           first, wanted, first - 1)));
   }
   return {};
 }

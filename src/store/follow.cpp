@@ -13,6 +13,7 @@
 #include "engine/forwarding_view.hpp"
 #include "engine/function_sink.hpp"
 #include "model/lost_records.hpp"
+#include "model/make_finding.hpp"
 #include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
 #include "store/backup_directory.hpp"
@@ -367,12 +368,10 @@ class Follower {
     const std::uint64_t next =
         last ? *last + 1 : std::max<std::uint64_t>(extent.first, format_.has_seq() ? 1 : 0);
     if (*start > next && last != UINT64_MAX) {
-      Finding finding;
-      finding.severity = Severity::warning;
-      finding.code = "start-unavailable";
-      finding.message = "the log has not reached this start, and may have gone back; records " +
-                        std::to_string(next) + " to " + std::to_string(*start - 1) +
-                        " will not be printed";
+      Finding finding = model::warning_finding(
+          "start-unavailable", "",
+          "the log has not reached this start, and may have gone back; records " +
+              std::to_string(next) + " to " + std::to_string(*start - 1) + " will not be printed");
       constexpr std::uint64_t k_min_unix_seconds = 1'000'000'000;
       if (format_.has_time() && *start >= k_min_unix_seconds) {
         finding.message += "; for a time, add its unit (s, ms or us)";

@@ -20,6 +20,7 @@
 #include "arena/read/log_walk.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "engine/salvage_output.hpp"
+#include "engine/verdict_sink.hpp"
 #include "model/beyond_salvage.hpp"
 
 namespace varve::arena {
@@ -291,9 +292,7 @@ class SalvageWalk {
   }
 
   void tell(Finding finding) {
-    if (finding.severity == Severity::error) {
-      report_.verdict = worse(report_.verdict, finding.verdict);
-    }
+    report_.verdict = model::verdict_after(report_.verdict, finding);
     findings_.add(std::move(finding));
   }
 
@@ -412,12 +411,9 @@ Finding choice_finding(const StoreMap& map, const std::vector<std::string>& name
   for (const std::string& name : names) {
     others += name == taken ? "" : (others.empty() ? "" : ", ") + name;
   }
-  Finding finding =
-      note_finding("generation-chosen", map.arena_prefix + std::string(k_pointer_name),
-                   "this file names no usable generation: " + taken + " is used" +
-                       (others.empty() ? "" : "; --generation selects another: " + others));
-  finding.severity = Severity::warning;
-  return finding;
+  return warning_finding("generation-chosen", map.arena_prefix + std::string(k_pointer_name),
+                         "this file names no usable generation: " + taken + " is used" +
+                             (others.empty() ? "" : "; --generation selects another: " + others));
 }
 
 // The store's map; where CURRENT is missing or leads to no segment, that of the first candidate
@@ -500,12 +496,10 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
     map.schema.reset();  // it may be wrong about the payloads, and the new store must not have it
   }
   if (map.schema_present && !map.schema) {
-    Finding finding =
-        note_finding("no-schema", map.store_file(k_schema_name),
-                     "the salvaged store lacks this file, which the engine, checkpoints and "
-                     "encrypted records need; restore it from a backup");
-    finding.severity = Severity::warning;
-    map.findings.push_back(std::move(finding));
+    map.findings.push_back(
+        warning_finding("no-schema", map.store_file(k_schema_name),
+                        "the salvaged store lacks this file, which the engine, checkpoints and "
+                        "encrypted records need; restore it from a backup"));
   }
   if (const auto file = request.options.find("passphrase-file");
       file != request.options.end() && !map.key) {
@@ -528,9 +522,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
         report.path = path;
         report.format = "arena";
         for (const Finding& finding : map.findings) {
-          if (finding.severity == Severity::error) {
-            report.verdict = worse(report.verdict, finding.verdict);
-          }
+          report.verdict = model::verdict_after(report.verdict, finding);
           sink.add(finding);
         }
         report.absent_unknown = map.lacks_segments;

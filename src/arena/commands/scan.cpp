@@ -54,16 +54,14 @@ void report_unfiltered(std::uint64_t payloads, const StoreMap& map, ScanSummary&
   if (payloads == 0) {
     return;
   }
-  Finding finding;
-  finding.verdict = Verdict::unknown;
-  finding.code = "filter-incomplete";
-  finding.file = map.live_prefix;
-  finding.message = fmt::format(
-      "the id filter left out {} payload(s) that are encrypted, malformed or of an unknown form; "
-      "read without the filter, or supply the key of an encrypted store",
-      payloads);
-  summary.verdict = worse(summary.verdict, finding.verdict);
-  findings.add(std::move(finding));
+  summary.verdict = worse(summary.verdict, Verdict::unknown);
+  findings.add(
+      error_finding("filter-incomplete", map.live_prefix,
+                    fmt::format("the id filter left out {} payload(s) that are encrypted, "
+                                "malformed or of an unknown form; "
+                                "read without the filter, or supply the key of an encrypted store",
+                                payloads),
+                    Verdict::unknown));
 }
 
 // Makes rows of the frames of a chunk; any thread.

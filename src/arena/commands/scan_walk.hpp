@@ -10,6 +10,7 @@
 #include "arena/log/record_index.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/log_walk.hpp"
+#include "engine/verdict_sink.hpp"
 #include "varve/store.hpp"
 
 namespace varve::arena {
@@ -77,9 +78,7 @@ class LogWalkBase {
     return {};
   }
   void early_end(Finding finding) {
-    if (finding.severity == Severity::error) {
-      summary_.verdict = worse(summary_.verdict, finding.verdict);
-    }
+    summary_.verdict = model::verdict_after(summary_.verdict, finding);
     findings_.add(std::move(finding));
   }
 

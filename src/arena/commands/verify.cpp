@@ -63,10 +63,12 @@ std::optional<Finding> unfinished_batch_note(const StoreMap& map, const WalkOpti
   if (!plan || !plan->cuts_frames) {
     return std::nullopt;
   }
-  return note_finding("unfinished-batch", map.segment_path(map.segments.back()),
-                      "if a power failure interrupted a batch, `varve recover --keep-valid-prefix` "
-                      "cuts it off and keeps the record numbers",
-                      plan->tail.end);
+  Finding note =
+      note_finding("unfinished-batch", map.segment_path(map.segments.back()),
+                   "if a power failure interrupted a batch, `varve recover --keep-valid-prefix` "
+                   "cuts it off and keeps the record numbers");
+  note.offset = plan->tail.end;
+  return note;
 }
 
 // The usual remedy for a torn log is `recover`, which needs the manifest.
@@ -210,8 +212,10 @@ class Verifier {
     const bool no_room = end.offset + k_header_bytes > file_bytes &&
                          context.map.geometry.is_full_length(file_bytes, context.is_final());
     if (end.kind == Kind::zero_header && end.offset > 0 && !no_room) {
-      add(note_finding("legacy-zero-terminator", context.path(),
-                       "the segment ends with zeros instead of an end marker", end.offset));
+      Finding note = note_finding("legacy-zero-terminator", context.path(),
+                                  "the segment ends with zeros instead of an end marker");
+      note.offset = end.offset;
+      add(std::move(note));
     }
     VARVE_ASSIGN(const auto behind, settled_remains(context.image, end, settle_ms_));
     if (behind) {
@@ -319,9 +323,7 @@ Result<void> quick_segment(const StoreMap& map, std::size_t position, const Walk
       at_end.push_back(*std::move(shorter));
     }
     for (Finding& finding : at_end) {
-      if (finding.severity == Severity::error) {
-        report.verdict = worse(report.verdict, finding.verdict);
-      }
+      report.verdict = model::verdict_after(report.verdict, finding);
       findings.add(std::move(finding));
     }
     return {};

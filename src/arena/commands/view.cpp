@@ -11,29 +11,9 @@
 #include "arena/read/log_walk.hpp"
 #include "base/reasons.hpp"
 #include "engine/verdict_sink.hpp"
+#include "model/options.hpp"
 
 namespace varve::arena {
-
-namespace {
-
-// Every command then reports it, also one that would pass envelopes on without opening them.
-Finding wrong_passphrase(const StoreMap& map) {
-  Finding finding;
-  finding.verdict = Verdict::unknown;
-  finding.code = "decrypt-failed";
-  finding.file = map.store_file(k_salt_name);
-  finding.message =
-      "the passphrase does not decrypt the records; check --passphrase-file, and that this salt "
-      "belongs to the store";
-  return finding;
-}
-
-std::string option(const OpenOptions& options, const std::string& name) {
-  const auto found = options.options.find(name);
-  return found == options.options.end() ? std::string() : found->second;
-}
-
-}  // namespace
 
 Result<std::unique_ptr<ArenaView>> ArenaView::open(io::FileSystem& files, const std::string& path,
                                                    const OpenOptions& options,
@@ -42,7 +22,7 @@ Result<std::unique_ptr<ArenaView>> ArenaView::open(io::FileSystem& files, const 
   mapping.geometry = geometry;
   VARVE_ASSIGN(StoreMap map, map_store(files, path, mapping));
   std::unique_ptr<ArenaView> view(new ArenaView(files.anchored(), std::move(map), options));
-  const std::string passphrase_file = option(options, "passphrase-file");
+  const std::string passphrase_file = model::text_option(options.options, "passphrase-file");
   // Without its salt the store is damaged, and no passphrase is to blame.
   const bool lacks_salt =
       view->map_.refusal && view->map_.refusal->reason == reasons::k_key_missing;
@@ -52,7 +32,11 @@ Result<std::unique_ptr<ArenaView>> ArenaView::open(io::FileSystem& files, const 
     VARVE_ASSIGN(const KeyTrial trial, try_key(view->map_, key));
     view->payloads_.key_verified = trial == KeyTrial::opens;
     if (trial == KeyTrial::fails) {
-      view->map_.add(wrong_passphrase(view->map_));
+      // Every command then reports it, also one that would pass envelopes on without opening them.
+      view->map_.add(error_finding("decrypt-failed", view->map_.store_file(k_salt_name),
+                                   "the passphrase does not decrypt the records; check "
+                                   "--passphrase-file, and that this salt belongs to the store",
+                                   Verdict::unknown));
     } else if (trial == KeyTrial::untested) {
       view->map_.add(note_finding("passphrase-untested", view->map_.store_file(k_salt_name),
                                   "the store has no record to test the passphrase on"));

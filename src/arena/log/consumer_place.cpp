@@ -98,8 +98,7 @@ Result<ConsumerSurvey> survey_places(const std::vector<PlaceFile>& places, const
     }
     out.places.set(file.name, std::move(row));
     if (!warning.empty()) {
-      out.findings.push_back(note_finding(k_consumer_place, file.path(), warning));
-      out.findings.back().severity = Severity::warning;
+      out.findings.push_back(warning_finding(k_consumer_place, file.path(), warning));
     }
   }
   return out;

@@ -81,19 +81,6 @@ std::optional<std::pair<std::string, std::uint64_t>> parse_index_mark(std::strin
   return std::pair(text_of(parts[0]), *end);
 }
 
-Finding engine_warning(std::string code, std::string file, std::string message) {
-  Finding finding = note_finding(std::move(code), std::move(file), std::move(message));
-  finding.severity = Severity::warning;
-  return finding;
-}
-
-Finding engine_error(std::string code, std::string file, std::string message) {
-  Finding finding = note_finding(std::move(code), std::move(file), std::move(message));
-  finding.severity = Severity::error;
-  finding.verdict = Verdict::unknown;
-  return finding;
-}
-
 // Only the engine writes caches, and only after it has created store.json and a segment.
 bool engine_has_used(const StoreMap& map) {
   const auto entries = map.store->list();
@@ -106,9 +93,10 @@ void check_schema_for_engine(const StoreMap& map, std::vector<Finding>& out) {
   const std::string file = map.store_file(k_schema_name);
   if (!map.schema_present) {
     if (engine_has_used(map)) {  // else it may be a bare arena
-      out.push_back(engine_error(
+      out.push_back(error_finding(
           "no-schema", file,
-          "the engine does not open its store without this file; restore it from a backup"));
+          "the engine does not open its store without this file; restore it from a backup",
+          Verdict::unknown));
     }
     return;
   }
@@ -121,9 +109,10 @@ void check_schema_for_engine(const StoreMap& map, std::vector<Finding>& out) {
       std::ranges::find(k_text_encoders, map.schema->text_encoder) != std::end(k_text_encoders) &&
       map.schema->vector_encoder == "signed-projection-v2" && map.schema->metric == "jaccard";
   if (!known) {
-    out.push_back(engine_error("unsupported-schema", file,
-                               "an encoder or the metric is missing or unknown: the file is "
-                               "corrupt, or comes from a newer engine"));
+    out.push_back(error_finding("unsupported-schema", file,
+                                "an encoder or the metric is missing or unknown: the file is "
+                                "corrupt, or comes from a newer engine",
+                                Verdict::unknown));
   }
 }
 
@@ -143,9 +132,8 @@ bool is_valid_effect(base::ByteSpan record) {
 Result<void> check_audit_effects(const StoreMap& map, std::vector<Finding>& out) {
   const auto refuse = [&](const char* code, const std::string& fault, std::uint64_t offset) {
     Finding finding =
-        engine_error(code, map.store_file(k_effects_name),
-                     fault + ", so the engine does not open the store; restore it from a backup");
-    finding.verdict = Verdict::damaged;
+        error_finding(code, map.store_file(k_effects_name),
+                      fault + ", so the engine does not open the store; restore it from a backup");
     finding.unit = model::k_required_file_unit;
     finding.offset = offset;
     out.push_back(model::beyond_salvage(std::move(finding)));
@@ -175,15 +163,15 @@ Result<void> check_audit_effects(const StoreMap& map, std::vector<Finding>& out)
     }
   }
   if (got % k_effect_bytes != 0) {
-    out.push_back(engine_warning("audit-effects-torn-tail", map.store_file(k_effects_name),
-                                 "the last record is incomplete; the engine drops it"));
+    out.push_back(warning_finding("audit-effects-torn-tail", map.store_file(k_effects_name),
+                                  "the last record is incomplete; the engine drops it"));
   }
   return {};
 }
 
 void check_side_data(const StoreMap& map, std::vector<Finding>& out) {
   const auto warn = [&](const char* code, std::string_view name, const char* message) {
-    out.push_back(engine_warning(code, map.store_file(name), message));
+    out.push_back(warning_finding(code, map.store_file(name), message));
   };
   if (const auto mark = member_of_file(map, k_indices_name, "checkpoint");
       mark && !parse_index_mark(*mark)) {
@@ -217,7 +205,7 @@ std::optional<std::uint64_t> indexed_log_end(const StoreMap& map) {
 
 Finding log_shorter_than_index(const StoreMap& map, std::uint64_t indexed_end, std::uint64_t end,
                                bool has_marker) {
-  Finding finding = engine_warning(
+  Finding finding = warning_finding(
       "log-shorter-than-index", map.segment_path(map.segments.back()),
       "the log ends before the length in indices.json: records were lost, or the store was copied "
       "while it was written; restore it, or accept the shorter log with `varve recover`");
@@ -239,42 +227,40 @@ std::vector<Finding> check_engine_files(const StoreMap& map, bool as_verifier) {
     check_side_data(map, out);
     if (map.schema && map.schema->version >= k_first_effects_schema) {
       if (const auto checked = check_audit_effects(map, out); !checked) {
-        out.push_back(engine_error(checked.error().reason, map.store_file(k_effects_name),
-                                   checked.error().message));
+        out.push_back(error_finding(checked.error().reason, map.store_file(k_effects_name),
+                                    checked.error().message, Verdict::unknown));
       }
     }
     if (map.fresh() && !map.refusal && (as_verifier || engine_has_used(map))) {
-      Finding finding = engine_error(
+      Finding finding = error_finding(
           "segments-missing", map.live_prefix,
           "there is no segment, so the engine would start an empty log; restore it from a backup");
-      finding.verdict = Verdict::damaged;
       finding.unit = model::k_required_file_unit;
       out.push_back(model::beyond_salvage(std::move(finding)));
     }
   } else if (map.schema_present) {
-    out.push_back(engine_warning("log-outside-arena", std::string(k_schema_name),
-                                 "the engine would start an empty log here; move the segments, "
-                                 "format.json, CURRENT and gen-* into vectors_data.bin/"));
+    out.push_back(warning_finding("log-outside-arena", std::string(k_schema_name),
+                                  "the engine would start an empty log here; move the segments, "
+                                  "format.json, CURRENT and gen-* into vectors_data.bin/"));
   }
   // Where the index shows records in it, `log-shorter-than-index` reports more.
   if (!map.refusal && !map.segments.empty() && map.segments.back().file_bytes == 0 &&
       indexed_log_end(map).value_or(0) <=
           map.geometry.global_offset(map.segments.back().number, 0)) {
-    Finding finding = engine_error(
+    out.push_back(error_finding(
         "segment-empty", map.segment_path(map.segments.back()),
         std::string("the last segment is an empty file: its creation was interrupted, or it has "
                     "lost its records; restore it from a backup, or ") +
-            (map.lacks_manifest() ? "salvage the store" : "accept it with `varve recover`"));
-    finding.verdict = Verdict::torn;
-    out.push_back(std::move(finding));
+            (map.lacks_manifest() ? "salvage the store" : "accept it with `varve recover`"),
+        Verdict::torn));
   }
   for (std::size_t i = 0; as_verifier && i < map.segments.size(); ++i) {
     const SegmentFile& segment = map.segments[i];
     if (segment.file_bytes == 0 ||
         (!map.is_final(i) && segment.file_bytes < map.geometry.segment_bytes)) {
-      out.push_back(engine_warning("segment-length", map.segment_path(segment),
-                                   "the engine's verifier rejects a segment of this length; "
-                                   "`varve recover` extends it"));
+      out.push_back(warning_finding("segment-length", map.segment_path(segment),
+                                    "the engine's verifier rejects a segment of this length; "
+                                    "`varve recover` extends it"));
     }
   }
   return out;

@@ -196,17 +196,6 @@ Finding payload_finding(const SegmentContext& segment, std::uint64_t frame_offse
   return finding;
 }
 
-Finding note_finding(std::string code, std::string file, std::string message,
-                     std::uint64_t offset) {
-  Finding finding;
-  finding.severity = Severity::note;
-  finding.code = std::move(code);
-  finding.file = std::move(file);
-  finding.message = std::move(message);
-  finding.offset = offset;
-  return finding;
-}
-
 std::string damage_text(const Damage& damage) {
   const std::string_view word = damage.at.fault.word;
   switch (damage.kind) {
@@ -241,11 +230,9 @@ std::string damage_text(const Damage& damage) {
 }
 
 Finding locked_checkpoint_finding(const StoreMap& map) {
-  Finding finding = note_finding(
+  return warning_finding(
       "encrypted", map.checkpoint_path(),
       "the checkpoint is encrypted, and only its header can be verified without the key");
-  finding.severity = Severity::warning;
-  return finding;
 }
 
 }  // namespace varve::arena

@@ -4,9 +4,14 @@
 
 #include "arena/payload/transaction.hpp"
 #include "arena/read/log_walk.hpp"
+#include "model/make_finding.hpp"
 #include "varve/finding.hpp"
 
 namespace varve::arena {
+
+using model::error_finding;
+using model::note_finding;
+using model::warning_finding;
 
 // A bad frame. `index` is its ordinal in its segment. The code is the reason word of section 3.2;
 // the kind says what sections 7 and 9 call it. A torn tail is `torn-tail`, its kind the reason.
@@ -21,9 +26,6 @@ Finding behind_finding(const SegmentContext& segment, const BehindEnd& behind);
 // A payload that breaks a rule (bad-payload, damaged) or is of a newer kind (a warning).
 Finding payload_finding(const SegmentContext& segment, std::uint64_t frame_offset,
                         std::uint64_t index, const PayloadFault& fault);
-
-Finding note_finding(std::string code, std::string file, std::string message,
-                     std::uint64_t offset = 0);
 
 // The sentence of section 7 for a bad frame: what it is, its reason, the proof.
 std::string damage_text(const Damage& damage);

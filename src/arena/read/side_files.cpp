@@ -13,16 +13,11 @@
 #include "base/reasons.hpp"
 #include "engine/renamed_segments.hpp"
 #include "io/secret.hpp"
+#include "model/options.hpp"
 
 namespace varve::arena {
 
 namespace {
-
-Finding damaged_file(std::string code, std::string file, std::string message) {
-  Finding finding = note_finding(std::move(code), std::move(file), std::move(message));
-  finding.severity = Severity::error;
-  return finding;
-}
 
 struct ManifestFile {
   std::optional<Manifest> manifest;  // unset if it is missing, invalid or of a newer version
@@ -54,7 +49,7 @@ Result<void> check_sidecar(const io::Directory& directory, std::string_view name
   if (!content) {
     // A sidecar is written before its file, and both before the first segment.
     if (!map.segments.empty()) {
-      map.add(damaged_file(
+      map.add(error_finding(
           "manifest-checksum", shown,
           "the file is missing although its .crc32 sidecar exists; restore it from a backup"));
     }
@@ -63,7 +58,7 @@ Result<void> check_sidecar(const io::Directory& directory, std::string_view name
   const auto expected = parse_sidecar(*sidecar);
   const std::uint32_t actual = base::crc32(base::as_bytes(*content));
   if (expected != actual) {
-    Finding finding = damaged_file(
+    Finding finding = error_finding(
         "manifest-checksum", shown,
         std::string(expected ? "the file does not match its .crc32 sidecar"
                              : "the file's .crc32 sidecar does not contain a checksum") +
@@ -97,9 +92,9 @@ Result<void> check_salt(io::FileSystem& files, StoreMap& map) {
     return std::unexpected(std::move(salt).error());
   }
   if (!salt || salt->size_bytes != k_salt_bytes) {
-    map.add(damaged_file(reasons::k_key_missing, map.store_file(k_salt_name),
-                         "the salt is missing or not 16 bytes long, so no passphrase can open the "
-                         "store; restore it from a backup"));
+    map.add(error_finding(reasons::k_key_missing, map.store_file(k_salt_name),
+                          "the salt is missing or not 16 bytes long, so no passphrase can open the "
+                          "store; restore it from a backup"));
   }
   return {};
 }
@@ -124,26 +119,26 @@ Result<void> read_master_key(io::FileSystem& files, const std::string& key_file,
   }
   if (map.key_check_damaged) {
     map.add(
-        damaged_file(check ? "key-mismatch" : "key-missing", map.store_file(k_key_check_name),
-                     std::string(check ? "this file is corrupt" : "this file is missing") +
-                         ", but the key decrypts the records; `varve salvage` writes a new one"));
+        error_finding(check ? "key-mismatch" : "key-missing", map.store_file(k_key_check_name),
+                      std::string(check ? "this file is corrupt" : "this file is missing") +
+                          ", but the key decrypts the records; `varve salvage` writes a new one"));
   } else if (!check) {
-    map.add(damaged_file(
+    map.add(error_finding(
         reasons::k_key_missing, map.store_file(k_key_check_name),
         "the engine does not open the store without this file; restore it from a backup"));
   }
   if (!bytes) {
-    map.add(damaged_file(reasons::k_key_missing, map.store_file(k_master_key_name),
-                         "the payloads cannot be decrypted without this key; restore it, or pass "
-                         "--key-file if it is kept elsewhere"));
+    map.add(error_finding(reasons::k_key_missing, map.store_file(k_master_key_name),
+                          "the payloads cannot be decrypted without this key; restore it, or pass "
+                          "--key-file if it is kept elsewhere"));
   }
   if (map.key || !bytes || !check) {
     return {};
   }
   if (key_file.empty()) {
-    map.add(damaged_file("key-mismatch", map.store_file(k_master_key_name),
-                         "the key does not open key.check: one of them is corrupt or belongs to "
-                         "another store; restore both from a backup, or pass --key-file"));
+    map.add(error_finding("key-mismatch", map.store_file(k_master_key_name),
+                          "the key does not open key.check: one of them is corrupt or belongs to "
+                          "another store; restore both from a backup, or pass --key-file"));
   } else {
     return fail(ErrorCode::invalid_argument, "key-mismatch",
                 "this is not the store's 32-byte key: it does not open key.check", key_file);
@@ -154,11 +149,8 @@ Result<void> read_master_key(io::FileSystem& files, const std::string& key_file,
 }  // namespace
 
 MapOptions MapOptions::of(const std::map<std::string, std::string>& options) {
-  const auto value = [&](const char* name) {
-    const auto found = options.find(name);
-    return found == options.end() ? std::string() : found->second;
-  };
-  return {value("generation"), std::nullopt, value("key-file")};
+  return {model::text_option(options, "generation"), std::nullopt,
+          model::text_option(options, "key-file")};
 }
 
 Result<bool> skip_corrupt_spare_manifest(StoreMap& map, const std::optional<Geometry>& geometry) {
@@ -175,13 +167,11 @@ Result<bool> skip_corrupt_spare_manifest(StoreMap& map, const std::optional<Geom
   }
   map.manifest = own.manifest;
   map.manifest_lost = true;
-  Finding finding = note_finding(
+  map.add(warning_finding(
       "bad-spare-manifest", map.live_prefix + std::string(k_manifest_name),
       std::string("this spare copy is corrupt; the engine and readers use the arena's; ") +
           (map.store_is_arena ? "the next writer renews it"
-                              : "before writing, copy that format.json and its .crc32 over it"));
-  finding.severity = Severity::warning;
-  map.add(std::move(finding));
+                              : "before writing, copy that format.json and its .crc32 over it")));
   return true;
 }
 
@@ -249,10 +239,8 @@ Result<void> read_lazy_start(StoreMap& map) {
   map.start = start.value_or(FirstRecord());
   map.start_lost = expected && map.start.ordinal == 0;
   if (map.start_lost) {
-    Finding lost =
-        note_finding("first-record-lost", std::string(k_first_record_name), lost_start_text(map));
-    lost.severity = Severity::warning;
-    map.add(std::move(lost));
+    map.add(warning_finding("first-record-lost", std::string(k_first_record_name),
+                            lost_start_text(map)));
   } else if (bytes && !start) {
     map.add(note_finding("first-record-invalid",
                          map.arena_prefix + std::string(k_first_record_name),

@@ -14,6 +14,7 @@
 #include "base/reasons.hpp"
 #include "engine/inner_swap.hpp"
 #include "engine/pinning_view.hpp"
+#include "model/make_finding.hpp"
 
 namespace varve::arena {
 
@@ -122,30 +123,20 @@ class Mapper {
   }
 
  private:
-  void add(Severity severity, Verdict verdict, std::string code, std::string file,
-           std::string message, Number expected = {}, Number actual = {}) {
-    Finding finding;
-    finding.severity = severity;
-    finding.verdict = verdict;
-    finding.code = std::move(code);
-    finding.file = std::move(file);
-    finding.message = std::move(message);
+  void damaged(std::string code, std::string file, std::string message, Number expected = {},
+               Number actual = {}, Verdict verdict = Verdict::damaged) {
+    Finding finding =
+        model::error_finding(std::move(code), std::move(file), std::move(message), verdict);
     finding.expected = expected;
     finding.actual = actual;
     map_.add(std::move(finding));
   }
-  void damaged(std::string code, std::string file, std::string message, Number expected = {},
-               Number actual = {}) {
-    add(Severity::error, Verdict::damaged, std::move(code), std::move(file), std::move(message),
-        expected, actual);
-  }
   void note(std::string code, std::string file, std::string message) {
-    add(Severity::note, Verdict::clean, std::move(code), std::move(file), std::move(message));
+    map_.add(model::note_finding(std::move(code), std::move(file), std::move(message)));
   }
-  void from_error(Error error, std::string file) {
-    Finding finding = to_finding(error);
-    add(Severity::error, finding.verdict, finding.code, std::move(file), finding.message,
-        finding.expected, finding.actual);
+  void from_error(const Error& error, std::string file) {
+    damaged(error.reason, std::move(file), error.message, error.expected, error.actual,
+            to_finding(error).verdict);
   }
 
   // The arena is `path` itself, with or without a store around it, or `path`/vectors_data.bin.
@@ -201,7 +192,7 @@ class Mapper {
       map_.schema = *std::move(schema);
     } else {
       schema.error().message += editing_trace(*text, false);
-      from_error(std::move(schema).error(), map_.store_file(k_schema_name));
+      from_error(schema.error(), map_.store_file(k_schema_name));
     }
     return {};
   }
@@ -298,7 +289,7 @@ class Mapper {
     auto manifest = parse_manifest(*text, options_.geometry);
     if (!manifest) {
       manifest_bad_ = true;
-      from_error(std::move(manifest).error(), prefix + std::string(k_manifest_name));
+      from_error(manifest.error(), prefix + std::string(k_manifest_name));
       return std::optional<Manifest>();
     }
     return *manifest;
@@ -324,8 +315,8 @@ class Mapper {
       if (own && !map_.manifest && !live_bad) {
         map_.manifest = own;
         map_.manifest_lost = true;
-        add(Severity::warning, Verdict::clean, "manifest-missing", file,
-            "the generation has no manifest; the arena's is used");
+        map_.add(model::warning_finding("manifest-missing", file,
+                                        "the generation has no manifest; the arena's is used"));
       }
     }
     if (map_.manifest) {
@@ -349,8 +340,10 @@ class Mapper {
       damaged("bad-checkpoint", map_.checkpoint_path(),
               "a store whose schema is below 4 cannot have a checkpoint");
     } else {
-      add(Severity::error, Verdict::unknown, "checkpoint-unsupported", map_.checkpoint_path(),
-          "the state begins in this checkpoint, which cannot be read without a valid store.json");
+      map_.add(model::error_finding(
+          "checkpoint-unsupported", map_.checkpoint_path(),
+          "the state begins in this checkpoint, which cannot be read without a valid store.json",
+          Verdict::unknown));
     }
   }
 
@@ -402,11 +395,12 @@ class Mapper {
     use_version(small && map_.segments.size() > 1 ? 3 : 4);
     map_.manifest_lost = true;
     if (!manifest_bad_) {
-      add(Severity::warning, Verdict::clean, "manifest-missing", file,
+      map_.add(model::warning_finding(
+          "manifest-missing", file,
           fmt::format("there is no manifest, and the lengths of the segments fit only newer "
                       "versions; the arena is read as version {} and cannot be written to{}",
                       map_.geometry.version,
-                      map_.store_is_arena ? " until `varve salvage --replace` rebuilds it" : ""));
+                      map_.store_is_arena ? " until `varve salvage --replace` rebuilds it" : "")));
     }
   }
 

@@ -3,6 +3,7 @@
 
 #include "arena/read/findings.hpp"
 #include "arena/state/checkpoint.hpp"
+#include "engine/verdict_sink.hpp"
 
 namespace varve::arena {
 
@@ -124,9 +125,7 @@ class Folder {
   Result<bool> damage(const SegmentContext& context, const Damage& damage) {
     Finding finding = damage_finding(context, damage, index_++);
     if (damage.kind == Damage::Kind::torn || damage.kind == Damage::Kind::in_progress) {
-      if (finding.severity == Severity::error) {
-        verdict = worse(verdict, finding.verdict);
-      }
+      verdict = model::verdict_after(verdict, finding);
       findings_.add(std::move(finding));
       return true;
     }
@@ -154,12 +153,9 @@ class Folder {
       return refuse(*std::move(outcome.fault));
     }
     if (outcome.locked) {
-      Finding finding =
-          note_finding("decrypt-failed", map.checkpoint_path(),
-                       "the checkpoint is encrypted; pass --key-file or --passphrase-file");
-      finding.severity = Severity::error;
-      finding.verdict = Verdict::unknown;
-      return refuse(std::move(finding));
+      return refuse(error_finding(
+          "decrypt-failed", map.checkpoint_path(),
+          "the checkpoint is encrypted; pass --key-file or --passphrase-file", Verdict::unknown));
     }
     if (outcome.terms_omitted) {
       findings_.add(*std::move(outcome.terms_omitted));

@@ -427,12 +427,9 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   }
   VARVE_ASSIGN(const SalvageSource source, open_salvage_source(files, path, request, *view));
   if (const auto version = source.taken.world.header.format_version; version != k_format_version) {
-    Finding finding;
-    finding.severity = Severity::warning;
-    finding.code = word::version_not_kept;
-    finding.message = "the file has format_version " + std::to_string(version) +
-                      "; the salvaged file gets " + std::to_string(k_format_version);
-    findings.add(std::move(finding));
+    findings.add(aside(Severity::warning, word::version_not_kept, 0,
+                       "the file has format_version " + std::to_string(version) +
+                           "; the salvaged file gets " + std::to_string(k_format_version)));
   }
   return model::salvage_with(
       files, request, model::LostAndFound::beside, {}, findings,

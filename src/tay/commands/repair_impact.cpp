@@ -11,6 +11,7 @@
 #include "engine/fill.hpp"
 #include "model/beyond_salvage.hpp"
 #include "model/consequences.hpp"
+#include "model/make_finding.hpp"
 #include "tay/payload/v2_records.hpp"
 #include "tay/queue/error_log.hpp"
 #include "tay/queue/policy_file.hpp"
@@ -337,13 +338,9 @@ Result<bool> report_side_files(const Snapshot& snapshot, FindingSink& findings, 
     // A reader without permission for the file learns nothing about it.
     const bool is_damaged = read.error().code == ErrorCode::damaged;
     any_is_damaged = any_is_damaged || is_damaged;
-    Finding finding;
+    Finding finding = model::error_finding(code, std::string(name), read.error().message);
     finding.severity = is_damaged ? Severity::error : Severity::warning;
-    finding.verdict = is_damaged ? Verdict::damaged : finding.verdict;
-    finding.code = code;
-    finding.file = name;
     finding.unit = unit;
-    finding.message = read.error().message;
     findings.add(std::move(finding));
     return {};
   };

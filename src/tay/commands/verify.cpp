@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/verify_progress.hpp"
+#include "model/make_finding.hpp"
 #include "tay/commands/repair_impact.hpp"
 #include "tay/commands/verify_since.hpp"
 #include "tay/commands/view.hpp"
@@ -50,14 +51,10 @@ void warn_of_sealed_end(const Snapshot& snapshot, const Examination& found, Find
       found.totals.next_sequence == 0 || snapshot.lock_held || !snapshot.listing.staging.empty()) {
     return;
   }
-  Finding finding;
-  finding.severity = Severity::warning;
-  finding.code = "no_active_segment";
-  finding.file = snapshot.segments_prefix + found.segments.back().name;
-  finding.message =
+  findings.add(model::warning_finding(
+      "no_active_segment", snapshot.segments_prefix + found.segments.back().name,
       "the last segment is sealed; unless a crash interrupted its rotation, the next one is "
-      "missing with an unknown number of records, so compare the store with a backup";
-  findings.add(std::move(finding));
+      "missing with an unknown number of records, so compare the store with a backup"));
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
+#include "model/make_finding.hpp"
 
 namespace varve::tay {
 
@@ -57,13 +58,11 @@ bool has_new_records(const std::vector<Segment>& found, const std::vector<Proven
 }
 
 Finding not_replayed_finding() {
-  Finding finding;
-  finding.severity = Severity::note;
-  finding.code = "not-replayed";
-  finding.unit = "receipt";
-  finding.message =
+  Finding finding = model::note_finding(
+      "not-replayed", "",
       "the new records are intact and in sequence; to check their events against the state of the "
-      "jobs, verify without a receipt";
+      "jobs, verify without a receipt");
+  finding.unit = "receipt";
   return finding;
 }
 

@@ -11,6 +11,7 @@
 #include "engine/backup_name.hpp"
 #include "engine/catalogue_check.hpp"
 #include "engine/copy_catalogue.hpp"
+#include "engine/function_sink.hpp"
 #include "engine/inner_swap.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/replace_whole.hpp"
@@ -36,23 +37,13 @@ constexpr int k_max_levels_in_backup = 3;  // STORE/tenants/TENANT
 enum class Health : std::uint8_t { sound, not_understood, damaged };
 
 // A torn tail and a reader's limit do not count, nor does a key, which may be kept elsewhere.
-class HealthSink final : public FindingSink {
- public:
-  explicit HealthSink(std::string_view key_file) : key_file_(key_file) {}
-  void add(Finding finding) override {
-    if (finding.severity == Severity::error && finding.verdict != Verdict::torn &&
-        !finding.code.ends_with("limit") &&
-        (key_file_.empty() || !finding.file.ends_with(key_file_))) {
-      health = std::max(
-          health, finding.verdict == Verdict::unknown ? Health::not_understood : Health::damaged);
-    }
+Health health_shown_by(const Finding& finding, std::string_view key_file) {
+  if (finding.severity != Severity::error || finding.verdict == Verdict::torn ||
+      finding.code.ends_with("limit") || (!key_file.empty() && finding.file.ends_with(key_file))) {
+    return Health::sound;
   }
-
-  Health health = Health::sound;
-
- private:
-  std::string_view key_file_;
-};
+  return finding.verdict == Verdict::unknown ? Health::not_understood : Health::damaged;
+}
 
 class Restorer {
  public:
@@ -324,7 +315,10 @@ class Restorer {
   bool is_listed(const std::string& path) const { return listed_.contains(path); }
 
   Result<Health> health_of(const std::string& path, const OpenOptions& open = {}) const {
-    HealthSink findings(format_->descriptor().outside_key.file);
+    Health health = Health::sound;
+    model::FindingTap findings(nullptr, [&](const Finding& finding) {
+      health = std::max(health, health_shown_by(finding, format_->descriptor().outside_key.file));
+    });
     model::ReadingJudge given(&findings);
     const auto report = model::judge_reading(*format_, files_, path, open, {}, given);
     if (!report && model::is_inconclusive(report.error())) {
@@ -339,7 +333,7 @@ class Restorer {
         return health_of(path, other);
       }
     }
-    return report || report.error().code == ErrorCode::limit ? findings.health : Health::damaged;
+    return report || report.error().code == ErrorCode::limit ? health : Health::damaged;
   }
 
   // The catalogue shows only that the backup is what was copied: a writer may have added a segment,

@@ -8,6 +8,7 @@
 #include "arena/read/log_walk.hpp"
 #include "arena/state/state_rows.hpp"
 #include "base/whole_number.hpp"
+#include "engine/function_sink.hpp"
 #include "engine/get.hpp"
 #include "engine/verdict_sink.hpp"
 
@@ -84,33 +85,25 @@ Result<GetResult> ArenaView::get_frame(std::size_t position, std::uint64_t offse
 
 Result<std::optional<FramePlace>> ArenaView::find_frame(
     const std::function<bool(const FramePlace&)>& wanted, FindingSink& findings) {
-  class Sink final : public BatchSink {
-   public:
-    explicit Sink(const std::function<bool(const FramePlace&)>& is_it) : is_it_(is_it) {}
-    Result<bool> consume(Batch batch) override {
-      const auto column = [&](LogColumn which) -> const Column& {
-        return batch.columns[static_cast<std::size_t>(which)];
-      };
-      for (std::size_t row = 0; row < batch.rows && !found; ++row) {
-        const FramePlace place{column(LogColumn::frame).value<std::uint64_t>(row),
-                               column(LogColumn::segment).value<std::uint32_t>(row),
-                               column(LogColumn::offset).value<std::uint64_t>(row)};
-        if (is_it_(place)) {
-          found = place;
-        }
+  std::optional<FramePlace> found;
+  model::FunctionSink sink([&](const Batch& batch) {
+    const auto column = [&](LogColumn which) -> const Column& {
+      return batch.columns[static_cast<std::size_t>(which)];
+    };
+    for (std::size_t row = 0; row < batch.rows && !found; ++row) {
+      const FramePlace place{column(LogColumn::frame).value<std::uint64_t>(row),
+                             column(LogColumn::segment).value<std::uint32_t>(row),
+                             column(LogColumn::offset).value<std::uint64_t>(row)};
+      if (wanted(place)) {
+        found = place;
       }
-      return !found;
     }
-    std::optional<FramePlace> found;
-
-   private:
-    const std::function<bool(const FramePlace&)>& is_it_;
-  };
-  Sink sink(wanted);
+    return !found;
+  });
   ScanRequest request;
   request.columns = {"frame"};
   VARVE_TRY(scan_log(request, sink, findings));
-  return sink.found;
+  return found;
 }
 
 Result<GetResult> ArenaView::get_by_index(std::uint64_t index, const RenderOptions& options,

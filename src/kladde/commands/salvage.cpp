@@ -407,10 +407,11 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   VerifyRequest verify;
   verify.threads = request.threads;
   model::ReadingJudge given(&findings);
-  LimitSink limits(&given);
+  std::string limit;
+  model::FindingTap limits = watch_limits(given, limit);
   VARVE_ASSIGN(const VerifyReport verified, view->verify(verify, limits));
-  if (!limits.said().empty()) {
-    return fail(ErrorCode::limit, word::limit, limits.said(), path);
+  if (!limit.empty()) {
+    return fail(ErrorCode::limit, word::limit, limit, path);
   }
   if (verified.verdict == Verdict::unknown) {
     return fail(ErrorCode::unsupported, "unsupported",

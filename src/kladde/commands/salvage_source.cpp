@@ -22,10 +22,11 @@ Result<std::optional<LookedAtWorld>> look_at_world(const io::File& file,
   LoadRequest tables_only = request;
   tables_only.check_data = false;
   FindingList findings;
-  LimitSink limits(&findings);
+  std::string limit;
+  model::FindingTap limits = watch_limits(findings, limit);
   VARVE_ASSIGN(auto world, load_world(file, tables_only, Policy::report(limits)));
-  if (!limits.said().empty()) {
-    return fail(ErrorCode::limit, word::limit, limits.said(), file.path());
+  if (!limit.empty()) {
+    return fail(ErrorCode::limit, word::limit, limit, file.path());
   }
   if (!world) {
     return std::nullopt;

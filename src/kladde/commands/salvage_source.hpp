@@ -7,28 +7,19 @@
 #include <optional>
 #include <string>
 
+#include "engine/function_sink.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/read/reader.hpp"
 #include "varve/salvage.hpp"
 
 namespace varve::kladde {
 
-// Passes findings on and keeps what was said about a limit that ended a look.
-class LimitSink final : public FindingSink {
- public:
-  explicit LimitSink(FindingSink* next) : next_(*next) {}
-  void add(Finding finding) override {
-    if (finding.code == word::limit) {
-      said_ = finding.message;
-    }
-    next_.add(std::move(finding));
-  }
-  const std::string& said() const { return said_; }  // empty if nothing was
-
- private:
-  FindingSink& next_;
-  std::string said_;
-};
+// Passes findings on, and keeps in `said` what was said about a limit that ended a look.
+inline model::FindingTap watch_limits(FindingSink& next, std::string& said) {
+  return {&next, [&said](const Finding& finding) {
+            said = finding.code == word::limit ? finding.message : said;
+          }};
+}
 
 struct LookedAtWorld {
   World world;

@@ -5,6 +5,7 @@
 
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
+#include "engine/function_sink.hpp"
 #include "engine/receipt_work.hpp"
 #include "engine/verdict_sink.hpp"
 #include "engine/verify_progress.hpp"
@@ -16,40 +17,6 @@
 namespace varve::kladde {
 
 namespace {
-
-// Adds to the first complaint about the table that the other dialect would read it.
-class HintSink final : public FindingSink {
- public:
-  HintSink(FindingSink& next, std::function<std::string()> hint)
-      : next_(next), hint_(std::move(hint)) {}
-  void add(Finding finding) override {
-    if (!hinted_ && (finding.code == word::table_page || finding.code == word::uncovered)) {
-      hinted_ = true;
-      finding.message += hint_();
-    }
-    next_.add(std::move(finding));
-  }
-
- private:
-  FindingSink& next_;
-  std::function<std::string()> hint_;
-  bool hinted_ = false;
-};
-
-// Notices complaints about anything but the data pages.
-class TableSink final : public FindingSink {
- public:
-  explicit TableSink(FindingSink& next) : next_(next) {}
-  void add(Finding finding) override {
-    whole_ = whole_ && (finding.severity != Severity::error || finding.unit == k_data_page_unit);
-    next_.add(std::move(finding));
-  }
-  bool whole() const { return whole_; }
-
- private:
-  FindingSink& next_;
-  bool whole_ = true;
-};
 
 bool all_zero(base::ByteSpan bytes) {
   return std::ranges::all_of(bytes, [](std::byte b) { return b == std::byte{0}; });
@@ -220,8 +187,17 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   report.path = path_;
   report.format = "kladde";
   model::VerdictSink findings(&out);
-  HintSink hinted(findings, [this] { return dialect_hint(); });
-  TableSink tables(hinted);
+  bool is_hinted = false;
+  bool only_data_pages = true;  // were complained about
+  model::FindingTap tables(&findings, [&](Finding& finding) {
+    only_data_pages = only_data_pages &&
+                      (finding.severity != Severity::error || finding.unit == k_data_page_unit);
+    // The first complaint about the table says if the other dialect would read it.
+    if ((finding.code == word::table_page || finding.code == word::uncovered) &&
+        !std::exchange(is_hinted, true)) {
+      finding.message += dialect_hint();
+    }
+  });
   const Policy policy = Policy::report(tables);
   VARVE_ASSIGN(const io::FileIdentity identity, file_->identity());
   model::ReceiptWork receipt(request, "", options_.options, report, findings);
@@ -232,7 +208,7 @@ Result<VerifyReport> View::verify_once(const VerifyRequest& request, FindingSink
   report.counts.segments = 1;
   kept_world_.reset();
   VARVE_ASSIGN(auto world, load_world(*file_, load, policy));
-  const bool table_whole = tables.whole();
+  const bool table_whole = only_data_pages;
   if (!world) {
     report.counts.bytes = std::min<std::uint64_t>(identity.size_bytes, 2 * k_page_bytes);
     report.verdict = findings.verdict();

@@ -4,6 +4,7 @@
 #include "kladde/read/live.hpp"
 
 #include "base/text_coding.hpp"
+#include "engine/function_sink.hpp"
 #include "engine/state_order.hpp"
 
 namespace varve::kladde {
@@ -41,17 +42,6 @@ std::uint64_t live_allocations(const World& world) {
   }
   return count;
 }
-
-// Keeps what a load finds for `info`, which goes on as far as it can.
-class FirstFinding final : public FindingSink {
- public:
-  void add(Finding finding) override {
-    if (!first && finding.severity == Severity::error) {
-      first = std::move(finding);
-    }
-  }
-  std::optional<Finding> first;
-};
 
 }  // namespace
 
@@ -175,13 +165,18 @@ Result<StoreInfo> View::info_once() {
   out.bytes_allocated = identity.allocated_bytes;
   out.segments = 1;
   VARVE_TRY(refuse_span_revision(*file_, dialect_));
-  FirstFinding findings;
+  Json refusal;  // the code of the first error; `info` goes on as far as it can
+  model::FindingTap findings(nullptr, [&refusal](const Finding& finding) {
+    if (refusal.is_null() && finding.severity == Severity::error) {
+      refusal = finding.code;
+    }
+  });
   const Policy policy = Policy::report(findings);
   VARVE_ASSIGN(const Slots slots, read_slots(*file_));
   VARVE_ASSIGN(const auto slot, choose_slot(slots, out.bytes, generation_, policy));
   if (!slot) {
     out.tail = "unreadable";
-    out.detail.set("refused", findings.first ? Json(findings.first->code) : Json());
+    out.detail.set("refused", refusal);
     return out;
   }
   const Header& header = slots.slot[*slot].header;
@@ -220,8 +215,8 @@ Result<StoreInfo> View::info_once() {
   out.detail.set("journal_epoch", journal.epoch)
       .set("journal_transactions", journal.transactions)
       .set("journal_pages", std::move(pages));
-  if (findings.first) {
-    out.detail.set("refused", findings.first->code);
+  if (!refusal.is_null()) {
+    out.detail.set("refused", refusal);
   }
   return out;
 }

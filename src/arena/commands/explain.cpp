@@ -64,26 +64,22 @@ void explain_small_file(ExplainRows& rows, std::string_view name, const char* me
 }
 
 // The handler of a single-threaded walk that explains as it goes.
-class Explainer {
+class Explainer : public ScratchHandler {
  public:
   struct Output {
     const RawChunk* chunk = nullptr;
   };
   Explainer(const PayloadContext& payloads, ExplainRows& rows, FindingSink& findings)
-      : payloads_(payloads), rows_(rows), findings_(&findings) {}
+      : ScratchHandler(1), payloads_(payloads), rows_(rows), findings_(&findings) {}
   Verdict verdict() const { return findings_.verdict(); }
 
   void begin(Output& output, const RawChunk& chunk) { output.chunk = &chunk; }
-  std::byte* room(Output&, const PlannedFrame& frame, unsigned) {
-    return room_.reserve(frame.header.raw_len);
-  }
   void frame(Output& output, const PlannedFrame& frame, base::ByteSpan payload, unsigned) {
     const base::ByteSpan data = output.chunk->data_of(frame);
     const base::ByteSpan bytes{data.data() - k_header_bytes, data.size() + k_header_bytes};
-    unit(frame.offset, bytes, "frame", payload_words(payloads_, payload, scratch_), Check::holds,
-         k_frame_fields);
+    unit(frame.offset, bytes, "frame", payload_words(payloads_, payload, scratch_of(0)),
+         Check::holds, k_frame_fields);
   }
-  void finish(Output&, unsigned) {}
   Result<bool> deliver(Output&, std::span<const PlannedFrame> frames) {
     index_ += frames.size();
     return !rows_.stopped();
@@ -123,7 +119,8 @@ class Explainer {
     }
     VARVE_ASSIGN(const auto nonzero, context.image.first_nonzero(at));
     base::Buffer data;
-    VARVE_ASSIGN(const UnitCheck now, check_at(context.image, end.offset, data, room_));
+    base::Buffer decompressed;
+    VARVE_ASSIGN(const UnitCheck now, check_at(context.image, end.offset, data, decompressed));
     if (nonzero && now.kind == UnitKind::frame) {
       VARVE_TRY(stretch(context, at, file_bytes, "appended", "written while the log was read",
                         Class::padding));
@@ -197,8 +194,6 @@ class Explainer {
   const PayloadContext& payloads_;
   ExplainRows& rows_;
   model::VerdictSink findings_;
-  base::Buffer room_;
-  PayloadScratch scratch_;
   std::uint64_t index_ = 0;
 };
 

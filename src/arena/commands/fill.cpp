@@ -62,8 +62,7 @@ std::uint64_t first_truncated(std::string_view one, std::string_view other) {
 Result<RecordMark> seek_in_copy(const StoreMap& copy, std::uint64_t ordinal) {
   RecordIndex index = stored_index_of(copy);
   const RecordMark target = RecordIndex::at_ordinal(ordinal);
-  auto mark =
-      index.seek({*copy.live, copy.geometry, copy.segments.back().number}, target, copy.start);
+  auto mark = index.seek(copy.run(), target, copy.start);
   const bool is_lost =
       !mark && (mark.error().code == ErrorCode::damaged || is_missing(mark.error()));
   return is_lost ? index.nearest(target) : mark;

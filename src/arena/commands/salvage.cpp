@@ -73,7 +73,7 @@ Result<base::Bytes> salvage_checkpoint(const StoreMap& map, std::uint64_t max_by
 }
 
 // The handler of the walk: decides what becomes of each stretch of each segment.
-class SalvageWalk {
+class SalvageWalk : public ScratchHandler {
  public:
   struct Output {
     const RawChunk* chunk = nullptr;
@@ -83,9 +83,9 @@ class SalvageWalk {
 
   SalvageWalk(const PayloadContext& payloads, unsigned threads, FindingSink& findings,
               SalvagedLog* store, model::SalvageOutput* output, SalvageReport& report)
-      : payloads_(payloads),
+      : ScratchHandler(threads),
+        payloads_(payloads),
         findings_(findings),
-        scratch_(base::thread_count(threads)),
         store_(store),
         output_(output),
         report_(report) {}
@@ -117,19 +117,15 @@ class SalvageWalk {
     output.refused.clear();
     output.frames = 0;
   }
-  std::byte* room(Output&, const PlannedFrame& frame, unsigned worker) {
-    return scratch_[worker].room.reserve(frame.header.raw_len);
-  }
   void frame(Output& output, const PlannedFrame&, base::ByteSpan payload, unsigned worker) {
     if (payloads_.rules_apply) {
-      const PayloadView view = look_at_payload(payloads_, payload, scratch_[worker].payload);
+      const PayloadView view = look_at_payload(payloads_, payload, scratch_of(worker));
       if (view.fault) {
         output.refused.emplace_back(output.frames, *view.fault);
       }
     }
     ++output.frames;
   }
-  void finish(Output&, unsigned) {}
 
   Result<bool> deliver(Output& output, std::span<const PlannedFrame> frames) {
     auto refused = output.refused.begin();
@@ -267,11 +263,6 @@ class SalvageWalk {
   NumberFate numbers;
 
  private:
-  struct Scratch {
-    base::Buffer room;
-    PayloadScratch payload;
-  };
-
   // Whether the bytes before `end` hold only records that were dropped lazily.
   bool is_dropped(std::uint64_t end) const {
     return LogPlace{context_->file().number, end} <= context_->map.start.place;
@@ -355,7 +346,6 @@ class SalvageWalk {
 
   const PayloadContext& payloads_;
   FindingSink& findings_;
-  std::vector<Scratch> scratch_;
   SalvagedLog* store_;
   model::SalvageOutput* output_;
   SalvageReport& report_;

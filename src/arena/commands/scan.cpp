@@ -192,21 +192,16 @@ class ForwardScan final : public LogWalkBase {
 };
 
 // First pass of a backward scan: proves the frames and remembers where stretches of them begin.
-class Surveyor final : public LogWalkBase {
+class Surveyor final : public LogWalkBase, public ScratchHandler {
  public:
   struct Output {
     std::uint64_t begin = 0;
   };
   Surveyor(unsigned threads, bool strict, ScanSummary& summary, FindingSink& findings,
            Unnumbered& unnumbered)
-      : LogWalkBase(strict, summary, findings, unnumbered), scratch_(base::thread_count(threads)) {}
+      : LogWalkBase(strict, summary, findings, unnumbered), ScratchHandler(threads) {}
 
   void begin(Output& output, const RawChunk& chunk) { output.begin = chunk.begin; }
-  std::byte* room(Output&, const PlannedFrame& frame, unsigned worker) {
-    return scratch_[worker].reserve(frame.header.raw_len);
-  }
-  void frame(Output&, const PlannedFrame&, base::ByteSpan, unsigned) {}
-  void finish(Output&, unsigned) {}
   Result<bool> deliver(Output& output, std::span<const PlannedFrame> frames) {
     if (!frames.empty()) {
       stretches.push_back({context_->position, output.begin,
@@ -218,9 +213,6 @@ class Surveyor final : public LogWalkBase {
   }
 
   std::vector<Stretch> stretches;
-
- private:
-  std::vector<base::Buffer> scratch_;
 };
 
 // Walks the log, from the position in the option `from` if there is one. The frames before it are

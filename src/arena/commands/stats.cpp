@@ -12,7 +12,7 @@ namespace {
 constexpr std::string_view k_class_names[k_payload_classes] = {"HMS-TXN-2", "HMS-TXN-3",
                                                                "encrypted", "other", "refused"};
 
-class Counter {
+class Counter : public ScratchHandler {
  public:
   struct Output {
     std::array<std::uint64_t, k_payload_classes> forms{};
@@ -22,14 +22,11 @@ class Counter {
     std::vector<std::uint32_t> mutations;  // of each transaction
   };
   Counter(const PayloadContext& payloads, unsigned threads, FindingSink& findings)
-      : payloads_(payloads), scratch_(base::thread_count(threads)), findings_(findings) {}
+      : ScratchHandler(threads), payloads_(payloads), findings_(findings) {}
 
   void begin(Output& output, const RawChunk&) { output = {}; }
-  std::byte* room(Output&, const PlannedFrame& frame, unsigned worker) {
-    return scratch_[worker].room.reserve(frame.header.raw_len);
-  }
   void frame(Output& output, const PlannedFrame&, base::ByteSpan payload, unsigned worker) {
-    PayloadScratch& scratch = scratch_[worker].payload;
+    PayloadScratch& scratch = scratch_of(worker);
     const PayloadView view = look_at_payload(payloads_, payload, scratch);
     const auto form = static_cast<std::size_t>(view.what);
     ++output.forms[form];
@@ -46,7 +43,6 @@ class Counter {
       }
     }
   }
-  void finish(Output&, unsigned) {}
 
   Result<bool> deliver(Output& output, std::span<const PlannedFrame> frames) {
     for (const PlannedFrame& frame : frames) {
@@ -99,12 +95,7 @@ class Counter {
   }
 
  private:
-  struct Scratch {
-    base::Buffer room;
-    PayloadScratch payload;
-  };
   const PayloadContext& payloads_;
-  std::vector<Scratch> scratch_;
   FindingSink& findings_;
   model::Tally payload_size_;
   model::Tally stored_size_;

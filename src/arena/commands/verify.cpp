@@ -79,7 +79,7 @@ void note_refused_recovery(const StoreMap& map, Verdict verdict, FindingSink& fi
   }
 }
 
-class Verifier {
+class Verifier : public ScratchHandler {
  public:
   struct Issue {
     std::uint64_t offset = 0;
@@ -94,10 +94,10 @@ class Verifier {
 
   Verifier(const PayloadContext& payloads, const WalkOptions& options,
            model::VerifyProgress progress, IndexedEnd indexed, VerifyReport& report)
-      : payloads_(payloads),
+      : ScratchHandler(options.threads),
+        payloads_(payloads),
         indexed_(indexed),
         settle_ms_(options.settle_ms),
-        scratch_(base::thread_count(options.threads)),
         progress_(progress),
         report_(report) {
     payloads_.engine_rules = true;
@@ -135,12 +135,9 @@ class Verifier {
     output.classes = {};
     output.frames = 0;
   }
-  std::byte* room(Output&, const PlannedFrame& frame, unsigned worker) {
-    return scratch_[worker].room.reserve(frame.header.raw_len);
-  }
   void frame(Output& output, const PlannedFrame& frame, base::ByteSpan payload, unsigned worker) {
     if (payloads_.rules_apply) {
-      const PayloadView view = look_at_payload(payloads_, payload, scratch_[worker].payload);
+      const PayloadView view = look_at_payload(payloads_, payload, scratch_of(worker));
       ++output.classes[static_cast<std::size_t>(view.what)];
       if (view.fault) {
         output.issues.push_back({frame.offset, output.frames, *view.fault});
@@ -148,7 +145,6 @@ class Verifier {
     }
     ++output.frames;
   }
-  void finish(Output&, unsigned) {}
 
   Result<bool> deliver(Output& output, std::span<const PlannedFrame> frames) {
     for (const Issue& issue : output.issues) {
@@ -247,11 +243,6 @@ class Verifier {
   bool met_damage_in_closed_segment() const { return of_closed_; }
 
  private:
-  struct Scratch {
-    base::Buffer room;
-    PayloadScratch payload;
-  };
-
   void add(Finding finding) {
     report_.verdict = model::verdict_after(report_.verdict, finding);
     of_closed_ = of_closed_ || (finding.severity == Severity::error && !context_->is_final());
@@ -262,7 +253,6 @@ class Verifier {
   PayloadContext payloads_;
   IndexedEnd indexed_;
   unsigned settle_ms_;
-  std::vector<Scratch> scratch_;
   model::VerifyProgress progress_;
   VerifyReport& report_;
   FindingSink* findings_ = nullptr;

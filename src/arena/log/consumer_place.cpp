@@ -109,9 +109,7 @@ Result<ConsumerSurvey> survey_places(const std::vector<PlaceFile>& places, const
 NumberedLog NumberedLog::of(const StoreMap& map) {
   const auto index = std::make_shared<RecordIndex>();
   index->load(*map.arena, generation_id(map.live_name), map.segments.size());
-  const SegmentRun run{*map.live, map.geometry,
-                       map.segments.empty() ? 0 : map.segments.back().number,
-                       first_record_number(map.live_name)};
+  const SegmentRun run = map.run();
   return {map.path, map.live_name, map.first_number(), run,
           [index, run, &map](const RecordMark& target) -> Result<RecordMark> {
             if (map.segments.empty()) {  // a missing file would pass for a drop in progress

@@ -269,8 +269,7 @@ class LogReader::Impl {
     if (std::exchange(loaded_segments_, map.segments.size()) != map.segments.size()) {
       index_.load(*map.arena, generation_id(map.live_name), map.segments.size());
     }
-    return index_.seek({*map.live, map.geometry, map.segments.back().number, base_number_}, target,
-                       map.start, after_damage);
+    return index_.seek(map.run(), target, map.start, after_damage);
   }
 
   // Of a record, or of the end of the log.

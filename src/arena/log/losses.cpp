@@ -94,28 +94,18 @@ Result<bool> ends_with_seq(const SegmentImage& image, std::uint64_t end, std::ui
   return false;
 }
 
-SegmentRun run_of(const StoreMap& map) {
-  return {*map.live, map.geometry, map.segments.back().number};
-}
-
 }  // namespace
 
 // The handler of a walk that only notes the seqs between the holes.
-class LossJudge::Survey {
+class LossJudge::Survey : public ScratchHandler {
  public:
   struct Output {};
-  explicit Survey(std::vector<Hole>& holes) : holes_(holes) {}
+  explicit Survey(std::vector<Hole>& holes) : ScratchHandler(1), holes_(holes) {}
 
   SeqRun head;  // before the first hole
   SeqRun& last_run() { return holes_.empty() ? head : holes_.back().after; }
 
   bool wants_payloads() const { return false; }
-  void begin(Output&, const RawChunk&) {}
-  std::byte* room(Output&, const PlannedFrame& frame, unsigned) {
-    return room_.reserve(frame.header.raw_len);
-  }
-  void frame(Output&, const PlannedFrame&, base::ByteSpan, unsigned) {}
-  void finish(Output&, unsigned) {}
   Result<bool> deliver(Output&, std::span<const PlannedFrame> frames) {
     for (SeqRun& run = last_run(); const PlannedFrame& frame : frames) {
       run.add(frame.header.seq);
@@ -125,7 +115,6 @@ class LossJudge::Survey {
 
  private:
   std::vector<Hole>& holes_;
-  base::Buffer room_;
 };
 
 // Counts by the bad frame's own lengths, or else by the seqs on both sides.
@@ -388,16 +377,11 @@ LossJudge& judge_of(const SegmentContext& segment) {
         std::min(map.geometry.segment_bytes, map.manifest ? UINT64_MAX : k_step_bytes);
     const auto start_of = [&map](std::uint32_t number) { return stored_start_of(map, number); };
     segment.judge =
-        std::make_shared<LossJudge>(run_of(map), segment.image,
+        std::make_shared<LossJudge>(map.run(), segment.image,
                                     LossJudge::Evidence{map.store_is_arena, map.durable_end(),
                                                         start_of, early_bytes_of(segment_bytes)});
   }
   return *segment.judge;
-}
-
-Result<std::uint32_t> seq_to_continue(const StoreMap& map, std::uint64_t frames,
-                                      std::uint32_t by_format) {
-  return seq_to_continue(run_of(map), frames, by_format);
 }
 
 Result<std::uint32_t> seq_to_continue(const SegmentRun& run, std::uint64_t frames,

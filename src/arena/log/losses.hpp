@@ -94,8 +94,6 @@ LossJudge& judge_of(const SegmentContext& segment);
 // The seq for the next frame of a log of short segments, the last of which has `frames` frames.
 // Unlike `by_format`, which follows the largest one, it continues the sequence past a corrupt seq
 // and into an empty segment, so that the seqs remain evidence.
-Result<std::uint32_t> seq_to_continue(const StoreMap& map, std::uint64_t frames,
-                                      std::uint32_t by_format);
 Result<std::uint32_t> seq_to_continue(const SegmentRun& run, std::uint64_t frames,
                                       std::uint32_t by_format);
 

@@ -334,14 +334,12 @@ RecordIndex stored_index_of(const StoreMap& map) {
 }
 
 std::optional<std::uint64_t> stored_start_of(const StoreMap& map, std::uint32_t segment) {
-  const auto start =
-      stored_index_of(map).start_of({*map.live, map.geometry, map.segments.back().number}, segment);
+  const auto start = stored_index_of(map).start_of(map.run(), segment);
   return start ? std::optional(start->ordinal) : std::nullopt;
 }
 
 std::optional<std::uint64_t> ordinal_at(const StoreMap& map, LogPlace place) {
-  const auto mark = stored_index_of(map).seek({*map.live, map.geometry, map.segments.back().number},
-                                              RecordIndex::at_place(place), map.start);
+  const auto mark = stored_index_of(map).seek(map.run(), RecordIndex::at_place(place), map.start);
   return mark && mark->place == place ? std::optional(mark->ordinal) : std::nullopt;
 }
 

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "arena/payload/payload.hpp"
 #include "arena/read/store_map.hpp"
 #include "arena/read/walker.hpp"
 #include "base/reasons.hpp"
@@ -30,6 +31,29 @@ struct SegmentContext {
   std::uint64_t global(std::uint64_t offset) const {
     return map.geometry.global_offset(file().number, offset);
   }
+};
+
+// The base of a handler (walk_run) that keeps no payload. It has each worker's memory, and does
+// nothing in the callbacks that a subclass does not replace.
+class ScratchHandler {
+ public:
+  explicit ScratchHandler(unsigned threads) : scratch_(base::thread_count(threads)) {}
+  void begin(auto&, const RawChunk&) {}
+  std::byte* room(auto&, const PlannedFrame& planned, unsigned worker) {
+    return scratch_[worker].room.reserve(planned.header.raw_len);
+  }
+  void frame(auto&, const PlannedFrame&, base::ByteSpan, unsigned) {}
+  void finish(auto&, unsigned) {}
+
+ protected:
+  PayloadScratch& scratch_of(unsigned worker) { return scratch_[worker].payload; }
+
+ private:
+  struct Scratch {
+    base::Buffer room;
+    PayloadScratch payload;
+  };
+  std::vector<Scratch> scratch_;
 };
 
 // Opens a segment; one that is gone is ErrorCode::locked, reasons::k_changing. The first call on a

@@ -55,6 +55,11 @@ std::uint64_t StoreMap::first_number() const {
   return first_record_number(live_name) + start.ordinal;
 }
 
+SegmentRun StoreMap::run() const {
+  return {*live, geometry, segments.empty() ? 0 : segments.back().number,
+          first_record_number(live_name)};
+}
+
 void StoreMap::add(Finding finding) {
   if (finding.severity == Severity::error && !refusal) {
     refusal = to_error(finding);

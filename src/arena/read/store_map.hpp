@@ -124,6 +124,8 @@ struct StoreMap {
   // Records a finding; the first error becomes the refusal.
   void add(Finding finding);
   Result<std::unique_ptr<SegmentImage>> open_segment(std::size_t position) const;
+  // The live generation, which must exist.
+  SegmentRun run() const;
 };
 
 // Fails only where there is no directory, or the system refuses.

@@ -231,7 +231,7 @@ Result<void> Journal::Impl::open() {
   }
   std::uint32_t next_seq = plan.tail.next_seq;
   if (segment_shape().limit_bytes(0) < map.geometry.segment_bytes) {
-    VARVE_ASSIGN(next_seq, seq_to_continue(map, plan.tail.frames, next_seq));
+    VARVE_ASSIGN(next_seq, seq_to_continue(map.run(), plan.tail.frames, next_seq));
   }
   // On a full disk, the next writer does it.
   if (map.manifest_lost && renew_spare_manifest(map, environment)) {

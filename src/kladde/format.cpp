@@ -8,9 +8,6 @@
 #include "base/text_coding.hpp"
 #include "engine/writable_format.hpp"
 #include "kladde/commands/append.hpp"
-#include "kladde/commands/backup.hpp"
-#include "kladde/commands/fill.hpp"
-#include "kladde/commands/salvage.hpp"
 #include "kladde/commands/view.hpp"
 #include "model/descriptor.hpp"
 

@@ -6,7 +6,9 @@
 #include <memory>
 #include <string>
 
+#include "model/descriptor.hpp"
 #include "varve/file_system.hpp"
+#include "varve/salvage.hpp"
 #include "varve/store.hpp"
 
 namespace varve::arena {
@@ -26,5 +28,17 @@ Result<WriteReport> compact_store(io::FileSystem& files, const std::string& path
 // is there and free: every file. Else the live generation up to its end, without the caches.
 Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
                                  const std::string& target, const WriteRequest& request);
+
+// The format's model::ExplainDifferences.
+Result<void> explain_backup_differences(model::ChangedBackup& backup);
+
+// A new store with the frames of the live generation (or of the one that the option `generation`
+// names), in order and under new seqs; see varve/salvage.hpp. Frames whose payload the format's
+// engine would refuse, and frames behind the end of a segment, are set aside as raw bytes.
+Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& path,
+                                    const SalvageRequest& request, FindingSink& findings);
+
+// What `salvage --fill-from` may take from a copy of the store.
+const model::FillRules& fill_rules();
 
 }  // namespace varve::arena

@@ -3,8 +3,6 @@
 // that its log has now (section 14). It takes no lock, because a server opens its tenants on
 // demand. If a writer starts during the copy of an idle store, the next attempt treats the store as
 // live.
-#include "arena/commands/backup.hpp"
-
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -19,6 +17,7 @@
 #include "arena/read/pinned_log.hpp"
 #include "arena/write/write_back.hpp"
 #include "base/reasons.hpp"
+#include "engine/catalogue_check.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "io/join.hpp"
 #include "io/read_meter.hpp"

@@ -7,7 +7,6 @@
 
 #include "arena/codec/fields.hpp"
 #include "arena/commands/explain_checkpoint.hpp"
-#include "arena/commands/explain_member.hpp"
 #include "arena/commands/view.hpp"
 #include "base/reasons.hpp"
 

@@ -2,12 +2,11 @@
 // A drop or a truncation renames the segments, and copies only the one in which it cuts. So the
 // store's segment 0 is the rest of that segment of an earlier copy which has its first record, and
 // each later one is the copy's next. A generation's name records where truncations have cut.
-#include "arena/commands/fill.hpp"
-
 #include <algorithm>
 #include <ranges>
 
 #include "arena/codec/generation_name.hpp"
+#include "arena/commands/append.hpp"
 #include "arena/log/record_index.hpp"
 #include "arena/read/store_map.hpp"
 #include "engine/fill_rules.hpp"

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "arena/commands/salvage.hpp"
-
 #include <algorithm>
 #include <functional>
 #include <iterator>
 #include <utility>
 #include <vector>
 
+#include "arena/commands/append.hpp"
 #include "arena/commands/salvage_files.hpp"
 #include "arena/commands/salvaged_log.hpp"
 #include "arena/commands/view.hpp"

@@ -116,4 +116,15 @@ class ArenaView final : public model::VersionView {
   Unnumbered unnumbered_;
 };
 
+// `explain` of one file without the store around it.
+
+// See Format::detect_member.
+Confidence detect_member(io::FileSystem& files, const std::string& path);
+
+// See Format::explain_member. A segment is taken for the last one of its log, with room for the
+// largest frame; payloads are told apart as far as that needs no store.json.
+Result<ScanSummary> explain_member(io::FileSystem& files, const std::string& path,
+                                   const ExplainRequest& request, const OpenOptions& options,
+                                   ExplainSink& sink, FindingSink& findings);
+
 }  // namespace varve::arena

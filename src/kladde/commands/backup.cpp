@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `backup`: a consistent copy of the file, also while a writer has it open.
-#include "kladde/commands/backup.hpp"
-
 #include <algorithm>
 #include <string_view>
 #include <utility>
 
 #include "base/whole_number.hpp"
+#include "engine/catalogue_check.hpp"
 #include "engine/copy_catalogue.hpp"
+#include "engine/succession.hpp"
 #include "io/range_lock.hpp"
 #include "io/read_meter.hpp"
 #include "kladde/codec/record_count.hpp"

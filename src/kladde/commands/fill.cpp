@@ -5,13 +5,12 @@
 //   1. Every table page that names it is the same in the copy, so it has been in use ever since.
 //   2. A data page that was written after it is the same in both.
 //   3. No page has the same epoch in both and other contents, as two histories would give it.
-#include "kladde/commands/fill.hpp"
-
 #include <algorithm>
 
 #include "engine/fill_rules.hpp"
 #include "kladde/codec/codec.hpp"
 #include "kladde/codec/statement.hpp"
+#include "kladde/commands/append.hpp"
 
 namespace varve::kladde {
 

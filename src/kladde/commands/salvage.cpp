@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "kladde/commands/salvage.hpp"
-
 #include <algorithm>
 #include <utility>
 
 #include "engine/other_reading.hpp"
 #include "engine/salvage_output.hpp"
 #include "kladde/codec/roots.hpp"
+#include "kladde/commands/append.hpp"
 #include "kladde/commands/salvage_consequences.hpp"
 #include "kladde/commands/salvage_pages.hpp"
 #include "kladde/commands/salvage_value.hpp"

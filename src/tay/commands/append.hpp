@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "model/descriptor.hpp"
 #include "model/job_queue_format.hpp"
 #include "varve/file_system.hpp"
 #include "varve/salvage.hpp"
@@ -44,5 +45,14 @@ Result<WriteReport> backup_store(io::FileSystem& files, const std::string& path,
 // A new store of what replays, and lost+found with the rest; see varve/salvage.hpp.
 Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& path,
                                     const SalvageRequest& request, FindingSink& findings);
+
+// The format's model::ExplainDifferences.
+Result<void> explain_backup_differences(model::ChangedBackup& backup);
+// Compares two epochs by their jobs. Each job of the earlier one must be in the later one, at least
+// as far along, unless it can have ended and expired meanwhile.
+Result<model::Succession> compare_copies(const model::CopyPair& pair);
+
+// What `salvage --fill-from` may take from a copy of the store.
+const model::FillRules& fill_rules();
 
 }  // namespace varve::tay

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `backup`: the cold copy of section 17, or a copy beside a running owner. It takes no lock. If an
 // owner starts writing during a cold copy, the next attempt treats the store as live.
-#include "tay/commands/backup.hpp"
-
 #include <algorithm>
 #include <utility>
 
 #include "base/reasons.hpp"
+#include "engine/catalogue_check.hpp"
 #include "engine/copy_catalogue.hpp"
+#include "engine/succession.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/format_options.hpp"
 #include "tay/read/examine.hpp"

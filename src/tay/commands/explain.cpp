@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/checksum.hpp"
-#include "tay/commands/explain_member.hpp"
 #include "tay/commands/explain_segment.hpp"
 #include "tay/commands/view.hpp"
 #include "tay/payload/value_json.hpp"

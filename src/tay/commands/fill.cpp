@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A segment keeps its name and bytes for as long as its epoch lasts, and a compaction starts an
 // epoch of another name. So only files of the same path are compared.
-#include "tay/commands/fill.hpp"
-
 #include <algorithm>
 
 #include "engine/fill_rules.hpp"
 #include "io/join.hpp"
 #include "tay/codec/objects.hpp"
 #include "tay/codec/record.hpp"
+#include "tay/commands/append.hpp"
 #include "tay/read/discovery.hpp"
 #include "tay/read/v2_root.hpp"
 

@@ -46,4 +46,15 @@ class View final : public model::VersionView {
   ReadBudgets budgets_;
 };
 
+// `explain` of one file without the store around it.
+
+// See Format::detect_member.
+Confidence detect_member(io::FileSystem& files, const std::string& path);
+
+// See Format::explain_member. Nothing is compared with other files; a segment without footer is
+// taken for the highest one.
+Result<ScanSummary> explain_member(io::FileSystem& files, const std::string& path,
+                                   const ExplainRequest& request, unsigned threads,
+                                   ExplainSink& sink, FindingSink& findings);
+
 }  // namespace varve::tay

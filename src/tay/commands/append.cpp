@@ -190,13 +190,10 @@ Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
   const auto create = [&]() -> Result<void> {
     VARVE_ASSIGN(Ownership owner, initialize(files, path, options));
     // Step 6: everything once more under the same lock.
-    RecoveryOptions recovery;
-    recovery.environment = request.environment;
-    auto candidate = recover(std::move(owner), recovery);
-    if (!candidate) {
-      return std::unexpected(to_error(candidate.error()));
-    }
-    report.detail.set("store_id", base::to_hex(candidate->facts.store_id));
+    LogWriterOptions reading;
+    reading.environment = request.environment;
+    VARVE_ASSIGN(const Candidate candidate, recovered(std::move(owner), reading));
+    report.detail.set("store_id", base::to_hex(candidate.facts.store_id));
     return {};
   };
   VARVE_TRY(io::create_or_undo(

@@ -147,10 +147,8 @@ struct CopiedJobs {
 Result<CopiedJobs> jobs_of_copy(const model::CopyPair& pair, const std::string& path) {
   VARVE_ASSIGN(const Snapshot snapshot, take_pinned_snapshot(pair.files, path, k_no_limit));
   VARVE_ASSIGN(const ReadBudgets allowed, read_budgets(pair.options.options));
-  ExamineRequest request;
-  request.threads = pair.options.threads;
-  request.budgets = allowed.budgets;
-  VARVE_ASSIGN(Examination found, examine(snapshot, request));
+  VARVE_ASSIGN(Examination found,
+               examine(snapshot, {.threads = pair.options.threads, .budgets = allowed.budgets}));
   return CopiedJobs{std::move(found.jobs), snapshot.v2 ? snapshot.v2->manifest : std::nullopt,
                     !found.first || found.first->verdict == Verdict::torn};
 }

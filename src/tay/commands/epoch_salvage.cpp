@@ -57,9 +57,7 @@ Result<EpochSurvey> survey_epoch(const Snapshot& snapshot, const SalvageRequest&
   EpochSurvey out;
   out.rebuild = request.options.contains("renumber") || !snapshot.v2->manifest;
   std::optional<Refusal> newer;
-  ExamineRequest examine_with;
-  examine_with.threads = request.threads;
-  examine_with.budgets = options.budgets;
+  ExamineRequest examine_with{.threads = request.threads, .budgets = options.budgets};
   examine_with.refused = [&](const Refusal& refusal) {
     findings.add(salvage_finding(snapshot, refusal));
     out.has_unknown = out.has_unknown || (refusal.verdict == Verdict::unknown &&
@@ -99,24 +97,10 @@ Result<EpochSurvey> survey_epoch(const Snapshot& snapshot, const SalvageRequest&
   return out;
 }
 
-// The new store gets the files that the format ignores. It would refuse everything else.
 model::Treatment epoch_treatment(const Snapshot& snapshot, const model::TreeEntry& entry) {
-  using model::Treatment;
-  const auto is_in = [&entry](const std::vector<std::string>& paths) {
-    return std::ranges::find(paths, entry.path) != paths.end();
-  };
-  if (is_in(snapshot.listing.staging) || is_side_stage(entry.path)) {
-    return {Treatment::leave, "temporary"};
-  }
-  if (entry.is_file() && (entry.path == k_errors_name || entry.path == k_policies_name)) {
-    return {Treatment::foreign};
-  }
   const bool in_epochs = entry.path.substr(0, entry.path.find('/')) == k_epochs_name;
-  if (entry.is_directory() ? in_epochs : entry.path == k_lock_name) {
-    return {Treatment::handled};
-  }
-  return {entry.is_file() && !in_epochs && is_in(snapshot.listing.ignored) ? Treatment::foreign
-                                                                           : Treatment::aside};
+  const bool is_own = entry.is_directory() ? in_epochs : entry.path == k_lock_name;
+  return salvage_treatment(snapshot, entry, is_own, in_epochs);
 }
 
 // One pass: decides what becomes of each byte and, with an output, puts it there.
@@ -174,15 +158,12 @@ class EpochSalvage {
     if (!has_shorter_state()) {
       return Examination();
     }
-    ExamineRequest request;
-    request.threads = options_.threads;
-    request.budgets = options_.budgets;
-    return examine_before(snapshot_, found_.segments, first_left_out_, request);
+    return examine_before(snapshot_, found_.segments, first_left_out_,
+                          {.threads = options_.threads, .budgets = options_.budgets});
   }
 
   void begin_new_manifest() {
-    io::Environment& environment =
-        options_.environment != nullptr ? *options_.environment : io::system_environment();
+    io::Environment& environment = *options_.environment;
     const Manifest old = std::exchange(manifest_, Manifest());
     manifest_.store_id = is_zero(old.store_id) ? snapshot_.store_id.value_or(Id{}) : old.store_id;
     for (const Segment& segment : found_.segments) {
@@ -408,10 +389,8 @@ class EpochSalvage {
 
   Result<void> check_new_store(io::FileSystem& files) const {
     VARVE_ASSIGN(const Snapshot written, take_snapshot(files, output_->store_path(), k_no_limit));
-    ExamineRequest request;
-    request.threads = options_.threads;
-    request.budgets = options_.budgets;
-    VARVE_ASSIGN(const Examination again, examine(written, request));
+    VARVE_ASSIGN(const Examination again,
+                 examine(written, {.threads = options_.threads, .budgets = options_.budgets}));
     const bool same = survey_.rebuild
                           ? again.jobs.states() == found_.jobs.states() &&
                                 again.epoch.schedules().size() == found_.epoch.schedules().size()
@@ -449,6 +428,23 @@ class EpochSalvage {
 };
 
 }  // namespace
+
+model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEntry& entry,
+                                   bool is_own, bool is_reserved) {
+  using model::Treatment;
+  const auto is_in = [&entry](const std::vector<std::string>& paths) {
+    return std::ranges::find(paths, entry.path) != paths.end();
+  };
+  if (is_in(snapshot.listing.staging) || is_side_stage(entry.path)) {
+    return {Treatment::leave, "temporary"};
+  }
+  if (is_own) {
+    return {Treatment::handled};
+  }
+  const bool is_ignored = entry.path == k_errors_name || entry.path == k_policies_name ||
+                          (!is_reserved && is_in(snapshot.listing.ignored));
+  return {entry.is_file() && is_ignored ? Treatment::foreign : Treatment::aside};
+}
 
 Finding salvage_finding(const Snapshot& snapshot, const Refusal& refusal) {
   Finding finding = to_finding(refusal);

@@ -8,6 +8,7 @@
 //             epoch without an index.
 #pragma once
 
+#include "engine/tree_walk.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/snapshot.hpp"
 #include "tay/write/log_writer.hpp"
@@ -21,6 +22,12 @@ namespace varve::tay {
 Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snapshot,
                                     const SalvageRequest& request, const LogWriterOptions& options,
                                     Verdict side_files, FindingSink& findings);
+
+// The new store gets the files that the format ignores. It would refuse everything else. The
+// salvage itself takes care of an entry that `is_own`; one that `is_reserved` belongs to a Store
+// v2.
+model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEntry& entry,
+                                   bool is_own, bool is_reserved);
 
 // The finding and the verdict of a salvage, for which a damaged version is damage like any other.
 Finding salvage_finding(const Snapshot& snapshot, const Refusal& refusal);

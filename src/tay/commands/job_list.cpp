@@ -69,10 +69,8 @@ Result<Bytes> replayed_schedules(io::FileSystem& files, const std::string& path,
   VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
   VARVE_ASSIGN(const Snapshot snapshot,
                take_snapshot(files, path, options.budgets.directory_entries));
-  ExamineRequest reading;
-  reading.threads = options.threads;
-  reading.budgets = options.budgets;
-  VARVE_ASSIGN(const Examination found, examine(snapshot, reading));
+  VARVE_ASSIGN(const Examination found,
+               examine(snapshot, {.threads = options.threads, .budgets = options.budgets}));
   if (found.first) {
     return std::unexpected(to_error(*found.first));
   }
@@ -103,10 +101,8 @@ Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, con
   VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
   VARVE_ASSIGN(const Snapshot snapshot,
                take_pinned_snapshot(files, path, options.budgets.directory_entries));
-  ExamineRequest reading;
-  reading.threads = browsing.open.threads;
-  reading.budgets = options.budgets;
-  VARVE_ASSIGN(const Examination found, examine(snapshot, reading));
+  VARVE_ASSIGN(const Examination found,
+               examine(snapshot, {.threads = browsing.open.threads, .budgets = options.budgets}));
   Json out = Json::object().set("served", false);
   ErrorLog errors(*snapshot.root);
   const auto loaded = errors.load(&found.jobs);

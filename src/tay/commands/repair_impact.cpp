@@ -354,9 +354,7 @@ void tell_restore_impact(io::FileSystem& files, const std::string& backup,
                          const std::string& replaced, Json& detail) {
   const auto jobs_of = [&files](const std::string& path) -> Result<Examination> {
     VARVE_ASSIGN(const Snapshot snapshot, take_snapshot(files, path, k_entry_limit));
-    ExamineRequest request;
-    request.threads = 0;
-    return examine(snapshot, request);
+    return examine(snapshot, {.threads = 0});
   };
   const auto saved = jobs_of(backup);
   const auto old = replaced.empty() ? Result<Examination>() : jobs_of(replaced);

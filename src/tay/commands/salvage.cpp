@@ -16,6 +16,7 @@
 #include "tay/commands/repair_impact.hpp"
 #include "tay/commands/salvage_choice.hpp"
 #include "tay/commands/shared_segments.hpp"
+#include "tay/commands/write_steps.hpp"
 #include "tay/format_options.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/log_collector.hpp"
@@ -178,20 +179,10 @@ class Salvage {
       VARVE_TRY(owner.segments()->sync());
       shared_records_ = next.first_sequence - 1;
     }
-    RecoveryOptions recovery;
-    recovery.budgets = options_.budgets;
-    recovery.threads = options_.threads;
-    recovery.environment = options_.environment;
-    auto candidate = recover(std::move(owner), recovery);
-    if (!candidate) {
-      return std::unexpected(to_error(candidate.error()));
-    }
-    report_.detail.set("store_id", base::to_hex(candidate->facts.store_id));
-    auto writer = activate(*candidate, options_);
-    if (!writer) {
-      return std::unexpected(to_error(writer.error()));
-    }
-    writer_.emplace(*std::move(writer));
+    VARVE_ASSIGN(Candidate candidate, recovered(std::move(owner), options_));
+    report_.detail.set("store_id", base::to_hex(candidate.facts.store_id));
+    VARVE_ASSIGN(LogWriter writer, activated(candidate, options_));
+    writer_.emplace(std::move(writer));
     return {};
   }
 
@@ -201,15 +192,9 @@ class Salvage {
     writer_.reset();  // lets go of the lock
     VARVE_TRY(aside_.finish(*output_));
     VARVE_TRY(changes_.finish(*output_));
-    RecoveryOptions recovery;
-    recovery.environment = options_.environment;
-    recovery.budgets = options_.budgets;
-    recovery.threads = options_.threads;
-    const auto again = recover(files, output_->store_path(), recovery);
-    if (!again) {
-      return std::unexpected(to_error(again.error()));
-    }
-    if (again->facts.totals.records != chooser_.taken()) {
+    VARVE_ASSIGN(const Candidate again,
+                 recovered(files, output_->store_path(), options_, Replayed::jobs));
+    if (again.facts.totals.records != chooser_.taken()) {
       return fail(ErrorCode::damaged, "salvage_check",
                   "the new store does not contain what was written", output_->store_path());
     }
@@ -371,42 +356,22 @@ class Salvage {
 };
 
 Result<LogWriterOptions> options_of(const SalvageRequest& request) {
-  LogWriterOptions out;
-  VARVE_ASSIGN(const ReadBudgets budgets, read_budgets(request.options));
-  out.budgets = unlimited(budgets.budgets);
-  out.threads = request.threads;
-  out.environment = request.environment;
+  WriteRequest writing{request.environment, request.threads, request.max_memory_bytes, false,
+                       request.options};
+  writing.options.try_emplace("rotation-target", std::to_string(k_max_sealed_bytes));
+  VARVE_ASSIGN(LogWriterOptions out, requested_options(writing));
+  out.budgets = unlimited(out.budgets);
   out.durability = Durability::write;  // one sync of all of it, before it gets its name
-  VARVE_ASSIGN(out.rotation_bytes,
-               model::size_option(request.options, "rotation-target", k_max_sealed_bytes));
-  if (out.rotation_bytes < k_min_rotation_bytes || out.rotation_bytes > k_max_sealed_bytes) {
-    return fail(ErrorCode::invalid_argument, "rotation-target",
-                "--rotation-target must be from 16777352 to 1073741824");
-  }
   return out;
 }
 
-// The new store gets the files that the format ignores. It would refuse everything else.
-model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEntry& entry) {
-  using model::Treatment;
-  const auto is_in = [&](const std::vector<std::string>& paths) {
-    return std::ranges::find(paths, entry.path) != paths.end();
-  };
+model::Treatment v1_treatment(const Snapshot& snapshot, const model::TreeEntry& entry) {
   const bool own_file = entry.parent == k_segments_name ? segment_id_of(entry.name).has_value()
                                                         : entry.path == k_lock_name;
-  if (entry.is_directory() ? entry.path == k_segments_name : own_file) {
-    return {Treatment::handled};
-  }
-  if (is_in(snapshot.listing.staging) || is_side_stage(entry.path)) {
-    return {Treatment::leave, "temporary"};
-  }
-  if (entry.is_file() && (entry.path == k_errors_name || entry.path == k_policies_name)) {
-    return {Treatment::foreign};
-  }
+  const bool is_own = entry.is_directory() ? entry.path == k_segments_name : own_file;
   const bool of_v2 = entry.path == k_store_v2_name || entry.path == k_current_name ||
                      entry.path == k_adoption_name;
-  return {entry.is_file() && !of_v2 && is_in(snapshot.listing.ignored) ? Treatment::foreign
-                                                                       : Treatment::aside};
+  return salvage_treatment(snapshot, entry, is_own, of_v2);
 }
 
 }  // namespace
@@ -424,9 +389,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
     return salvage_epoch(files, snapshot, request, options, side_files, findings);
   }
   Reasons reasons;
-  ExamineRequest examine_with;
-  examine_with.threads = request.threads;
-  examine_with.budgets = options.budgets;
+  ExamineRequest examine_with{.threads = request.threads, .budgets = options.budgets};
   examine_with.refused = [&](const Refusal& refusal) {
     reasons.add(refusal);
     findings.add(salvage_finding(snapshot, refusal));
@@ -434,9 +397,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
   tell_surroundings(snapshot, true, findings);
   VARVE_ASSIGN(const Examination found, examine(snapshot, examine_with));
   tell_surroundings(snapshot, false, findings);
-  const auto rule = [&](const model::TreeEntry& entry) {
-    return salvage_treatment(snapshot, entry);
-  };
+  const auto rule = [&](const model::TreeEntry& entry) { return v1_treatment(snapshot, entry); };
   VARVE_ASSIGN(const auto others, model::OtherFiles::find(*snapshot.root, rule));
   // The root of a store takes no other directory.
   return model::salvage_with(

@@ -19,10 +19,7 @@ View::View(Snapshot snapshot, OpenOptions options, ReadBudgets budgets)
 }
 
 ExamineRequest View::examine_request(unsigned threads) const {
-  ExamineRequest request;
-  request.threads = threads;
-  request.budgets = budgets_.budgets;
-  return request;
+  return {.threads = threads, .budgets = budgets_.budgets};
 }
 
 const Schema& View::schema(Face face) const {

@@ -9,6 +9,27 @@
 
 namespace varve::tay {
 
+namespace {
+
+RecoveryOptions recovery_for(const LogWriterOptions& options, Replayed replayed) {
+  RecoveryOptions recovery;
+  recovery.budgets = options.budgets;
+  recovery.threads = options.threads;
+  recovery.environment = options.environment;
+  recovery.semantic = replayed != Replayed::nothing;
+  return recovery;
+}
+
+template <class Value>
+Result<Value> unless_refused(std::expected<Value, Refusal> outcome) {
+  if (!outcome) {
+    return std::unexpected(to_error(outcome.error()));
+  }
+  return *std::move(outcome);
+}
+
+}  // namespace
+
 Result<LogWriterOptions> requested_options(const WriteRequest& request) {
   LogWriterOptions out;
   VARVE_ASSIGN(const ReadBudgets budgets, read_budgets(request.options));
@@ -31,24 +52,15 @@ Result<LogWriterOptions> requested_options(const WriteRequest& request) {
 
 Result<Candidate> recovered(io::FileSystem& files, const std::string& path,
                             const LogWriterOptions& options, Replayed replayed) {
-  RecoveryOptions recovery;
-  recovery.budgets = options.budgets;
-  recovery.threads = options.threads;
-  recovery.environment = options.environment;
-  recovery.semantic = replayed != Replayed::nothing;
-  auto candidate = recover(files, path, recovery);
-  if (!candidate) {
-    return std::unexpected(to_error(candidate.error()));
-  }
-  return *std::move(candidate);
+  return unless_refused(recover(files, path, recovery_for(options, replayed)));
+}
+
+Result<Candidate> recovered(Ownership owner, const LogWriterOptions& options) {
+  return unless_refused(recover(std::move(owner), recovery_for(options, Replayed::jobs)));
 }
 
 Result<LogWriter> activated(Candidate& candidate, const LogWriterOptions& options) {
-  auto writer = activate(candidate, options);
-  if (!writer) {
-    return std::unexpected(to_error(writer.error()));
-  }
-  return *std::move(writer);
+  return unless_refused(activate(candidate, options));
 }
 
 WriteReport report_for(const WriteRequest& request) {

@@ -24,6 +24,8 @@ enum class Replayed : std::uint8_t { nothing, jobs };
 // Takes the lock and recovers. Changes nothing.
 Result<Candidate> recovered(io::FileSystem& files, const std::string& path,
                             const LogWriterOptions& options, Replayed replayed);
+// The same for a store that was just initialized.
+Result<Candidate> recovered(Ownership owner, const LogWriterOptions& options);
 Result<LogWriter> activated(Candidate& candidate, const LogWriterOptions& options);
 // Activates the store. Executing jobs are not settled.
 Result<JobEngine> activated_engine(Candidate& candidate, const LogWriterOptions& options);

@@ -18,15 +18,15 @@ struct ExamineRequest {
   // Store v2: the segments, if the caller holds the lock and has verified their records.
   const std::vector<Segment>* walked = nullptr;
   unsigned threads = 1;
-  Budgets budgets;
-  std::function<void(const Refusal&)> refused;  // each refusal, in order; may be empty
+  Budgets budgets = {};
+  std::function<void(const Refusal&)> refused = {};  // each refusal, in order; may be empty
   // Warnings, and what only the original engine would refuse; may be empty.
-  std::function<void(const Finding&)> warned;
-  std::function<void(std::uint64_t done)> progress;
+  std::function<void(const Finding&)> warned = {};
+  std::function<void(std::uint64_t done)> progress = {};
   // See LogPassOptions. Replay needs all records: it is off if this is not empty.
-  std::vector<ProvenRun> proven;
+  std::vector<ProvenRun> proven = {};
   // Store v2: called for each record that became part of the state. May be empty.
-  std::function<void(std::size_t segment, std::uint64_t offset)> applied;
+  std::function<void(std::size_t segment, std::uint64_t offset)> applied = {};
 };
 
 struct Examination {

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include <algorithm>
-#include <functional>
 #include <iterator>
 #include <utility>
 #include <vector>
@@ -15,7 +14,6 @@
 #include "arena/read/engine_files.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/key_trial.hpp"
-#include "arena/read/later_generations.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "engine/salvage_output.hpp"
@@ -25,10 +23,6 @@
 namespace varve::arena {
 
 namespace {
-
-// Findings of map_store().
-constexpr std::string_view k_bad_pointer = "bad-pointer";
-constexpr std::string_view k_segments_missing = "segments-missing";
 
 // Accounts for the live generation's checkpoint, which is kept or saved aside as a whole. Returns
 // its bytes if the new store keeps it, and none otherwise.
@@ -356,85 +350,6 @@ class SalvageWalk : public ScratchHandler {
   bool keep_behind_end_ = false;
   bool continues_ = false;  // at `at_`, although the log has ended
 };
-
-// The generations from the newest to the oldest, and the arena directory, which is older than all.
-std::vector<std::string> by_age(const StoreMap& map) {
-  std::vector<std::string> names;
-  for (const Generation& generation : map.generations) {
-    names.push_back(generation.name);
-  }
-  std::ranges::stable_sort(names, std::greater(), generation_time_ns);
-  if (map.arena_has_segments) {
-    names.emplace_back(k_arena_directory);
-  }
-  return names;
-}
-
-// What CURRENT names but for white space around it, which an editor or a shell leaves there.
-std::string named_by_pointer(const StoreMap& map) {
-  constexpr std::string_view k_white_space = " \t\r\n";
-  const std::size_t begin = map.pointer.find_first_not_of(k_white_space);
-  const std::size_t end = map.pointer.find_last_not_of(k_white_space);
-  return begin == std::string::npos ? "" : map.pointer.substr(begin, end + 1 - begin);
-}
-
-// The generations in the order in which they are tried: a newer one than CURRENT names may be a
-// compaction that never ended.
-std::vector<std::string> candidates(const StoreMap& map) {
-  std::vector<std::string> names = by_age(map);
-  std::ranges::stable_sort(names, {}, [&](const std::string& name) {
-    return map.arena->identity_of(staged_pointer_name(name)).has_value();  // never published
-  });
-  const auto named = std::ranges::find(names, named_by_pointer(map));
-  if (named != names.end()) {
-    std::rotate(names.begin(), named, named + 1);
-  }
-  return names;
-}
-
-// Says which generation was taken in place of the one that CURRENT should name, and what else is
-// there.
-Finding choice_finding(const StoreMap& map, const std::vector<std::string>& names,
-                       const std::string& taken) {
-  std::string others;
-  for (const std::string& name : names) {
-    others += name == taken ? "" : (others.empty() ? "" : ", ") + name;
-  }
-  return warning_finding("generation-chosen", map.arena_prefix + std::string(k_pointer_name),
-                         "this file names no usable generation: " + taken + " is used" +
-                             (others.empty() ? "" : "; --generation selects another: " + others));
-}
-
-// The store's map; where CURRENT is missing or leads to no segment, that of the first candidate
-// that has any.
-Result<StoreMap> map_for_salvage(io::FileSystem& files, const std::string& path,
-                                 const SalvageRequest& request) {
-  MapOptions options = MapOptions::of(request.options);
-  VARVE_ASSIGN(StoreMap map, map_store(files, path, options));
-  const auto holds_a_log = [](const StoreMap& looked_at) {
-    return !looked_at.segments.empty() || looked_at.document_checkpoint;
-  };
-  if (holds_a_log(map) || !options.generation.empty()) {
-    return map;
-  }
-  const std::vector<std::string> names = candidates(map);
-  for (const std::string& candidate : names) {
-    options.generation = candidate;
-    VARVE_ASSIGN(StoreMap other, map_store(files, path, options));
-    // Even without a segment, the name of a generation says which numbers the log has used.
-    const bool is_all_that_is_left =
-        map.store_is_arena && !map.pointer_present && names.size() == 1;
-    if (holds_a_log(other) || is_all_that_is_left) {
-      std::ranges::copy_if(
-          map.findings, std::back_inserter(other.findings), [](const Finding& finding) {
-            return finding.code == k_bad_pointer || finding.code == k_segments_missing;
-          });
-      other.findings.push_back(choice_finding(map, names, candidate));
-      return other;
-    }
-  }
-  return map;
-}
 
 // The places are only copied, so a dry run would not meet a bad sector that stops the salvage.
 Result<void> check_places_readable(const io::Directory& arena) {

@@ -2,11 +2,14 @@
 #include "arena/commands/salvage_files.hpp"
 
 #include <algorithm>
+#include <functional>
+#include <iterator>
 #include <string>
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/commands/store_entries.hpp"
 #include "arena/log/consumer_file.hpp"
+#include "arena/read/findings.hpp"
 #include "arena/read/later_generations.hpp"
 #include "arena/state/checkpoint.hpp"
 #include "base/bytes.hpp"
@@ -62,7 +65,84 @@ bool is_name_of_log(std::string_view name) {
          name == k_document_checkpoint_name || name.starts_with(k_generation_prefix);
 }
 
+// The generations from the newest to the oldest, and the arena directory, which is older than all.
+std::vector<std::string> by_age(const StoreMap& map) {
+  std::vector<std::string> names;
+  for (const Generation& generation : map.generations) {
+    names.push_back(generation.name);
+  }
+  std::ranges::stable_sort(names, std::greater(), generation_time_ns);
+  if (map.arena_has_segments) {
+    names.emplace_back(k_arena_directory);
+  }
+  return names;
+}
+
+// What CURRENT names but for white space around it, which an editor or a shell leaves there.
+std::string named_by_pointer(const StoreMap& map) {
+  constexpr std::string_view k_white_space = " \t\r\n";
+  const std::size_t begin = map.pointer.find_first_not_of(k_white_space);
+  const std::size_t end = map.pointer.find_last_not_of(k_white_space);
+  return begin == std::string::npos ? "" : map.pointer.substr(begin, end + 1 - begin);
+}
+
+// The generations in the order in which they are tried: a newer one than CURRENT names may be a
+// compaction that never ended.
+std::vector<std::string> candidates(const StoreMap& map) {
+  std::vector<std::string> names = by_age(map);
+  std::ranges::stable_sort(names, {}, [&](const std::string& name) {
+    return map.arena->identity_of(staged_pointer_name(name)).has_value();  // never published
+  });
+  const auto named = std::ranges::find(names, named_by_pointer(map));
+  if (named != names.end()) {
+    std::rotate(names.begin(), named, named + 1);
+  }
+  return names;
+}
+
+// Says which generation was taken in place of the one that CURRENT should name, and what else is
+// there.
+Finding choice_finding(const StoreMap& map, const std::vector<std::string>& names,
+                       const std::string& taken) {
+  std::string others;
+  for (const std::string& name : names) {
+    others += name == taken ? "" : (others.empty() ? "" : ", ") + name;
+  }
+  return warning_finding("generation-chosen", map.arena_prefix + std::string(k_pointer_name),
+                         "this file names no usable generation: " + taken + " is used" +
+                             (others.empty() ? "" : "; --generation selects another: " + others));
+}
+
 }  // namespace
+
+Result<StoreMap> map_for_salvage(io::FileSystem& files, const std::string& path,
+                                 const SalvageRequest& request) {
+  MapOptions options = MapOptions::of(request.options);
+  VARVE_ASSIGN(StoreMap map, map_store(files, path, options));
+  const auto holds_a_log = [](const StoreMap& looked_at) {
+    return !looked_at.segments.empty() || looked_at.document_checkpoint;
+  };
+  if (holds_a_log(map) || !options.generation.empty()) {
+    return map;
+  }
+  const std::vector<std::string> names = candidates(map);
+  for (const std::string& candidate : names) {
+    options.generation = candidate;
+    VARVE_ASSIGN(StoreMap other, map_store(files, path, options));
+    // Even without a segment, the name of a generation says which numbers the log has used.
+    const bool is_all_that_is_left =
+        map.store_is_arena && !map.pointer_present && names.size() == 1;
+    if (holds_a_log(other) || is_all_that_is_left) {
+      std::ranges::copy_if(
+          map.findings, std::back_inserter(other.findings), [](const Finding& finding) {
+            return finding.code == k_bad_pointer || finding.code == "segments-missing";
+          });
+      other.findings.push_back(choice_finding(map, names, candidate));
+      return other;
+    }
+  }
+  return map;
+}
 
 bool is_intact(const StoreMap& map, std::string_view name) {
   return std::ranges::none_of(map.findings, [name](const Finding& finding) {

@@ -11,6 +11,14 @@
 
 namespace varve::arena {
 
+// A finding of map_store().
+inline constexpr std::string_view k_bad_pointer = "bad-pointer";
+
+// The store's map; where CURRENT is missing or leads to no segment, that of the first candidate
+// that has any.
+Result<StoreMap> map_for_salvage(io::FileSystem& files, const std::string& path,
+                                 const SalvageRequest& request);
+
 // Whether the new log lies in vectors_data.bin/. It does even without store.json, because the
 // engine looks nowhere else once that file is restored.
 inline bool salvage_nests_log(const StoreMap& map) { return map.schema || !map.store_is_arena; }

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "arena/read/log_walk.hpp"
 #include "arena/read/prove_run.hpp"
 #include "base/reasons.hpp"
 
@@ -27,19 +28,13 @@ std::string_view to_text(TailState::Kind kind) {
 namespace {
 
 // Counts frames and remembers the largest seq.
-struct TailHandler {
+struct TailHandler : ScratchHandler {
+  using ScratchHandler::ScratchHandler;
   struct Output {};
-  std::vector<base::Buffer> scratch;
   std::uint64_t frames = 0;
   std::uint32_t largest_seq = 0;
 
   bool wants_payloads() const { return false; }
-  void begin(Output&, const RawChunk&) {}
-  std::byte* room(Output&, const PlannedFrame& frame, unsigned worker) {
-    return scratch[worker].reserve(frame.header.raw_len);
-  }
-  void frame(Output&, const PlannedFrame&, base::ByteSpan, unsigned) {}
-  void finish(Output&, unsigned) {}
   Result<bool> deliver(Output&, std::span<const PlannedFrame> planned) {
     for (const PlannedFrame& frame : planned) {
       largest_seq = std::max(largest_seq, frame.header.seq);
@@ -80,8 +75,7 @@ Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& opt
                                BrokenTail broken, const RecordMark& start) {
   WalkOptions strict = options;
   strict.policy = Policy::strict;
-  TailHandler handler;
-  handler.scratch.resize(base::thread_count(options.threads));
+  TailHandler handler(options.threads);
   const ProvenRun proven = prove_run(image, options.threads, options.max_unit_bytes);
   handler.frames = proven.frames;
   handler.largest_seq = proven.largest_seq;
@@ -100,8 +94,8 @@ Result<TailState> examine_tail(const SegmentImage& image, const WalkOptions& opt
   if (end.offset < start.place.offset && end.kind != SegmentEnd::Kind::marker &&
       handler.frames < start.ordinal) {
     base::Buffer data;
-    VARVE_ASSIGN(const UnitCheck first,
-                 check_at(image, start.place.offset, data, handler.scratch.front()));
+    base::Buffer room;
+    VARVE_ASSIGN(const UnitCheck first, check_at(image, start.place.offset, data, room));
     state.passed_damage = first.kind == UnitKind::frame || first.kind == UnitKind::marker;
   }
   if (state.passed_damage) {

@@ -51,6 +51,7 @@ struct Workload {
   std::uint32_t per_transaction = k_per_transaction;
   bool aged = false;
   bool synced = false;  // each commit
+  bool clocked = aged;  // the processor time of each commit is read, which takes a system call
   bool starts_full() const { return work > Work::strings; }
 };
 
@@ -58,7 +59,7 @@ struct Figures {
   double seconds = 0;
   double processor_seconds = 0;
   double longest_seconds = 0;            // of one transaction with its commit
-  double longest_processor_seconds = 0;  // the same; of aged maps only
+  double longest_processor_seconds = 0;  // the same; only if clocked
   double first_tenth_seconds = 0;        // of processor time, as is the last
   double last_tenth_seconds = 0;
   double peak_mib = 0;
@@ -120,14 +121,14 @@ Figures time_transactions(Map& map, const Workload& load, Operation operation) {
       out.last_tenth_seconds = processor_seconds();
     }
     const double before = wall_seconds();
-    const double processor_before = load.aged ? processor_seconds() : 0;
+    const double processor_before = load.clocked ? processor_seconds() : 0;
     map.transact(keep, [&] {
       for (std::uint32_t i = first; i < first + step; ++i) {
         operation(i);
       }
     });
     out.longest_seconds = std::max(out.longest_seconds, wall_seconds() - before);
-    if (load.aged) {
+    if (load.clocked) {
       out.longest_processor_seconds =
           std::max(out.longest_processor_seconds, processor_seconds() - processor_before);
     }
@@ -208,22 +209,32 @@ Figures run_strings(const std::string& path, Workload load, bool fill, std::uint
   });
 }
 
-template <template <class, class> class Map>
-Figures run(const std::string& directory, const Workload& load) {
-  using Integers = Map<std::uint32_t, std::uint64_t>;
+// The path of a map in the directory, which is emptied.
+std::string fresh_path(const std::string& directory) {
   std::filesystem::remove_all(directory);
   std::filesystem::create_directory(directory);
-  const std::string path = directory + "/map";
-  if (load.work == Work::strings || load.work >= Work::string_overwrites) {
-    using Strings = Map<std::string, std::string>;
-    const Figures filled = in_child([&] { return run_strings<Strings>(path, load, true); });
-    if (load.aged) {
-      const Workload aging{"", load.work, load.keys, 3 * load.keys, load.per_transaction};
-      in_child([&] { return run_strings<Strings>(path, aging, false, load.operations); });
-    }
-    return load.starts_full() ? in_child([&] { return run_strings<Strings>(path, load, false); })
-                              : filled;
+  return directory + "/map";
+}
+
+template <class Map>
+Figures fill_and_run_strings(const std::string& directory, const Workload& load) {
+  const std::string path = fresh_path(directory);
+  const Figures filled = in_child([&] { return run_strings<Map>(path, load, true); });
+  if (load.aged) {
+    const Workload aging{"", load.work, load.keys, 3 * load.keys, load.per_transaction};
+    in_child([&] { return run_strings<Map>(path, aging, false, load.operations); });
   }
+  return load.starts_full() ? in_child([&] { return run_strings<Map>(path, load, false); })
+                            : filled;
+}
+
+template <template <class, class> class Map>
+Figures run(const std::string& directory, const Workload& load) {
+  if (load.work == Work::strings || load.work >= Work::string_overwrites) {
+    return fill_and_run_strings<Map<std::string, std::string>>(directory, load);
+  }
+  using Integers = Map<std::uint32_t, std::uint64_t>;
+  const std::string path = fresh_path(directory);
   if (load.starts_full()) {
     const Workload fill{"", Work::ascending_inserts, load.keys, load.keys};
     in_child([&] { return run_integers<Integers>(path, fill); });
@@ -253,8 +264,8 @@ constexpr std::array<Entrant, 4> k_entrants{{
     {"SQLite", bench::k_peer, run<bench::SqliteMap>},
 }};
 
-Figures median_of(std::vector<Figures> runs) {
-  std::ranges::sort(runs, {}, &Figures::seconds);
+Figures median_of(std::vector<Figures> runs, double Figures::* figure = &Figures::seconds) {
+  std::ranges::sort(runs, {}, figure);
   return runs[runs.size() / 2];
 }
 
@@ -309,6 +320,32 @@ void compare(bench::Runner& runner, const std::string& directory, const Workload
   }
   table += fmt::format("| {} |{}{}{}\n", name, cell_of(load, ours), cell_of(load, lmdb),
                        cell_of(load, runs[3][0]));
+}
+
+// Processor time alone, in all and of the longest commit, as medians of at most three rounds.
+void compare_processor_time(bench::Runner& runner, const std::string& directory, Workload load) {
+  constexpr int k_max_rounds = 3;
+  load.clocked = true;
+  std::vector<Entrant> entrants(k_entrants.begin(), k_entrants.end() - 1);
+  if (load.work == Work::large_overwrites) {
+    entrants.push_back(
+        {"writing twice", bench::k_limit, fill_and_run_strings<bench::WrittenTwice>});
+  }
+  std::vector<std::vector<Figures>> runs(entrants.size());
+  for (int round = 0; round < std::min(runner.rounds(), k_max_rounds); ++round) {
+    for (std::size_t i = 0; i < entrants.size(); ++i) {
+      runs[i].push_back(entrants[i].run(directory, load));
+    }
+  }
+  for (const auto& [what, figure] : {std::pair{"total", &Figures::processor_seconds},
+                                     {"longest commit", &Figures::longest_processor_seconds}}) {
+    const double ours = median_of(runs[0], figure).*figure;
+    runner.note(fmt::format("{}, {}", load.name, what), 1000 * ours, "ms");
+    for (std::size_t i = 1; i < entrants.size(); ++i) {
+      runner.note(fmt::format("{}, {} over {}", load.name, what, entrants[i].name),
+                  ours / median_of(runs[i], figure).*figure, "times");
+    }
+  }
 }
 
 // Reads and checksums a file as fast as this machine can.
@@ -420,6 +457,18 @@ int main(int argc, char** argv) {
        }) {
     if (runner.wants(load.name)) {
       compare(runner, directory, load, table);
+    }
+  }
+  for (const Workload& load : std::initializer_list<Workload>{
+           {"processor time, a million integers", Work::overwrites, keys, keys},
+           {"processor time, ten million integers", Work::overwrites, 10 * keys, keys},
+           {"processor time, strings after aging", Work::varied_overwrites, keys / 10 * 3, keys,
+            k_per_transaction, true},
+           {"processor time, large values", Work::large_overwrites, keys / 500, keys / 100, 10,
+            true},
+       }) {
+    if (runner.wants(load.name)) {
+      compare_processor_time(runner, directory, load);
     }
   }
   note_limits(runner, directory, keys);

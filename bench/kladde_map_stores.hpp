@@ -9,6 +9,7 @@
 
 #include <optional>
 
+#include "base/checksum.hpp"
 #include "bench/harness.hpp"
 #include "varve/kladde_document.hpp"
 
@@ -74,6 +75,50 @@ class KladdeQueue {
  private:
   File file_;
   kladde::Ref<std::vector<Value>> queue_;
+};
+
+// Not a map, but the least that the format demands for large values. A commit checksums and writes
+// its bytes. After 4 MiB, a flush checksums and writes them again, and syncs. A file that has
+// content is written over as a ring.
+class WrittenTwice {
+ public:
+  explicit WrittenTwice(const std::string& path)
+      : file_(io::posix_file_system()
+                  .open_file(path, std::filesystem::exists(path) ? io::OpenMode::read_write
+                                                                 : io::OpenMode::create_exclusive)
+                  .value()),
+        ring_bytes_(std::filesystem::file_size(path)) {}
+
+  template <class Body>
+  void transact(bool, Body body) {
+    const std::size_t before = journal_.size();
+    body();
+    write(std::string_view(journal_).substr(before));
+    if (journal_.size() >= k_journal_bytes) {
+      sync();
+    }
+  }
+  void put(const std::string&, const std::string& value) { journal_ += value; }
+  void find(const std::string&) {}
+  void sync() {
+    write(journal_);
+    journal_.clear();
+    must(file_->data_sync().has_value(), "sync");
+  }
+
+ private:
+  static constexpr std::size_t k_journal_bytes = std::size_t{4} << 20;
+  void write(std::string_view bytes) {
+    offset_ = ring_bytes_ != 0 && offset_ + bytes.size() > ring_bytes_ ? 0 : offset_;
+    keep(base::crc32c(base::as_bytes(bytes)));
+    must(file_->write_at(base::as_bytes(bytes), offset_).has_value(), "write");
+    offset_ += bytes.size();
+  }
+
+  std::unique_ptr<io::File> file_;
+  std::uint64_t ring_bytes_;
+  std::uint64_t offset_ = 0;
+  std::string journal_;
 };
 
 template <class Key, class Value, unsigned Flags>

@@ -119,21 +119,6 @@ void FragmentList::for_range(std::uint64_t from, std::uint64_t to, F visit) cons
 template <class R, class A>
 void FragmentList::replace(std::uint64_t from, std::uint64_t to, std::span<const Fragment> fresh,
                            R removed, A added) {
-  // The commonest case: the only fragment makes way for another.
-  if (!many_ && fresh.size() == 1 && (empty() || (from <= one_.start && one_.end() <= to))) {
-    if (one_.size > 0) {
-      removed(one_);
-    }
-    added(fresh.front());
-    one_ = fresh.front();
-    return;
-  }
-  if (!many_ && fresh.empty() && from <= one_.start && one_.end() <= to) {
-    if (one_.size > 0) {
-      removed(std::exchange(one_, {}));
-    }
-    return;
-  }
   std::vector<Fragment> instead;
   Fragment right;
   std::size_t removed_count = 0;

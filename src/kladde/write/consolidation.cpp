@@ -260,34 +260,24 @@ class Chooser {
     return true;
   }
 
-  // Reads a page that is to be copied from: what does not hold must not get a fresh checksum.
-  Result<bool> holds(PageNumber page, std::uint8_t kind) const {
+  // Checks a page that is to be copied from, once. A corrupt one must not get a fresh checksum, and
+  // is fixed where it is.
+  Result<bool> holds(PageNumber page) {
+    Ledger& ledger = store_.ledger;
+    const DataPageUse* const data = ledger.data_page(page);
+    const bool fixed = data != nullptr ? data->fixed : ledger.table(page).fixed;
+    if (fixed || sound_.contains(page)) {
+      return !fixed;
+    }
     const auto bytes = store_.checked.page(page);
     if (!bytes && bytes.error().code != ErrorCode::damaged) {
       return std::unexpected(bytes.error());
     }
-    return bytes && base::u8((*bytes)[k_kind_offset]) == kind;
-  }
-
-  Result<bool> data_holds(PageNumber page) {
-    return holds_or_is_fixed(page, k_kind_data, store_.ledger.data_page(page)->fixed, &Ledger::fix);
-  }
-  Result<bool> table_holds(PageNumber page) {
-    return holds_or_is_fixed(page, k_kind_table, store_.ledger.table(page).fixed,
-                             &Ledger::fix_table);
-  }
-
-  // Whether a page holds, looked at once; one that does not is fixed where it is.
-  Result<bool> holds_or_is_fixed(PageNumber page, std::uint8_t kind, bool fixed,
-                                 void (Ledger::*fix)(PageNumber)) {
-    if (fixed || sound_.contains(page)) {
-      return !fixed;
-    }
-    VARVE_ASSIGN(const bool whole, holds(page, kind));
+    const bool whole = bytes && base::u8((*bytes)[k_kind_offset]) == ledger.kind_of(page);
     if (whole) {
       sound_.insert(page);
     } else {
-      (store_.ledger.*fix)(page);
+      data != nullptr ? ledger.fix(page) : ledger.fix_table(page);
       ++store_.damaged_pages;
     }
     return whole;
@@ -295,7 +285,7 @@ class Chooser {
 
   Result<void> evacuate(PageNumber page) {
     VARVE_TRY(store_.checked.hold(page));
-    VARVE_ASSIGN(const bool whole, data_holds(page));
+    VARVE_ASSIGN(const bool whole, holds(page));
     if (!whole) {
       return {};
     }
@@ -309,7 +299,7 @@ class Chooser {
 
   Result<void> restate(PageNumber page) {
     VARVE_TRY(store_.checked.hold(page));
-    VARVE_ASSIGN(const bool whole, table_holds(page));
+    VARVE_ASSIGN(const bool whole, holds(page));
     if (!whole) {
       return {};
     }
@@ -326,23 +316,16 @@ class Chooser {
 
   // Crumbs become one, unless one of them lies in a page that does not hold.
   Result<void> join(const CrumbRun& run) {
-    std::set<PageNumber> data;
-    std::set<PageNumber> tables;
+    std::set<PageNumber> pages;
     store_.committed.at(run.id).fragments.for_range(
         run.from, run.to, [&](const Fragment& fragment) {
           const auto page = static_cast<PageNumber>(fragment.address / k_page_bytes);
           if (page >= k_slot_count) {  // the header is stated anew by every flush
-            (fragment.kind == FragmentKind::ref ? data : tables).insert(page);
+            pages.insert(page);
           }
         });
-    for (const PageNumber page : data) {
-      VARVE_ASSIGN(const bool whole, data_holds(page));
-      if (!whole) {
-        return {};
-      }
-    }
-    for (const PageNumber page : tables) {
-      VARVE_ASSIGN(const bool whole, table_holds(page));
+    for (const PageNumber page : pages) {
+      VARVE_ASSIGN(const bool whole, holds(page));
       if (!whole) {
         return {};
       }

@@ -109,6 +109,10 @@ class Ledger {
   std::uint64_t live_bytes() const { return live_bytes_; }  // in data pages
   // Nullptr if it is no data page in use.
   const DataPageUse* data_page(PageNumber page) const;
+  // Of a page in use.
+  std::uint8_t kind_of(PageNumber page) const {
+    return data_page(page) != nullptr ? k_kind_data : k_kind_table;
+  }
   // Leaves it where it is from now on.
   void fix(PageNumber page);
   void fix_table(PageNumber page);

@@ -138,9 +138,7 @@ Result<void> PageSpace::fill(io::File& file, PageNumber page) {
   return {};
 }
 
-void PageSpace::give_back(const std::vector<PageNumber>& pages) { release(pages); }
-
-void PageSpace::release(const std::vector<PageNumber>& pages) {
+void PageSpace::give_back(const std::vector<PageNumber>& pages) {
   for (const PageNumber page : pages) {
     [[maybe_unused]] const bool fresh = ready_.insert(page);
     VARVE_ASSERT(fresh);

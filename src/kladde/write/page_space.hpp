@@ -71,7 +71,6 @@ class PageSpace {
 
  private:
   static constexpr std::uint64_t k_pages_per_slack_page = 12;
-  void release(const std::vector<PageNumber>& pages);
   Result<void> extend(io::File& file, std::uint64_t missing);
   void release_retired();
 

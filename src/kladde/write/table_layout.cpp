@@ -2,6 +2,7 @@
 #include "kladde/write/table_layout.hpp"
 
 #include <algorithm>
+#include <numeric>
 
 #include "base/assert.hpp"
 #include "kladde/codec/record_count.hpp"
@@ -24,9 +25,7 @@ class Layouter {
   Result<TableLayout> run() {
     out_.shape.leaves = request_.leaves;
     Indexes all(statements_.size());
-    for (std::uint32_t i = 0; i < all.size(); ++i) {
-      all[i] = i;
-    }
+    std::iota(all.begin(), all.end(), 0);
     header_ = all;
     if (!header_fits()) {
       VARVE_TRY(split(all));
@@ -125,25 +124,14 @@ class Layouter {
   // Whether the header's statements fit behind its children, as far as these are known.
   bool header_fits() const {
     TableEncoder encoder(request_.dialect, k_max_header_content);
-    const auto& leaves = out_.shape.leaves;
-    if (!leaves_changed()) {
-      for (const PageNumber page : request_.old->header_names) {
-        if (!encoder.add_child(page)) {
-          return false;
-        }
-      }
-    } else if (leaves.size() <= k_most_header_children) {
-      for (const PageNumber page : leaves) {
-        if (!encoder.add_child(page)) {
-          return false;
-        }
-      }
+    const auto& children = leaves_changed() ? out_.shape.leaves : request_.old->header_names;
+    const bool unknown = leaves_changed() && children.size() > k_most_header_children;
+    if (!unknown &&
+        !std::ranges::all_of(children, [&](PageNumber page) { return encoder.add_child(page); })) {
+      return false;
     }
     encoder.end_children();
-    std::size_t reserved = 0;
-    if (leaves_changed() && leaves.size() > k_most_header_children) {
-      reserved = k_largest_child * k_most_header_children;
-    }
+    const std::size_t reserved = unknown ? k_largest_child * k_most_header_children : 0;
     for (const std::uint32_t index : header_) {
       const NewStatement& statement = statements_[index];
       if (!encoder.add(statement.statement, payload_of(statement)) ||

@@ -24,8 +24,9 @@ struct StoreOptions {
   Dialect dialect = Dialect::a;
   // A commit first flushes once the journal has so many pages of 4096 bytes (at least 1), or
   // earlier if its records are very small: after 32 new or freed allocations, or 128 writes, per
-  // page. A Document also flushes after 8 overwritten allocations per page (at least 4,096). The
-  // work of a flush follows its journal, so this bounds the pauses.
+  // page. A Document also flushes after 8 overwritten allocations per page (at least 4,096); each
+  // 4096 bytes of a large one count separately. The work of a flush follows its journal, so this
+  // bounds the pauses.
   std::uint32_t journal_budget_pages = 1024;
   // Runs of changed bytes up to this length stand in the address table itself, at most 125.
   std::uint32_t inline_bytes = 64;

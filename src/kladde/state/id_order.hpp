@@ -56,15 +56,13 @@ std::vector<std::uint32_t> order_by(std::span<const Item> items, Number number) 
 }
 
 template <class Item>
-std::vector<std::uint32_t> order_by_id(std::span<const Item> items) {
-  return order_by(items, &Item::id);
-}
-
-template <class Item>
 void sort_by_id(std::vector<Item>& items) {
+  if (std::ranges::is_sorted(items, {}, &Item::id)) {
+    return;
+  }
   std::vector<Item> sorted;
   sorted.reserve(items.size());
-  for (const std::uint32_t index : order_by_id(std::span<const Item>(items))) {
+  for (const std::uint32_t index : order_by(std::span<const Item>(items), &Item::id)) {
     sorted.push_back(items[index]);
   }
   items.swap(sorted);

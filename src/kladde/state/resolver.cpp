@@ -314,7 +314,7 @@ Resolution resolve(std::span<const Statement> statements, std::span<const TableP
 }
 
 Result<void> resolve_all(const TableTree& tree, Dialect dialect, const TakeResolution& take) {
-  const std::vector<std::uint32_t> order = order_by_id(std::span(tree.statements));
+  const std::vector<std::uint32_t> order = order_by(std::span(tree.statements), &Statement::id);
   std::vector<Statement> group;
   for (std::size_t i = 0; i < order.size();) {
     const Id id = tree.statements[order[i]].id;

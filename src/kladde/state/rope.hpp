@@ -16,6 +16,7 @@ enum class PieceKind : std::uint8_t {
   zero,
   stored,   // bytes of an id in the committed state, from `at` on
   literal,  // bytes of the journal, from the stream offset `at` on (Place::stream_offset)
+  merged,   // bytes in a writer's memory, from `at` on (write/dense_writes.cpp)
 };
 
 struct Piece {

@@ -250,31 +250,33 @@ void State::bring_in_writes(std::span<const Change> writes) {
   }
 }
 
-std::expected<void, Fault> State::settle() {
-  const std::vector<Change> changes = std::exchange(noted_, {});
-  std::expected<void, Fault> done;
-  if (changes.size() < k_worth_sorting) {
-    for (std::size_t i = 0; i < changes.size() && done; ++i) {
-      bring_in(changes[i]);
-      done = check_pieces();
-    }
-    return done;
+std::expected<void, Fault> State::settle(const Merge& merge) {
+  std::vector<Change> changes = std::exchange(noted_, {});
+  if (changes.size() >= k_worth_sorting) {
+    sort_by_id(changes);
   }
-  const std::vector<std::uint32_t> order = order_by_id(std::span(changes));
-  std::vector<Change> run;  // consecutive writes to one id, or one other change
-  for (std::size_t i = 0; i < order.size() && done;) {
-    committed_->prefetch(changes[order[std::min(i + k_prefetch_items, order.size() - 1)]].id);
-    run.assign(1, changes[order[i++]]);
-    while (run[0].kind == RecordKind::write && i < order.size() &&
-           changes[order[i]].id == run[0].id && changes[order[i]].kind == RecordKind::write) {
-      run.push_back(changes[order[i++]]);
-    }
+  std::expected<void, Fault> done;
+  for (std::span<const Change> left = changes; !left.empty() && done; done = check_pieces()) {
+    committed_->prefetch(left[std::min(k_prefetch_items, left.size() - 1)].id);
+    const Id id = left.front().id;
+    const auto end = std::ranges::find_if(left, [id](const Change& change) {
+      return change.id != id || change.kind != RecordKind::write;
+    });
+    // Consecutive writes to one id, or one other change.
+    auto run = left.first(std::max<std::size_t>(end - left.begin(), 1));
+    left = left.subspan(run.size());
+    const Merged merged = merge && run.size() >= k_worth_sorting ? merge(run) : Merged();
+    run = merged.pieces.empty() ? run : merged.rest;
     if (run.size() >= k_worth_sorting && run.size() * k_pieces_per_write >= pool_.nodes()) {
       bring_in_writes(run);
     } else {
       std::ranges::for_each(run, [&](const Change& change) { bring_in(change); });
     }
-    done = check_pieces();
+    for (const auto& [offset, piece] : merged.pieces) {
+      Touched& touched = touch(id);
+      grow(touched, offset + piece.length);
+      overwrite(touched.rope, offset, piece.length, pool_.leaf(piece));
+    }
   }
   return done;
 }

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <span>
 #include <vector>
 
@@ -26,6 +27,9 @@ struct ByteRun {
   bool journaled = false;  // stands in the journal, not in a data page
 };
 
+// Merged pieces have addresses from this one on, which is past the end of any file.
+inline constexpr std::uint64_t k_merged_address = (k_max_u32 + 1) * k_page_bytes;
+
 // How many pieces a replay may make with so much memory.
 constexpr std::size_t pieces_within(std::uint64_t memory_bytes) {
   constexpr std::uint64_t k_bytes_a_piece = 64;
@@ -41,6 +45,21 @@ class State {
     bool recreated = false;  // freed since: nothing of the committed bytes is left in place
     RopePool::Root rope = 0;
   };
+  // A free, a resize to `offset`, or a write of bytes that stand in a row.
+  struct Change {
+    Id id = 0;
+    std::uint32_t offset = 0;
+    std::uint32_t length = 0;
+    RecordKind kind = RecordKind::free;
+    std::uint64_t at = 0;  // write: a stream offset
+  };
+  // Has the same effect as a run of writes to one id, unless it has no pieces: first `rest`, then
+  // each piece at its offset.
+  struct Merged {
+    std::vector<Change> rest;
+    std::vector<std::pair<std::uint32_t, Piece>> pieces;
+  };
+  using Merge = std::function<Merged(std::span<const Change> writes)>;
 
   // `committed` is not owned. More than `max_pieces` pieces are refused (a copy can double them),
   // and so are copies that cost more work than a multiple of them.
@@ -61,8 +80,9 @@ class State {
   // allocation by allocation. The fault is malformed-transaction (a splice over the size bound) or
   // limit; the state is then undefined.
   std::expected<void, Fault> apply(const Record& record, std::span<const Extent> extents);
-  // Brings in what was noted. Due before anything but apply() and clear() is called.
-  std::expected<void, Fault> settle();
+  // Brings in what was noted. Due before anything but apply() and clear() is called. `merge` is
+  // offered the long runs of writes, and may read their id as it was before them.
+  std::expected<void, Fault> settle(const Merge& merge = nullptr);
 
   // Calls visit(ByteRun) for the bytes of [from, to) in order; what lies past the size is left out.
   template <class F>
@@ -95,14 +115,6 @@ class State {
 
  private:
   using Root = RopePool::Root;
-  // A free, a resize to `offset`, or a write of bytes that stand in a row.
-  struct Change {
-    Id id = 0;
-    std::uint32_t offset = 0;
-    std::uint32_t length = 0;
-    RecordKind kind = RecordKind::free;
-    std::uint64_t at = 0;  // write: a stream offset
-  };
   void note_write(const Record& record, std::span<const Extent> extents);
   void bring_in(const Change& change);
   void bring_in_writes(std::span<const Change> writes);  // to one id
@@ -186,6 +198,10 @@ void State::for_runs(Id id, std::uint32_t from, std::uint32_t to, F visit) const
   pool_.for_range(found->second.rope, from, end, [&](std::uint32_t at, const Piece& piece) {
     if (piece.kind == PieceKind::zero) {
       visit(ByteRun{at, piece.length, true, 0});
+      return;
+    }
+    if (piece.kind == PieceKind::merged) {
+      visit(ByteRun{at, piece.length, false, k_merged_address + piece.at, true});
       return;
     }
     if (piece.kind == PieceKind::literal) {

@@ -75,6 +75,7 @@ Result<void> StoreCore::flush() {
   if (waits_for_followers && journal_records > 0) {
     wait_for_followers(*this);
   }
+  merge_dense_writes();
   settled();
   Consolidation consolidation;
   if (options.consolidate && !recovering) {

@@ -45,10 +45,12 @@ void Flush::commit() {
   store_.overwritten.clear();
   store_.journal_records = 0;
   store_.state.clear();
+  store_.merged_bytes.clear();
   store_.journal.begin(epoch_ + 1, next_journal_);
   store_.recovered_journal.clear();
   store_.first_flush = false;
   store_.must_flush = false;
+  store_.flush_is_due = false;
   store_.recovering = false;
 }
 

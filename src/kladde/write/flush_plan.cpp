@@ -299,6 +299,9 @@ void FlushPlanner::restate(Context& context, const Fragment& fragment) {
 
 // Bytes that come from elsewhere: the journal, or another place of the committed state.
 void FlushPlanner::bring(Context& context, std::uint32_t at, const Piece& piece) {
+  if (piece.kind == PieceKind::merged) {
+    return add_bytes(context, at, {k_merged_address + piece.at, piece.length}, false);
+  }
   if (piece.kind == PieceKind::literal) {
     for_stream_parts(piece.at, piece.length,
                      [&](std::uint32_t skip, std::uint32_t size, std::uint64_t address) {
@@ -339,10 +342,6 @@ void FlushPlanner::bring(Context& context, std::uint32_t at, const Piece& piece)
   }
 }
 
-void FlushPlanner::state_zero(Context& context, std::uint32_t from, std::uint32_t to) {
-  add_content(context, from, to - from);
-}
-
 // Bytes that read as zero now: stated only where something else would decide them otherwise, or
 // where dialect B wants every byte covered.
 void FlushPlanner::zero(Context& context, std::uint32_t from, std::uint32_t to) {
@@ -356,13 +355,13 @@ void FlushPlanner::zero(Context& context, std::uint32_t from, std::uint32_t to) 
     }
     const auto end = static_cast<std::uint32_t>(fragment.end());
     if (always || context.plan.present_kept > 0) {
-      state_zero(context, fragment.start, end);
+      add_content(context, fragment.start, end - fragment.start);
     } else {
       clear(context, fragment.start, end);
     }
   });
   if (old_end < to && (always || context.anchor_restated)) {
-    state_zero(context, old_end, to);
+    add_content(context, old_end, to - old_end);
   }
 }
 

@@ -119,7 +119,6 @@ class FlushPlanner {
   void restate(Context& context, const Fragment& fragment);
   void bring(Context& context, std::uint32_t at, const Piece& piece);
   void zero(Context& context, std::uint32_t from, std::uint32_t to);
-  void state_zero(Context& context, std::uint32_t from, std::uint32_t to);
   void plan_size_a(Context& context);
   void plan_size_b(Context& context);
   void tidy(PlannedId& plan);

@@ -155,6 +155,7 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
   const auto see = [&](const Record& record) {
     unused_ids.erase(record.id);
     unused_ids.erase(record.source);
+    highest_id = std::max(highest_id, record.id);
   };
   state.set_max_pieces(pieces_within(request.max_memory_bytes));
   VARVE_ASSIGN(const Journal found,
@@ -233,8 +234,8 @@ Result<void> StoreCore::check_writer() const {
                            : check_alive();
 }
 
-const State& StoreCore::settled() {
-  [[maybe_unused]] const auto done = state.settle();
+const State& StoreCore::settled(const State::Merge& merge) {
+  [[maybe_unused]] const auto done = state.settle(merge);
   VARVE_ASSERT(done);  // records are checked before they are applied, and pieces are not limited
   return state;
 }
@@ -288,9 +289,9 @@ Result<void> StoreCore::append(const TransactionBody& body) {
         const bool created = record.id > highest_id;
         highest_id = std::max(highest_id, record.id);
         lifetimes += created || record.kind == RecordKind::free ? 1 : 0;
-        if (short_pauses && record.id <= highest_flushed_id) {
-          overwritten.add(record.id);
-        }
+      }
+      if (short_pauses && record.id <= highest_flushed_id) {
+        overwritten.add(record.id, record.offset);
       }
       if (const auto applied = state.apply(record, appended); !applied) {
         poisoned = true;
@@ -337,6 +338,10 @@ std::vector<Id> Store::ids() const {
 }
 
 Result<void> StoreCore::read_bytes(std::uint64_t address, std::span<std::byte> out) {
+  if (address >= k_merged_address) {
+    base::copy_bytes(out.data(), &merged_bytes[address - k_merged_address], out.size());
+    return {};
+  }
   if (const std::byte* held = in_memory(address)) {
     VARVE_ASSERT(address % k_page_bytes + out.size() <= k_page_bytes);
     base::copy_bytes(out.data(), held, out.size());

@@ -26,12 +26,14 @@ namespace varve::kladde {
 Result<void> check_dialect(const io::File& file, const World& world, const StoreOptions& options);
 LoadRequest load_request_for(const StoreOptions& options);
 
-// Counts distinct ids; a few of them collide and are missed.
-class IdCounter {
+// Counts distinct pages of allocations; a few of them collide and are missed.
+class PageCounter {
  public:
-  void add(Id id) {
-    count_ += seen_[id % seen_.size()] ? 0 : 1;
-    seen_[id % seen_.size()] = true;
+  void add(Id id, std::uint32_t offset) {
+    constexpr std::size_t k_stride = 40'503;  // keeps the pages of neighbouring ids apart
+    const std::size_t bit = (id + offset / k_page_bytes * k_stride) % seen_.size();
+    count_ += seen_[bit] ? 0 : 1;
+    seen_[bit] = true;
   }
   std::uint64_t count() const { return count_; }
   void clear() { *this = {}; }
@@ -85,6 +87,7 @@ struct StoreCore {
   Header header;
   Allocations committed;
   State state;
+  LargeVector<std::byte> merged_bytes;  // of its merged pieces
   Ledger ledger;
   TableShape shape;
   // Foreign table pages that hold both children and statements: the next flush takes them apart.
@@ -94,7 +97,7 @@ struct StoreCore {
   std::vector<PageNumber> recovered_journal;  // pages that the first flush of the run lets go of
   std::deque<std::vector<PageNumber>> folded_journals;  // kept for readers, oldest first
   std::optional<Compaction> compaction;                 // begun and not finished
-  IdCounter overwritten;  // the committed allocations that the journal changes, with short_pauses
+  PageCounter overwritten;    // the pages of committed allocations that the journal changes
   bool short_pauses = false;  // see Use
   Id highest_flushed_id = 0;
 
@@ -102,8 +105,9 @@ struct StoreCore {
   Roots roots;         // what the next header will name
   PageSet unused_ids;  // that may be handed out
   bool first_flush = true;
-  bool recovering = false;  // the next flush folds a recovered journal
-  bool must_flush = false;  // before the first append (section 3.1)
+  bool recovering = false;    // the next flush folds a recovered journal
+  bool must_flush = false;    // before the first append (section 3.1)
+  bool flush_is_due = false;  // see make_room()
   bool poisoned = false;
   bool closed = false;
   Id highest_id = 0;                  // that has existed in this run
@@ -161,10 +165,12 @@ struct StoreCore {
   Result<void> sync();
   bool has_news() const;
   // The state with everything brought in.
-  const State& settled();
+  const State& settled(const State::Merge& merge = nullptr);
+  // Settles the state with merged pieces, if the store consolidates. Copies no corrupt page.
+  void merge_dense_writes();
 
   Result<std::size_t> read(Id id, std::uint32_t offset, std::span<std::byte> out);
-  // Reads verified bytes within one page, from memory where the journal still has them.
+  // Reads verified bytes within one page or merged piece, from memory where they still are.
   Result<void> read_bytes(std::uint64_t address, std::span<std::byte> out);
   // Nullptr unless the page of that byte is in memory.
   const std::byte* in_memory(std::uint64_t address) const {

@@ -18,6 +18,8 @@ constexpr std::uint64_t k_changes_per_budget_page = 128;
 // An overwrite makes a flush restate two or three other allocations.
 constexpr std::uint64_t k_overwrites_per_budget_page = 8;
 constexpr std::uint64_t k_min_overwrites_per_flush = 4096;  // fewer would not be worth a sync
+// A larger transaction would leave the flush as much to merge again.
+constexpr std::uint64_t k_min_commits_per_split_flush = 16;
 
 // At most so many pieces come of a transaction on an empty journal; a copy counts as a write. A
 // payload is one piece per journal page.
@@ -52,16 +54,22 @@ Result<void> StoreCore::make_room(const TransactionBody& body) {
   if (body.size() > options.max_memory_bytes || pieces > max_pieces) {
     return refuse("the transaction is too large");
   }
+  const std::uint64_t max_changes = k_changes_per_budget_page * options.journal_budget_pages;
   const bool over_budget =
-      journal.pages().size() >= options.journal_budget_pages ||
+      flush_is_due || journal.pages().size() >= options.journal_budget_pages ||
       lifetimes >= k_lifetimes_per_budget_page * options.journal_budget_pages ||
-      state.noted() >= k_changes_per_budget_page * options.journal_budget_pages ||
+      state.noted() >= max_changes ||
       overwritten.count() >=
           std::max(k_min_overwrites_per_flush,
                    k_overwrites_per_budget_page * options.journal_budget_pages) ||
       state.pool().nodes() > k_most_pieces;
   if (must_flush || over_budget || (near_limit && journal.transactions() > 0)) {
     VARVE_TRY(flush());
+  } else if (short_pauses && state.noted() + body.records.size() >= max_changes &&
+             body.records.size() < max_changes / k_min_commits_per_split_flush) {
+    // The next commit will flush, so this one takes about half of that work.
+    merge_dense_writes();
+    flush_is_due = true;
   }
   const auto is_free = [](const Record& record) { return record.kind == RecordKind::free; };
   const auto fits = [&] { return ledger.statements() + pieces <= max_statements; };

@@ -64,6 +64,55 @@ TEST_F(DocumentCost, TheJournalBoundsTheWorstCommitAtAnySize) {
   }
 }
 
+TEST_F(DocumentCost, ScatteredWritesFlushAfterTheSameNumberOfPagesAtAnySize) {
+  for (const std::size_t pages : {4200U, 8400U}) {
+    io::SimulatedFileSystem files({nullptr, false});
+    auto document = must(Document<std::string>::create(
+        files, k_path, std::string(pages * k_page_bytes, '.'), {.journal_budget_pages = 512}));
+    const std::uint64_t epoch = must(document.status()).epoch;
+    std::size_t commits = 0;
+    for (; commits < pages && must(document.status()).epoch == epoch; ++commits) {
+      must(document.root().replace(commits * 11 % pages * k_page_bytes, 1, "x"));
+    }
+    EXPECT_EQ(commits, 4097U) << pages;
+  }
+}
+
+TEST_F(DocumentCost, OneCommitReadsThePagesOfDenseWritesAndTheNextWritesThem) {
+  for (const std::size_t count : {5000U, 20'000U}) {
+    const std::string path = "/" + std::to_string(count);
+    std::vector<std::uint64_t> model(count);
+    auto document = must(Document<std::vector<std::uint64_t>>::create(
+        counted_, path, model, {.journal_budget_pages = 32}));
+    const std::uint64_t bytes = count * sizeof(std::uint64_t);
+    must(document.root().at(0).set(model[0] = 1));
+    must(document.flush());  // empties the cache of pages
+    unsigned flushes = 0;
+    CountingFiles::FileTraffic before;
+    for (std::uint64_t commit = 0; commit < 200; ++commit) {
+      counted_.take();
+      must(document.transact([&] {
+        for (int i = 0; i < 50; ++i) {
+          const std::size_t index = random_() % count;
+          must(document.root().at(index).set(model[index] = commit));
+        }
+        return Result<void>();
+      }));
+      const auto now = counted_.take();
+      if (now.written_bytes >= bytes) {
+        ++flushes;
+        EXPECT_GE(before.read_bytes, bytes);
+        EXPECT_LT(now.read_bytes, bytes / 4);
+        EXPECT_LT(now.written_bytes, bytes + 5 * k_page_bytes);
+      }
+      before = now;
+    }
+    EXPECT_EQ(flushes, 2U);
+    must(document.close());
+    EXPECT_TRUE(must(must(decltype(document)::open(files_, path)).root().get()) == model);
+  }
+}
+
 TEST_F(DocumentCost, ADrainedFileShrinksOverSeveralCommits) {
   Users model;
   for (int i = 0; i < 10'000; ++i) {

@@ -6,25 +6,50 @@
 #include <algorithm>
 #include <utility>
 
+#include "arena/codec/generation_name.hpp"
 #include "arena/commands/bookmark.hpp"
 #include "arena/commands/scan_walk.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/log/position.hpp"
 #include "arena/log/record_index.hpp"
-#include "arena/read/extent.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_rows.hpp"
 #include "arena/read/log_walk.hpp"
+#include "arena/state/state_rows.hpp"
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "engine/row_batcher.hpp"
 #include "engine/scan_delivery.hpp"
 #include "engine/state_order.hpp"
+#include "model/log_extent.hpp"
 
 namespace varve::arena {
 
 namespace {
+
+// The extent of the log, from the name of its generation.
+// Record numbers repeat only after a truncation, so the log has one epoch.
+model::LogExtent log_extent(std::string_view generation, std::uint64_t dropped_lazily) {
+  // A compaction's generation states the number after the last record that it replaced.
+  constexpr std::string_view k_compacted = "gen-c";
+  model::LogExtent extent;
+  extent.first = first_record_number(generation);
+  extent.truncations = truncations_of(generation);
+  extent.restarted = extent.first != 0 && !keeps_record_numbers(generation);
+  if (generation.starts_with(k_compacted)) {
+    const std::string_view rest = generation.substr(k_compacted.size());
+    if (const auto end = base::whole_number<std::uint64_t>(rest.substr(0, rest.find('-')))) {
+      extent.predecessor = {0, *end};
+    }
+  }
+  if (dropped_lazily != 0) {  // as after any other drop
+    extent.first += dropped_lazily;
+    extent.restarted = false;
+    extent.predecessor = {};
+  }
+  return extent;
+}
 
 // The option `from`, if it is a record number and not a position.
 std::optional<std::uint64_t> from_number(const ScanRequest& request) {
@@ -428,7 +453,10 @@ Result<ScanSummary> ArenaView::scan(const ScanRequest& request, BatchSink& sink,
 void ArenaView::render(Face face, const Batch& batch, const RenderOptions& options,
                        std::string& out) const {
   if (face == Face::state) {
-    return render_state(batch, options, out);
+    for (std::size_t row = 0; row < batch.rows; ++row) {
+      append_state_line(out, batch, row);
+    }
+    return;
   }
   PayloadScratch scratch;
   std::optional<std::uint64_t> first_number;

@@ -34,12 +34,6 @@ Result<ScanSummary> ArenaView::scan_state(const ScanRequest& request, BatchSink&
   return summary;
 }
 
-void ArenaView::render_state(const Batch& batch, const RenderOptions&, std::string& out) {
-  for (std::size_t row = 0; row < batch.rows; ++row) {
-    append_state_line(out, batch, row);
-  }
-}
-
 const Schema& ArenaView::schema(Face face) const {
   return face == Face::state ? state_schema() : log_schema();
 }

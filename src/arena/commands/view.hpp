@@ -97,7 +97,6 @@ class ArenaView final : public model::VersionView {
   // Folds the log. With `partial` what can be read is folded although the format refuses the log.
   Result<Verdict> fold(LiveState& state, bool partial, unsigned threads, FindingSink& findings,
                        bool is_optional = false);
-  static void render_state(const Batch& batch, const RenderOptions& options, std::string& out);
   // Without an index the frame is none of the log's: it stands behind an end, or in a payload.
   Result<GetResult> get_frame(std::size_t position, std::uint64_t offset,
                               std::optional<std::uint64_t> index, const RenderOptions& options);

@@ -15,6 +15,7 @@
 #include <csignal>
 #include <cstdint>
 #include <cstdlib>
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -161,15 +162,40 @@ inline fs::path copy_tree(const fs::path& from, const fs::path& to) {
   return to;
 }
 
+// A hash of a file's bytes other than zeros, with their offsets. Holes are not read, because an
+// arena's segment is a sparse file of 64 MiB or more.
+inline std::size_t content_hash(const fs::path& path) {
+  constexpr off_t k_block = 4096;
+  static constexpr std::array<char, k_block> k_zeros{};
+  const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (file < 0) {
+    throw std::runtime_error("cannot read " + path.string());
+  }
+  std::string content;
+  for (off_t at = 0; (at = ::lseek(file, at, SEEK_DATA)) >= 0; at += k_block) {
+    at -= at % k_block;
+    std::array<char, k_block> block{};
+    if (::pread(file, block.data(), block.size(), at) < 0) {
+      ::close(file);
+      throw std::runtime_error("cannot read " + path.string());
+    }
+    if (std::memcmp(block.data(), k_zeros.data(), block.size()) != 0) {
+      content.append(std::to_string(at)).append(block.data(), block.size());
+    }
+  }
+  ::close(file);
+  return std::hash<std::string>{}(content);
+}
+
 // One file's name, type, size, content and times, for "nothing was changed" checks.
 inline std::string tree_snapshot(const fs::path& root) {
   std::vector<std::string> lines;
   const auto describe = [&](const fs::path& path) {
     std::string line = fs::relative(path, root).string();
     line += ' ' + std::to_string(fs::last_write_time(path).time_since_epoch().count()) + ' ';
-    line += fs::is_directory(path) ? std::string("directory")
-                                   : std::to_string(std::hash<std::string>{}(read_file(path))) +
-                                         ' ' + std::to_string(fs::file_size(path));
+    line += fs::is_directory(path)
+                ? std::string("directory")
+                : std::to_string(content_hash(path)) + ' ' + std::to_string(fs::file_size(path));
     lines.push_back(std::move(line));
   };
   describe(root);

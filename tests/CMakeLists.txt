@@ -37,16 +37,7 @@ target_compile_definitions(test_settings INTERFACE
   VARVE_TEST_STAND_INS_DIR="${stand_ins}"
   VARVE_TEST_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
   VARVE_TEST_TOOL="$<IF:$<TARGET_EXISTS:varve_tool>,${test_tool},>")
-# Only what they test needs to be fast, and tests compile much sooner unoptimised.
-if(VARVE_PCH)
-  file(CONFIGURE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/precompiled.cpp" CONTENT "int main() {}\n")
-  # A program, since the headers must be compiled as those of programs are (-fPIE).
-  add_executable(test_precompiled "${CMAKE_CURRENT_BINARY_DIR}/precompiled.cpp")
-  target_link_libraries(test_precompiled PRIVATE test_settings)
-  set_target_properties(test_precompiled PROPERTIES VARVE_TEST_PROGRAM ON)
-  target_compile_options(test_precompiled PRIVATE -O0)
-  varve_precompile(test_precompiled <gmock/gmock.h> <gtest/gtest.h>)
-endif()
+include(VarveTestProgram)
 
 # For ThreadSanitizer: keeps the helpers, and the test files that start threads, set their number or
 # run a server. Of the program's tests, only `append` has threads that the others do not reach.
@@ -64,17 +55,6 @@ function(varve_keep_threaded_tests list)
     endif()
   endforeach()
   set(${list} ${kept} PARENT_SCOPE)
-endfunction()
-
-function(varve_test_program target)
-  add_executable(${target} ${ARGN})
-  add_dependencies(${target} stand_ins)
-  target_link_libraries(${target} PRIVATE test_settings)
-  set_target_properties(${target} PROPERTIES VARVE_TEST_PROGRAM ON)
-  target_compile_options(${target} PRIVATE -O0)
-  if(VARVE_PCH)
-    target_precompile_headers(${target} REUSE_FROM test_precompiled)
-  endif()
 endfunction()
 
 # All that `scripts/race-check --quick` compiles besides the program: one file per kind of thread.
@@ -241,7 +221,7 @@ add_custom_command(OUTPUT "${guide_dir}/guide.cpp" "${guide_dir}/guide.c"
 add_executable(test_guide "${guide_dir}/guide.cpp" "${guide_dir}/guide.c")
 set_target_properties(test_guide PROPERTIES C_STANDARD 11 C_STANDARD_REQUIRED ON)
 target_link_libraries(test_guide PRIVATE varve)
-target_compile_options(test_guide PRIVATE -Wall -Wextra -Werror)
+target_compile_options(test_guide PRIVATE -O0 -Wall -Wextra -Werror)
 if(VARVE_SANITIZE)
   target_link_options(test_guide PRIVATE -fsanitize=${VARVE_SANITIZE})
 endif()

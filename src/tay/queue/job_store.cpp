@@ -85,7 +85,13 @@ auto JobStore::Impl::change_jobs(std::size_t count, Step step)
       commit_part();
     }
   };
-  VARVE_TRY(count == 0 ? guard.check() : transact(std::cref(all)));
+  VARVE_TRY(guard.check());
+  const std::function<void()> run = std::cref(all);
+  JobOperation operation{run};
+  VARVE_TRY(count == 0 ? Result<void>() : queue.submit(operation));
+  while (out.size() < count) {  // the store was poisoned, and ran nothing
+    out.emplace_back(std::unexpect, operation.refusal.error());
+  }
   return out;
 }
 

@@ -511,6 +511,20 @@ TEST_F(JobStoreTest, IsPoisonedByAFailedSync) {
   EXPECT_FALSE(store->find(id(3)).value());
 }
 
+TEST_F(JobStoreTest, RefusesEachJobOfABatchAfterAFailedSeal) {
+  ASSERT_TRUE(store->insert(id(1), job()));
+  files.set_fault(io::Fault{0, io::FaultKind::io_error, false, mask_of(io::CallKind::sync)});
+  ASSERT_FALSE(store->seal());
+  files.set_fault(std::nullopt);
+  const std::vector<JobStore::Submission> jobs{{id(2), job()}, {id(3), job()}};
+  const auto inserted = store->insert_all(jobs).value();
+  ASSERT_EQ(inserted.size(), jobs.size());
+  for (const auto& one : inserted) {
+    ASSERT_FALSE(one);
+    EXPECT_EQ(one.error().code, ErrorCode::poisoned);
+  }
+}
+
 TEST_F(JobStoreTest, SalvagesATornTailOnlyWhenAsked) {
   ASSERT_TRUE(store->insert(id(1), job()));
   ASSERT_TRUE(store->insert(id(2), job()));

@@ -366,6 +366,23 @@ class Routine(unittest.TestCase):
         with next(Path(name).rglob("seg_0.bin")).open("r+b") as file:
             os.pwrite(file.fileno(), bytes(length), offset)
 
+    def test_a_foreign_manifest_costs_a_queue_no_job(self):
+        for name in "young", "compacted", "other":
+            with varve.JobStore(name, create=True, format_version=2) as queue:
+                for number in range(3):
+                    queue.insert("mail", {"number": number})
+        earlier = next(Path("compacted").rglob("MANIFEST")).read_bytes()
+        self.varve("compact", "compacted")
+        foreign = next(Path("other").rglob("MANIFEST")).read_bytes()
+        for name, manifest in ("young", foreign), ("compacted", earlier):
+            before = self.varve("job", "list", name, "--json")
+            next(Path(name).rglob("MANIFEST")).write_bytes(manifest)
+            self.assertIn("manifest_ids", self.varve("verify", name, "--json", code=2))
+            self.varve("salvage", name, "--replace", code=2)
+            after = self.varve("job", "list", name, "--json")
+            self.assertEqual(*([json.loads(line)["job_id"] for line in text.splitlines()]
+                               for text in (before, after)))
+
     def test_zeros_among_dropped_records_hide_no_live_one(self):
         for first, offset, length in (53, 0, 16), (53, 1016, 2032), (43, 1016, 16), (55, 0, 4096):
             name, live = f"zeroed-{first}-{offset}", list(range(first, 56))

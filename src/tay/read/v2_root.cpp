@@ -144,7 +144,8 @@ Result<void> read_manifest(Snapshot& snapshot, const io::Directory& epoch, V2Sta
     return {};
   }
   const bool named = !is_zero(state.current.store_id);  // by a valid CURRENT
-  if (named && base::sha256(bytes) != state.current.manifest_digest) {
+  const bool is_replaced = named && base::sha256(bytes) != state.current.manifest_digest;
+  if (is_replaced) {
     snapshot.problems.push_back(
         epoch_refusal("manifest_digest", shown, "the manifest is not the one that CURRENT names"));
   }
@@ -152,6 +153,9 @@ Result<void> read_manifest(Snapshot& snapshot, const io::Directory& epoch, V2Sta
       (named && manifest.store_id != state.current.store_id)) {
     snapshot.problems.push_back(epoch_refusal(
         "manifest_ids", shown, "the manifest belongs to another store or epoch than CURRENT"));
+    if (is_replaced) {
+      return {};  // it does not describe these segments
+    }
   }
   if (!manifest.recovery_index.empty()) {
     const IndexCheck check =

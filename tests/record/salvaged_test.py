@@ -156,6 +156,17 @@ class Salvaged(RecordTest):
                      code=code).stdout
         return " ".join(said.split())
 
+    def test_verify_warns_of_each_damaged_note_but_of_no_other_file(self) -> None:
+        self.make_recording()
+        (self.copy / "varve-lines.json").write_text("{}\n{}\n")
+        self.assertNotIn("damaged-note", varve("verify", self.copy).stdout)
+        for name in "record", "record-scope", "retention", "compaction":
+            for text in "", 'oops"schema": 1}', "[]":
+                note = self.copy / f"varve-{name}.json"
+                note.write_text(text)
+                self.assertRegex(varve("verify", self.copy).stdout, f"{note.name}.*damaged-note")
+                note.unlink()
+
     def test_a_recording_gets_its_first_segments_back(self) -> None:
         _, files = self.make_recording()
         before = rows(self.copy)

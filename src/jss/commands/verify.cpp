@@ -2,6 +2,7 @@
 // `verify`: opening checks, every block, deep verification, the tail, and how the segments of an
 // archive follow each other.
 #include <algorithm>
+#include <array>
 #include <deque>
 #include <string>
 #include <utility>
@@ -18,9 +19,11 @@
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
 #include "jss/read/note_file.hpp"
+#include "jss/read/note_json.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/server_database.hpp"
 #include "jss/read/walker.hpp"
+#include "model/make_finding.hpp"
 
 namespace varve::jss {
 
@@ -351,13 +354,23 @@ class SuccessionCheck {
 };
 
 // Their content can be rebuilt, but a sector that the disk cannot read stops the archive's writers.
-Result<void> read_side_files(const io::Directory& directory) {
+Result<void> read_side_files(const io::Directory& directory, FindingSink& findings) {
+  constexpr std::array k_notes{"varve-record.json", "varve-record-scope.json",
+                               "varve-retention.json", "varve-compaction.json"};
   for (const auto& entry : directory.list().value_or(std::vector<io::DirectoryEntry>())) {
     if (entry.name.starts_with("varve-") && entry.name.ends_with(".json")) {
       constexpr std::size_t k_max_bytes = std::size_t{64} << 20;
       const auto text = read_note_file(directory, entry.name, k_max_bytes);
       if (!text && model::is_unreadable(text.error())) {
         return std::unexpected(text.error());
+      }
+      // A note of another size than listed was replaced or removed meanwhile.
+      if (text && text->size() == entry.identity.size_bytes &&
+          std::ranges::count(k_notes, entry.name) != 0 && !NoteJson().parse(*text)) {
+        findings.add(model::warning_finding(
+            "damaged-note", entry.name,
+            "the note is not a JSON object, and is ignored; it has no events, but a recorder "
+            "may fetch some again or report a gap; take the file from a backup, or delete it"));
       }
     }
   }
@@ -386,7 +399,7 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
     for (const Finding& note : log->notes()) {
       all.add(note);
     }
-    VARVE_TRY(log->is_directory() ? read_side_files(*log->directory()) : Result<void>());
+    VARVE_TRY(log->is_directory() ? read_side_files(*log->directory(), all) : Result<void>());
   }
   VARVE_ASSIGN(const auto ends, missing_ends(*archive_));
   std::ranges::for_each(ends, [&](const Finding& end) { all.add(end); });

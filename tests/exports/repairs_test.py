@@ -222,6 +222,7 @@ class AnyRepair(database_test.Exporting):
         for number in 0, 1:
             (self.feed / f"seg_000000000{number}.jss").unlink()
         self.assertRegex(self.export(code=66), r"--refetch all --since \d{4}-")
+        self.assertRegex(self.export("--reconcile"), r"--refetch all --since \d{4}-")
 
     def test_a_reconcile_leaves_a_recent_resync_open(self):
         self.append(commit(0, 0))

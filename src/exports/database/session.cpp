@@ -16,6 +16,16 @@ void DatabaseSession::warn_of_gap(const std::string& text, std::string_view reme
   }
 }
 
+std::string refetch_advice(const model::Continuity& how, std::int64_t last_time_us) {
+  std::string advice;
+  if (how.kind == model::Continuity::Kind::missing && last_time_us != 0) {
+    advice =
+        ". To fetch the missed changes, first run the recorder once with --refetch all --since ";
+    base::append_rfc3339(advice, last_time_us);
+  }
+  return advice;
+}
+
 Result<void> DatabaseSession::pass(const model::Continuity& how) {
   using enum model::Continuity::Kind;
   if ((how.kind == missing || how.kind == hole) && run.options.source.allow_gap) {
@@ -36,11 +46,7 @@ Result<void> DatabaseSession::pass(const model::Continuity& how) {
             "the rows"
           : "; let the recorder catch up, then run this command once with --reconcile "
             "--trust-database; --reconcile alone undoes the changes that the archive lacks";
-  if (how.kind == missing && run.counters.last_time_us != 0) {
-    error.message +=
-        ". To fetch the missed changes, first run the recorder once with --refetch all --since ";
-    base::append_rfc3339(error.message, run.counters.last_time_us);
-  }
+  error.message += refetch_advice(how, run.counters.last_time_us);
   return std::unexpected(std::move(error));
 }
 

@@ -40,4 +40,8 @@ struct DatabaseSession {
 // Creates and loads what is missing, or reconciles, and returns the stored cursor.
 Result<model::Cursor> set_up(DatabaseSession& session);
 
+// A further sentence if events expired before the database read them, and otherwise nothing.
+// `last_time_us` is the time of its last event, or 0.
+std::string refetch_advice(const model::Continuity& how, std::int64_t last_time_us);
+
 }  // namespace varve::exports

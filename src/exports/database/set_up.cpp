@@ -173,7 +173,8 @@ class DatabaseSetUp final : private FindingSink {
       session_.gaps.note_ahead_until(*ahead_us);
     }
     if (how.kind != Answer::continues && takes_all) {
-      session_.warn_of_gap(how.text());
+      const std::string advice = refetch_advice(how, place_ ? place_->time_us.value_or(0) : 0);
+      session_.warn_of_gap(how.text(), advice.empty() ? "" : advice + ", unless you have done so");
     } else if (how.kind != Answer::continues) {
       return session_.pass(how);
     }

@@ -202,6 +202,9 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
         "the log ended in an incomplete record; the store is now a copy without it, and "
         "the original is " +
         jobs.original_path());
+    service.log(
+        "a crash loses no acknowledged job that way; if anything else cut the file, jobs may be "
+        "missing or run again, so stop the workers and salvage the original with --hold");
   }
   VARVE_TRY(service.opened());
   ListenOptions socket;

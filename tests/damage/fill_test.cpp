@@ -186,7 +186,7 @@ TEST_P(FillEach, ReadsTheStoreAsOftenForManyFaultsAndNightsAsForFew) {
 }
 
 TEST_P(FillEach, BackupsThatCannotHelpCostNoPassOverTheStore) {
-  const auto reads = [this](int nights, const FillOptions& options) {
+  const auto reads = [](int nights, const FillOptions& options) {
     FillStore sized(GetParam());
     const bool is_queue = sized.format.name() == "tay";
     const std::string policies = std::string(sized.k_path) + "/.varve-policies";

@@ -150,7 +150,8 @@ class Schedules(abc.ABC):
 
 class JobStore(Schedules):
     """The one owner of a tay store. Threads may share it; other processes use a JobClient
-    after `listen()`. A call that changes a job returns when the change is durable.
+    after `listen()`. A call that changes a job returns when the change is durable. With
+    `sync=False` it returns sooner, and a power failure can lose the latest changes.
 
     `create=True` makes a new store of `format_version` 1 or 2 in a directory that must not exist,
     unless `exist_ok=True`; see `open_or_create`.

@@ -47,8 +47,11 @@ Result<void> StoreCore::make_room(const TransactionBody& body) {
   const std::uint64_t max_pieces = pieces_within(options.max_memory_bytes);
   // A quarter is kept for what flushes add by themselves, and for the tombstones of frees.
   const std::uint64_t max_statements = options.max_memory_bytes / sizeof(Statement) / 4 * 3;
-  const std::uint64_t at_most =
-      state.max_settled_pieces() + 3 * body.records.size() + body.size() / k_stream_bytes + 1;
+  // A replay does not merge writes, as a flush that then failed may have done.
+  const std::uint64_t unmerged =
+      merged_bytes.empty() ? 0 : 2 * journal_records + journal.pages().size();
+  const std::uint64_t at_most = state.max_settled_pieces() + unmerged + 3 * body.records.size() +
+                                body.size() / k_stream_bytes + 1;
   const bool near_limit = at_most > max_pieces || ledger.statements() + at_most > max_statements;
   const std::uint64_t pieces = near_limit ? pieces_of(body, committed) : 0;
   if (body.size() > options.max_memory_bytes || pieces > max_pieces) {

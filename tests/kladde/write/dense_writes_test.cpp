@@ -51,6 +51,22 @@ TEST(DenseWrites, BecomeOnePieceHoweverManyTheyAre) {
   }
 }
 
+TEST(DenseWrites, StillCountAgainstTheMemoryOfAReplay) {
+  constexpr std::uint32_t k_bytes = 100 * k_page_bytes;
+  const StoreOptions options{.max_memory_bytes = 1 << 20};
+  const auto files = memory_store();
+  const auto store = must(Store::open(*files, k_path, options));
+  DenseWriter writer;
+  must(store->commit(writer.filled(k_bytes)));
+  must(store->flush());
+  for (int commit = 0; commit < 12; ++commit) {
+    must(store->commit(writer.scattered(3000, 0, k_bytes)));
+    StoreCore::of(*store).merge_dense_writes();  // as a flush that fails for lack of space
+    const auto crashed = memory(files->get(k_path).value());
+    ASSERT_TRUE(Store::open(*crashed, k_path, options)) << commit;
+  }
+}
+
 TEST(DenseWrites, AFewHotPlacesCopyNothing) {
   const auto files = memory_store();
   const auto store = must(Store::open(*files, k_path));

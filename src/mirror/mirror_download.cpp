@@ -217,8 +217,13 @@ class Download {
     const auto threads = std::clamp<std::size_t>(parts, 1, options_.parts_at_once);
     return base::work_on_each(
         parts, static_cast<unsigned>(threads), parts, [this](std::size_t part) {
-          const Result<void> fetched = failed_ ? Result<void>() : fetch_part(part);
-          return !fetched && !failed_.exchange(true) ? fetched : Result<void>();
+          try {
+            const Result<void> fetched = failed_ ? Result<void>() : fetch_part(part);
+            return !fetched && !failed_.exchange(true) ? fetched : Result<void>();
+          } catch (...) {
+            failed_ = true;
+            throw;
+          }
         });
   }
 

@@ -156,10 +156,6 @@ Result<RecordPlace> LogWriter::add(std::uint8_t type, std::uint8_t schema, ByteS
 // The paths still lead to what is held, and the active segment ends at `end`.
 Result<void> LogWriter::check_place(std::uint64_t end) const {
   VARVE_TRY(owner_.check());
-  return check_segment(end);
-}
-
-Result<void> LogWriter::check_segment(std::uint64_t end) const {
   VARVE_ASSIGN(const io::FileIdentity now, owner_.segments()->identity_of(name_));
   if (!now.same_object(identity_) || now.links != 1) {
     return changed(*active_, "the active segment was replaced after it was opened");
@@ -209,10 +205,7 @@ Result<void> LogWriter::claim(const RecordPlace& place, std::uint64_t headroom_b
 // One write at the known end, read back, and made durable with `sync`.
 Result<void> LogWriter::write_verified(ByteSpan bytes, bool sync) {
   const std::uint64_t end = size_ + bytes.size();
-  // The lock and the segment show that the write harms nobody's records. The other paths decide
-  // whether it may be acknowledged, so a commit that must be cheap checks them only afterwards.
-  VARVE_TRY(sync ? owner_.check() : owner_.check_lock());
-  VARVE_TRY(check_segment(size_));
+  VARVE_TRY(check_place(size_));
   VARVE_TRY(reserve(end));
   VARVE_TRY(io::commit_bytes(*active_, bytes, size_, {.read_back = true, .sync = false}));
   unsynced_ = true;

@@ -116,7 +116,6 @@ class LogWriter {
   bool rotates(std::uint64_t frame_bytes) const;
 
   Result<void> check_place(std::uint64_t end) const;
-  Result<void> check_segment(std::uint64_t end) const;
   Result<void> check_size(const io::FileIdentity& now, std::uint64_t end) const;
   Result<void> reserve(std::uint64_t end);
   Result<void> write_verified(ByteSpan bytes, bool sync);

@@ -98,25 +98,19 @@ void Ownership::hold_epoch(std::unique_ptr<io::Directory> segments,
   current_identity_ = current;
 }
 
-std::unexpected<Error> Ownership::lost(const char* what) const {
-  return fail(ErrorCode::locked, "owner_lost",
-              std::string(what) + " was replaced after it was opened", path_);
-}
-
-Result<void> Ownership::check_lock() const {
-  VARVE_ASSIGN(const io::FileIdentity lock, root_->identity_of(k_lock_name));
-  if (!lock.same_object(lock_identity_) || lock.links != 1) {
-    return lost("the lock file");
-  }
-  return {};
-}
-
 Result<void> Ownership::check() const {
+  const auto lost = [this](const char* what) {
+    return fail(ErrorCode::locked, "owner_lost",
+                std::string(what) + " was replaced after it was opened", path_);
+  };
   VARVE_ASSIGN(const io::FileIdentity root, files_->identity_of(path_));
   if (!root.same_object(root_identity_)) {
     return lost("the data directory");
   }
-  VARVE_TRY(check_lock());
+  VARVE_ASSIGN(const io::FileIdentity lock, root_->identity_of(k_lock_name));
+  if (!lock.same_object(lock_identity_) || lock.links != 1) {
+    return lost("the lock file");
+  }
   if (!epoch_segments_path_.empty()) {
     VARVE_ASSIGN(const io::FileIdentity current, root_->identity_of(k_current_name));
     if (!current.same_object(current_identity_)) {

@@ -36,12 +36,9 @@ class Ownership {
   // ErrorCode::locked, reason "owner_lost", unless the path leads to the held directory, the lock's
   // name to the held file with one link, and "segments" to the held directory.
   Result<void> check() const;
-  // The same for the lock alone.
-  Result<void> check_lock() const;
 
  private:
   Ownership() = default;
-  std::unexpected<Error> lost(const char* what) const;
 
   io::FileSystem* files_ = nullptr;
   std::string path_;

@@ -272,7 +272,7 @@ TEST_F(JobStoreTest, ReservesSpaceForManyCommitsAtOnce) {
   EXPECT_LE(calls, 15);  // each job also claims the space of its run
 }
 
-TEST_F(JobStoreTest, ACommitWithoutASyncMakesNineCallsWhateverItsSize) {
+TEST_F(JobStoreTest, ACommitWithoutASyncMakesTwelveCallsWhateverItsSize) {
   options.format_version = 2;
   options.durability = Durability::write;
   store = JobStore::create(files, "/data/second", options).value();
@@ -291,7 +291,7 @@ TEST_F(JobStoreTest, ACommitWithoutASyncMakesNineCallsWhateverItsSize) {
                : call.kind == io::CallKind::read     ? "R"
                                                      : "?";
     }
-    EXPECT_EQ(calls, "ssWRsssss") << count;
+    EXPECT_EQ(calls, "sssssWRsssss") << count;
   }
 }
 
@@ -328,8 +328,7 @@ TEST_F(JobStoreTest, NoticesAReplacedFileWithAndWithoutASync) {
         files.set_hook(nullptr);
         ASSERT_FALSE(inserted);
         EXPECT_EQ(inserted.error().reason, "owner_lost");
-        // Another process may own the log once the lock or the segment is a different file.
-        EXPECT_EQ(wrote, during || (name == "CURRENT" && durability == Durability::write));
+        EXPECT_EQ(wrote, during);
       }
     }
   }

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <ranges>
+#include <set>
 
 #include "base/bytes.hpp"
 #include "base/ensure.hpp"
@@ -223,6 +224,42 @@ class SeriesBackup {
     return {};
   }
 
+  // Damage to a file without records is only a warning, so a backup verifies with it.
+  Result<std::set<std::string>> damaged_side_files(const std::string& place) const {
+    VARVE_ASSIGN(const auto view, view_of(place));
+    VerifyRequest quick;
+    quick.quick = true;
+    FindingList findings;
+    VARVE_TRY(view->verify(quick, findings));
+    std::set<std::string> names;
+    for (const Finding& finding : findings.findings()) {
+      if (finding.code == "consumer-place" || finding.code == "damaged-note") {
+        names.insert(finding.file);
+      }
+    }
+    return names;
+  }
+
+  // Finds the last intact version of each side file that is damaged in `newest`.
+  void survey_side_files(const std::string& newest, std::size_t due, Survey& out) const {
+    auto wanted = due < earlier_.size() ? damaged_side_files(newest) : std::set<std::string>();
+    for (std::size_t i = 0; i < earlier_.size() && !(wanted && wanted->empty()); ++i) {
+      const std::string place = place_of(earlier_[i].name);
+      const auto damaged = wanted ? damaged_side_files(place) : wanted;
+      if (!damaged) {
+        out.facts[i].use = BackupFacts::Use::unknown;
+        out.errors[i] = damaged.error().text();
+        continue;
+      }
+      const std::string copy = store_path(files_, place);
+      std::erase_if(*wanted, [&](const std::string& name) {
+        const bool has_it = !damaged->contains(name) && files_.identity_of(io::join(copy, name));
+        out.facts[i].side_file = has_it ? name : out.facts[i].side_file;
+        return has_it;
+      });
+    }
+  }
+
   // `newest` is the new backup, or the store if there is none. Each backup is compared with the
   // next verified one when that is new, and again before its removal.
   Survey survey(const std::string& newest, std::optional<std::uint64_t> keep_last) const {
@@ -256,6 +293,7 @@ class SeriesBackup {
         verified.push_back(place_of(earlier_[i].name));
       }
     }
+    survey_side_files(newest, due, out);
     return out;
   }
 
@@ -288,6 +326,8 @@ class SeriesBackup {
                                                               : "it is of another store";
       case BackupFate::unchecked:
         return "it could not be checked (" + error + ")";
+      case BackupFate::last_side_file:
+        return "it has the last intact " + facts.side_file + "; `varve verify` names the repair";
       case BackupFate::last_copy:
         return "it has records that the store has lost since; rename it to keep it for good, or "
                "delete it";

@@ -23,7 +23,10 @@ BackupFate fate_of(const BackupFacts& facts, bool is_due) {
   if (facts.succession != contained && (replaced || facts.held)) {
     return BackupFate::before_replacement;
   }
-  return is_due ? BackupFate::remove : BackupFate::recent;
+  if (!is_due) {
+    return BackupFate::recent;
+  }
+  return facts.side_file.empty() ? BackupFate::remove : BackupFate::last_side_file;
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "engine/succession.hpp"
@@ -25,6 +26,9 @@ struct BackupFacts {
   std::optional<model::Succession> succession = {};
   bool repaired = false;  // between the two, a backup was damaged or a repair kept an original
   bool reborn = false;    // the store's file or directory is another one
+
+  // Its intact version of this file without records, such as a consumer's place, is the last one.
+  std::string side_file = {};
 };
 
 enum class BackupFate : std::uint8_t {
@@ -32,6 +36,7 @@ enum class BackupFate : std::uint8_t {
   remove,              // due, and later backups have all that was not removed on purpose
   in_use,              // due, but see BackupFacts::use
   unchecked,           // a check has failed, or was not made
+  last_side_file,      // due, but see BackupFacts::side_file
   last_copy,           // it has records that the store has lost
   before_replacement,  // it may have such records
 };
@@ -39,7 +44,7 @@ enum class BackupFate : std::uint8_t {
 // Whether later runs must keep the backup, even if they cannot see the loss any more.
 constexpr bool is_held(BackupFate fate, const BackupFacts& facts) {
   return fate == BackupFate::last_copy || fate == BackupFate::before_replacement ||
-         (facts.held && fate != BackupFate::recent && fate != BackupFate::remove);
+         (facts.held && (fate == BackupFate::in_use || fate == BackupFate::unchecked));
 }
 
 // The index of the first backup that is due for removal. `backups` are newest first, and the new

@@ -342,8 +342,9 @@ class ArchiveLife final : public ProductLife {
   void back_up() {
     environment.advance_ns(2'000'000'000);
     const std::set<std::string> before = last_copies();
-    const Printed done = varve({"backup", k_life_archive, "--into", "/backups", "--keep-last", "2",
-                                "--reuse-compacted", ++backups_made_ % 4 == 0 ? "0" : "7d"});
+    const Printed done = prune_backups(
+        k_life_archive, {"backup", k_life_archive, "--into", "/backups", "--keep-last", "2",
+                         "--reuse-compacted", ++backups_made_ % 4 == 0 ? "0" : "7d"});
     tell(fmt::format("-> {}", done.exit_code));
     if (done.says("  reuse ") && !during("damage")) {
       note("reused copy");

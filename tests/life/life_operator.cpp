@@ -151,4 +151,37 @@ std::string text_at(const Json& json, std::string_view path) {
   return text != nullptr ? *text : std::string();
 }
 
+Printed ProductLife::prune_backups(const std::string& store, const Printed::Command& back_up) {
+  const auto warns = [&](const std::string& copy, const std::string& name) {
+    const Json report = varve({"verify", "--quick", "--json", copy}).json();
+    const auto* const findings = json_at(report, "findings").as_array();
+    return findings == nullptr || std::ranges::any_of(*findings, [&](const Json& finding) {
+             return text_at(finding, "file") == name;
+           });
+  };
+  const auto has_intact_copy = [&](const std::string& name) {
+    return std::ranges::any_of(files_below("/backups"), [&](const std::string& path) {
+      return path.ends_with('/' + name) && !path.contains("/.") &&
+             !warns(path.substr(0, path.size() - name.size() - 1), name);
+    });
+  };
+  std::vector<std::string> wanted;
+  for (const std::string& path : files_below(store)) {
+    const std::string name = path.substr(store.size() + 1);
+    if ((name.ends_with(".place") || (name.starts_with("varve-") && name.ends_with(".json"))) &&
+        warns(store, name) && has_intact_copy(name)) {
+      wanted.push_back(name);
+    }
+  }
+  Printed done = varve(back_up);
+  for (const std::string& name : wanted) {
+    VARVE_RULE(copy_is_honest, has_intact_copy(name),
+               "the last intact " + name + " was pruned\n" + done.text());
+  }
+  if (done.says("has the last intact")) {
+    note("spared side file");
+  }
+  return done;
+}
+
 }  // namespace varve::test

@@ -82,7 +82,8 @@ class LogLife final : public LogCoincidences {
       return;
     }
     const auto before = stored_backups();
-    const Printed printed = varve({"backup", k_log, "--into=/backups", "--keep-last=1"});
+    const Printed printed =
+        prune_backups(k_log, {"backup", k_log, "--into=/backups", "--keep-last=1"});
     tell(fmt::format("exit code {}", printed.exit_code));
     const auto newest = [&] {
       const std::vector<std::string> names = disk.paths("/backups");
@@ -454,6 +455,7 @@ TEST(LogLife, KeepsTheFiveRules) {
                "consumer rewound",
                "consumer skips damage",
                "damage to a place",
+               "spared side file",
                "copy of damage",
                "damage skipped",
                "first opening during full disk",

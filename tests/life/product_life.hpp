@@ -139,6 +139,9 @@ class ProductLife {
   Printed varve_on(io::FileSystem& files, const Printed::Command& command,
                    const std::string& input = {});
 
+  // Runs `back_up`, which must spare the last intact version of each file without records.
+  Printed prune_backups(const std::string& store, const Printed::Command& back_up);
+
   // The regular files below a path, or the file itself, as full paths.
   std::vector<std::string> files_below(const std::string& path);
   // Damages a file at a random place between `from` and `used_bytes` (0: its last byte that is not

@@ -10,6 +10,7 @@
 #include "tests/sim/fixed_environment.hpp"
 #include "tests/sim/simulated.hpp"
 #include "tests/store/probe_stores.hpp"
+#include "varve/arena_consumer.hpp"
 #include "varve/kladde_document.hpp"
 
 namespace varve::test {
@@ -55,6 +56,8 @@ TEST(PrunePlan, EachCombinationOfFactsHasItsFate) {
       {{true, true, Use::unused, rewritten}, before_replacement, before_replacement, true},
       {{true, true, Use::unused, std::nullopt}, unchecked, unchecked, true},
       {{true, true, Use::written_to, contained}, in_use, recent, true},
+      {{true, true, Use::unused, contained, false, false, "a"}, last_side_file, recent, false},
+      {{true, false, Use::unused, lost, false, false, "a"}, last_copy, last_copy, true},
   };
   for (const Case& one : cases) {
     SCOPED_TRACE(&one - cases);
@@ -270,6 +273,52 @@ TEST(PruningAfterSalvage, TheLastGoodBackupStaysWithoutBeingRenamed) {
     ASSERT_TRUE(nights.files.erase(*report->detail.find("original")->as_text()));
     nights.work();
     nights.expect_kept(good);
+  }
+}
+
+TEST(PruningOfALog, TheLastIntactPlaceStaysUntilTheConsumerIsRewound) {
+  Nights nights("arena");
+  ASSERT_TRUE(nights.files.erase("/s"));
+  ASSERT_TRUE(arena::Journal::open_or_create(nights.files, "/s", {}));
+  ASSERT_TRUE(arena::Consumer::open(nights.files, "/s", "mail"));
+  nights.night(2);
+  const std::string good = nights.night(2);
+  ASSERT_TRUE(nights.files.erase("/s/consumers/mail.place"));
+  for (int night = 0; night < 3; ++night) {
+    nights.night();
+    EXPECT_TRUE(nights.warning.starts_with(good.substr(3) + " is kept: it has the last intact "));
+    EXPECT_EQ(nights.backups(), 2U);
+  }
+  WriteRequest rewind;
+  rewind.options["rewind-consumer"] = "mail";
+  ASSERT_TRUE(nights.format.recover(nights.files, "/s", rewind));
+  nights.night();
+  EXPECT_EQ(nights.backups(), 1U) << nights.warning;
+}
+
+TEST(PruningOfAnArchive, TheLastIntactNoteStaysWhileTheNoteIsDamaged) {
+  for (const std::string name : {"record", "record-scope", "retention", "compaction"}) {
+    SCOPED_TRACE(name);
+    Nights nights("jss");
+    nights.append(3);
+    const auto write_note = [&](std::string_view text) {
+      ASSERT_TRUE(nights.files.put("/s/varve-" + name + ".json", base::as_bytes(text)));
+    };
+    write_note("{}");
+    const std::string good = nights.night();
+    for (const char* const damaged : {"{", "{oops", ""}) {
+      write_note(damaged);
+      nights.request.dry_run = true;
+      nights.night();
+      EXPECT_TRUE(nights.warning.contains(good.substr(3) + " is kept")) << nights.warning;
+      nights.request.dry_run = false;
+      nights.night();
+      EXPECT_TRUE(nights.exists(good));
+      EXPECT_EQ(nights.backups(), 2U);
+    }
+    write_note("{}");
+    nights.night();
+    EXPECT_EQ(nights.backups(), 1U) << nights.warning;
   }
 }
 

@@ -242,7 +242,10 @@ Result<std::vector<Result<JobStore::Insertion>>> JobStore::insert_all(
   VARVE_ASSIGN(const auto done, impl_->change_jobs(jobs.size(), step));
   std::vector<Result<Insertion>> out;
   out.reserve(done.size());
-  std::ranges::transform(done, jobs, std::back_inserter(out), insertion_of);
+  for (std::size_t i = 0; i < done.size(); ++i) {  // a poisoned store has not looked at any job
+    out.push_back(definitions[i] ? insertion_of(done[i], jobs[i])
+                                 : std::unexpected(definitions[i].error()));
+  }
   return out;
 }
 

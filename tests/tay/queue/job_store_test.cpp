@@ -522,6 +522,8 @@ TEST_F(JobStoreTest, RefusesEachJobOfABatchAfterAFailedSeal) {
     ASSERT_FALSE(one);
     EXPECT_EQ(one.error().code, ErrorCode::poisoned);
   }
+  const std::vector<JobStore::Submission> invalid{{id(2), job("{")}};
+  EXPECT_EQ(store->insert_all(invalid).value().front().error().reason, "invalid_definition");
 }
 
 TEST_F(JobStoreTest, SalvagesATornTailOnlyWhenAsked) {

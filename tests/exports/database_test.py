@@ -282,6 +282,10 @@ class AnyDatabase(Exporting):
         self.assertEqual(self.posts("active_posts"), before[:1])  # both takedowns stand
         self.export()
 
+    def test_a_reconcile_counts_the_rows_of_a_new_table_once(self):
+        self.append(commit(0, 0), commit(0, 1))
+        self.assertIn("loaded 2 rows", self.export("--reconcile"))
+
     def test_a_load_does_not_undo_changes_that_the_archive_has_lost(self):
         self.append(commit(0, 0), commit(0, 1, text="old"), seal=True)
         self.export("--prefix", "behind_")

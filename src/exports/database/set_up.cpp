@@ -270,6 +270,7 @@ class DatabaseSetUp final : private FindingSink {
   Result<void> load() {
     // Rewriting rows would undo the changes that the damage hides.
     may_skip_damage_ = !run_.must_reconcile && std::ranges::count(needs_, Need::new_columns) == 0;
+    const std::int64_t loaded_before = run_.counters.loaded;
     for (std::size_t at = 0; at < needs_.size() && damage_; ++at) {
       if (needs_[at] == Need::first_load) {
         VARVE_TRY(layout_.prepare(database_, layout_.tables[at]));
@@ -281,6 +282,7 @@ class DatabaseSetUp final : private FindingSink {
       }
     }
     if (damage_ && run_.must_reconcile) {
+      run_.counters.loaded = loaded_before;  // it reads the rows of the new tables again
       VARVE_TRY(load_.reconcile(needs_));
     } else if (damage_ && lacks_accounts_) {
       VARVE_TRY(load_.fill_accounts());

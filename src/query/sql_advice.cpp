@@ -107,7 +107,7 @@ std::string doubt_of_column(const SqlTokens& tokens, std::size_t at, const Schem
 Result<std::string> expand_listing(const StoreSource& source, std::string_view statement,
                                    SqlEngine engine) {
   const SqlTokens tokens(statement, engine);
-  const std::size_t count = tokens.size() - (tokens[tokens.size() - 1].is({";"}) ? 1 : 0);
+  const std::size_t count = tokens.size() - (tokens.before(tokens.size()).is({";"}) ? 1 : 0);
   const bool dotted = tokens[0].is({"."});
   if (!dotted && (engine == SqlEngine::duckdb || !tokens[0].is({"show", "describe", "desc"}))) {
     return std::string(statement);
@@ -180,7 +180,7 @@ std::vector<std::string> misleading_comparisons(std::string_view statement, SqlE
   std::set<std::string> aliases;
   bool any_cased = false;  // stands for a pattern that is computed
   for (std::size_t at = 0; at < tokens.size(); ++at) {
-    aliases.insert(tokens[at - 1].is({"as"}) ? tokens[at].value : "");
+    aliases.insert(tokens.before(at).is({"as"}) ? tokens[at].value : "");
     any_cased = any_cased || has_other_case(tokens[at]);
   }
   const bool ascii_like = engine == SqlEngine::sqlite && !tokens.has_name("casefold");
@@ -209,7 +209,7 @@ bool depends_on_case_mapping(std::string_view statement) {
     if (!tokens[at].is({"lower", "upper"}) || !tokens[at + 1].is({"("})) {
       continue;
     }
-    const bool is_searched = tokens[at - 2].is({"instr"});
+    const bool is_searched = tokens.before(at, 2).is({"instr"});
     at += 2;
     for (int depth = 1; depth != 0 && at < tokens.size(); ++at) {
       depth += int{tokens[at].is({"("})} - int{tokens[at].is({")"})};

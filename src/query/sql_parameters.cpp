@@ -83,8 +83,8 @@ struct SqlConstant {
   // What replaces the parameter at that place. A list after IN stands for its elements.
   std::string in_place(const SqlParameter& given, const SqlTokens& tokens, std::size_t at) const {
     const auto* const list = std::get_if<SqlParameter::List>(&given.value);
-    const bool enclosed = tokens[at - 1].is({"("}) && tokens[at + 1].is({")"});
-    const std::string text = list == nullptr || !tokens[at - (enclosed ? 2 : 1)].is({"in"})
+    const bool enclosed = tokens.before(at).is({"("}) && tokens[at + 1].is({")"});
+    const std::string text = list == nullptr || !tokens.before(at, enclosed ? 2 : 1).is({"in"})
                                  ? std::visit(*this, given.value)
                              : list->empty() ? "select null where false"
                                              : elements(*list);

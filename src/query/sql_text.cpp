@@ -117,8 +117,8 @@ HiddenCollations hidden_collations(std::string_view statement) {
     Parenthesis& here = open.back();
     if (token.is({"("})) {
       const bool is_call =
-          tokens[at - 1].is_name() &&
-          !tokens[at - 1].is({"where", "on", "having", "and", "or", "select", "distinct", "all"});
+          tokens.before(at).is_name() && !tokens.before(at).is({"where", "on", "having", "and",
+                                                                "or", "select", "distinct", "all"});
       open.push_back({is_call, false, here.in_subquery_result, here.in_ordering});
     } else if (token.is({")"}) && open.size() > 1) {
       const bool is_row = here.is_row && !here.is_call;

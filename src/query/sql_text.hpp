@@ -30,8 +30,11 @@ class SqlTokens {
  public:
   SqlTokens(std::string_view statement, SqlEngine engine);
   std::size_t size() const { return tokens_.size(); }
-  // An empty sign for any place outside, so that callers can look both ways.
+  // Both return an empty sign for any place outside, so that callers can look both ways.
   const SqlToken& operator[](std::size_t at) const { return at < size() ? tokens_[at] : outside_; }
+  const SqlToken& before(std::size_t at, std::size_t distance = 1) const {
+    return at < distance ? outside_ : (*this)[at - distance];
+  }
   bool has_name(std::string_view name) const;
 
  private:

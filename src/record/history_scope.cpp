@@ -3,13 +3,13 @@
 
 #include <fmt/format.h>
 
+#include "jss/read/note_file.hpp"
 #include "jss/read/note_json.hpp"
 
 namespace varve::serve {
 
 namespace {
 
-constexpr std::string_view k_scope_file_name = "varve-record-scope.json";
 constexpr std::string_view k_scope_schema = "varve.record-scope/1";
 
 NameSet read_names(const jss::NoteValue& member) {
@@ -103,7 +103,7 @@ std::string HistoryScope::text() const {
 
 Result<std::optional<CoveredScope>> read_covered_scope(RecordedArchive& archive,
                                                        std::uint64_t last_seq) {
-  VARVE_ASSIGN(const std::string text, archive.read_file(k_scope_file_name));
+  VARVE_ASSIGN(const std::string text, archive.read_file(jss::k_scope_note_name));
   if (text.empty()) {
     return std::nullopt;
   }
@@ -123,7 +123,7 @@ Result<void> write_covered_scope(RecordedArchive& archive, const HistoryScope& s
       .set("after_seq", last_seq)
       .set("accounts", names_json(scope.accounts))
       .set("collections", names_json(scope.collections));
-  return archive.write_file(k_scope_file_name, json.text() + "\n");
+  return archive.write_file(jss::k_scope_note_name, json.text() + "\n");
 }
 
 }  // namespace varve::serve

@@ -18,11 +18,13 @@
 #include "jss/index/side_index.hpp"
 #include "jss/read/block_reader.hpp"
 #include "jss/read/deep_verify.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/read/note_json.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/server_database.hpp"
 #include "jss/read/walker.hpp"
+#include "jss/write/compaction_note.hpp"
 #include "model/make_finding.hpp"
 
 namespace varve::jss {
@@ -355,8 +357,8 @@ class SuccessionCheck {
 
 // Their content can be rebuilt, but a sector that the disk cannot read stops the archive's writers.
 Result<void> read_side_files(const io::Directory& directory, FindingSink& findings) {
-  constexpr std::array k_notes{"varve-record.json", "varve-record-scope.json",
-                               "varve-retention.json", "varve-compaction.json"};
+  constexpr std::array k_notes{k_record_note_name, k_scope_note_name, k_retention_note_name,
+                               k_compaction_note_name};
   for (const auto& entry : directory.list().value_or(std::vector<io::DirectoryEntry>())) {
     if (entry.name.starts_with("varve-") && entry.name.ends_with(".json")) {
       constexpr std::size_t k_max_bytes = std::size_t{64} << 20;

@@ -12,6 +12,9 @@
 
 namespace varve::jss {
 
+inline constexpr std::string_view k_record_note_name = "varve-record.json";
+inline constexpr std::string_view k_scope_note_name = "varve-record-scope.json";
+
 // The first `max_bytes` of a small file in an archive's directory; empty if there is none.
 Result<std::string> read_note_file(const io::Directory& directory, std::string_view name,
                                    std::size_t max_bytes);

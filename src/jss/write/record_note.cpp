@@ -11,7 +11,6 @@ namespace varve::jss {
 
 namespace {
 
-constexpr std::string_view k_record_note_name = "varve-record.json";
 constexpr std::string_view k_record_note_schema = "varve.record-note/1";
 constexpr std::uint64_t k_max_record_note_bytes = std::uint64_t{64} << 20;
 // Far beyond any real time or offset, and small enough that sums cannot overflow.

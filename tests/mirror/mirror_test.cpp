@@ -65,6 +65,18 @@ TEST_F(MirrorTest, AnInterruptedRoundNamesThePartialDownloadsThatItKeeps) {
   EXPECT_TRUE(mirror().unfinished.empty());
 }
 
+TEST_F(MirrorTest, AnExceptionFromAPartReachesTheCaller) {
+  MirrorOptions options = small_parts();
+  options.progress = [](std::uint64_t done, std::uint64_t) {
+    if (done > 8 << 10) {
+      throw std::range_error("from the callback");
+    }
+  };
+  EXPECT_THROW(std::ignore = try_mirror(options), std::range_error);
+  mirror();
+  expect_same();
+}
+
 TEST_F(MirrorTest, ASilentServerDoesNotHoldWhoIsInterrupted) {
   for (const std::string service : {"listSegments", "getSegment"}) {
     server_.tamper([service](const Asked& asked, Answer& answer) {

@@ -92,7 +92,7 @@ class Log:
     their numbers and saves the rest in lost+found, unless that is known to have been durable.
     `segment_bytes` bounds what a drop or truncation copies (default: 4 to 12 MiB; 0: no bound).
     With `lazy_drop`, a drop only notes the first record, and removes whole segments later.
-    `without_holes` makes segments about as long as their records, for tools such as plain tar."""
+    `without_holes` makes each segment's file 4 to 12 MiB long, for tools such as plain tar."""
 
     def __init__(self, path: _Path, key_file: _Path | None = None, *,
                  keep_valid_prefix: bool = False, segment_bytes: int | None = None,

@@ -102,6 +102,13 @@ def block(name, heading, language):
     raise LookupError(f"{name} has no {language} block under the heading {heading!r}")
 
 
+def session(name: str, heading: str) -> tuple[str, str]:
+    """The commands of the `console` block under a heading, and what they print."""
+    lines = block(name, heading, "console").splitlines()
+    return ("\n".join(line[2:] for line in lines if line.startswith("$ ")),
+            "\n".join(line for line in lines if not line.startswith("$ ")))
+
+
 def escaped(text):
     """Plain text as Markdown; what is between backquotes stays as it is."""
     parts = re.split(r"(`[^`]*`)", text)

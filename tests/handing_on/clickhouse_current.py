@@ -40,7 +40,7 @@ class Engine:
     def run(self, script):
         script = script.replace("http://127.0.0.1:8123", self.url)
         environment = os.environ | {"PATH": f"{VARVE.parent}:{os.environ['PATH']}"}
-        subprocess.run(["bash", "-ec", script], env=environment, check=True)
+        return subprocess.check_output(["bash", "-ec", script], env=environment, text=True).strip()
 
 
 def rows_of_node_0():
@@ -51,8 +51,9 @@ def rows_of_node_0():
 
 def check_types(engine):
     wanted = sums_of_cat(VARVE, "archive")
+    script, shown = pages.session("docs/query/clickhouse.md", "ClickHouse")
     for _ in range(2):
-        engine.run(block("ClickHouse", "sh"))
+        expect(engine.run(script), shown, "the first example")
     expect(engine.ask(SUMS.format("events")), wanted, "loaded twice")
     engine.ask("""CREATE TABLE typed (seq UInt64, witnessed_at DateTime64(6, 'UTC'),
         collection LowCardinality(String), record Nullable(String))

@@ -46,6 +46,13 @@ class Web(Endurance):
             self.assertLess(response.status, 300, self.log.read_text()[-3000:])
             return response.read().decode()
 
+    def follow(self, page, heading):
+        script, shown = pages.session(page, heading)
+        script = script.replace("localhost:8000", f"--noproxy '*' 127.0.0.1:{self.port}")
+        printed = subprocess.check_output(["sh", "-ec", script], text=True, timeout=PATIENCE_S,
+                                          stderr=subprocess.DEVNULL)
+        self.assertEqual(printed, shown)
+
     def submit(self, name):
         self.request("POST", f"/work/{name}")
 
@@ -63,6 +70,9 @@ def work(name):
 web.post("/work/<name>")(lambda name: work.enqueue(name).id)
 """)
         self.gunicorn("shop:web")
+        worker = self.worker()
+        self.follow("docs/queue/first-job.md", "The worker")
+        self.stop(worker)
         job_id = self.request("POST", "/greetings/Ada")
         self.endure()
         self.assertEqual(self.request("GET", f"/greetings/{job_id}"), "Hello, Ada")
@@ -110,9 +120,10 @@ async def order_work(name: str):
         ids = [self.request("POST", f"/prices/item{n}").strip('"') for n in range(20)]
         worker = self.worker()
         self.assertEqual([self.request("GET", f"/jobs/{one}") for one in ids], ["42"] * 20)
+        self.follow("docs/queue/async.md", "A FastAPI application")
         self.stop(worker)
         with contextlib.closing(sqlite3.connect("shop.db")) as database:
-            self.assertEqual(database.execute("select count(*) from prices").fetchone(), (20,))
+            self.assertEqual(database.execute("select count(*) from prices").fetchone(), (21,))
         self.endure()
 
 
@@ -230,6 +241,15 @@ class Django(Web):
 
     def worker(self, *options):
         return self.python("-m", "django", "varve_worker", "--settings", "settings", *options)
+
+    def test_the_tasks_of_the_guide(self):
+        tasks, calls, shown = (one.text for one in pages.Page("docs/queue/django.md").blocks
+                               if one.heading == "Tasks")
+        self.write("shop/tasks.py", tasks.replace("django.tasks", FRAMEWORK))
+        self.write("web.py", "urlpatterns = []")
+        self.worker()
+        printed = self.script("-m", "django", "shell", "--settings=settings", "-v0", "-c", calls)
+        self.assertEqual(printed, shown)
 
     def test_what_the_backend_declares(self):
         self.worker("--processes", "2")

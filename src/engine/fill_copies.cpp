@@ -94,6 +94,27 @@ std::vector<FillCopy> newest_first(std::vector<FoundBackup> backups) {
   return out;
 }
 
+// A store of the same name is taken for this one if it has gone, and its backups ended before
+// those of `origin` began.
+void add_backups_before_move(io::FileSystem& files, const std::string& origin,
+                             std::map<std::string, std::vector<FoundBackup>>& by_origin) {
+  const auto own = by_origin.find(origin);
+  if (own == by_origin.end()) {
+    return;
+  }
+  const std::uint64_t first_us =
+      std::ranges::min_element(own->second, {}, &FoundBackup::created_us)->created_us;
+  const auto is_earlier = [&](const FoundBackup& one) {
+    return one.created_us < first_us && io::split_path(one.copy.store).name == copy_name(origin);
+  };
+  for (const auto& [former, backups] : by_origin) {
+    if (former != origin && std::ranges::all_of(backups, is_earlier) &&
+        (!files.identity_of(former) || absolute_origin(files, former) == origin)) {
+      own->second.insert(own->second.end(), backups.begin(), backups.end());
+    }
+  }
+}
+
 }  // namespace
 
 Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& files,
@@ -137,6 +158,7 @@ Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& 
            catalogue->created_us});
     }
   }
+  add_backups_before_move(files, origin, by_origin);
   if (by_origin.size() > 1 && !by_origin.contains(origin)) {  // the store may have moved
     std::erase_if(by_origin, [&](const auto& one) {
       return io::split_path(one.second.front().copy.store).name != copy_name(origin);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/reasons.hpp"
+#include "io/disk_reserve.hpp"
 #include "io/join.hpp"
 #include "io/range_lock.hpp"
 #include "io/take_after.hpp"
@@ -258,6 +259,12 @@ Result<void> StoreGuard::share_access(const std::string& copy,
     VARVE_TRY(io::take_after(*file, place ? *place : *parent_, like->name,
                              reopened ? io::MadeFor::writing : io::MadeFor::reading));
     VARVE_TRY(file->sync());
+  }
+  // No listing has the reserve.
+  if (const auto root = home->open_directory(split.name)) {
+    if (const auto reserve = (*root)->open_file(io::k_reserve_name, io::OpenMode::read)) {
+      VARVE_TRY(io::take_after(**reserve, **root, {}, io::MadeFor::writing));
+    }
   }
   return {};
 }

@@ -421,6 +421,18 @@ class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
             costs.append(bytes_read() - before)
         self.assertLess(costs[1] - costs[0], 20_000)
 
+    def test_a_new_lock_gets_the_owner_and_mode_of_the_database(self):
+        self.append(commit(0, 0))
+        self.export()
+        database = pathlib.Path(self.db.target[-1])
+        lock = database.with_name(database.name + "-varve")
+        lock.unlink()
+        database.chmod(0o660)
+        if os.geteuid() == 0:
+            os.chown(database, 4321, 4321)
+        self.export("--reconcile")
+        self.assertEqual(*((one.stat().st_uid, one.stat().st_mode) for one in (lock, database)))
+
     def test_options_that_would_give_other_rows_are_refused(self):
         for option in (
             "--kind=create",

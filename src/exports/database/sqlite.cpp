@@ -4,12 +4,16 @@
 
 #include <array>
 #include <cerrno>
+#include <system_error>
+#include <tuple>
 #include <utility>
 
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "encoders/sqlite/sqlite_file.hpp"
 #include "exports/database/database.hpp"
+#include "io/join.hpp"
+#include "io/take_after.hpp"
 
 namespace varve::exports {
 
@@ -55,8 +59,14 @@ class SqliteDatabase final : public Database {
       VARVE_TRY(run(std::string("pragma ") + setting, {}));
     }
     // Not the database itself: closing any descriptor of it would release SQLite's locks.
-    const std::string lock = fmt::format("{}-{}varve", sqlite3_db_filename(opened, "main"), prefix);
+    const std::string database = sqlite3_db_filename(opened, "main");
+    const std::string lock = fmt::format("{}-{}varve", database, prefix);
+    const bool is_new = !files.identity_of(lock);
     VARVE_ASSIGN(lock_, files.open_file(lock, io::OpenMode::create));
+    const io::SplitPath place = io::split_path(database);
+    if (const auto home = files.open_directory(place.parent); home && is_new) {
+      std::ignore = io::take_after(*lock_, **home, place.name, io::MadeFor::writing);
+    }
     auto locked = lock_->lock(io::LockKind::exclusive);
     if (!locked && locked.error().code == ErrorCode::locked) {
       return fail(ErrorCode::locked, k_second_exporter,
@@ -174,6 +184,9 @@ class SqliteDatabase final : public Database {
     failure.error().system_errno = code == SQLITE_READONLY                            ? EACCES
                                    : code == SQLITE_NOTADB || code == SQLITE_CANTOPEN ? EEXIST
                                                                                       : 0;
+    if (const int cause = code == SQLITE_IOERR ? sqlite3_system_errno(connection_.get()) : 0) {
+      failure.error().message += " (" + std::generic_category().message(cause) + ')';
+    }
     if (failure.error().message.starts_with("foreign key mismatch")) {
       failure.error().message += "; name the key's column, as in `references posts (uri)`";
     }

@@ -7,10 +7,18 @@
 #include "base/assert.hpp"
 #include "base/ensure.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "jss/read/note_file.hpp"
+#include "jss/read/note_json.hpp"
 
 namespace varve::serve {
 
 Result<void> FeedPosition::load(const std::string& first_host) {
+  VARVE_ASSIGN(const std::string text, archive_.read_file(jss::k_record_note_name));
+  if (!text.empty() && !jss::NoteJson().parse(text)) {
+    options_.notify("warning: " + std::string(jss::k_record_note_name) +
+                    " is damaged, so the recorder begins a new one, and may fetch events again or "
+                    "report a gap");
+  }
   VARVE_ASSIGN(stored_note_, archive_.note());
   note_ = stored_note_;
   note_.fit_to(counters_.last_seq);

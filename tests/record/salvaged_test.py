@@ -167,6 +167,12 @@ class Salvaged(RecordTest):
                 self.assertRegex(varve("verify", self.copy).stdout, f"{note.name}.*damaged-note")
                 note.unlink()
 
+    def test_the_recorder_warns_before_it_replaces_a_damaged_note(self) -> None:
+        url, _ = self.make_recording()
+        (self.copy / "varve-record.json").write_text("oops")
+        self.assertIn("varve-record.json is damaged", self.record(url, "--limit", 1)["log"])
+        self.assertNotIn("damaged", self.record(url, "--limit", 1)["log"])
+
     def test_a_recording_gets_its_first_segments_back(self) -> None:
         _, files = self.make_recording()
         before = rows(self.copy)

@@ -319,7 +319,9 @@ class SeriesBackup {
 
   // Empty if nothing needs saying.
   static std::string why_kept(BackupFate fate, const BackupFacts& facts, const std::string& error) {
-    switch (fate) {
+    // A damaged backup may number its records wrongly, so it proves no loss.
+    switch (fate == BackupFate::last_copy && !facts.verified ? BackupFate::before_replacement
+                                                             : fate) {
       case BackupFate::in_use:
         return facts.use == BackupFacts::Use::has_other_files ? "files were added to it"
                : facts.use == BackupFacts::Use::written_to    ? "it was written to"
@@ -327,7 +329,7 @@ class SeriesBackup {
       case BackupFate::unchecked:
         return "it could not be checked (" + error + ")";
       case BackupFate::last_side_file:
-        return "it has the last intact " + facts.side_file + "; `varve verify` names the repair";
+        return "it has the last intact " + facts.side_file + ", which you can copy back";
       case BackupFate::last_copy:
         return "it has records that the store has lost since; rename it to keep it for good, or "
                "delete it";

@@ -296,6 +296,18 @@ TEST(PruningOfALog, TheLastIntactPlaceStaysUntilTheConsumerIsRewound) {
   EXPECT_EQ(nights.backups(), 1U) << nights.warning;
 }
 
+TEST(PruningOfALog, ADamagedBackupIsNoProofOfALoss) {
+  Nights nights("arena");
+  nights.append(2);
+  const std::string good = nights.night();
+  nights.append(3);
+  nights.flip("/s", "1002-probe");
+  ASSERT_FALSE(nights.try_night(1));
+  nights.restore(good);
+  nights.night();
+  EXPECT_TRUE(nights.warning.contains(".unverified is kept: it may have")) << nights.warning;
+}
+
 TEST(PruningOfAnArchive, TheLastIntactNoteStaysWhileTheNoteIsDamaged) {
   for (const std::string name : {"record", "record-scope", "retention", "compaction"}) {
     SCOPED_TRACE(name);

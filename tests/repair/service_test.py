@@ -160,6 +160,43 @@ class Restore(StoreTest):
 
 
 class Repair(StoreTest):
+    def test_a_fill_finds_the_backups_from_before_a_move(self) -> None:
+        for kind in "arena", "jss", "tay2":
+            old, store = self.work / f"old-{kind}" / kind, self.work / kind
+            old.parent.mkdir()
+            first = self.make(kind, old, 4)[0]
+            self.varve("backup", old, "--into", "b")
+            copy(old, store)
+            with open(store / first.file, "r+b") as file:
+                os.pwrite(file.fileno(), b"rot", first.end - 10)
+            self.varve("backup", store, "--into", "b", expect=2)
+            fill = ("salvage", store, "--fill-from", "b")
+            self.assertNotIn("Nothing is lost", self.varve(*fill, expect=2).stdout)  # two stores
+            shutil.rmtree(old)
+            self.assertIn("Nothing is lost", self.varve(*fill, "--replace", expect=2).stdout)
+            self.assertEqual(self.records_in(kind, store), {0, 1, 2, 3})
+
+    @unittest.skipUnless(PRIVILEGED, "needs root")
+    def test_the_reserve_stays_with_the_owner(self) -> None:
+        for kind in "arena", "tay2":
+            store = self.work / kind
+            self.make(kind, store, 2)
+            if kind == "arena":
+                (store / "vectors_data.bin").rename(store := self.work / "bare")
+            (store / ".varve-reserve").write_bytes(bytes(4096))
+            give(store, SERVICE)
+            self.varve("backup", store, "-o", "b" + kind)
+            self.varve("restore", "b" + kind, "-o", store, "--replace")
+            self.assertEqual((store / ".varve-reserve").stat().st_uid, store.stat().st_uid)
+            self.assertNotEqual(store.stat().st_uid, 0)
+
+    def test_a_server_names_the_repair_of_a_missing_pointer(self) -> None:
+        self.make("tay2", self.work / "q", 1)
+        (self.work / "q/CURRENT").unlink()
+        for options, code in ([], 3), (["--create"], 73):
+            said = self.varve("job", "serve", "q", "--socket", "s", *options, expect=code).stderr
+            self.assertIn("`varve verify q` names the repair", said)
+
     def test_init_takes_an_empty_directory(self) -> None:
         for kind in INIT:
             (self.work / kind).mkdir()

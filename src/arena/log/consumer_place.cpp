@@ -30,11 +30,13 @@ std::string quoted_path(const std::string& path) {
 
 std::unexpected<Error> unusable_place(const PlaceFile& file, const std::string& path,
                                       std::string_view why) {
-  return fail(ErrorCode::damaged, k_consumer_place,
-              fmt::format("consumer {0} cannot continue, because {1}; run `varve recover "
-                          "--rewind-consumer={0} {2}` to continue at the log's first record",
-                          file.name, why, quoted_path(path)),
-              io::join(path, file.path()));
+  return fail(
+      ErrorCode::damaged, k_consumer_place,
+      fmt::format("consumer {0} cannot continue, because {1}; if `varve verify` finds an error, "
+                  "repair the log first, and otherwise run `varve recover "
+                  "--rewind-consumer={0} {2}` to continue at the log's first record",
+                  file.name, why, quoted_path(path)),
+      io::join(path, file.path()));
 }
 
 // What is stored as this record: a frame, something invalid, or the end of the log.

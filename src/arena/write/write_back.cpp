@@ -95,7 +95,7 @@ Result<void> allow_cut(const StoreMap& map, const SegmentImage& image, WriteBack
   if (map.committed_end > LogPlace{final_segment(map).number, tail.end}) {
     auto error = fail(ErrorCode::damaged, "corrupt-committed",
                       "the valid records end here, but committed_end shows that later ones were "
-                      "durable; restore the log, or run `varve verify` for other remedies",
+                      "durable; `varve verify` names the repair",
                       image.file().path());
     error.error().offset = tail.end;
     return error;

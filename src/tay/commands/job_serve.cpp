@@ -204,7 +204,8 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
         jobs.original_path());
     service.log(
         "a crash loses no acknowledged job that way; if anything else cut the file, jobs may be "
-        "missing or run again, so stop the workers and salvage the original with --hold");
+        "missing or run again, so stop the workers and salvage the original with --hold, and with "
+        "--fill-from and --fill-unproven if you have a backup");
   }
   VARVE_TRY(service.opened());
   ListenOptions socket;

@@ -106,6 +106,13 @@ std::string next_step(const Session& session, const Error& error, const std::str
         "backup, add --fill-from COPY to take the lost bytes from it",
         command_on(session, "verify", store), command_on(session, "salvage", store));
   }
+  const Context& context = session.context();
+  if (verb.name == "job" &&
+      (error.reason == "store_v2_requires_v2_recovery" ||
+       (session.has("create") && error.path == store && error.system_errno == EEXIST &&
+        store::locate(context.formats, context.files, store)))) {
+    return command_on(session, "verify", store) + " names the repair";
+  }
   if (error.system_errno == ENOENT && error.path == store && lists_word("append job", verb.name)) {
     return fmt::format("`varve init --format {} {}` creates a store",
                        verb.name == "job" ? "tay --format-version 2 --retention 7d" : "FORMAT",

@@ -236,7 +236,7 @@ Result<std::vector<Result<JobStore::Insertion>>> JobStore::insert_all(
     jobs.push_back(bytes ? impl_->unlocked_engine.prepare(submission.id, *bytes) : NewJob());
   }
   const auto step = [&](JobEngine& engine, std::size_t i) -> Result<InsertedJob> {
-    VARVE_TRY(definitions[i]);
+    VARVE_TRY(std::as_const(definitions[i]));
     return insert_job(engine, jobs[i]);
   };
   VARVE_ASSIGN(const auto done, impl_->change_jobs(jobs.size(), step));

@@ -6,8 +6,8 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <map>
 #include <ranges>
-#include <set>
 
 #include "base/bytes.hpp"
 #include "base/ensure.hpp"
@@ -224,38 +224,43 @@ class SeriesBackup {
     return {};
   }
 
-  // Damage to a file without records is only a warning, so a backup verifies with it.
-  Result<std::set<std::string>> damaged_side_files(const std::string& place) const {
+  // The parts whose damage is only a warning, so that a backup verifies with it. Each has the file
+  // that an intact copy must have, if there is one.
+  using Parts = std::map<std::string, std::string>;
+  Result<Parts> damaged_parts(const std::string& place) const {
     VARVE_ASSIGN(const auto view, view_of(place));
     VerifyRequest quick;
     quick.quick = true;
     FindingList findings;
     VARVE_TRY(view->verify(quick, findings));
-    std::set<std::string> names;
+    Parts parts;
     for (const Finding& finding : findings.findings()) {
       if (finding.code == "consumer-place" || finding.code == "damaged-note") {
-        names.insert(finding.file);
+        parts[finding.file] = finding.file;
+      } else if (finding.code == "missing-start" || finding.code == "missing-end") {
+        parts[finding.code.substr(finding.code.find('-') + 1) + " of the archive"] = ".";
       }
     }
-    return names;
+    return parts;
   }
 
-  // Finds the last intact version of each side file that is damaged in `newest`.
-  void survey_side_files(const std::string& newest, std::size_t due, Survey& out) const {
-    auto wanted = due < earlier_.size() ? damaged_side_files(newest) : std::set<std::string>();
+  // Finds the last intact version of each part that is damaged in `newest`.
+  void survey_parts(const std::string& newest, Survey& out) const {
+    auto wanted = earlier_.empty() ? Parts() : damaged_parts(newest);
     for (std::size_t i = 0; i < earlier_.size() && !(wanted && wanted->empty()); ++i) {
       const std::string place = place_of(earlier_[i].name);
-      const auto damaged = wanted ? damaged_side_files(place) : wanted;
+      const auto damaged = wanted ? damaged_parts(place) : wanted;
       if (!damaged) {
         out.facts[i].use = BackupFacts::Use::unknown;
         out.errors[i] = damaged.error().text();
         continue;
       }
       const std::string copy = store_path(files_, place);
-      std::erase_if(*wanted, [&](const std::string& name) {
-        const bool has_it = !damaged->contains(name) && files_.identity_of(io::join(copy, name));
-        out.facts[i].side_file = has_it ? name : out.facts[i].side_file;
-        return has_it;
+      std::erase_if(*wanted, [&](const Parts::value_type& part) {
+        const bool has_it =
+            !damaged->contains(part.first) && files_.identity_of(io::join(copy, part.second));
+        out.facts[i].intact_part = has_it ? part.first : out.facts[i].intact_part;
+        return has_it && earlier_[i].verified;  // other damage may hide the warning
       });
     }
   }
@@ -293,7 +298,7 @@ class SeriesBackup {
         verified.push_back(place_of(earlier_[i].name));
       }
     }
-    survey_side_files(newest, due, out);
+    survey_parts(newest, out);
     return out;
   }
 
@@ -328,8 +333,8 @@ class SeriesBackup {
                                                               : "it is of another store";
       case BackupFate::unchecked:
         return "it could not be checked (" + error + ")";
-      case BackupFate::last_side_file:
-        return "it has the last intact " + facts.side_file + ", which you can copy back";
+      case BackupFate::last_intact:
+        return "it has the last intact " + facts.intact_part + "; see `varve verify`";
       case BackupFate::last_copy:
         return "it has records that the store has lost since; rename it to keep it for good, or "
                "delete it";

@@ -23,10 +23,10 @@ BackupFate fate_of(const BackupFacts& facts, bool is_due) {
   if (facts.succession != contained && (replaced || facts.held)) {
     return BackupFate::before_replacement;
   }
-  if (!is_due) {
-    return BackupFate::recent;
+  if (!facts.intact_part.empty()) {
+    return BackupFate::last_intact;
   }
-  return facts.side_file.empty() ? BackupFate::remove : BackupFate::last_side_file;
+  return is_due ? BackupFate::remove : BackupFate::recent;
 }
 
 }  // namespace

@@ -27,8 +27,8 @@ struct BackupFacts {
   bool repaired = false;  // between the two, a backup was damaged or a repair kept an original
   bool reborn = false;    // the store's file or directory is another one
 
-  // Its intact version of this file without records, such as a consumer's place, is the last one.
-  std::string side_file = {};
+  // A part of the store that it is the last to have intact, such as a consumer's place.
+  std::string intact_part = {};
 };
 
 enum class BackupFate : std::uint8_t {
@@ -36,7 +36,7 @@ enum class BackupFate : std::uint8_t {
   remove,              // due, and later backups have all that was not removed on purpose
   in_use,              // due, but see BackupFacts::use
   unchecked,           // a check has failed, or was not made
-  last_side_file,      // due, but see BackupFacts::side_file
+  last_intact,         // see BackupFacts::intact_part
   last_copy,           // it has records that the store has lost
   before_replacement,  // it may have such records
 };

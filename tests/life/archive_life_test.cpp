@@ -538,7 +538,8 @@ LifePlan archive_plan(const std::string& url) {
                      "refetch", "compact"},
           .also = {"recorder's gap", "retention", "refetched row", "guarded reconcile",
                    "foretold removal", "filled column during a listed gap", "salvage", "filled row",
-                   "spared last copy", "follow starts again", "true database", "reused copy"}};
+                   "spared last copy", "spared part", "follow starts again", "true database",
+                   "reused copy"}};
 }
 
 TEST(ArchiveLife, KeepsTheRulesWithSqlite) {

@@ -152,34 +152,40 @@ std::string text_at(const Json& json, std::string_view path) {
 }
 
 Printed ProductLife::prune_backups(const std::string& store, const Printed::Command& back_up) {
-  const auto warns = [&](const std::string& copy, const std::string& name) {
+  // A part is named by its file, or by the code of the warning that it is missing.
+  const auto warned_of = [&](const std::string& copy) {
     const Json report = varve({"verify", "--quick", "--json", copy}).json();
+    std::set<std::string> parts;
     const auto* const findings = json_at(report, "findings").as_array();
-    return findings == nullptr || std::ranges::any_of(*findings, [&](const Json& finding) {
-             return text_at(finding, "file") == name;
-           });
+    for (const Json& finding : findings != nullptr ? *findings : Json::Array()) {
+      if (const std::string file = text_at(finding, "file");
+          text_at(finding, "severity") == "warning") {
+        const bool is_note = file.starts_with("varve-") && file.ends_with(".json");
+        parts.insert(is_note || file.ends_with(".place") ? file : "");
+        parts.insert(text_at(finding, "code") == "missing-start" ? "missing-start" : "");
+      }
+    }
+    parts.erase("");
+    return parts;
   };
-  const auto has_intact_copy = [&](const std::string& name) {
+  const auto has_intact_copy = [&](const std::string& part) {
     return std::ranges::any_of(files_below("/backups"), [&](const std::string& path) {
-      return path.ends_with('/' + name) && !path.contains("/.") &&
-             !warns(path.substr(0, path.size() - name.size() - 1), name);
+      const std::string copy = path.substr(0, path.rfind('/')) + store.substr(store.rfind('/'));
+      return path.ends_with("/backup.json") && !path.contains("/.") &&
+             !path.contains(".unverified") &&
+             (part == "missing-start" || disk.identity_of(copy + '/' + part)) &&
+             !warned_of(copy).contains(part);
     });
   };
-  std::vector<std::string> wanted;
-  for (const std::string& path : files_below(store)) {
-    const std::string name = path.substr(store.size() + 1);
-    if ((name.ends_with(".place") || (name.starts_with("varve-") && name.ends_with(".json"))) &&
-        warns(store, name) && has_intact_copy(name)) {
-      wanted.push_back(name);
-    }
-  }
+  std::set<std::string> wanted = warned_of(store);
+  std::erase_if(wanted, std::not_fn(has_intact_copy));
   Printed done = varve(back_up);
   for (const std::string& name : wanted) {
     VARVE_RULE(copy_is_honest, has_intact_copy(name),
                "the last intact " + name + " was pruned\n" + done.text());
   }
   if (done.says("has the last intact")) {
-    note("spared side file");
+    note("spared part");
   }
   return done;
 }

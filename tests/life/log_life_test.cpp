@@ -455,7 +455,7 @@ TEST(LogLife, KeepsTheFiveRules) {
                "consumer rewound",
                "consumer skips damage",
                "damage to a place",
-               "spared side file",
+               "spared part",
                "copy of damage",
                "damage skipped",
                "first opening during full disk",

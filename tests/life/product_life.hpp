@@ -139,7 +139,7 @@ class ProductLife {
   Printed varve_on(io::FileSystem& files, const Printed::Command& command,
                    const std::string& input = {});
 
-  // Runs `back_up`, which must spare the last intact version of each file without records.
+  // Runs `back_up`, which must spare the last intact version of each part that `verify` warns of.
   Printed prune_backups(const std::string& store, const Printed::Command& back_up);
 
   // The regular files below a path, or the file itself, as full paths.

@@ -179,6 +179,10 @@ class Salvaged(RecordTest):
         for file in files[:2]:
             file.unlink()
         self.assertIn("missing-start", varve("verify", self.copy).stdout)
+        for _ in range(3):
+            night = varve("backup", self.copy, "--into", self.directory / "nights",
+                          "--keep-last", 1)
+            self.assertIn("it has the last intact start of the archive", night.stderr)
         self.assertIn("stay missing", varve("salvage", self.copy, "--replace").stdout)
         varve("backup", self.copy, "--into", self.directory / "nights")
         self.assertIn("Nothing is lost", self.fill())

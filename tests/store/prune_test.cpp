@@ -56,7 +56,7 @@ TEST(PrunePlan, EachCombinationOfFactsHasItsFate) {
       {{true, true, Use::unused, rewritten}, before_replacement, before_replacement, true},
       {{true, true, Use::unused, std::nullopt}, unchecked, unchecked, true},
       {{true, true, Use::written_to, contained}, in_use, recent, true},
-      {{true, true, Use::unused, contained, false, false, "a"}, last_side_file, recent, false},
+      {{true, true, Use::unused, contained, false, false, "a"}, last_intact, last_intact, false},
       {{true, false, Use::unused, lost, false, false, "a"}, last_copy, last_copy, true},
   };
   for (const Case& one : cases) {

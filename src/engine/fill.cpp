@@ -169,13 +169,11 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
            std::ranges::none_of(format_.descriptor().other_readings, [&](const OtherReading& way) {
              return way.value.empty() && request.options.contains(std::string(way.option));
            });
-  // A restore is best made from the newest backup that verified.
-  std::ranges::stable_sort(copies, {}, &FillCopy::is_unverified);
-  const auto restorable = std::ranges::find_if(
-      copies, [this](const FillCopy& copy) { return restorable_.contains(copy.store); });
-  if (restorable != copies.end() && !loses_nothing(survey_)) {
-    restore_.set("from", restorable->store);
-    tell_restore(format_, files_, restorable->store, path_, restore_);
+  // Only the newest backup that verified is worth a restore; the others would lose more.
+  const auto best = std::ranges::min_element(copies, {}, &FillCopy::is_unverified);
+  if (best != copies.end() && restorable_.contains(best->store) && !loses_nothing(survey_)) {
+    restore_.set("from", best->store);
+    tell_restore(format_, files_, best->store, path_, restore_);
   }
   if (request.options.contains(k_skip_unreadable_option)) {
     return {};

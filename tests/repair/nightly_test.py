@@ -133,7 +133,7 @@ class Routine(unittest.TestCase):
             said = self.varve("salvage", "wal", "--fill-from", directory, "--json", code=2)
             return json.loads(said)["detail"]["fill"]["restore"]["from"]
         nights = [self.night().name for _ in range(3)]
-        self.log.restart_at(1000)
+        self.log.restart_at(0)
         self.log.append_numbered([b"first" * 50, b"second"])
         self.log.close()
         rot(next(Path("wal").glob("gen-*/seg_0.bin")), 20)
@@ -145,6 +145,15 @@ class Routine(unittest.TestCase):
         for name in nights[:2]:
             os.rename(f"b/{name}", f"b/{name}.unverified")
         self.assertEqual(advised("b"), f"b/{nights[2]}.unverified/wal")
+
+    def test_no_restore_of_dropped_records_is_advised(self) -> None:
+        self.night()
+        numbers = self.log.append_numbered([b"dropped", b"first" * 50, b"second"])
+        self.log.drop_before_number(numbers[1])
+        self.log.close()
+        rot(next(Path("wal").glob("gen-*/seg_0.bin")), 20)
+        said = self.varve("salvage", "wal", "--fill-from", "b", "--json", code=2)
+        self.assertIsNone(json.loads(said)["detail"]["fill"]["restore"])
 
     def test_frames_in_the_middle_of_a_log_are_recommended(self):
         self.log.close()

@@ -121,7 +121,8 @@ Result<std::vector<model::LogFile>> paired_segments(const model::FillWork& work)
                                            ? seek_in_copy(copy, first - copy_first)
                                            : RecordMark());
   if (!overlaps || start.ordinal != first - copy_first) {
-    return fail(ErrorCode::damaged, "fill-from",
+    // After a drop, a restore would not help either.
+    return fail(overlaps ? ErrorCode::invalid_argument : ErrorCode::damaged, "fill-from",
                 "the log was dropped, truncated or renumbered since, so the copy has none of it");
   }
   const LogPlace begin = start.place;

@@ -88,7 +88,7 @@ Result<std::vector<model::LogFile>> segments_to_fill(const model::FillWork& work
   }
   if (std::ranges::all_of(out, [](const model::LogFile& log) { return log.from.empty(); })) {
     return fail(ErrorCode::damaged, "fill-from",
-                "the queue was compacted since the copy was made, so they share no file");
+                "the copy shares no segment with the queue, which may have been compacted since");
   }
   return out;
 }

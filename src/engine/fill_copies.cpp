@@ -11,6 +11,7 @@
 #include "engine/catalogue_check.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "engine/fill_rules.hpp"
+#include "engine/inner_swap.hpp"
 #include "engine/piece.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/hard_link.hpp"
@@ -94,6 +95,16 @@ std::vector<FillCopy> newest_first(std::vector<FoundBackup> backups) {
   return out;
 }
 
+// An original that a repair has kept beside the store has that store's backups.
+std::string backed_up_path(const std::string& origin) {
+  const io::SplitPath place = io::split_path(origin);
+  const std::size_t at =
+      std::min(place.name.find(".before-salvage-"), place.name.find(".before-restore-"));
+  return at == std::string::npos || is_inner_original(place.name)
+             ? origin
+             : io::join(place.parent, place.name.substr(0, at));
+}
+
 // A store of the same name is taken for this one if it has gone, and its backups ended before
 // those of `origin` began.
 void add_backups_before_move(io::FileSystem& files, const std::string& origin,
@@ -139,7 +150,7 @@ Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& 
       places.push_back(io::join(copy, entry.name));
     }
   }
-  const std::string origin = absolute_origin(files, store);
+  const std::string origin = backed_up_path(absolute_origin(files, store));
   std::map<std::string, std::vector<FoundBackup>> by_origin;
   for (const std::string& place : places) {
     const auto catalogue = read_catalogue(files, place);

@@ -175,6 +175,9 @@ class Repair(StoreTest):
             shutil.rmtree(old)
             self.assertIn("Nothing is lost", self.varve(*fill, "--replace", expect=2).stdout)
             self.assertEqual(self.records_in(kind, store), {0, 1, 2, 3})
+            original = next(self.work.glob(f"{kind}.before-salvage-*Z"))
+            self.assertIn("Nothing is lost",
+                          self.varve("salvage", original, "--fill-from", "b", expect=2).stdout)
 
     @unittest.skipUnless(PRIVILEGED, "needs root")
     def test_the_reserve_stays_with_the_owner(self) -> None:

@@ -47,9 +47,10 @@ Result<std::vector<SeriesEntry>> series_for(io::FileSystem& files, const Restore
   origins.erase("");
   if (origins.size() > 1 || is_foreign) {
     return fail(ErrorCode::invalid_argument, "usage",
-                fmt::format("this directory has backups of {}; restore to one of these paths, or "
-                            "name a backup without --latest",
-                            fmt::join(origins, " and ")),
+                fmt::format("this directory has backups of {}; {}name a backup without --latest",
+                            fmt::join(origins, " and "),
+                            origins.contains(origin) ? "none of the target's own has verified, so "
+                                                     : "restore to one of these paths, or "),
                 request.backup);
   }
   if (entries.empty()) {

@@ -128,7 +128,9 @@ Result<Place> judge_place(const PlaceFile& file, const NumberedLog& log) {
     if (!file.is_registered) {
       return Place{log.first_number};  // its creation has not finished
     }
-    return unusable_place(file, log.path, "its place is missing or corrupt");
+    return unusable_place(
+        file, log.path,
+        "its place is missing or corrupt (a backup may have that file, which would repeat less)");
   }
   if (file.fence->is_void) {
     return unusable_place(file, log.path, k_other_history);

@@ -179,6 +179,9 @@ class Salvaged(RecordTest):
         for file in files[:2]:
             file.unlink()
         self.assertIn("missing-start", varve("verify", self.copy).stdout)
+        loaded = varve("export", self.copy, "--follow", "--table", "posts", "--idle-exit", 0,
+                       "-o", self.directory / "new.db")
+        self.assertIn("has lost its first segments", loaded.stderr)
         for _ in range(3):
             night = varve("backup", self.copy, "--into", self.directory / "nights",
                           "--keep-last", 1)

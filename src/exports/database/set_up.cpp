@@ -139,6 +139,9 @@ class DatabaseSetUp final : private FindingSink {
       VARVE_ASSIGN(const auto unread, model::cursor_of_first(later, run_.format, *log));
       read_seq_ = unread.value_or(model::Cursor()).last.value_or(UINT64_MAX) - 1;
     }
+    if (extent.first > 1 && std::ranges::count(needs_, Need::first_load) != 0) {
+      warn_of_lost_start(*log);
+    }
     const bool takes_all = !place_ || run_.must_reconcile;
     if (takes_all) {
       VARVE_ASSIGN(const auto end, model::cursor_up_to(UINT64_MAX, extent, run_.format, *log));
@@ -179,6 +182,19 @@ class DatabaseSetUp final : private FindingSink {
       return session_.pass(how);
     }
     return {};
+  }
+
+  // A scan cannot distinguish that loss from retention. The load reports any other fault.
+  void warn_of_lost_start(StoreView& log) {
+    VerifyRequest quick;
+    quick.quick = true;
+    FindingList findings;
+    if (log.verify(quick, findings) &&
+        std::ranges::count(findings.findings(), "missing-start", &Finding::code) != 0) {
+      run_.observer.warn(
+          "the archive has lost its first segments, so new tables lack their rows; `varve verify` "
+          "names the repair");
+    }
   }
 
   // Protects what an earlier reconcile has kept. Returns the next GapLedger::ahead_until_us().

@@ -2,6 +2,7 @@
 #include "engine/fill_copies.hpp"
 
 #include <algorithm>
+#include <cerrno>
 #include <functional>
 #include <iterator>
 #include <map>
@@ -119,8 +120,9 @@ void add_backups_before_move(io::FileSystem& files, const std::string& origin,
     return one.created_us < first_us && io::split_path(one.copy.store).name == copy_name(origin);
   };
   for (const auto& [former, backups] : by_origin) {
+    const auto there = files.identity_of(former);
     if (former != origin && std::ranges::all_of(backups, is_earlier) &&
-        (!files.identity_of(former) || absolute_origin(files, former) == origin)) {
+        (there ? absolute_origin(files, former) == origin : there.error().system_errno == ENOENT)) {
       own->second.insert(own->second.end(), backups.begin(), backups.end());
     }
   }
@@ -150,7 +152,14 @@ Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& 
       places.push_back(io::join(copy, entry.name));
     }
   }
-  const std::string origin = backed_up_path(absolute_origin(files, store));
+  std::string origin = absolute_origin(files, store);
+  const auto is_own = [&](const std::string& place) {
+    const auto catalogue = read_catalogue(files, place);
+    return catalogue && catalogue->origin == origin;
+  };
+  if (backed_up_path(origin) != origin && std::ranges::none_of(places, is_own)) {
+    origin = backed_up_path(origin);
+  }
   std::map<std::string, std::vector<FoundBackup>> by_origin;
   for (const std::string& place : places) {
     const auto catalogue = read_catalogue(files, place);

@@ -239,6 +239,7 @@ class SeriesBackup {
         parts[finding.file] = finding.file;
       } else if (finding.code == "missing-start" || finding.code == "missing-end") {
         parts[finding.code.substr(finding.code.find('-') + 1) + " of the archive"] = ".";
+        parts["segment next to " + finding.file] = ".";  // in case of a second loss
       }
     }
     return parts;

@@ -192,6 +192,16 @@ class Salvaged(RecordTest):
         self.assertEqual((rows(self.copy), gaps(self.copy)), (before, []))
         self.export()
 
+    def test_a_second_loss_of_the_start_keeps_a_second_backup(self) -> None:
+        _, files = self.make_recording()
+        nights = self.directory / "nights"
+        for file in files[:2]:
+            file.unlink()
+            for _ in range(2):
+                varve("backup", self.copy, "--into", nights, "--keep-last", 1)
+        self.assertEqual(sorted(len(list(night.rglob("*.jss"))) for night in nights.iterdir()),
+                         [2, 3, 4])
+
     def test_a_lost_start_is_no_reason_to_rewrite_the_other_segments(self) -> None:
         _, files = self.make_recording()
         varve("compact", self.copy)  # it keeps bounds that a rewrite would narrow

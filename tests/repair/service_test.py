@@ -199,6 +199,9 @@ class Repair(StoreTest):
         for options, code in ([], 3), (["--create"], 73):
             said = self.varve("job", "serve", "q", "--socket", "s", *options, expect=code).stderr
             self.assertIn("`varve verify q` names the repair", said)
+        self.make("jss", self.work / "a", 1)
+        said = self.varve("job", "serve", "a", "--socket", "s", "--create", expect=73).stderr
+        self.assertNotIn("repair", said)
 
     def test_init_takes_an_empty_directory(self) -> None:
         for kind in INIT:

@@ -61,12 +61,12 @@ class SqliteDatabase final : public Database {
     // Not the database itself: closing any descriptor of it would release SQLite's locks.
     const std::string database = sqlite3_db_filename(opened, "main");
     const std::string lock = fmt::format("{}-{}varve", database, prefix);
-    const bool is_new = !files.identity_of(lock);
-    VARVE_ASSIGN(lock_, files.open_file(lock, io::OpenMode::create));
     const io::SplitPath place = io::split_path(database);
-    if (const auto home = files.open_directory(place.parent); home && is_new) {
-      std::ignore = io::take_after(*lock_, **home, place.name, io::MadeFor::writing);
+    const auto home = files.open_directory(place.parent);
+    if (const auto made = files.open_file(lock, io::OpenMode::create_exclusive); made && home) {
+      std::ignore = io::take_after(**made, **home, place.name, io::MadeFor::writing);
     }
+    VARVE_ASSIGN(lock_, files.open_file(lock, io::OpenMode::create));
     auto locked = lock_->lock(io::LockKind::exclusive);
     if (!locked && locked.error().code == ErrorCode::locked) {
       return fail(ErrorCode::locked, k_second_exporter,

@@ -75,6 +75,15 @@ std::string other_reading_remedy(const Session& session, const std::string& stor
   return {};
 }
 
+// Whether a queue has lost the file that names its log. `--create` then takes it for no store.
+bool lacks_pointer(const Session& session, const Error& error, const std::string& store) {
+  if (!session.has("create") || error.path != store || error.system_errno != EEXIST) {
+    return error.reason == "store_v2_requires_v2_recovery";
+  }
+  const auto found = store::locate(session.context().formats, session.context().files, store);
+  return found && found->format->descriptor().job_queue != nullptr;
+}
+
 std::string next_step(const Session& session, const Error& error, const std::string& store) {
   const Command& verb = session.command();
   const bool broken = error.code == ErrorCode::damaged || error.code == ErrorCode::torn;
@@ -106,11 +115,7 @@ std::string next_step(const Session& session, const Error& error, const std::str
         "backup, add --fill-from COPY to take the lost bytes from it",
         command_on(session, "verify", store), command_on(session, "salvage", store));
   }
-  const Context& context = session.context();
-  if (verb.name == "job" &&
-      (error.reason == "store_v2_requires_v2_recovery" ||
-       (session.has("create") && error.path == store && error.system_errno == EEXIST &&
-        store::locate(context.formats, context.files, store)))) {
+  if (verb.name == "job" && lacks_pointer(session, error, store)) {
     return command_on(session, "verify", store) + " names the repair";
   }
   if (error.system_errno == ENOENT && error.path == store && lists_word("append job", verb.name)) {

@@ -95,10 +95,10 @@ Command job_action_help(const Command& verb, std::string_view action) {
       "`{}` {} `varve job --help` also lists the format's options, such as its budgets.", out.name,
       usage.description);
   out.operands = {{"STORE"}};
-  out.page = fmt::format("docs/queue/{}.md", usage.operand == "QUEUE"      ? "policies"
-                                             : action == "serve"           ? "server"
-                                             : action.contains("schedule") ? "schedules"
-                                                                           : "states");
+  out.page = usage.operand == "QUEUE"      ? "docs/queue/policies.md"
+             : action == "serve"           ? "docs/queue/deploy.md"
+             : action.contains("schedule") ? "docs/queue/schedules.md"
+                                           : "docs/queue/states.md";
   if (!usage.operand.empty()) {
     out.operands.push_back(
         {std::string(usage.operand), "", lists_word("retry cancel release policy", action)});

@@ -54,6 +54,8 @@ class ExportingReader : public LifeReader, protected exports::ExportObserver {
 
 class GrowingDataset final : public ExportingReader {
  public:
+  static inline bool lacks_duckdb = false;  // known after the first run
+
   using ExportingReader::ExportingReader;
   bool catch_up() override {
     const std::map<std::string_view, const char*> keys = {
@@ -65,7 +67,9 @@ class GrowingDataset final : public ExportingReader {
              .installation = fs::path(VARVE_TEST_TOOL).parent_path().parent_path()},
             got);
     if (!done && done.error().error.reason == "duckdb_missing") {
-      std::puts("skipped: a dataset needs DuckDB's library");
+      if (!std::exchange(lacks_duckdb, true)) {
+        std::puts("skipped: a dataset needs DuckDB's library");
+      }
       return true;
     }
     if (!done) {

@@ -92,7 +92,9 @@ void live_through(const std::string& situation, const std::string& kind, std::ui
   }
   LifeTally tally;
   live(kind, seed, tally, idle);
-  EXPECT_THAT(tally, testing::Contains(testing::Key(situation))) << "seed " << seed;
+  if (!GrowingDataset::lacks_duckdb) {  // otherwise this was another life
+    EXPECT_THAT(tally, testing::Contains(testing::Key(situation))) << "seed " << seed;
+  }
 }
 
 TEST(RareLife, ARecorderRewindsAfterARestore) {

@@ -295,7 +295,7 @@ endif()
 # The independent Python implementations agree with themselves, with the vectors and, where they are,
 # with the shared fixtures.
 set(oracle_shared)
-if(EXISTS "${VARVE_SHARED_DIR}")
+if(EXISTS "${VARVE_SHARED_DIR}/fixtures")
   set(oracle_shared --shared "${VARVE_SHARED_DIR}")
 endif()
 add_test(NAME oracle.selftest

@@ -8,9 +8,14 @@ namespace varve::arena {
 
 namespace {
 
-// A medium that cannot be written has nothing to sync.
+// A medium that cannot be written has nothing to sync, and neither has a remote store. The explorer
+// forbids itself every sync: it only displays records, and must not slow their writer down.
 Result<void> unless_unsyncable(Result<void> synced) {
-  return !synced && synced.error().system_errno == EINVAL ? Result<void>() : std::move(synced);
+  if (!synced && (synced.error().system_errno == EINVAL || synced.error().system_errno == EROFS ||
+                  synced.error().reason == "read_only")) {
+    return {};
+  }
+  return synced;
 }
 
 }  // namespace

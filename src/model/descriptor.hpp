@@ -96,6 +96,11 @@ struct FormatDescriptor {
   // The folder that `varve index` builds beside a log, and that no backup has. Empty if there is
   // none.
   std::string_view index_folder = {};
+  // Copies a store to the new path `target` in the latest revision of its format. The report's
+  // detail may have a list of sentences under "warnings". Null for a job queue, which has its own
+  // call, and for a format with nothing to convert.
+  Result<WriteReport> (*convert)(io::FileSystem& files, const std::string& path,
+                                 const std::string& target, const WriteRequest& request) = nullptr;
 };
 
 }  // namespace varve::model

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "tests/sim/crash.hpp"
+#include "varve/arena.hpp"
 #include "varve/store.hpp"
 
 namespace varve {
@@ -50,6 +51,58 @@ TEST(Init, LeavesNothingAfterAnyFailingCall) {
         }
       }
     }
+  }
+}
+
+WriteRequest standalone_request() {
+  WriteRequest request;
+  request.options = {{"standalone", "1"}};
+  return request;
+}
+
+TEST(Init, NoCrashLeavesALogThatIsNotStandalone) {
+  io::SimulatedFileSystem files;
+  ASSERT_TRUE(find_format("arena")->init(files, "/log", standalone_request()));
+  std::uint64_t logs = 0;
+  io::for_each_crash(files.recording(), {}, [&](const io::CrashState& state) {
+    const auto after = state.restart();
+    if (after->identity_of("/log/format.json")) {
+      ++logs;
+      EXPECT_TRUE(after->identity_of("/log/varve-standalone"));
+      EXPECT_TRUE(find_format("arena")->open_appender(*after, "/log", {}));
+    }
+    return true;
+  });
+  EXPECT_GT(logs, 1U);
+}
+
+TEST(Init, OfAStandaloneLogLeavesNothingAfterAnyFailingCall) {
+  for (std::uint64_t call = 0;; ++call) {
+    io::SimulatedFileSystem files;
+    const auto before = files.paths();
+    files.set_fault(io::Fault{call, io::FaultKind::io_error, false, io::k_changing_calls});
+    const auto made = find_format("arena")->init(files, "/log", standalone_request());
+    if (files.faults_met() == 0) {
+      EXPECT_TRUE(made && call > 1);
+      break;
+    }
+    if (!made) {
+      EXPECT_EQ(files.paths(), before) << "call " << call;
+    }
+  }
+}
+
+TEST(Init, CreatesTheStandaloneLogThatAProgramCreates) {
+  io::SimulatedFileSystem by_init;
+  ASSERT_TRUE(find_format("arena")->init(by_init, "/log", standalone_request()));
+  io::SimulatedFileSystem by_program;
+  arena::JournalOptions options;
+  options.standalone = true;
+  ASSERT_TRUE(arena::Journal::open_or_create(by_program, "/log", options));
+  ASSERT_EQ(by_init.paths(), by_program.paths());
+  for (const std::string& path : by_init.paths()) {
+    EXPECT_EQ(by_init.identity_of(path)->size_bytes, by_program.identity_of(path)->size_bytes)
+        << path;
   }
 }
 

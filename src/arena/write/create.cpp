@@ -18,6 +18,8 @@ namespace {
 
 constexpr std::uint32_t k_tenant_schema = 5;
 constexpr std::uint64_t k_max_embedding_dimensions = 65536;
+// A segment that ends early keeps its full length, as a hole. Version 3 has the shortest.
+constexpr std::uint32_t k_log_version = 3;
 
 Result<void> publish_text(io::Directory& directory, std::string_view name,
                           const std::string& text) {
@@ -63,6 +65,16 @@ Result<void> refuse_if_occupied(io::FileSystem& files, const std::string& path) 
              : Result<void>(fail_errno(EEXIST, "init", path));
 }
 
+// The manifest and the first segment of a bare arena. The caller holds the store's lock.
+Result<void> create_empty_log(io::Directory& directory, const SegmentShape& shape) {
+  const Geometry geometry = *geometry_of(k_log_version);
+  const std::string manifest = manifest_text({geometry.version, geometry.segment_bytes});
+  VARVE_TRY(io::publish_bytes(directory, k_manifest_name, base::as_bytes(manifest),
+                              io::Replace::no_under_lock, io::system_environment()));
+  VARVE_TRY(create_segment_file(directory, 0, geometry, shape));
+  return {};
+}
+
 // Makes a bare arena where there is nothing, or only what an interrupted creation left. The store's
 // lock keeps a second creator away.
 Result<void> create_if_absent(io::FileSystem& files, const std::string& path,
@@ -97,13 +109,7 @@ Result<void> create_if_absent(io::FileSystem& files, const std::string& path,
     }
   }
   VARVE_TRY(io::sync_ancestors(files, path));
-  // A segment that ends early keeps its full length, as a hole. Version 3 has the shortest.
-  const Geometry geometry = *geometry_of(3);
-  const std::string manifest = manifest_text({geometry.version, geometry.segment_bytes});
-  VARVE_TRY(io::publish_bytes(*directory, k_manifest_name, base::as_bytes(manifest),
-                              io::Replace::no_under_lock, io::system_environment()));
-  VARVE_TRY(create_segment_file(*directory, 0, geometry, shape));
-  return {};
+  return create_empty_log(*directory, shape);
 }
 
 }  // namespace
@@ -176,6 +182,51 @@ Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
   VARVE_TRY(io::create_or_undo(files, path,
                                {segment_name(0), k_manifest_name, manifest_sidecar,
                                 k_arena_directory, k_schema_name, schema_sidecar},
+                               create));
+  return report;
+}
+
+Result<WriteReport> create_standalone_log(io::FileSystem& files, const std::string& path,
+                                          const WriteRequest& request) {
+  for (const char* name : {"format-version", "dimensions", "no-meaning", "embedding-dimensions",
+                           "embedding-model", "embedding-revision"}) {
+    if (request.options.contains(name)) {
+      return fail(ErrorCode::invalid_argument, name,
+                  "--" + std::string(name) + " does not apply to a standalone log");
+    }
+  }
+  VARVE_TRY(refuse_if_occupied(files, path));
+  WriteReport report;
+  report.dry_run = request.dry_run;
+  for (const std::string& name :
+       {std::string(k_standalone_name), std::string(k_manifest_name), segment_name(0)}) {
+    report.actions.push_back({name, "create", 0, 0});
+  }
+  if (request.dry_run) {
+    return report;
+  }
+  JournalOptions options;
+  options.standalone = true;
+  options = with_stored_choice(options, StoreMap());
+  const auto create = [&]() -> Result<void> {
+    VARVE_ASSIGN(const auto directory, files.make_directories(path));
+    VARVE_TRY(io::sync_ancestors(files, path));
+    {
+      VARVE_ASSIGN(const auto lock,
+                   directory->open_file(k_lock_name, io::OpenMode::create_exclusive));
+      VARVE_TRY(lock->lock(io::LockKind::exclusive));
+      // Before the manifest, which makes the directory a log.
+      VARVE_TRY(directory->open_file(k_standalone_name, io::OpenMode::create_exclusive));
+      VARVE_TRY(directory->sync());
+      VARVE_TRY(create_empty_log(*directory, {options.segment_bytes, options.without_holes}));
+    }
+    // Opening adds the notes and the reserve with which a log restarts on a full disk.
+    VARVE_TRY(Journal::open(files, path, options));
+    return {};
+  };
+  VARVE_TRY(io::create_or_undo(files, path,
+                               {k_first_record_name, k_committed_end_name, ".varve-",
+                                segment_name(0), k_manifest_name, k_standalone_name, k_lock_name},
                                create));
   return report;
 }

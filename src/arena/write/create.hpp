@@ -23,4 +23,10 @@ Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
                                  const CreateOptions& options,
                                  const std::optional<EmbeddingSpace>& space);
 
+// Creates the log that Journal::open_or_create() creates with JournalOptions::standalone, but
+// fails with EEXIST unless `path` is new or an empty directory. No crash leaves a log that is not
+// standalone, and a failure leaves nothing.
+Result<WriteReport> create_standalone_log(io::FileSystem& files, const std::string& path,
+                                          const WriteRequest& request);
+
 }  // namespace varve::arena

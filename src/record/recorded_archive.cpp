@@ -49,7 +49,8 @@ auto retry_while_locked(Call call) {
   return result;
 }
 
-Result<void> create_archive_if_missing(io::FileSystem& files, const std::string& path) {
+Result<void> create_archive_if_missing(io::FileSystem& files, const std::string& path,
+                                       const RecordOptions& options) {
   const auto place = jss::open_place(files, path);
   if (place ? !place->is_archive() : path.ends_with(jss::k_name_suffix)) {
     return fail(ErrorCode::invalid_argument, "usage",
@@ -65,7 +66,9 @@ Result<void> create_archive_if_missing(io::FileSystem& files, const std::string&
     }
   }
   VARVE_ASSIGN(const auto server_lock, jss::lock_for_new_segments(files, path));
-  return jss::Writer::create(files, path);
+  VARVE_TRY(jss::Writer::create(files, path));
+  options.notify(path + ": created a new, empty archive");
+  return {};
 }
 
 }  // namespace
@@ -91,7 +94,7 @@ Result<std::unique_ptr<RecordedArchive>> RecordedArchive::open(RecordWorld& worl
 }
 
 Result<void> RecordedArchive::lock() {
-  VARVE_TRY(create_archive_if_missing(world_.files, path_));
+  VARVE_TRY(create_archive_if_missing(world_.files, path_, options_));
   VARVE_ASSIGN(jss::StorePlace place, jss::open_place_to_write(world_.files, path_));
   place_ = std::make_shared<const jss::StorePlace>(std::move(place));
   io::Directory& directory = *place_->directory;

@@ -57,13 +57,20 @@ class ServerSignals {
 };
 
 Result<std::unique_ptr<JobStore>> open_or_create_v2(io::FileSystem& files, const std::string& path,
+                                                    const model::JobService& service,
                                                     JobStoreOptions options) {
   options.format_version = 2;
-  if (!files.identity_of(io::join(path, std::string(k_current_name))) &&
-      !files.identity_of(io::join(path, std::string(k_store_name)))) {
+  const bool is_new = !files.identity_of(io::join(path, std::string(k_current_name))) &&
+                      !files.identity_of(io::join(path, std::string(k_store_name)));
+  if (is_new) {
     options.retention = options.retention.value_or(k_created_retention);
   }
-  return JobStore::open_or_create(files, path, options);
+  auto store = JobStore::open_or_create(files, path, options);
+  // The program that starts a temporary server reports this in its own log.
+  if (store && is_new && service.rank == ServerRank::permanent) {
+    service.log(path + ": created a new, empty queue");
+  }
+  return store;
 }
 
 // Null if a temporary server is not needed after all.
@@ -76,8 +83,8 @@ Result<std::unique_ptr<JobStore>> take_store_over(io::FileSystem& files, const s
   // The signals are renewed, because the other owner may have replaced the directory by a salvage.
   for (;; signals = ServerSignals(files, path, service.rank)) {
     if (service.rank == ServerRank::permanent) {
-      auto store =
-          creates ? open_or_create_v2(files, path, options) : JobStore::open(files, path, options);
+      auto store = creates ? open_or_create_v2(files, path, service, options)
+                           : JobStore::open(files, path, options);
       if (store || store.error().reason != reasons::k_store_busy || service.stop() ||
           !wait.again()) {
         return store;
@@ -86,7 +93,7 @@ Result<std::unique_ptr<JobStore>> take_store_over(io::FileSystem& files, const s
     }
     if (!signals.must_yield()) {
       signals.announce_exit();  // so that a permanent server waits for this one
-      auto store = open_or_create_v2(files, path, options);
+      auto store = open_or_create_v2(files, path, service, options);
       if (store || store.error().code != ErrorCode::locked) {
         return store;
       }

@@ -174,9 +174,13 @@ Result<int> mirror(Session& session, const std::string& url) {
   options.interrupted = [] { return SignalGuard::pending() != 0; };
   options.check_place = [&](const std::string& place) { return check_place(session, place); };
   VARVE_ASSIGN(serve::RemoteOptions remote, serve::remote_options(credential_options(session)));
+  const bool is_new = !store::locate(session.context().formats, session.context().files, directory);
   VARVE_ASSIGN(const auto mirror,
                serve::Mirror::open(session.context().files, session.context().environment, url,
                                    directory, std::move(remote), std::move(options)));
+  if (is_new && interval) {
+    session.message(directory + ": created a new, empty mirror");
+  }
   for (;;) {
     bool broken = false;
     const int code = run_round(session, *mirror, broken);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve backup`: a consistent copy with a catalogue of hashes.
 #include "cli/exit_codes.hpp"
+#include "engine/backup_name.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "store/backup_series.hpp"
 #include "store/output_place.hpp"
@@ -10,6 +11,15 @@
 namespace varve::cli {
 
 namespace {
+
+// A new series where one was expected may mean that the backup volume is not mounted.
+bool starts_series(const WriteReport& report) {
+  const Json* const target = report.detail.find("target");
+  const std::string* const place = target != nullptr ? target->as_text() : nullptr;
+  const auto name =
+      place != nullptr ? model::parse_backup_name(io::split_path(*place).name) : std::nullopt;
+  return name && name->number == 1;
+}
 
 Result<WriteReport> add_to_series(Session& session, const Target& target,
                                   const WriteRequest& request) {
@@ -26,6 +36,9 @@ Result<WriteReport> add_to_series(Session& session, const Target& target,
       store::keep_output_outside(context.formats, context.files, target.path, series.directory));
   VARVE_ASSIGN(WriteReport report,
                store::backup_into(*target.format, context.files, target.path, series, request));
+  if (starts_series(report)) {
+    report.detail.set("series", "new: this is the store's first backup in " + series.directory);
+  }
   if (const Json* const warning = report.detail.find("warning");
       warning != nullptr && session.width() == terminal::k_pipe_width) {
     session.warn_once(*warning->as_text());  // a cron job's report is often discarded

@@ -26,8 +26,9 @@ TEST(CommandTable, EveryVerbHasASummaryAnExampleAndHelpThatBeginsWithIt) {
     EXPECT_THAT(help.out, StartsWith("  varve " + command->examples.front().arguments));
     EXPECT_EQ(run_fake({"help", command->name}).out, help.out);
     EXPECT_THAT(run_fake({"--help"}).out, HasSubstr("\n  " + command->name + " "));
+    const std::string all = run_fake({command->name, "--help-all"}).out;
     for (const cli::Option& option : cli::listed_options_of(*command, fake_formats())) {
-      EXPECT_THAT(help.out, HasSubstr("--" + option.name));
+      EXPECT_THAT(all, HasSubstr("--" + option.name));
       EXPECT_FALSE(option.help.empty()) << option.name;
     }
   }
@@ -46,7 +47,7 @@ TEST(CommandTable, HelpFollowsTheUsersTasks) {
 }
 
 TEST(CommandTable, FormatsBringTheirOptions) {
-  const RunResult help = run_fake({"cat", "--help"});
+  const RunResult help = run_fake({"cat", "--help-all"});
   EXPECT_THAT(help.out, HasSubstr("--word WORD"));
   EXPECT_THAT(help.out, HasSubstr("lines: lines with this text (may be repeated)"));
   EXPECT_THAT(help.out, HasSubstr("lines: another form [v1|v2]"));

@@ -197,10 +197,10 @@ TEST_F(UserOutput, APackedStoreIsNamedAsSuch) {
 }
 
 TEST_F(UserOutput, HelpListsCommonOptionsFirstAndOmitsThoseThatCannotApply) {
-  const std::string cat = run_real({"cat", "--help"}).out;
+  const std::string cat = run_real({"cat", "--help-all"}).out;
   EXPECT_LT(cat.find("--limit N"), cat.find("--int64 FORM"));
   EXPECT_THAT(cat, HasSubstr("--api-key-file"));
-  EXPECT_THAT(run_real({"init", "--help"}).out, Not(HasSubstr("--api-key-file")));
+  EXPECT_THAT(run_real({"init", "--help-all"}).out, Not(HasSubstr("--api-key-file")));
   EXPECT_EQ(run_real({"init", "--format", "jss", "--threads", "1", store_ + "2"}).exit_code, 0);
 }
 

@@ -24,7 +24,7 @@ class Program:
     def help(self, *verb):
         if verb not in self.texts:
             self.texts[verb] = subprocess.run(
-                [self.varve, *verb, "--help"], check=True, capture_output=True, text=True,
+                [self.varve, *verb, "--help-all"], check=True, capture_output=True, text=True,
                 env=os.environ | {"COLUMNS": "100"}).stdout
         return self.texts[verb]
 

@@ -81,7 +81,7 @@ VALUES = SELECTING | SHAPING | FOLLOWING | dict(collections.ChainMap(*FORMAT_OPT
 # These choose the reader, the table, resources or the order of a state, or matter only for damage.
 OTHERS = """to output force resume face table source-table partition-by engine csv json plan lexicon
 allow-read strict partial unordered scratch-dir threads max-memory max-findings format progress
-color help ca-file api-key-file passphrase-file key-file dialect payload-budget
+color help help-all ca-file api-key-file passphrase-file key-file dialect payload-budget
 directory-entries event-depth event-nodes event-bytes retained-jobs retained-bytes
 retained-nodes duckdb-memory param hidden-dir""".split()
 EVENTS = [
@@ -214,7 +214,7 @@ class Options(unittest.TestCase):
     def test_every_option_is_listed_or_refused(self) -> None:
         for verb, *rest in (("export", "--to", "csv"), ("sql", "select 1"), ("state",)):
             offered = re.findall(
-                r"(?m)^ {2,6}(?:-\w, )?--([\w-]+)( [A-Z])?", run(verb, "--help").stdout
+                r"(?m)^ {2,6}(?:-\w, )?--([\w-]+)( [A-Z])?", run(verb, "--help-all").stdout
             )
             self.assertGreater(len(offered), 10)
             for option, value in offered:

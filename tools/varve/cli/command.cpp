@@ -35,7 +35,7 @@ const std::vector<SharedOption>& shared_options() {
       {k_log_options, {"reverse", "", "newest first"}},
       {k_payload_option,
        {"payload", "FORM", "how payloads are printed (default json)", 0, false,
-        "json base64 hex sha256 none"}},
+        "json base64 hex sha256 none text"}},
       {k_findings_option, {"max-findings", "N", "list at most N findings (default 10000)"}},
       {k_dry_run_option, {"dry-run", "", "show what would be written, but change nothing"}},
       {k_open_options, {"format", "FORMAT", "use this format instead of detecting it"}},
@@ -181,7 +181,8 @@ std::vector<Option> options_of(const Command& command, std::span<const Format* c
   }
   options.insert(options.end(), offered.begin(), offered.end());
   options.push_back({"color", "WHEN", "colour in text output", 0, false, "auto always never"});
-  options.push_back({"help", "", "print this help", 'h'});
+  options.push_back({"help", "", "print the help for ordinary tasks", 'h'});
+  options.push_back({"help-all", "", "print the help with every option"});
   return options;
 }
 
@@ -199,7 +200,7 @@ std::vector<Option> listed_options_of(const Command& command,
   for (Option& option : options) {
     option.rare = lists_word(
                       "int64 max-findings threads max-memory api-key-file ca-file progress "
-                      "color",
+                      "color help-all",
                       option.name) ||
                   (option.name == "format" && !is_init);
   }

@@ -8,6 +8,7 @@
 
 #include <filesystem>
 #include "cli/exit_codes.hpp"
+#include "cli/ordinary_options.hpp"
 #include "terminal/stream.hpp"
 #include "terminal/table.hpp"
 
@@ -51,7 +52,8 @@ std::string paragraphs(const std::string& text, std::size_t width) {
 std::vector<Example> first_steps() {
   return {{"record URL feed --keep 7d", "keep a week of Bluesky's feed"},
           {"sql feed 'select text from posts'", "query it"},
-          {"job add jobs --worker mail.send", "add a job to a queue"},
+          {"init --as queue jobs", "create a job queue, or with `--as log` a log"},
+          {"job add jobs --worker mail.send", "add a job to it"},
           {"job list jobs --state discarded", "see which jobs failed, and why"},
           {"cat payments", "print the records of a log"},
           {"verify payments", "check any store"}};
@@ -67,6 +69,39 @@ std::string manual_paragraph() {
                      std::filesystem::exists(manual / "README.md", ignored)
                          ? terminal::printable(manual.string())
                          : "docs/ of Varve's sources");
+}
+
+std::string all_options_text(std::span<const Option> options, const Style& style,
+                             std::size_t width) {
+  Table own(2);
+  Table offered(2);
+  Table rare(2);
+  for (const Option& option : options) {
+    Table& table = option.from_formats ? offered : option.rare ? rare : own;
+    table.add({option_heading(option), option_text(option)});
+  }
+  std::string out = style.bold("Options") + '\n' + own.text(width, 2);
+  if (!offered.empty()) {
+    out += '\n' + style.bold("Format-specific options") + '\n' + offered.text(width, 2);
+  }
+  return out + '\n' + style.bold("Less common options") + '\n' + rare.text(width, 2);
+}
+
+std::string ordinary_options_text(const Command& command, std::span<const Option> options,
+                                  const Style& style, std::size_t width) {
+  Table table(2);
+  for (const std::string& name : ordinary_options_of(command.name)) {
+    // A program with other formats has other options.
+    if (const auto option = std::ranges::find(options, name, &Option::name);
+        option != options.end()) {
+      table.add({option_heading(*option), option_text(*option)});
+    }
+  }
+  return style.bold("Options") + '\n' + table.text(width, 2) + '\n' +
+         terminal::wrap_words(fmt::format("`varve {} --help-all` lists all {} options.",
+                                          command.name, options.size()),
+                              width, 0) +
+         '\n';
 }
 
 }  // namespace
@@ -157,7 +192,7 @@ std::string program_help(std::span<const Format* const> formats, const Style& st
 }
 
 std::string command_help(const Command& command, std::span<const Format* const> formats,
-                         const Style& style, std::size_t width) {
+                         HelpDetail detail, const Style& style, std::size_t width) {
   std::string out = example_lines(command.examples, style, width);
   out += '\n' + usage_line(command) + "\n\n";
   out += paragraphs(full_description(command) + "\n\n" + manual_paragraph(), width);
@@ -170,18 +205,11 @@ std::string command_help(const Command& command, std::span<const Format* const> 
   if (!operands.empty()) {
     out += operands.text(width, 2) + '\n';
   }
-  Table own(2);
-  Table offered(2);
-  Table rare(2);
-  for (const Option& option : listed_options_of(command, formats)) {
-    Table& table = option.from_formats ? offered : option.rare ? rare : own;
-    table.add({option_heading(option), option_text(option)});
+  const std::vector<Option> options = listed_options_of(command, formats);
+  if (detail == HelpDetail::all || options.size() <= k_max_help_options) {
+    return out + all_options_text(options, style, width);
   }
-  out += style.bold("Options") + '\n' + own.text(width, 2);
-  if (!offered.empty()) {
-    out += '\n' + style.bold("Format-specific options") + '\n' + offered.text(width, 2);
-  }
-  return out + '\n' + style.bold("Less common options") + '\n' + rare.text(width, 2);
+  return out + ordinary_options_text(command, options, style, width);
 }
 
 std::string exit_code_help(const Style& style, std::size_t width) {

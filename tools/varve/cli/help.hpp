@@ -2,6 +2,7 @@
 // Help texts from the command table. Each begins with examples.
 #pragma once
 
+#include <cstdint>
 #include <span>
 #include <string>
 #include <vector>
@@ -14,9 +15,10 @@ namespace varve::cli {
 // `varve --help`
 std::string program_help(std::span<const Format* const> formats, const terminal::Style& style,
                          std::size_t width);
-// `varve VERB --help`
+enum class HelpDetail : std::uint8_t { ordinary, all };
+// `varve VERB --help` and `varve VERB --help-all`
 std::string command_help(const Command& command, std::span<const Format* const> formats,
-                         const terminal::Style& style, std::size_t width);
+                         HelpDetail detail, const terminal::Style& style, std::size_t width);
 // `varve help exit-codes`
 std::string exit_code_help(const terminal::Style& style, std::size_t width);
 // `varve --version`

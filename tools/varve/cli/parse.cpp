@@ -176,7 +176,7 @@ Result<Arguments> parse(const Command& command, std::span<const Format* const> f
       arguments.options[options[i].name] = std::move(values[i]);
     }
   }
-  if (!arguments.has("help")) {
+  if (!arguments.has("help") && !arguments.has("help-all")) {
     VARVE_TRY(check_operands(command, arguments.operands));
   }
   return arguments;

@@ -96,14 +96,16 @@ int describe_verb(Session& session) {
   const Command& verb = session.command();
   const std::vector<std::string>& operands = session.arguments().operands;
   const bool names_action = !operands.empty() && lists_word(verb.actions, operands.front());
+  const HelpDetail detail = session.has("help-all") ? HelpDetail::all : HelpDetail::ordinary;
   session.out().print(command_help(names_action ? verb.action_help(verb, operands.front()) : verb,
-                                   session.context().formats, session.style(), session.width()));
+                                   session.context().formats, detail, session.style(),
+                                   session.width()));
   return finish(session, k_done);
 }
 
 int dispatch(const Context& context, const std::vector<std::string>& words) {
   const std::string first = words.empty() ? "" : words.front();
-  if (words.empty() || lists_word("--help -h --version -V", first)) {
+  if (words.empty() || lists_word("--help --help-all -h --version -V", first)) {
     return describe_program(context, first);
   }
   if (first.starts_with('-')) {
@@ -121,7 +123,7 @@ int dispatch(const Context& context, const std::vector<std::string>& words) {
     hide_queries(*arguments);
   }
   Session session(context, *command, *std::move(arguments));
-  if (session.has("help")) {
+  if (session.has("help") || session.has("help-all")) {
     return describe_verb(session);
   }
   const serve::PauseObserver pauses = show_pauses(session);

@@ -29,7 +29,7 @@ Result<int> run_help(Session& session, const std::string& verb) {
   if (command != nullptr && (!has_action || lists_word(command->actions, operands.back()))) {
     session.out().print(
         command_help(has_action ? command->action_help(*command, operands.back()) : *command,
-                     formats, session.style(), session.width()));
+                     formats, HelpDetail::ordinary, session.style(), session.width()));
     return k_done;
   }
   return session.conclude(

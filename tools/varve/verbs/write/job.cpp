@@ -92,8 +92,8 @@ Command job_action_help(const Command& verb, std::string_view action) {
   Command out = verb;
   out.name = fmt::format("job {}", action);
   out.description = fmt::format(
-      "`{}` {} `varve job --help` also lists the format's options, such as its budgets.", out.name,
-      usage.description);
+      "`{}` {} `varve job --help-all` also lists the format's options, such as its budgets.",
+      out.name, usage.description);
   out.operands = {{"STORE"}};
   out.page = usage.operand == "QUEUE"      ? "docs/queue/policies.md"
              : action == "serve"           ? "docs/queue/deploy.md"

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "cli/ordinary_options.hpp"
+
+#include <algorithm>
+
+#include "base/words.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+struct OrdinaryOptions {
+  std::string_view verb;
+  std::string_view names;
+};
+
+// The help names --help and --help-all too, so a row has at most 18 names.
+constexpr OrdinaryOptions k_ordinary_options[] = {
+    {"append", "sync batch ack json keep-valid-prefix set-aside passphrase-file"},
+    {"cat",
+     "limit reverse payload numbers number from seq since until did collection kind job type as "
+     "strict "
+     "json passphrase-file"},
+    {"compact", "dry-run retention full merge-blocks watermark json passphrase-file"},
+    {"convert", "output dry-run retention json"},
+    {"diff", "only brief content payload did collection json passphrase-file"},
+    {"export",
+     "output table follow columns since until containing lexicon active-only metrics idle-exit "
+     "partition-by resume face to url create force"},
+    {"follow",
+     "from cursor-file table columns numbers payload did collection kind active-only limit "
+     "idle-exit allow-gap lexicon json"},
+    {"get", "number output payload root json force passphrase-file"},
+    {"info", "json full passphrase-file"},
+    {"job",
+     "worker args queue state error held dry-run long limit rate concurrency create socket drain "
+     "backlog-bytes metrics json"},
+    {"job serve",
+     "socket socket-mode drain metrics fair-queues isolate-crashes create crash-counts-as-attempt "
+     "cancel-replaced-schedules schedule-timeout no-salvage json"},
+    {"record",
+     "keep collection did did-file kind from history compress compact-every index allow-gap "
+     "refetch since metrics limit idle-exit api-key-file"},
+    {"recover",
+     "dry-run rewind-consumer remove-consumer keep-valid-prefix discard-frames-behind-end json"},
+    {"salvage",
+     "replace fill-from output list hold renumber drop-damaged fill-unproven skip-unreadable "
+     "max-loss dry-run json passphrase-file"},
+    {"seal", "dry-run json"},
+    {"serve", "listen allow-host bearer-key-file cross-origin no-explorer passphrase-file"},
+    {"sql",
+     "param output csv json to force engine did collection active-only lexicon partial strict "
+     "plan passphrase-file"},
+    {"state",
+     "limit payload partial state queue job schedules did collection active-only partition "
+     "unordered json passphrase-file"},
+    {"verify", "quiet quick each receipt since-receipt json passphrase-file"},
+};
+
+}  // namespace
+
+std::vector<std::string> ordinary_options_of(std::string_view verb) {
+  const auto* const row = std::ranges::find(k_ordinary_options, verb, &OrdinaryOptions::verb);
+  return base::split_words(row != std::end(k_ordinary_options) ? row->names : "");
+}
+
+}  // namespace varve::cli

@@ -69,7 +69,8 @@ typedef enum varve_payload {
   VARVE_PAYLOAD_BASE64 = 1,
   VARVE_PAYLOAD_HEX = 2,
   VARVE_PAYLOAD_SHA256 = 3, /* only its hash */
-  VARVE_PAYLOAD_NONE = 4
+  VARVE_PAYLOAD_NONE = 4,
+  VARVE_PAYLOAD_TEXT = 5 /* as a string if it is UTF-8, else as base64; since 0.6 */
 } varve_payload;
 
 /* A failure. Its strings live as long as it does and are never NULL. */
@@ -226,13 +227,13 @@ const char* varve_format(const varve_store* store);
  * Since 0.1. */
 varve_code varve_info(varve_store* store, char** json, varve_error** error);
 
-/* Looks one thing up by its key, which `varve help get` describes: "4711", "at://...", "@8192". It
- * may be empty where an option of varve_open() says what to get. `json` gets the thing as the
- * program prints it, to free with varve_text_free(). Where it has bytes of its own (an allocation,
- * a payload), *bytes gets them, to free with varve_text_free() as well, and *length their number;
- * else NULL and 0. `bytes` and `length` may both be NULL. What is not there is
- * VARVE_INVALID_ARGUMENT; where a part of the store cannot be read, and may have it, the code is
- * that of the fault (VARVE_DAMAGED...). Since 0.1. */
+/* Looks one thing up by its key, which `varve help get` describes: "4711", "at://...", "@8192", or
+ * "@number:120" for the record of a log with that number. It may be empty where an option of
+ * varve_open() says what to get. `json` gets the thing as the program prints it, to free with
+ * varve_text_free(). Where it has bytes of its own (an allocation, a payload), *bytes gets them, to
+ * free with varve_text_free() as well, and *length their number; else NULL and 0. `bytes` and
+ * `length` may both be NULL. What is not there is VARVE_INVALID_ARGUMENT; where a part of the store
+ * cannot be read, and may have it, the code is that of the fault (VARVE_DAMAGED...). Since 0.1. */
 varve_code varve_get(varve_store* store, const char* key, const varve_get_options* options,
                      varve_finding_fn finding, void* user, char** json, char** bytes,
                      size_t* length, varve_error** error);
@@ -495,8 +496,14 @@ typedef struct varve_consumer varve_consumer;
 varve_code varve_consumer_open(const char* path, const char* name, varve_consumer** consumer,
                                varve_error** error);
 
+/* As varve_consumer_open(), but a new consumer takes only the records that are appended from now
+ * on. An existing one continues at its place. Since 0.6. */
+varve_code varve_consumer_open_at_end(const char* path, const char* name, varve_consumer** consumer,
+                                      varve_error** error);
+
 /* As varve_log_reader_read_batch(), from the consumer's place on, whose number `first` receives.
- * Without a commit, the next call returns the same records. Since 0.5. */
+ * It returns `limit` records if the log has them and they fit into 16 MiB. Without a commit, the
+ * next call with the same `limit` returns the same records. Since 0.5. */
 varve_code varve_consumer_read_batch(varve_consumer* consumer, size_t limit, uint32_t wait_ms,
                                      varve_bytes* payloads, uint64_t* first, size_t* count,
                                      varve_error** error);

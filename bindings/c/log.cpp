@@ -62,6 +62,18 @@ Result<void> require_known_flags(std::uint32_t flags, std::uint32_t known) {
   return {};
 }
 
+varve_code open_consumer(decltype(arena::Consumer::open)& opener, const char* path,
+                         const char* name, varve_consumer** consumer, varve_error** error) {
+  return c::guarded(error, [&]() -> Result<void> {
+    VARVE_TRY(c::require(path != nullptr && name != nullptr && consumer != nullptr,
+                         "path, name and consumer"));
+    *consumer = nullptr;
+    VARVE_ASSIGN(auto opened, opener(io::posix_file_system(), path, name));
+    *consumer = new varve_consumer{std::move(opened)};
+    return {};
+  });
+}
+
 }  // namespace
 
 extern "C" {
@@ -319,14 +331,12 @@ void varve_log_reader_close(varve_log_reader* reader) { delete reader; }
 
 varve_code varve_consumer_open(const char* path, const char* name, varve_consumer** consumer,
                                varve_error** error) {
-  return c::guarded(error, [&]() -> Result<void> {
-    VARVE_TRY(c::require(path != nullptr && name != nullptr && consumer != nullptr,
-                         "path, name and consumer"));
-    *consumer = nullptr;
-    VARVE_ASSIGN(auto opened, arena::Consumer::open(io::posix_file_system(), path, name));
-    *consumer = new varve_consumer{std::move(opened)};
-    return {};
-  });
+  return open_consumer(arena::Consumer::open, path, name, consumer, error);
+}
+
+varve_code varve_consumer_open_at_end(const char* path, const char* name, varve_consumer** consumer,
+                                      varve_error** error) {
+  return open_consumer(arena::Consumer::open_at_end, path, name, consumer, error);
 }
 
 varve_code varve_consumer_read_batch(varve_consumer* consumer, size_t limit, uint32_t wait_ms,

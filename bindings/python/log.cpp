@@ -102,8 +102,9 @@ class SharedLogReader {
 // Calls take turns. A forked child finds the consumer closed, since the name stays the parent's.
 class SharedConsumer {
  public:
-  SharedConsumer(const std::string& path, const std::string& name) {
-    open_.get().object = unwrap(arena::Consumer::open(io::posix_file_system(), path, name));
+  SharedConsumer(const std::string& path, const std::string& name, bool at_end) {
+    const auto open = at_end ? arena::Consumer::open_at_end : arena::Consumer::open;
+    open_.get().object = unwrap(open(io::posix_file_system(), path, name));
   }
 
   Held<arena::Consumer, std::unique_lock<std::mutex>> use() {
@@ -207,7 +208,8 @@ void define_log_reader(py::module_& module) {
 
 void define_consumer(py::module_& module) {
   py::class_<SharedConsumer> consumers(module, "Consumer");
-  consumers.def(py::init<const std::string&, const std::string&>(), py::call_guard<InHandle>());
+  consumers.def(py::init<const std::string&, const std::string&, bool>(),
+                py::call_guard<InHandle>());
   auto def = handle_methods(consumers);
   def("read_batch", [](SharedConsumer& shared, std::size_t limit, std::uint32_t wait_ms) {
     const auto consumer = shared.use();

@@ -13,7 +13,8 @@
 namespace varve::arena {
 
 // Takes each record at least once, and only once it is durable. It works in any process, with or
-// without a running writer, and needs write access to the log's directory. One thread at a time.
+// without a running writer, and needs write access to its files in the log's directory
+// `consumers`. One thread at a time.
 //
 // The place follows truncations, recoveries, salvages and restores. Where it cannot, calls fail
 // with ErrorCode::damaged (consumer-place), and the message names the command to run. The consumer
@@ -25,12 +26,21 @@ class Consumer {
   [[nodiscard]] static Result<std::unique_ptr<Consumer>> open(io::FileSystem& files,
                                                               const std::string& path,
                                                               const std::string& name);
+  // As open(), but a new consumer takes only the records that are appended from now on. An existing
+  // one continues at its place.
+  [[nodiscard]] static Result<std::unique_ptr<Consumer>> open_at_end(io::FileSystem& files,
+                                                                     const std::string& path,
+                                                                     const std::string& name);
   ~Consumer();
   Consumer(const Consumer&) = delete;
   Consumer& operator=(const Consumer&) = delete;
 
-  // Up to `limit` records from the place on, as LogReader::read_batch() returns them. Without a
-  // commit(), the next call returns them again. They are valid until then.
+  // The next `limit` records from the place on. There are fewer only at the end of the log, before
+  // damage, if they would take more than 16 MiB of memory, or while drops keep replacing the log's
+  // files. If there are none, polls for up to `wait`. They are valid until the next read.
+  //
+  // Without a commit(), the next call with the same `limit` returns the same records, even if more
+  // have been appended.
   [[nodiscard]] Result<std::span<const NumberedRecord>> read_batch(
       std::size_t limit, std::chrono::milliseconds wait = {});
   // Durably moves the place past the last batch, or past its record `last` (else
@@ -41,7 +51,8 @@ class Consumer {
   [[nodiscard]] Result<RecordNumbers> skip_damage();
   // The number of the next record to take, as of the last call.
   std::uint64_t place() const;
-  // Deletes the place, so that the log no longer keeps records for this name.
+  // Deletes the place, so that the log no longer keeps records for this name. This also works
+  // after the error consumer-place.
   [[nodiscard]] Result<void> remove();
 
  private:

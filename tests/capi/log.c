@@ -147,6 +147,12 @@ static void use_a_consumer(const char* directory) {
   check_ok(varve_consumer_remove(consumer, &error), &error, "remove");
   CHECK(varve_consumer_skip_damage(consumer, &first, &end, NULL) == VARVE_INVALID_ARGUMENT);
   varve_consumer_close(consumer);
+  check_ok(varve_consumer_open_at_end(path, "late", &consumer, &error), &error, "open at the end");
+  check_ok(varve_log_append(log, records, 1, 1, NULL, &error), &error, "append");
+  check_ok(varve_consumer_read_batch(consumer, 4, 0, taken, &first, &count, &error), &error,
+           "take the new record");
+  CHECK(first == 3 && count == 1);
+  varve_consumer_close(consumer);
   check_ok(varve_log_close(log, &error), &error, "close");
 }
 

@@ -9,7 +9,7 @@ import os
 import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Literal, NamedTuple, TypeVar
 
 from . import _varve
 
@@ -252,16 +252,21 @@ class LogReader:
 
 class Consumer:
     """A reader whose place the log keeps under `name`, which has 1 to 64 letters, digits, "_" and
-    "-". It takes each durable record at least once, in any process, and a new one starts at the
-    first record. If it cannot continue, it raises varve.Error with the reason "consumer-place",
-    which names the command to run."""
+    "-". It takes each durable record at least once, in any process. A new one starts at the first
+    record, or with `start="end"` at the next one to be appended; an existing one continues at its
+    place. If it cannot continue, it raises varve.Error with the reason "consumer-place", which
+    names the command to run."""
 
-    def __init__(self, path: _Path, name: str) -> None:
-        self._native = _varve.Consumer(os.fsencode(path), os.fsencode(name))
+    def __init__(self, path: _Path, name: str, *,
+                 start: Literal["first", "end"] = "first") -> None:
+        if start not in ("first", "end"):
+            raise ValueError(f'start must be "first" or "end", not {start!r}')
+        self._native = _varve.Consumer(os.fsencode(path), os.fsencode(name), start == "end")
 
     def read_batch(self, limit: int = 1000, wait: float | None = 0) -> list[NumberedRecord]:
-        """As `LogReader.read_batch`, from the place on. Without a `commit`, the next call returns
-        the same records again."""
+        """The next `limit` records from the place on, as far as the log has them and they fit into
+        16 MiB. If there are none, it waits for up to `wait` seconds. Without a `commit`, the next
+        call with the same `limit` returns the same records, even if more have been appended."""
         return _batch(self._native.read_batch, limit, wait)
 
     def commit(self, last: int | None = None) -> None:

@@ -384,9 +384,8 @@ Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
 
 Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path,
                                   const WriteRequest& request) {
-  if (const auto name = request.options.find("rewind-consumer"); name != request.options.end()) {
-    VARVE_ASSIGN(const StoreMap map, map_store(files, path));
-    return rewind_consumer(map, name->second, request.dry_run);
+  if (request.options.contains("rewind-consumer") || request.options.contains("remove-consumer")) {
+    return change_consumer(files, path, request);
   }
   if (request.dry_run) {
     VARVE_ASSIGN(const Rehearsal found, rehearse(files, path, request));

@@ -19,23 +19,30 @@ class Consumer::Impl {
  public:
   using Records = std::span<const NumberedRecord>;
 
-  Impl(io::FileSystem& files, std::string path, std::string name)
-      : files_(files.anchored()), path_(std::move(path)), name_(std::move(name)) {}
+  enum class Start : std::uint8_t { first, end };
+
+  Impl(io::FileSystem& files, std::string path, std::string name, Start start)
+      : files_(files.anchored()), path_(std::move(path)), name_(std::move(name)), start_(start) {}
+
+  static Result<std::unique_ptr<Consumer>> open(io::FileSystem& files, const std::string& path,
+                                                const std::string& name, Start start) {
+    auto impl = std::make_unique<Impl>(files, path, name, start);
+    VARVE_TRY(impl->consistently([] { return Result<void>(); }));
+    return std::unique_ptr<Consumer>(new Consumer(std::move(impl)));
+  }
 
   std::uint64_t place() const { return saved_.number; }
 
   // Runs `read`, which uses `reader_`, until its result belongs to the place that was judged last.
   template <class Read>
   auto consistently(Read read) -> decltype(read()) {
-    if (is_removed_) {
-      return fail(ErrorCode::invalid_argument, "closed", "the consumer was removed", path_);
-    }
+    VARVE_TRY(require_not_removed());
     for (int attempt = 0; attempt < model::k_max_version_attempts; ++attempt) {
       batch_ = {};
       last_commit_ = {};
       const bool is_fresh = !reader_;
       if (auto loaded = is_fresh ? load() : Result<void>(); !loaded) {
-        if (file_ && is_missing(loaded.error())) {
+        if ((file_ && is_missing(loaded.error())) || loaded.error().reason == reasons::k_changing) {
           continue;  // a drop has removed the segments meanwhile
         }
         release();
@@ -43,7 +50,7 @@ class Consumer::Impl {
       }
       auto result = read();
       // A reader's error may only mean that the place has to be judged again.
-      if ((result || is_fresh) && is_current()) {
+      if ((result || (is_fresh && result.error().reason != reasons::k_changing)) && is_current()) {
         return result;
       }
       reader_.reset();
@@ -54,10 +61,26 @@ class Consumer::Impl {
   }
 
   Result<Records> read_batch(std::size_t limit, std::chrono::milliseconds wait) {
-    return consistently([&]() -> Result<Records> {
-      VARVE_ASSIGN(batch_, reader_->read_batch(saved_.number, limit, wait));
-      return batch_;
-    });
+    // Drops may replace the generation faster than a long batch can be read.
+    constexpr int k_max_full_attempts = 4;
+    int attempts = 0;
+    VARVE_TRY(consistently([&]() -> Result<void> {
+      const bool is_retry =
+          offered_ && offered_->first == saved_.number && offered_->limit == limit;
+      if (is_retry) {
+        VARVE_ASSIGN(batch_, reader_->read_full_batch(saved_.number, offered_->count, wait));
+      } else if (++attempts <= k_max_full_attempts) {
+        VARVE_ASSIGN(batch_, reader_->read_full_batch(saved_.number, limit, wait));
+      } else {
+        VARVE_ASSIGN(batch_, reader_->read_batch(saved_.number, limit, wait));
+      }
+      return {};
+    }));
+    offered_.reset();
+    if (!batch_.empty()) {
+      offered_ = Offer{saved_.number, limit, batch_.size()};
+    }
+    return batch_;
   }
 
   Result<void> commit(std::optional<std::uint64_t> last) {
@@ -72,7 +95,10 @@ class Consumer::Impl {
     const NumberedRecord& record = last ? batch_[*last - batch_.front().number] : batch_.back();
     if (record.number >= saved_.number) {
       last_commit_ = save(record.number + 1, base::crc32(record.payload));
-      committed_ = last_commit_ ? std::optional(saved_) : committed_;
+      if (last_commit_) {
+        committed_ = saved_;
+        offered_.reset();
+      }
     }
     return last_commit_;
   }
@@ -86,7 +112,11 @@ class Consumer::Impl {
   }
 
   Result<void> remove() {
-    VARVE_TRY(consistently([] { return Result<void>(); }));
+    VARVE_TRY(require_not_removed());
+    if (!holds_name()) {
+      release();
+      VARVE_TRY(take_name(PlaceUse::remove));
+    }
     VARVE_ASSIGN(const auto arena, files_.open_directory(path_));
     VARVE_TRY(remove_place(*arena, name_));
     is_removed_ = true;
@@ -95,6 +125,21 @@ class Consumer::Impl {
   }
 
  private:
+  // A batch that was returned and not committed.
+  struct Offer {
+    std::uint64_t first = 0;
+    std::size_t limit = 0;
+    std::size_t count = 0;
+  };
+
+  Result<void> require_not_removed() const {
+    if (is_removed_) {
+      return fail(ErrorCode::invalid_argument, "closed", "the consumer was removed", path_);
+    }
+    return {};
+  }
+  bool holds_name() const { return file_ && file_->is_at_path().value_or(false); }
+
   void release() {
     batch_ = {};
     reader_.reset();
@@ -112,12 +157,22 @@ class Consumer::Impl {
     return file;
   }
 
+  Result<void> take_name(PlaceUse use) {
+    file_.reset();
+    VARVE_ASSIGN(const StoreMap map, map_store(files_, path_));
+    VARVE_TRY(require_bare_log(map));
+    SavedPlace initial;
+    if (start_ == Start::end && !is_registered(*map.arena, name_)) {
+      VARVE_ASSIGN(initial, place_at_end(map));
+    }
+    VARVE_ASSIGN(file_, lock_place(*map.arena, name_, use, initial));
+    start_ = Start::first;  // if the files vanish under this handle, it must not skip to the end
+    return {};
+  }
+
   Result<void> load() {
-    if (!file_ || !file_->is_at_path().value_or(false)) {
-      file_.reset();
-      VARVE_ASSIGN(const StoreMap map, map_store(files_, path_));
-      VARVE_TRY(require_bare_log(map));
-      VARVE_ASSIGN(file_, lock_place(*map.arena, name_, PlaceUse::resume));
+    if (!holds_name()) {
+      VARVE_TRY(take_name(PlaceUse::resume));
     }
     const PlaceFile found = read_place(*file_, name_);
     VARVE_ASSIGN(const StoreMap map, map_store(files_, path_));
@@ -148,8 +203,7 @@ class Consumer::Impl {
 
   bool is_current() {
     const PlaceFile now = read_place(*file_, name_);
-    return is_in_generation() && now.saved == saved_ && now.fence == fence_ &&
-           file_->is_at_path().value_or(false);
+    return is_in_generation() && now.saved == saved_ && now.fence == fence_ && holds_name();
   }
 
   Result<void> save(std::uint64_t number, std::uint64_t crc_before) {
@@ -166,6 +220,7 @@ class Consumer::Impl {
   io::FileSystem& files_;
   const std::string path_;
   const std::string name_;
+  Start start_;  // if the consumer is new
   bool is_removed_ = false;
   std::unique_ptr<io::File> file_;     // locked
   std::unique_ptr<LogReader> reader_;  // null until the following members are judged
@@ -173,6 +228,7 @@ class Consumer::Impl {
   SavedPlace saved_;
   Fence fence_;
   Records batch_;
+  std::optional<Offer> offered_;
   Result<void> last_commit_;             // of this batch
   std::optional<SavedPlace> committed_;  // by this handle
 };
@@ -182,9 +238,13 @@ Consumer::~Consumer() = default;
 
 Result<std::unique_ptr<Consumer>> Consumer::open(io::FileSystem& files, const std::string& path,
                                                  const std::string& name) {
-  auto impl = std::make_unique<Impl>(files, path, name);
-  VARVE_TRY(impl->consistently([] { return Result<void>(); }));
-  return std::unique_ptr<Consumer>(new Consumer(std::move(impl)));
+  return Impl::open(files, path, name, Impl::Start::first);
+}
+
+Result<std::unique_ptr<Consumer>> Consumer::open_at_end(io::FileSystem& files,
+                                                        const std::string& path,
+                                                        const std::string& name) {
+  return Impl::open(files, path, name, Impl::Start::end);
 }
 
 Result<std::span<const NumberedRecord>> Consumer::read_batch(std::size_t limit,

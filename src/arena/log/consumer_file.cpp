@@ -11,6 +11,7 @@
 #include "arena/read/store_map.hpp"
 #include "base/checksum.hpp"
 #include "base/endian.hpp"
+#include "base/reasons.hpp"
 #include "io/join.hpp"
 #include "io/take_after.hpp"
 #include "io/zero_ahead.hpp"
@@ -79,40 +80,74 @@ Result<std::unique_ptr<io::Directory>> make_consumers_directory(io::Directory& a
   return directory;
 }
 
+std::unexpected<Error> consumer_in_use(Error error) {
+  if (error.code == ErrorCode::locked) {
+    error.message = "another process or handle has this consumer open";
+  }
+  return std::unexpected(std::move(error));
+}
+
+// Sets the owner and mode of a place that was just created, also by a process that was then killed.
+// Any other place keeps them, since they may be what admits the consumer's user.
+Result<void> share_new_place(io::File& file, const io::Directory& arena,
+                             const io::Directory& directory, const std::string& name) {
+  constexpr std::uint32_t k_group_and_others = 077;
+  VARVE_ASSIGN(const io::FileIdentity identity, file.identity());
+  if (identity.size_bytes != 0 || (identity.mode & k_group_and_others) != 0) {
+    return {};
+  }
+  if (const std::string marker = name + k_registered_suffix; directory.identity_of(marker)) {
+    return io::take_after(file, directory, marker, io::MadeFor::writing);
+  }
+  VARVE_TRY(io::take_after(file, arena, k_manifest_name, io::MadeFor::writing));
+  // The log's writer needs to write the fence, so a group that may write to the directory gets
+  // write access to the place.
+  return io::take_after(file, directory, name + k_place_suffix, io::MadeFor::writing);
+}
+
+Result<void> reset_place(io::File& file, SavedPlace place) {
+  // Only a write of the whole page replaces one that cannot be read. The fence goes last, because
+  // it may be all that keeps an old place from being used.
+  constexpr std::uint64_t k_page_bytes = 4096;
+  VARVE_TRY(io::write_zeros(file, 0, k_page_bytes));
+  VARVE_TRY(write_place(file, place));
+  ++place.saves;
+  VARVE_TRY(write_place(file, place));
+  return write_place_slot(file, k_fence_slot, words_of(Fence()));
+}
+
 Result<std::unique_ptr<io::File>> open_place(io::Directory& arena, const std::string& name,
-                                             PlaceUse use) {
+                                             PlaceUse use, const SavedPlace& initial) {
   VARVE_ASSIGN(const auto directory, make_consumers_directory(arena));
   VARVE_ASSIGN(auto file, directory->open_file(name + k_place_suffix, io::OpenMode::create));
   if (auto locked = file->lock(io::LockKind::exclusive); !locked) {
-    if (locked.error().code == ErrorCode::locked) {
-      locked.error().message = "another process or handle has this consumer open";
-    }
-    return std::unexpected(std::move(locked).error());
+    return consumer_in_use(std::move(locked).error());
   }
-  if (use == PlaceUse::resume && directory->identity_of(name + k_registered_suffix)) {
+  if (!file->is_at_path().value_or(true)) {  // the lock's last holder has removed the consumer
+    return fail(ErrorCode::locked, reasons::k_changing,
+                "the consumer was removed while it was opened; try again", file->path());
+  }
+  VARVE_TRY(share_new_place(*file, arena, *directory, name));
+  const bool has_marker = directory->identity_of(name + k_registered_suffix).has_value();
+  if (use == PlaceUse::remove || (use == PlaceUse::resume && has_marker)) {
     return file;
   }
   const PlaceFile found = read_place(*file, name);
   if (use == PlaceUse::resume && found.failure) {
     return std::unexpected(*found.failure);
   }
-  VARVE_TRY(io::take_after(*file, arena, k_manifest_name, io::MadeFor::writing));
   if (use == PlaceUse::rewind || !found.is_valid()) {
-    // Only a write of the whole page replaces one that cannot be read. The fence goes last, because
-    // it may be all that keeps an old place from being used.
-    constexpr std::uint64_t k_page_bytes = 4096;
-    VARVE_TRY(io::write_zeros(*file, 0, k_page_bytes));
-    VARVE_TRY(write_place(*file, {}));
-    VARVE_TRY(write_place(*file, {.saves = 1}));
-    VARVE_TRY(write_place_slot(*file, k_fence_slot, words_of(Fence())));
+    VARVE_TRY(reset_place(*file, initial));
   }
   VARVE_TRY(file->sync());
   VARVE_TRY(directory->sync());
   VARVE_TRY(arena.sync());
-  VARVE_ASSIGN(const auto marker,
-               directory->open_file(name + k_registered_suffix, io::OpenMode::create));
-  VARVE_TRY(io::take_after(*marker, arena, k_manifest_name, io::MadeFor::writing));
-  VARVE_TRY(directory->sync());
+  if (!has_marker) {
+    VARVE_ASSIGN(const auto marker,
+                 directory->open_file(name + k_registered_suffix, io::OpenMode::create));
+    VARVE_TRY(io::take_after(*marker, *directory, name + k_place_suffix, io::MadeFor::writing));
+    VARVE_TRY(directory->sync());
+  }
   return file;
 }
 
@@ -169,11 +204,11 @@ Result<std::vector<PlaceFile>> read_places(const io::Directory& arena) {
       registered[name] |= is_marker;
     }
   }
-  for (const auto& [name, is_registered] : registered) {
+  for (const auto& [name, has_marker] : registered) {
     const auto file = directory->open_file(name + k_place_suffix, io::OpenMode::read);
     PlaceFile& place = out.emplace_back(file ? read_place(**file, name) : PlaceFile());
     place.name = name;
-    place.is_registered = is_registered;
+    place.is_registered = has_marker;
     if (!file && !is_missing(file.error())) {
       place.failure = file.error();
     }
@@ -195,23 +230,41 @@ Result<void> write_fence(const io::Directory& arena, const std::string& name, co
 }
 
 Result<std::unique_ptr<io::File>> lock_place(io::Directory& arena, const std::string& name,
-                                             PlaceUse use) {
+                                             PlaceUse use, const SavedPlace& initial) {
   if (!is_consumer_name(name)) {
     return fail(ErrorCode::invalid_argument, "consumer-name",
                 "a consumer's name must have 1 to 64 letters, digits, '_' and '-'", arena.path());
   }
   std::unique_ptr<io::File> file;
   VARVE_TRY(use_reserve(arena, 0, [&]() -> Result<void> {
-    VARVE_ASSIGN(file, open_place(arena, name, use));
+    VARVE_ASSIGN(file, open_place(arena, name, use, initial));
     return {};
   }));
   return file;
 }
 
+bool is_registered(const io::Directory& arena, const std::string& name) {
+  const auto directory = arena.open_directory(k_consumers_directory);
+  return is_consumer_name(name) && directory &&
+         (*directory)->identity_of(name + k_registered_suffix);
+}
+
+Result<void> require_idle_consumer(const io::Directory& arena, const std::string& name) {
+  VARVE_ASSIGN(const auto directory, arena.open_directory(k_consumers_directory));
+  const auto file = directory->open_file(name + k_place_suffix, io::OpenMode::read);
+  if (file && (*file)->locked_elsewhere()) {
+    return consumer_in_use(fail(ErrorCode::locked, "locked", "", (*file)->path()).error());
+  }
+  return {};
+}
+
 Result<void> remove_place(const io::Directory& arena, const std::string& name) {
   VARVE_ASSIGN(const auto directory, arena.open_directory(k_consumers_directory));
   for (const char* const suffix : {k_registered_suffix, k_place_suffix}) {
-    VARVE_TRY(directory->remove_file(name + suffix));
+    if (auto removed = directory->remove_file(name + suffix);
+        !removed && !is_missing(removed.error())) {
+      return removed;
+    }
     VARVE_TRY(directory->sync());
   }
   return {};

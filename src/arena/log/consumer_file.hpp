@@ -68,11 +68,17 @@ Result<void> write_fence(const io::Directory& arena, const std::string& name, co
 enum class PlaceUse : std::uint8_t {
   resume,  // creates a consumer that is new
   rewind,  // moves an existing one to the log's first record, whatever its file contains
+  remove,  // only locks the file, whatever it contains
 };
-// The locked file of a consumer. On a full disk, a new one is made from the log's reserve.
+// The locked file of a consumer. A new one starts at `initial`, and on a full disk it is made from
+// the log's reserve. An existing file keeps its owner and mode.
 Result<std::unique_ptr<io::File>> lock_place(io::Directory& arena, const std::string& name,
-                                             PlaceUse use);
-// The caller holds the lock.
+                                             PlaceUse use, const SavedPlace& initial = {});
+// Whether the creation of this consumer has finished.
+bool is_registered(const io::Directory& arena, const std::string& name);
+// ErrorCode::locked if a handle is known to have this consumer open. It takes no lock.
+Result<void> require_idle_consumer(const io::Directory& arena, const std::string& name);
+// The caller holds the lock. After a crash, the consumer is gone or has skipped nothing.
 Result<void> remove_place(const io::Directory& arena, const std::string& name);
 
 }  // namespace varve::arena

@@ -4,8 +4,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
 
 #include "arena/codec/generation_name.hpp"
+#include "arena/log/durable.hpp"
 #include "arena/log/position.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/walker.hpp"
@@ -71,14 +73,105 @@ Result<UnitCheck> unit_of_record(const NumberedLog& log, std::uint64_t number) {
 
 // Only the writer lowers a place, and it must not use numbers again unless it could.
 Result<void> require_readable(const PlaceFile& file, const std::string& path) {
+  if (file.failure && file.failure->system_errno == EACCES) {  // a rewind would not help
+    return fail(ErrorCode::damaged, k_consumer_place,
+                fmt::format("this user may not read the place of consumer {}; give the log's "
+                            "writer and the consumer read and write access to that file",
+                            file.name),
+                io::join(path, file.path()));
+  }
   return file.failure ? unusable_place(file, path, "of this error: " + file.failure->text())
                       : Result<void>();
+}
+
+Result<RecordMark> end_mark(const NumberedLog& log) {
+  return log.seek(RecordIndex::at_place({log.run.last_segment, UINT64_MAX}));
+}
+
+// How many records the log has from `number` on; 0 if they cannot be counted.
+std::uint64_t records_from(const NumberedLog& log, std::uint64_t number) {
+  const auto end = end_mark(log);
+  return end ? std::max(log.run.first_number + end->ordinal, number) - number : 0;
+}
+
+Result<SavedPlace> find_durable_end(const StoreMap& map) {
+  const NumberedLog log = NumberedLog::of(map);
+  VARVE_ASSIGN(const RecordMark end, end_mark(log));
+  SavedPlace place;
+  place.number = log.run.first_number + end.ordinal;
+  place.truncations = truncations_of(log.generation).count();
+  // Only headers were counted, so the last frame may be unfinished. Its number is then still to
+  // come.
+  if (place.number > log.first_number) {
+    VARVE_ASSIGN(const UnitCheck last, unit_of_record(log, place.number - 1));
+    if (last.kind == UnitKind::frame) {
+      place.crc_before = last.header.crc32;
+    } else {
+      --place.number;
+    }
+  }
+  VARVE_TRY(make_generation_durable(map));
+  VARVE_TRY(make_durable(map, end.place));
+  return place;
+}
+
+// The file of an existing consumer of a bare log.
+Result<PlaceFile> named_place(const StoreMap& map, const std::string& name) {
+  VARVE_TRY(require_bare_log(map));
+  VARVE_ASSIGN(const auto places, read_places(*map.arena));
+  const auto file = std::ranges::find(places, name, &PlaceFile::name);
+  if (file == places.end()) {
+    return fail(ErrorCode::invalid_argument, "consumer-name",
+                "the log has no consumer of this name; `varve info` lists them", map.path);
+  }
+  return *file;
+}
+
+Result<WriteReport> rewind_consumer(const StoreMap& map, const std::string& name, bool dry_run) {
+  VARVE_ASSIGN(const PlaceFile file, named_place(map, name));
+  if (!dry_run) {
+    VARVE_TRY(lock_place(*map.arena, name, PlaceUse::rewind));
+  }
+  WriteReport report;
+  report.dry_run = dry_run;
+  report.actions.push_back(
+      {file.path(), fmt::format("rewind to record {}", map.first_number()), 0, 0});
+  const NumberedLog log = NumberedLog::of(map);
+  if (const std::uint64_t count = records_from(log, log.first_number); count != 0) {
+    model::add_consequence(report.detail,
+                           {"records_repeat", model::Harm::changed, model::Bound::at_most, count,
+                            "the consumer repeats up to " + model::count_of(count, "record")});
+  }
+  return report;
+}
+
+Result<WriteReport> remove_consumer(const StoreMap& map, const std::string& name, bool dry_run) {
+  VARVE_ASSIGN(const PlaceFile file, named_place(map, name));
+  VARVE_TRY(require_idle_consumer(*map.arena, name));
+  WriteReport report;
+  report.dry_run = dry_run;
+  report.actions.push_back({file.path(), "remove the consumer", 0, 0});
+  const NumberedLog log = NumberedLog::of(map);
+  const auto place = judge_place(file, log);
+  if (const std::uint64_t count = records_from(log, place ? place->number : log.first_number);
+      count != 0) {
+    model::add_consequence(
+        report.detail, {"records_not_taken", model::Harm::changed,
+                        place ? model::Bound::exact : model::Bound::at_most, count,
+                        fmt::format("the log no longer keeps {}{} that the consumer has not taken",
+                                    place ? "" : "up to ", model::count_of(count, "record"))});
+  }
+  if (!dry_run) {
+    VARVE_ASSIGN(const auto locked, lock_place(*map.arena, name, PlaceUse::remove));
+    VARVE_TRY(remove_place(*map.arena, name));
+  }
+  return report;
 }
 
 Result<ConsumerSurvey> survey_places(const std::vector<PlaceFile>& places, const StoreMap& map) {
   ConsumerSurvey out;
   const NumberedLog log = NumberedLog::of(map);
-  const auto end = log.seek(RecordIndex::at_place({log.run.last_segment, UINT64_MAX}));
+  const auto end = end_mark(log);
   for (const PlaceFile& file : places) {
     const auto place = judge_place(file, log);
     if (!place && is_missing(place.error())) {
@@ -162,6 +255,15 @@ Result<Place> judge_place(const PlaceFile& file, const NumberedLog& log) {
   return Place{number, before.header.crc32};
 }
 
+Result<SavedPlace> place_at_end(const StoreMap& map) {
+  Result<SavedPlace> place = map.segments.empty() ? SavedPlace() : find_durable_end(map);
+  if (!place && is_missing(place.error())) {
+    return fail(ErrorCode::locked, reasons::k_changing,
+                "the log was replaced while it was read; try again", map.path);
+  }
+  return place;
+}
+
 Result<void> require_bare_log(const StoreMap& map) {
   if (!map.store_is_arena || map.schema_present) {
     return fail(ErrorCode::invalid_argument, "not-bare",
@@ -235,30 +337,18 @@ Result<std::vector<WriteReport::Action>> fence_before_recovery(const StoreMap& m
   return actions;
 }
 
-Result<WriteReport> rewind_consumer(const StoreMap& map, const std::string& name, bool dry_run) {
-  VARVE_TRY(require_bare_log(map));
-  VARVE_ASSIGN(const auto places, read_places(*map.arena));
-  const auto file = std::ranges::find(places, name, &PlaceFile::name);
-  if (file == places.end()) {
+Result<WriteReport> change_consumer(io::FileSystem& files, const std::string& path,
+                                    const WriteRequest& request) {
+  const auto rewound = request.options.find("rewind-consumer");
+  const auto removed = request.options.find("remove-consumer");
+  const bool removes = removed != request.options.end();
+  if (removes == (rewound != request.options.end())) {
     return fail(ErrorCode::invalid_argument, "consumer-name",
-                "the log has no consumer of this name; `varve info` lists them", map.path);
+                "give either --rewind-consumer or --remove-consumer", path);
   }
-  if (!dry_run) {
-    VARVE_TRY(lock_place(*map.arena, name, PlaceUse::rewind));
-  }
-  WriteReport report;
-  report.dry_run = dry_run;
-  report.actions.push_back(
-      {file->path(), fmt::format("rewind to record {}", map.first_number()), 0, 0});
-  const NumberedLog log = NumberedLog::of(map);
-  const auto end = log.seek(RecordIndex::at_place({log.run.last_segment, UINT64_MAX}));
-  if (end && log.run.first_number + end->ordinal > log.first_number) {
-    const std::uint64_t count = log.run.first_number + end->ordinal - log.first_number;
-    model::add_consequence(report.detail,
-                           {"records_repeat", model::Harm::changed, model::Bound::at_most, count,
-                            "the consumer repeats up to " + model::count_of(count, "record")});
-  }
-  return report;
+  VARVE_ASSIGN(const StoreMap map, map_store(files, path));
+  return removes ? remove_consumer(map, removed->second, request.dry_run)
+                 : rewind_consumer(map, rewound->second, request.dry_run);
 }
 
 Result<ConsumerSurvey> survey_consumers(io::FileSystem& files, const StoreMap& mapped) {

@@ -41,6 +41,10 @@ inline constexpr const char* k_consumer_place = "consumer-place";
 // ErrorCode::damaged with the reason k_consumer_place if the consumer cannot continue.
 Result<Place> judge_place(const PlaceFile& file, const NumberedLog& log);
 
+// The place after the log's last complete record, which is durable on return. ErrorCode::locked
+// (changing) if a drop has outdated the map.
+Result<SavedPlace> place_at_end(const StoreMap& map);
+
 // ErrorCode::invalid_argument unless this is a bare log, or the reason why it cannot be read.
 Result<void> require_bare_log(const StoreMap& map);
 
@@ -53,8 +57,10 @@ Result<std::vector<WriteReport::Action>> fence_before_recovery(const StoreMap& m
                                                                std::uint64_t last_frames,
                                                                bool has_lost, bool dry_run);
 
-// Moves a consumer to the first record. The log's writer may be running.
-Result<WriteReport> rewind_consumer(const StoreMap& map, const std::string& name, bool dry_run);
+// Carries out the request's option rewind-consumer or remove-consumer, whatever the state of that
+// consumer's place. The log's writer may be running, but the consumer may not (ErrorCode::locked).
+Result<WriteReport> change_consumer(io::FileSystem& files, const std::string& path,
+                                    const WriteRequest& request);
 
 struct ConsumerSurvey {
   Json places = Json::object();   // by name: "place" and "lag", or "problem"

@@ -2,9 +2,11 @@
 // LogReader: record numbers on top of a PositionReader. A cursor serves ascending numbers, and a
 // RecordIndex all others.
 #include <algorithm>
+#include <cerrno>
 #include <thread>
 
 #include "arena/codec/generation_name.hpp"
+#include "arena/log/consumer_batch.hpp"
 #include "arena/log/position.hpp"
 #include "arena/log/position_reader.hpp"
 #include "arena/log/record_index.hpp"
@@ -57,8 +59,13 @@ class LogReader::Impl {
     return record;
   }
 
+  // Who applies ReaderOptions::durable to the records of a read.
+  enum class Settler : std::uint8_t { reader, caller };
+
   // From 1 to `limit` records, or nullopt at the end of the log.
-  Result<std::optional<Records>> find_numbers(std::uint64_t number, std::size_t limit) {
+  Result<std::optional<Records>> find_numbers(std::uint64_t number, std::size_t limit,
+                                              Settler settler = Settler::reader) {
+    settler_ = settler;
     after_damage_.reset();
     if (cursor_ && cursor_->number != number) {
       cursor_.reset();
@@ -73,6 +80,41 @@ class LogReader::Impl {
       found = search(number, limit, true);
     }
     return found;
+  }
+
+  // The same from as many reads as it takes. The records are made durable together, because each
+  // read could need a sync of its own.
+  Result<std::optional<Records>> gather_numbers(std::uint64_t number, std::size_t limit) {
+    gathered_ = {};
+    Position end;
+    std::uint64_t directories = 0;  // of log_, at the first read
+    for (std::size_t count = 0; count < limit; count = gathered_.records().size()) {
+      auto found = find_numbers(number + count, limit - count, Settler::caller);
+      if (count == 0) {
+        directories = log_.directories();
+      }
+      if (directories != log_.directories()) {
+        return replaced_meanwhile();
+      }
+      // The records before damage are delivered first, and the next batch reports it.
+      if (!found && count != 0 && is_damage(found.error())) {
+        break;
+      }
+      VARVE_ASSIGN(const auto records, std::move(found));
+      if (!records) {
+        break;
+      }
+      if (!gathered_.add(*records)) {
+        end = (*records)[gathered_.records().size() - count].position;
+        break;
+      }
+      end = cursor_.value_or(NumberCursor()).position;
+    }
+    if (gathered_.records().empty()) {
+      return std::nullopt;
+    }
+    VARVE_TRY(log_.settle(end));
+    return gathered_.records();
   }
 
   // Where the log continues, if the last find_numbers() met damage that can be passed.
@@ -91,6 +133,9 @@ class LogReader::Impl {
     std::optional<std::uint32_t> seq = {};  // that it should have
   };
 
+  static bool is_damage(const Error& error) {
+    return error.code == ErrorCode::damaged || error.system_errno == EIO;
+  }
   std::uint64_t first_number() const { return base_number_ + log_.map().start.ordinal; }
   std::uint32_t segment_of(Position position) const {
     return static_cast<std::uint32_t>(position.offset / log_.map().geometry.segment_bytes);
@@ -144,7 +189,9 @@ class LogReader::Impl {
   }
 
   Result<std::optional<Records>> deliver(std::uint64_t number, std::span<const Record> records) {
-    VARVE_TRY(log_.settle(records.back().next));
+    if (settler_ == Settler::reader) {
+      VARVE_TRY(log_.settle(records.back().next));
+    }
     found_.clear();
     for (const Record& record : records) {
       found_.push_back({number++, record.position, record.payload});
@@ -301,6 +348,8 @@ class LogReader::Impl {
   std::span<const Record> ahead_;
   std::size_t taken_ = 0;  // of those
   std::vector<NumberedRecord> found_;
+  Settler settler_ = Settler::reader;  // of the current find_numbers()
+  ConsumerBatch gathered_;
 };
 
 LogReader::LogReader(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -353,6 +402,18 @@ Result<std::span<const NumberedRecord>> LogReader::read_batch(std::uint64_t numb
   impl_->log().set_wait(wait);
   VARVE_ASSIGN(const auto records,
                poll_for(wait, [&] { return impl_->find_numbers(number, limit); }));
+  return records.value_or(Impl::Records());
+}
+
+Result<std::span<const NumberedRecord>> LogReader::read_full_batch(std::uint64_t number,
+                                                                   std::size_t limit,
+                                                                   std::chrono::milliseconds wait) {
+  if (limit <= 1) {
+    return read_batch(number, limit, wait);
+  }
+  impl_->log().set_wait(wait);
+  VARVE_ASSIGN(const auto records,
+               poll_for(wait, [&] { return impl_->gather_numbers(number, limit); }));
   return records.value_or(Impl::Records());
 }
 

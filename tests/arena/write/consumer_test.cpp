@@ -16,11 +16,17 @@ using ::testing::HasSubstr;
 
 constexpr const char* k_mailer_place = "/log/consumers/mailer.place";
 
-Result<WriteReport> rewind_mailer(io::FileSystem& files, bool dry_run = false) {
+Result<WriteReport> change_mailer(io::FileSystem& files, const char* option, bool dry_run) {
   WriteRequest request;
   request.dry_run = dry_run;
-  request.options = {{"rewind-consumer", "mailer"}};
+  request.options = {{option, "mailer"}};
   return format().recover(files, "/log", request);
+}
+Result<WriteReport> rewind_mailer(io::FileSystem& files, bool dry_run = false) {
+  return change_mailer(files, "rewind-consumer", dry_run);
+}
+Result<WriteReport> remove_mailer(io::FileSystem& files, bool dry_run = false) {
+  return change_mailer(files, "remove-consumer", dry_run);
 }
 
 // Equal records, so that no checksum can show that one has replaced another.
@@ -101,6 +107,67 @@ TEST_F(ArenaPlace, TheSlowestDecidesWhatIsDropped) {
   ASSERT_TRUE(mailer_->remove());
   EXPECT_EQ(journal_->drop_consumed().value().dropped, 0U);
   EXPECT_EQ(journal_->numbers().value(), (RecordNumbers{6, 10}));
+}
+
+TEST_F(ArenaPlace, OnlyANewOneStartsAtTheEnd) {
+  ASSERT_TRUE(extend_log(*journal_, 93) && journal_->drop_consumed() &&
+              journal_->truncate_after(99));
+  EXPECT_EQ(Consumer::open_at_end(files_, "/log", "late").value()->place(), 100U);
+  ASSERT_TRUE(extend_log(*journal_, 3));
+  EXPECT_EQ(take(*Consumer::open_at_end(files_, "/log", "late").value(), 2),
+            (RecordNumbers{100, 102}));
+  mailer_.reset();
+  ASSERT_TRUE(files_.erase("/log/consumers/mailer.registered"));
+  EXPECT_EQ(Consumer::open_at_end(files_, "/log", "mailer").value()->place(), 6U);
+}
+
+TEST_F(ArenaPlace, SkipsToTheEndOnlyWhenItIsOpened) {
+  const auto late = Consumer::open_at_end(files_, "/log", "late").value();
+  ASSERT_TRUE(extend_log(*journal_, 3) && files_.erase("/log/consumers"));
+  EXPECT_EQ(take(*late, 100), (RecordNumbers{0, 13}));
+}
+
+TEST_F(ArenaPlace, TheEndIsBeforeAnUnfinishedRecord) {
+  journal_.reset();
+  const std::uint64_t last = read_log(files_, "/log", *geometry_of(3)).at(9).place.offset;
+  ASSERT_TRUE(files_.set_size("/log/seg_0.bin", last + 30) &&
+              files_.set_size("/log/seg_0.bin", last + 2000) && files_.erase("/log/committed_end"));
+  const auto late = Consumer::open_at_end(files_, "/log", "late").value();
+  EXPECT_EQ(late->place(), 9U);
+  ASSERT_TRUE(extend_log(*open_standalone(files_).value(), 2));
+  EXPECT_EQ(take(*late, 100), (RecordNumbers{9, 11}));
+}
+
+TEST_F(ArenaPlace, IsRemovedByACommandWhileTheWriterRuns) {
+  take(*open_consumer(files_, "audit"), 9);
+  EXPECT_EQ(remove_mailer(files_).error().code, ErrorCode::locked);
+  mailer_.reset();
+  EXPECT_THAT(remove_mailer(files_, true).value().detail.text(),
+              HasSubstr("no longer keeps 4 records"));
+  EXPECT_EQ(journal_->drop_consumed().value().dropped, 6U);
+  ASSERT_TRUE(remove_mailer(files_));
+  EXPECT_EQ(journal_->drop_consumed().value().dropped, 3U);
+  EXPECT_EQ(places(), R"({"audit":{"place":9,"lag":1}})");
+  EXPECT_EQ(remove_mailer(files_).error().reason, "consumer-name");
+  WriteRequest both;
+  both.options = {{"remove-consumer", "audit"}, {"rewind-consumer", "audit"}};
+  EXPECT_EQ(format().recover(files_, "/log", both).error().code, ErrorCode::invalid_argument);
+}
+
+TEST_F(ArenaPlace, IsRemovedWhateverItsFilesContain) {
+  ASSERT_TRUE(journal_->drop_before_number(8));
+  ASSERT_FALSE(mailer_->read_batch(1));
+  ASSERT_TRUE(mailer_->remove());
+  const std::vector<std::function<Result<void>()>> harms = {
+      [&] { return files_.erase(k_mailer_place); },
+      [&] { return files_.erase("/log/consumers/mailer.registered"); },
+      [&] { return files_.set_size(k_mailer_place, 100); },
+      [&] { return files_.make_unreadable(k_mailer_place, 0); }};
+  for (const auto& harm : harms) {
+    open_consumer(files_, "mailer");
+    ASSERT_TRUE(harm() && remove_mailer(files_));
+    EXPECT_THAT(files_.paths("/log/consumers"), ::testing::IsEmpty());
+  }
 }
 
 TEST_F(ArenaPlace, AMessageCostsTwoSyncs) {
@@ -409,6 +476,22 @@ TEST_F(ArenaPlace, ContinuesInABackupOfABusyOutbox) {
   }
 }
 
+// Checks each crash during `change`, then calls `between`, and then checks each failure of a call.
+void expect_every_state(const std::string& operation, const io::SimulatedFileSystem& before,
+                        const auto& change, const auto& check, const auto& between) {
+  const std::string writer = "arena: consumers of a log";
+  const CrashOutcome crashes = every_crash(before.image(), change, check, crash_options());
+  EXPECT_EQ(crashes.problems, 0U) << crashes.first_problem;
+  EXPECT_GT(crashes.report.states, 3U);
+  between();
+  CallOptions failing = call_options();
+  failing.calls = io::k_changing_calls;
+  const CallOutcome calls = every_call(before.image(), change, check, failing);
+  EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
+  EXPECT_TRUE(varve::test::publish_row(writer, operation, crashes));
+  EXPECT_TRUE(varve::test::publish_row(writer, operation, calls));
+}
+
 // Runs `change` on the log of the fixture. Afterwards the consumer must be at one of `places`; once
 // the change has acknowledged N steps, at one from the Nth on. If it `writes_a_fence`, a write
 // that fails halfway may also leave the consumer in need of a rewind.
@@ -432,17 +515,7 @@ void expect_places(const std::string& operation, const io::SimulatedFileSystem& 
     const bool is_allowed = std::ranges::count(std::span(places).subspan(claim.owed()), found) != 0;
     return is_allowed ? (consumer ? verify(files, "/log").words(Severity::warning) : "") : found;
   };
-  const std::string writer = "arena: consumers of a log";
-  const CrashOutcome crashes = every_crash(before.image(), change, check, crash_options());
-  EXPECT_EQ(crashes.problems, 0U) << crashes.first_problem;
-  EXPECT_GT(crashes.report.states, 3U);
-  may_tear = writes_a_fence;
-  CallOptions failing = call_options();
-  failing.calls = io::k_changing_calls;
-  const CallOutcome calls = every_call(before.image(), change, check, failing);
-  EXPECT_EQ(calls.problems, 0U) << calls.first_problem;
-  EXPECT_TRUE(varve::test::publish_row(writer, operation, crashes));
-  EXPECT_TRUE(varve::test::publish_row(writer, operation, calls));
+  expect_every_state(operation, before, change, check, [&] { may_tear = writes_a_fence; });
 }
 
 using ArenaPlaceCrashes = ArenaPlace;
@@ -491,6 +564,40 @@ TEST_F(ArenaPlaceCrashes, WhileItIsRewound) {
     }
   };
   expect_places("rewind", files_, change, {"consumer-place", "0 of all", "0"});
+}
+
+TEST_F(ArenaPlaceCrashes, WhileItIsRemoved) {
+  const auto change = [](io::SimulatedFileSystem& files, Promises& promises) {
+    if (remove_mailer(files)) {
+      promises.acknowledge(2);
+    }
+  };
+  expect_places("remove", files_, change, {"6 of all", "0 of all", "0"});
+}
+
+// The records before its start are not synced, so it must make them durable.
+TEST_F(ArenaPlaceCrashes, WhileItIsCreatedAtTheEnd) {
+  const auto change = [](io::SimulatedFileSystem& files, Promises& promises) {
+    const auto journal = open_standalone(files);
+    if (journal && (*journal)->append_all(spans_of({"unsynced"}), false) &&
+        Consumer::open_at_end(files, "/log", "late")) {
+      promises.acknowledge(1);
+    }
+  };
+  const auto check = [](io::SimulatedFileSystem& files, const Claim& claim) -> std::string {
+    const auto journal = open_standalone(files).value();
+    const std::uint64_t end = journal->numbers().value().end;
+    EXPECT_TRUE(append_twins(*journal, 2));
+    const auto late = Consumer::open_at_end(files, "/log", "late");
+    if (!late) {
+      return late.error().text();
+    }
+    const std::uint64_t place = (*late)->place();
+    return (place == 11 && end == 11) || (place == end + 2 && claim.owed() == 0)
+               ? verify(files, "/log").words(Severity::warning)
+               : "starts at " + std::to_string(place);
+  };
+  expect_every_state("create at the end", files_, change, check, [] {});
 }
 
 TEST_F(ArenaPlace, ADropThatIsAskedForIsDurableAfterAnUnsyncedOne) {

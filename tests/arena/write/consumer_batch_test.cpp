@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Which records a consumer's batch has, and what it costs.
+#include "arena/log/consumer_batch.hpp"
+
+#include "tests/arena/outbox_support.hpp"
+#include "tests/damage/counting_files.hpp"
+
+namespace varve::arena::test {
+namespace {
+
+constexpr std::size_t k_message_bytes = 20'000;
+
+// A standalone log with the default segments, and its consumer.
+class ArenaBatch : public ::testing::Test {
+ protected:
+  static std::unique_ptr<Journal> open_outbox(io::FileSystem& files) {
+    JournalOptions options = quiet_options();
+    options.standalone = true;
+    options.reserve_bytes = 0;
+    return Journal::open_or_create(files, "/log", options).value();
+  }
+  bool append(std::size_t count, const std::string& message, bool sync = true) {
+    return journal_->append_all(std::vector(count, base::as_bytes(message)), sync).has_value();
+  }
+  RecordNumbers read(std::size_t limit) {
+    const auto batch = mailer_->read_batch(limit).value();
+    return {batch.front().number, batch.back().number + 1};
+  }
+
+  io::SimulatedFileSystem disk_{
+      {.environment = nullptr, .record = false, .mount = io::Mount::local}};
+  varve::test::CountingFileSystem files_{disk_};
+  std::unique_ptr<Journal> journal_ = open_outbox(files_);
+  std::unique_ptr<Consumer> mailer_ = open_consumer(files_, "mailer");
+  const std::string message_ = noise(k_message_bytes);
+};
+
+TEST_F(ArenaBatch, IsFullAcrossReadsAndSegments) {
+  journal_.reset();
+  journal_ = open_standalone(files_, 300'000).value();
+  std::vector<std::string> sent;
+  for (std::uint64_t i = 0; i < 173; ++i) {  // every third one is compressed
+    sent.push_back(noise(1 + i * 7919 % 30'000, i) + std::string(i % 3 == 0 ? 50'000 : 0, 'x'));
+  }
+  ASSERT_TRUE(journal_->append_all(spans_of(sent), true));
+  for (const RecordNumbers expected : {RecordNumbers{0, 100}, RecordNumbers{100, 173}}) {
+    for (int attempt = 0; attempt < 3; ++attempt) {
+      const auto batch = mailer_->read_batch(100).value();
+      ASSERT_EQ(batch.size(), expected.end - expected.first);
+      std::uint64_t number = expected.first;
+      for (const NumberedRecord& record : batch) {
+        EXPECT_EQ(record.number, number);
+        EXPECT_TRUE(base::as_text(record.payload) == sent[number]) << number;
+        ++number;
+      }
+    }
+    ASSERT_TRUE(mailer_->commit());
+  }
+}
+
+TEST_F(ArenaBatch, IsTheSameInARetryAlthoughTheLogChanges) {
+  ASSERT_TRUE(append(3, "first") && take(*mailer_, 1).end == 1);
+  EXPECT_EQ(read(10), (RecordNumbers{1, 3}));
+  ASSERT_TRUE(append(20, "later") && journal_->drop_consumed() && journal_->truncate_after(19));
+  EXPECT_EQ(read(10), (RecordNumbers{1, 3}));
+  disk_.set_fault({{.calls = io::mask_of(io::CallKind::write)}});
+  EXPECT_FALSE(mailer_->commit());
+  EXPECT_EQ(read(10), (RecordNumbers{1, 3}));
+  EXPECT_EQ(read(11), (RecordNumbers{1, 12})) << "another limit asks for another batch";
+  ASSERT_TRUE(mailer_->commit(1));
+  EXPECT_EQ(read(11), (RecordNumbers{2, 13}));
+  ASSERT_TRUE(journal_->truncate_after(4));
+  EXPECT_EQ(read(11), (RecordNumbers{2, 5}));
+}
+
+TEST_F(ArenaBatch, EndsBeforeDamage) {
+  ASSERT_TRUE(append(60, message_));
+  ASSERT_TRUE(disk_.rot("/log/seg_0.bin", 40 * (k_message_bytes + k_header_bytes) + 100,
+                        base::as_bytes("rot")));
+  EXPECT_EQ(read(100), (RecordNumbers{0, 40}));
+  ASSERT_TRUE(mailer_->commit());
+  EXPECT_EQ(mailer_->read_batch(100).error().code, ErrorCode::damaged);
+}
+
+TEST_F(ArenaBatch, ArrivesWhileTheGenerationKeepsChanging) {
+  ASSERT_TRUE(append(40, message_) && read(2).end == 2);
+  // Each attempt to gather the batch is interrupted once it has read more than one window.
+  std::size_t read_bytes = 0;
+  bool is_writing = false;
+  int changes = 0;
+  files_.after_read = [&](std::size_t bytes) {
+    read_bytes += is_writing || bytes < 200'000 ? 0 : bytes;
+    if (read_bytes > 400'000 && !std::exchange(is_writing, true)) {
+      EXPECT_TRUE(append(1, "extra") && journal_->truncate_after(39));
+      ++changes;
+      read_bytes = 0;
+      is_writing = false;
+    }
+  };
+  EXPECT_EQ(read(100).first, 0U);
+  EXPECT_GT(changes, 1);
+}
+
+// SQLite in WAL mode needs at least one sync per transaction, so this is a bound of 1.2 times its
+// syncs, even without its checkpoints. bench/arena_consumer.hpp counts them.
+TEST_F(ArenaBatch, OfLargeMessagesCostsOneSync) {
+  const std::size_t batches = varve::test::small_run() ? 5 : 20;
+  std::size_t syncs = 0;
+  for (std::size_t round = 0; round < batches; ++round) {
+    ASSERT_TRUE(append(100, message_));
+    syncs += calls_of(disk_, k_sync_calls, [&] {
+      return mailer_->read_batch(100).value().size() == 100 && mailer_->commit();
+    });
+    ASSERT_TRUE(round % 10 != 9 || journal_->drop_consumed());
+  }
+  EXPECT_GE(syncs, batches);
+  EXPECT_LE(syncs, batches + batches / 5);
+}
+
+TEST_F(ArenaBatch, SyncsTheWritersRecordsOnce) {
+  ASSERT_TRUE(append(1, "first") && take(*mailer_, 1).end == 1 && append(100, message_, false));
+  EXPECT_EQ(calls_of(disk_, k_sync_calls, [&] { return read(100).end == 101; }), 1U);
+}
+
+TEST_F(ArenaBatch, TakesBoundedMemoryWhateverTheBacklog) {
+  const std::string large(std::size_t{1} << 20, 'x');
+  const auto bytes_read = [&](std::size_t more) {
+    EXPECT_TRUE(append(more, large));
+    mailer_.reset();
+    mailer_ = open_consumer(files_, "mailer");
+    files_.take_count();
+    EXPECT_EQ(read(SIZE_MAX), (RecordNumbers{0, 15}));
+    return files_.take_count();
+  };
+  const std::uint64_t small = bytes_read(20);
+  EXPECT_LT(bytes_read(100), 4 * small);
+  ASSERT_TRUE(mailer_->commit());
+  EXPECT_EQ(read(SIZE_MAX), (RecordNumbers{15, 30}));
+}
+
+TEST(ArenaBatchBound, AdmitsOneHugeRecordAndCountsTinyOnes) {
+  const std::string huge(ConsumerBatch::k_max_bytes + 1, 'x');
+  ConsumerBatch alone;
+  EXPECT_FALSE(alone.add(std::vector<NumberedRecord>(2, {0, {}, base::as_bytes(huge)})));
+  EXPECT_EQ(alone.records().size(), 1U);
+  ConsumerBatch many;
+  EXPECT_FALSE(
+      many.add(std::vector<NumberedRecord>(300'000, {0, {}, base::as_bytes(huge).first(1)})));
+  EXPECT_EQ(many.records().size(),
+            ConsumerBatch::k_max_bytes / (1 + ConsumerBatch::k_record_overhead_bytes));
+}
+
+}  // namespace
+}  // namespace varve::arena::test

@@ -202,6 +202,7 @@ int main(int argc, char** argv) {
   bench::outbox(runner, directory, 100, 100'000);
   bench::outbox_with_consumer(runner, directory, 1);
   bench::outbox_with_consumer(runner, directory, 100);
+  bench::outbox_with_consumer(runner, directory, 100, 20'000);
   bench::long_log(runner, directory, "100 MB", 100'000'000);
   if (!runner.quick()) {
     bench::long_log(runner, directory, "2 GB", 2'000'000'000);

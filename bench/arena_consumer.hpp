@@ -36,9 +36,10 @@ namespace varve::bench {
 
 class StandaloneOutbox {
  public:
-  explicit StandaloneOutbox(const std::string& path)
+  StandaloneOutbox(const std::string& path, std::size_t record_bytes)
       : journal_(arena::Journal::open_or_create(io::posix_file_system(), path, {.standalone = true})
-                     .value()) {}
+                     .value()),
+        record_(outbox_record(record_bytes)) {}
 
   void append(std::uint64_t first, std::uint64_t end) {
     const std::vector<base::ByteSpan> records(end - first, base::as_bytes(record_));
@@ -52,14 +53,14 @@ class StandaloneOutbox {
  private:
   static constexpr std::uint64_t k_appends_per_drop = 20;
   std::unique_ptr<arena::Journal> journal_;
-  std::string record_ = outbox_record();
+  std::string record_;
   std::uint64_t appends_ = 0;
 };
 
 // Both kinds of consumer wait for up to `limit` records from `first` on, and return their count.
 class LogConsumer {
  public:
-  explicit LogConsumer(const std::string& path)
+  LogConsumer(const std::string& path, std::size_t /*record_bytes*/)
       : consumer_(arena::Consumer::open(io::posix_file_system(), path, "bench").value()) {}
 
   std::uint64_t take(std::uint64_t first, std::uint64_t limit) {
@@ -76,7 +77,7 @@ class LogConsumer {
 template <class Store>
 class TableConsumer {
  public:
-  explicit TableConsumer(const std::string& path) : store_(path) {}
+  TableConsumer(const std::string& path, std::size_t record_bytes) : store_(path, record_bytes) {}
 
   std::uint64_t take(std::uint64_t first, std::uint64_t limit) {
     while (!store_.read_if_present(first, first + limit)) {
@@ -94,7 +95,8 @@ class TableConsumer {
 template <class Writer, class Taker>
 class TwoProcesses {
  public:
-  TwoProcesses(const std::string& path, std::uint64_t batch) : batch_(batch) {
+  TwoProcesses(const std::string& path, std::uint64_t batch, std::size_t record_bytes)
+      : batch_(batch) {
     std::array<int, 2> ends{};
     must(::socketpair(AF_UNIX, SOCK_SEQPACKET, 0, ends.data()) == 0, "socketpair");
     child_ = ::fork();  // first, since no peer may be opened before a fork and used after it
@@ -102,9 +104,9 @@ class TwoProcesses {
     socket_ = ends[child_ == 0 ? 1 : 0];
     ::close(ends[child_ == 0 ? 0 : 1]);
     if (child_ == 0) {
-      consume(path);
+      consume(path, record_bytes);
     }
-    writer_.emplace(path);
+    writer_.emplace(path, record_bytes);
   }
   ~TwoProcesses() {
     send(0);
@@ -122,19 +124,24 @@ class TwoProcesses {
     for (; end_ < end; end_ += batch_) {
       writer_->append(end_, end_ + batch_);
     }
-    syncs_ += receive() + (g_syncs - syncs_before);
+    consumer_syncs_ += receive();
+    writer_syncs_ += g_syncs - syncs_before;
   }
-  double syncs_per_record() const {
-    return static_cast<double>(syncs_) / static_cast<double>(end_);
+  void note_syncs(Runner& runner, const std::string& name) const {
+    const auto records = static_cast<double>(end_);
+    runner.note(name, static_cast<double>(writer_syncs_ + consumer_syncs_) / records,
+                "syncs per record");
+    runner.note(name + ", the consumer alone",
+                static_cast<double>(consumer_syncs_ * batch_) / records, "syncs per batch");
   }
 
  private:
-  [[noreturn]] void consume(const std::string& path) {
+  [[noreturn]] void consume(const std::string& path, std::size_t record_bytes) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     std::optional<Taker> taker;
     for (std::uint64_t end = receive(); end != 0; end = receive()) {
       if (!taker) {
-        taker.emplace(path);
+        taker.emplace(path, record_bytes);
       }
       g_syncs = 0;
       while (end_ < end) {
@@ -158,30 +165,33 @@ class TwoProcesses {
   int socket_ = -1;
   std::optional<Writer> writer_;
   std::uint64_t end_ = 0;
-  std::uint64_t syncs_ = 0;
+  std::uint64_t writer_syncs_ = 0;
+  std::uint64_t consumer_syncs_ = 0;
 };
 
-inline void outbox_with_consumer(Runner& runner, const std::string& directory,
-                                 std::uint64_t batch) {
+inline void outbox_with_consumer(Runner& runner, const std::string& directory, std::uint64_t batch,
+                                 std::size_t record_bytes = k_outbox_record_bytes) {
   // With batches of 100, each run fills and removes a segment, and includes SQLite's checkpoints.
-  const std::uint64_t batches = runner.quick() ? 40 : 400;
-  const Measurement measurement{fmt::format("outbox with a consumer process, batches of {}", batch),
-                                "records", batches * batch};
+  const bool is_large = record_bytes > k_outbox_record_bytes;
+  const std::uint64_t batches = runner.quick() || is_large ? 40 : 400;
+  const std::string kind = is_large ? fmt::format(" of {} KB messages", record_bytes / 1000) : "";
+  const Measurement measurement{
+      fmt::format("outbox{} with a consumer process, batches of {}", kind, batch), "records",
+      batches * batch};
   if (!runner.wants(measurement.name)) {
     return;
   }
-  const std::string path = fmt::format("{}/consumed-{}-", directory, batch);
-  TwoProcesses<SqliteOutbox, TableConsumer<SqliteOutbox>> sqlite(path + "sqlite", batch);
-  TwoProcesses<LmdbOutbox, TableConsumer<LmdbOutbox>> lmdb(path + "lmdb", batch);
-  TwoProcesses<StandaloneOutbox, LogConsumer> log(path + "log", batch);
+  const std::string path = fmt::format("{}/consumed-{}-{}-", directory, batch, record_bytes);
+  TwoProcesses<SqliteOutbox, TableConsumer<SqliteOutbox>> sqlite(path + "sqlite", batch,
+                                                                 record_bytes);
+  TwoProcesses<LmdbOutbox, TableConsumer<LmdbOutbox>> lmdb(path + "lmdb", batch, record_bytes);
+  TwoProcesses<StandaloneOutbox, LogConsumer> log(path + "log", batch, record_bytes);
   runner.compare(measurement, {{"SQLite, WAL", k_limit, [&] { sqlite.deliver(batches); }},
                                {"LMDB", k_peer, [&] { lmdb.deliver(batches); }},
                                {"log, standalone", k_ours, [&] { log.deliver(batches); }}});
-  const std::string unit = "syncs per record";
-  runner.note(measurement.name + ": SQLite", sqlite.syncs_per_record(), unit);
-  runner.note(measurement.name + ": LMDB, not counting its O_DSYNC write after each",
-              lmdb.syncs_per_record(), unit);
-  runner.note(measurement.name + ": log", log.syncs_per_record(), unit);
+  sqlite.note_syncs(runner, measurement.name + ": SQLite");
+  lmdb.note_syncs(runner, measurement.name + ": LMDB, not counting its O_DSYNC write after each");
+  log.note_syncs(runner, measurement.name + ": log");
 }
 
 }  // namespace varve::bench

@@ -21,8 +21,8 @@ inline constexpr std::size_t k_outbox_record_bytes = 100;
 inline constexpr std::chrono::microseconds k_outbox_pause{100};
 
 // It does not compress, so all contenders store the same bytes.
-inline std::string outbox_record() {
-  std::string out(k_outbox_record_bytes, '\0');
+inline std::string outbox_record(std::size_t bytes = k_outbox_record_bytes) {
+  std::string out(bytes, '\0');
   std::ranges::generate(
       out, [random = std::mt19937(1)]() mutable { return static_cast<char>(random()); });
   return out;
@@ -62,7 +62,8 @@ class VarveOutbox {
 
 class LmdbOutbox {
  public:
-  explicit LmdbOutbox(const std::string& path) {
+  explicit LmdbOutbox(const std::string& path, std::size_t record_bytes = k_outbox_record_bytes)
+      : record_(outbox_record(record_bytes)) {
     must(mdb_env_create(&environment_) == 0 &&
              mdb_env_set_mapsize(environment_, std::size_t{8} << 30) == 0 &&
              mdb_env_open(environment_, path.c_str(), MDB_NOSUBDIR, 0600) == 0,
@@ -124,12 +125,13 @@ class LmdbOutbox {
 
   MDB_env* environment_ = nullptr;
   MDB_dbi table_ = 0;
-  std::string record_ = outbox_record();
+  std::string record_;
 };
 
 class SqliteOutbox {
  public:
-  explicit SqliteOutbox(const std::string& path) {
+  explicit SqliteOutbox(const std::string& path, std::size_t record_bytes = k_outbox_record_bytes)
+      : record_(outbox_record(record_bytes)) {
     const auto pause = [](void*, int) {  // SQLite's own handler would sleep for milliseconds
       std::this_thread::sleep_for(k_outbox_pause);
       return 1;
@@ -189,7 +191,7 @@ class SqliteOutbox {
 
   sqlite3* db_ = nullptr;
   std::vector<sqlite3_stmt*> statements_;
-  std::string record_ = outbox_record();
+  std::string record_;
 };
 
 template <class Store>

@@ -349,6 +349,9 @@ Result<std::optional<EmbeddingSpace>> embedding_space_of(const WriteRequest& req
 
 Result<WriteReport> init_store(io::FileSystem& files, const std::string& path,
                                const WriteRequest& request) {
+  if (request.options.contains("standalone")) {
+    return create_standalone_log(files, path, request);
+  }
   CreateOptions options;
   VARVE_ASSIGN(const std::uint64_t version,
                model::number_option(request.options, "format-version", options.version));

@@ -10,6 +10,7 @@
 #include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
 #include "kladde/codec/layout.hpp"
+#include "kladde/payload/value_hasher.hpp"
 
 namespace varve::kladde {
 
@@ -19,9 +20,15 @@ using ValuePath = std::span<const std::string>;
 
 class ValueResolver {
  public:
+  // With a `digest`, sequences and maps are added to it instead of being built.
   ValueResolver(const TypeTable& table, const AllocationSource& source, std::uint64_t max_bytes,
-                FindingSink& findings)
-      : table_(table), reader_(table), source_(source), budget_(max_bytes), findings_(findings) {}
+                FindingSink& findings, ValueHasher* digest = nullptr)
+      : table_(table),
+        reader_(table),
+        source_(source),
+        budget_(max_bytes),
+        findings_(findings),
+        digest_(digest) {}
 
   Result<Json> run(Id root, std::string_view path) {
     const std::vector<std::string> steps = split_value_path(path);
@@ -58,6 +65,12 @@ class ValueResolver {
   Json leaf(Json json, const Position& at) {
     missing_ = missing_ || !at.path.empty();
     return json;
+  }
+  Json scalar_leaf(Json json, const Position& at) {
+    if (digest_ != nullptr) {
+      digest_->add_scalar(json);
+    }
+    return leaf(std::move(json), at);
   }
   void report(Id id, const char* code, const std::string& what) {
     Finding finding;
@@ -122,7 +135,11 @@ class ValueResolver {
     const std::uint32_t element = type.references.front();
     if (table_[element].kind == TypeKind::primitive &&
         table_[element].primitive == Primitive::character) {
-      return leaf(text_of(element, encoding, cursor), at);
+      return scalar_leaf(text_of(element, encoding, cursor), at);
+    }
+    if (digest_ != nullptr) {
+      digest_elements(element, encoding, cursor, at);
+      return {};
     }
     if (encoding == Encoding::slotted && is_map_slot(table_, element)) {
       return map(element, bytes, at);
@@ -140,6 +157,25 @@ class ValueResolver {
       }
     }
     return leaf(std::move(array), at);
+  }
+
+  void digest_elements(std::uint32_t element, Encoding encoding, base::ByteCursor& cursor,
+                       const Position& at) {
+    const Type& type = table_[element];
+    if (type.kind == TypeKind::primitive && type.primitive == Primitive::u8) {
+      return digest_->add_bytes(cursor.rest());
+    }
+    const bool is_map = encoding == Encoding::slotted && is_map_slot(table_, element);
+    while (!cursor.at_end() && !stopped()) {
+      if (!is_map) {
+        value(element, encoding, cursor, at.inner());
+      } else if (cursor.u8() == 0) {
+        cursor.skip(reader_.fixed_size(element).value_or(1) - 1);
+      } else {
+        fields(std::span(type.fields).subspan(1), encoding, cursor, at);
+      }
+    }
+    digest_->end_container();
   }
 
   Json text_of(std::uint32_t element, Encoding encoding, base::ByteCursor& cursor) {
@@ -235,6 +271,9 @@ class ValueResolver {
     const TypeVariant& chosen = *std::ranges::find(
         type.variants, number(inside, encoding, type.width), &TypeVariant::discriminant);
     charge(chosen.name.size());
+    if (digest_ != nullptr) {
+      digest_->add_scalar(chosen.discriminant);
+    }
     if (chosen.fields.empty() || !at.selects(chosen.name)) {
       return leaf(chosen.name, at);
     }
@@ -264,6 +303,10 @@ class ValueResolver {
     if (stopped()) {
       return {};
     }
+    // Such a part adds nothing to a digest, and its descriptors can ask for any amount of work.
+    if (digest_ != nullptr && reader_.fixed_size(index) == 0) {
+      return {};
+    }
     const Type& type = table_[index];
     switch (type.kind) {
       case TypeKind::structure:
@@ -283,7 +326,7 @@ class ValueResolver {
       }
       default:
         charge(type.name.size() + type.library.size());
-        return leaf(reader_.take(index, encoding, cursor, true), at);
+        return scalar_leaf(reader_.take(index, encoding, cursor, true), at);
     }
   }
 
@@ -292,6 +335,7 @@ class ValueResolver {
   const AllocationSource& source_;
   std::uint64_t budget_;
   FindingSink& findings_;
+  ValueHasher* digest_;
   std::vector<Id> ancestors_;  // the allocations that the traversal is inside
   std::optional<Error> error_;
   bool over_budget_ = false;
@@ -332,6 +376,13 @@ Result<Json> resolve_value(const TypeTable& table, Id root, const AllocationSour
                            std::string_view path, std::uint64_t max_memory_bytes,
                            FindingSink& findings) {
   return ValueResolver(table, source, max_memory_bytes, findings).run(root, path);
+}
+
+Result<base::Sha256> digest_value(const TypeTable& table, Id root, const AllocationSource& source,
+                                  FindingSink& findings) {
+  ValueHasher digest;
+  VARVE_TRY(ValueResolver(table, source, UINT64_MAX, findings, &digest).run(root, ""));
+  return digest.finish();
 }
 
 }  // namespace varve::kladde

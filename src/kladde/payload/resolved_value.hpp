@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/checksum.hpp"
 #include "kladde/payload/value.hpp"
 #include "varve/finding.hpp"
 
@@ -41,5 +42,10 @@ using AllocationSource = std::function<Result<std::optional<std::string>>(Id id)
 Result<Json> resolve_value(const TypeTable& table, Id root, const AllocationSource& source,
                            std::string_view path, std::uint64_t max_memory_bytes,
                            FindingSink& findings);
+
+// Reads the whole value as resolve_value() does, but keeps only its digest (value_hasher.hpp). That
+// is meaningless after a finding.
+Result<base::Sha256> digest_value(const TypeTable& table, Id root, const AllocationSource& source,
+                                  FindingSink& findings);
 
 }  // namespace varve::kladde

@@ -10,10 +10,14 @@
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "base/checksum.hpp"
 #include "varve/json.hpp"
 #include "varve/kladde_types.hpp"
 
 namespace varve::kladde {
+
+// A file with a larger descriptor table is not recognised.
+inline constexpr std::uint64_t k_max_span_schema_bytes = 1 << 20;
 
 // Tags up to last_primitive are those of Primitive.
 enum class SpanTag : std::uint8_t {
@@ -56,5 +60,7 @@ std::optional<SpanTypes> decode_span_types(base::ByteSpan table);
 // `max_memory_bytes`, and with the reason "not_found".
 Result<Json> read_span_value(const SpanTypes& schema, base::ByteSpan bytes,
                              std::optional<std::string_view> path, std::uint64_t max_memory_bytes);
+// Checks `bytes` in the same way, and returns their digest (value_hasher.hpp).
+Result<base::Sha256> digest_span_value(const SpanTypes& schema, base::ByteSpan bytes);
 
 }  // namespace varve::kladde

@@ -10,6 +10,7 @@
 #include "kladde/codec/statement.hpp"
 #include "kladde/payload/resolved_value.hpp"
 #include "kladde/payload/span_types.hpp"
+#include "kladde/payload/value_hasher.hpp"
 
 namespace varve::kladde {
 
@@ -84,12 +85,14 @@ class FixedForms {
 
 class SpanValueReader {
  public:
-  SpanValueReader(const SpanTypes& schema, base::ByteSpan bytes, std::uint64_t max_memory_bytes)
+  SpanValueReader(const SpanTypes& schema, base::ByteSpan bytes, std::uint64_t max_memory_bytes,
+                  ValueHasher* digest = nullptr)
       : types_(schema.types),
         forms_(schema.types),
         cursor_(bytes),
         parts_(k_free_span_parts + k_span_parts_per_byte * bytes.size()),
-        memory_(max_memory_bytes) {
+        memory_(max_memory_bytes),
+        digest_(digest) {
     require(schema.canonical && forms_.keeps_rules(), "the descriptor table breaks a rule");
   }
 
@@ -179,6 +182,22 @@ class SpanValueReader {
     return array;
   }
 
+  Json sequence(std::uint32_t type, const Selection& at) {
+    const std::uint64_t count = varint();
+    if (digest_ != nullptr && types_[type].tag == static_cast<SpanTag>(Primitive::u8)) {
+      digest_->add_bytes(take(count));
+      return {};
+    }
+    return finished(elements(type, count, at));
+  }
+
+  Json finished(Json container) {
+    if (digest_ != nullptr) {
+      digest_->end_container();
+    }
+    return container;
+  }
+
   Json map(const SpanType& type, const Selection& at) {
     const std::uint32_t key_type = type.members[0].type;
     const SpanTag key_tag = types_[key_type].tag;
@@ -213,6 +232,9 @@ class SpanValueReader {
                  "no variant has this discriminant")) {
       return {};
     }
+    if (digest_ != nullptr) {
+      digest_->add_scalar(discriminant);
+    }
     const SpanType& payload = types_[chosen->type];
     Json json = Json::object();
     if (payload.tag == SpanTag::structure && payload.members.empty()) {
@@ -234,6 +256,9 @@ class SpanValueReader {
     cursor_.skip(1);
     require(base::is_utf8(all), "a text is not UTF-8");
     charge(at, all.size());
+    if (digest_ != nullptr) {
+      digest_->add_scalar(all);
+    }
     return at.builds() ? Json(all) : Json();
   }
 
@@ -248,6 +273,9 @@ class SpanValueReader {
                                at.fixed ? Encoding::slotted : Encoding::packed, cursor_);
     require(json && (json->as_text() == nullptr || base::is_utf8(*json->as_text())),
             "a number or character is invalid");
+    if (digest_ != nullptr && json) {
+      digest_->add_scalar(*json);
+    }
     return std::move(json).value_or(Json());
   }
 
@@ -273,9 +301,9 @@ class SpanValueReader {
       case SpanTag::array:
         return elements(type.members[0].type, type.number, at);
       case SpanTag::sequence:
-        return elements(type.members[0].type, varint(), at);
+        return sequence(type.members[0].type, at);
       case SpanTag::map:
-        return map(type, at);
+        return finished(map(type, at));
       case SpanTag::text:
         return text(at);
       case SpanTag::fixed:
@@ -290,6 +318,7 @@ class SpanValueReader {
   base::ByteCursor cursor_;
   std::uint64_t parts_;
   std::uint64_t memory_;
+  ValueHasher* digest_;  // may be null
   std::optional<Json> selected_;
   std::optional<Error> error_;
 };
@@ -299,6 +328,12 @@ class SpanValueReader {
 Result<Json> read_span_value(const SpanTypes& schema, base::ByteSpan bytes,
                              std::optional<std::string_view> path, std::uint64_t max_memory_bytes) {
   return SpanValueReader(schema, bytes, max_memory_bytes).run(path);
+}
+
+Result<base::Sha256> digest_span_value(const SpanTypes& schema, base::ByteSpan bytes) {
+  ValueHasher digest;
+  VARVE_TRY(SpanValueReader(schema, bytes, UINT64_MAX, &digest).run(std::nullopt));
+  return digest.finish();
 }
 
 }  // namespace varve::kladde

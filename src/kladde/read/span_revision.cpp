@@ -13,7 +13,6 @@ namespace varve::kladde {
 
 namespace {
 
-constexpr std::size_t k_max_span_schema_bytes = std::size_t{1} << 20;
 constexpr std::uint64_t k_bytes_per_span = 96;  // in memory
 
 class SpanProbe {

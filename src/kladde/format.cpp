@@ -8,6 +8,7 @@
 #include "base/text_coding.hpp"
 #include "engine/writable_format.hpp"
 #include "kladde/commands/append.hpp"
+#include "kladde/commands/convert.hpp"
 #include "kladde/commands/view.hpp"
 #include "model/descriptor.hpp"
 
@@ -29,7 +30,7 @@ constexpr FilterSpec k_filters[] = {
 constexpr OptionSpec k_options[] = {
     {"dialect", "D", "the revision of the address table (default a); the file does not record it",
      "info verify cat state get explain stats export sql init append recover compact backup "
-     "salvage diff follow",
+     "salvage convert diff follow",
      "a b"},
     {"world", "W", "read the state that the newer or the older header describes (default newer)",
      "info verify cat state get explain stats export sql salvage diff follow", "newer older"},
@@ -77,7 +78,8 @@ class KladdeFormat final : public model::WritableFormat<init_store, append_to_st
         .explain_backup_differences = explain_backup_differences,
         .other_readings = k_readings,
         .compare_copies = compare_copies,
-        .fill = &fill_rules()};
+        .fill = &fill_rules(),
+        .convert = convert_document};
     return described;
   }
   std::string_view key_help() const override {

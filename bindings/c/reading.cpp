@@ -113,7 +113,7 @@ Result<ScanRequest> scan_request(const varve_store& store, const varve_scan_opti
 
 Result<RenderOptions> render_options(int payload,
                                      const std::map<std::string, std::string>& settings) {
-  if (payload < VARVE_PAYLOAD_JSON || payload > VARVE_PAYLOAD_NONE) {
+  if (payload < VARVE_PAYLOAD_JSON || payload > VARVE_PAYLOAD_TEXT) {
     return fail(ErrorCode::invalid_argument, "payload", "invalid value for payload");
   }
   RenderOptions options;
@@ -123,6 +123,7 @@ Result<RenderOptions> render_options(int payload,
   }
   return options;
 }
+static_assert(static_cast<int>(PayloadForm::text) == VARVE_PAYLOAD_TEXT);
 static_assert(static_cast<int>(PayloadForm::none) == VARVE_PAYLOAD_NONE);
 static_assert(static_cast<int>(PayloadForm::sha256) == VARVE_PAYLOAD_SHA256);
 

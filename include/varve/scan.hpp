@@ -81,8 +81,9 @@ struct ScanSummary {
   Verdict verdict = Verdict::clean;  // of what the scan had to read
 };
 
-// How records are written as JSON Lines: CONTRACT sections 1 and 5.
-enum class PayloadForm : std::uint8_t { json, base64, hex, sha256, none };
+// How records are written as JSON Lines: CONTRACT sections 1 and 5. `text` is `base64`, except
+// that an arena's payload is a string if it is UTF-8. Those of other formats are binary.
+enum class PayloadForm : std::uint8_t { json, base64, hex, sha256, none, text };
 
 struct RenderOptions {
   PayloadForm payload = PayloadForm::json;

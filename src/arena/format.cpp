@@ -28,6 +28,13 @@ constexpr FilterSpec k_filters[] = {
      true,
      "cat state export follow sql",
      {}},
+    {"number",
+     "N|A..B",
+     "only the record with this number, or those of an inclusive range with an optional start and "
+     "end",
+     true,
+     "cat get export sql",
+     {}},
 };
 
 constexpr OptionSpec k_options[] = {
@@ -54,7 +61,7 @@ constexpr OptionSpec k_options[] = {
      "start at this record number, or at GENERATION@OFFSET, from `info` and a row's at.global",
      "cat",
      {}},
-    {"numbers", "", "print each record's number, which survives drops", "cat follow", {}},
+    {"numbers", "", "print each record's number, which survives drops", "cat follow export", {}},
     {"durable",
      "",
      "print a record only once it is on disk, syncing it if its writer has not",
@@ -217,7 +224,7 @@ class ArenaFormat final
     return described;
   }
   std::string_view key_help() const override {
-    return "an ID in the state, a FRAME number, or @OFFSET (global)";
+    return "an ID in the state, a FRAME index, @number:NUMBER, or @OFFSET (global)";
   }
   std::string_view advice(Verdict verdict) const override;
 

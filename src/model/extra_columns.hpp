@@ -9,4 +9,8 @@ namespace varve::model {
 // New columns must not be added here.
 inline constexpr std::string_view k_first_extra_columns = "record mentions images image_alts";
 
+// A log's record numbers: its last column, which is on request, and a filter that also takes
+// ranges A..B.
+inline constexpr std::string_view k_number_column = "number";
+
 }  // namespace varve::model

@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// `get`: a frame by its number or place, or what the state holds under an id.
+// `get`: a record by its number, its frame index or its place, or what the state holds under an id.
+#include <fmt/format.h>
+
 #include <algorithm>
 
+#include "arena/codec/generation_name.hpp"
 #include "arena/commands/view.hpp"
+#include "arena/log/scan_start.hpp"
 #include "arena/payload/json_text.hpp"
+#include "arena/read/findings.hpp"
 #include "arena/read/log_rows.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/state/state_rows.hpp"
@@ -11,10 +16,13 @@
 #include "engine/function_sink.hpp"
 #include "engine/get.hpp"
 #include "engine/verdict_sink.hpp"
+#include "model/extra_columns.hpp"
 
 namespace varve::arena {
 
 namespace {
+
+constexpr std::string_view k_number_key = "@number:";
 
 // The text of a document, whose chunks may overlap. Nothing where they leave something out.
 std::optional<std::string> whole_text(const LiveDocument& document) {
@@ -39,6 +47,29 @@ std::optional<std::string> whole_text(const LiveDocument& document) {
     out.append(text, known);
   }
   return out;
+}
+
+// Only a log's users know record numbers. Warm's compactions change them, but nobody has seen them.
+void warn_if_not_a_number(std::uint64_t index, const StoreMap& map, FindingSink& findings) {
+  const bool is_a_log =
+      map.store_is_arena || map.start.ordinal != 0 || keeps_record_numbers(map.live_name);
+  if (is_a_log && map.first_number() != 0) {
+    findings.add(model::warning_finding(
+        "key-is-frame", "",
+        fmt::format("the key {0} counts from the first kept record, so it means record {1}; for "
+                    "record {0}, use --number {0} or the key {2}{0}",
+                    index, map.first_number() + std::min(index, UINT64_MAX - map.first_number()),
+                    k_number_key)));
+  }
+}
+
+// The error for a record that a scan with this verdict did not find.
+std::unexpected<Error> blame_damage(std::unexpected<Error> missing, Verdict verdict) {
+  if (verdict > Verdict::torn) {
+    missing.error().code = error_code(verdict);
+    missing.error().message += ", but part of the log is unreadable";
+  }
+  return missing;
 }
 
 }  // namespace
@@ -84,7 +115,8 @@ Result<GetResult> ArenaView::get_frame(std::size_t position, std::uint64_t offse
 }
 
 Result<std::optional<FramePlace>> ArenaView::find_frame(
-    const std::function<bool(const FramePlace&)>& wanted, FindingSink& findings) {
+    const ScanStart& start, const std::function<bool(const FramePlace&)>& wanted,
+    FindingSink& findings) {
   std::optional<FramePlace> found;
   model::FunctionSink sink([&](const Batch& batch) {
     const auto column = [&](LogColumn which) -> const Column& {
@@ -102,31 +134,58 @@ Result<std::optional<FramePlace>> ArenaView::find_frame(
   });
   ScanRequest request;
   request.columns = {"frame"};
-  VARVE_TRY(scan_log(request, sink, findings));
+  VARVE_TRY(scan_log(request, sink, findings, &start));
   return found;
 }
 
 Result<GetResult> ArenaView::get_by_index(std::uint64_t index, const RenderOptions& options,
                                           FindingSink& findings) {
-  // The numbering of `cat`, which proves every frame on the way: one hurt length among the headers
-  // would lead to another record.
-  const auto wanted = [&](const FramePlace& place) { return place.index == index; };
+  // The numbering of `cat`, which verifies every frame of the segment on the way. It also counts
+  // the frames that damage has left without a number.
+  const auto wanted = [&](const FramePlace& place) { return place.index >= index; };
+  warn_if_not_a_number(index, map_, findings);
+  const std::uint64_t dropped = map_.start.ordinal;
+  const ScanStart start = ScanStarts(map_).segment_up_to(
+      dropped + std::min(index, UINT64_MAX - dropped), map_.segments.size());
   model::VerdictSink checked(&findings);
   if (map_.refusal) {  // after a missing segment, for example, every number is wrong
     report_structure(checked);
   }
-  VARVE_ASSIGN(const auto found, find_frame(wanted, checked));
-  for (std::size_t i = 0; found && i < map_.segments.size(); ++i) {
+  VARVE_ASSIGN(const auto found, find_frame(start, wanted, checked));
+  for (std::size_t i = 0; found && found->index == index && i < map_.segments.size(); ++i) {
     if (map_.segments[i].number == found->segment) {
       return get_frame(i, found->offset, index, options);
     }
   }
-  auto missing = model::nothing_under(std::to_string(index), map_.path);
-  if (checked.verdict() > Verdict::torn) {
-    missing.error().code = error_code(checked.verdict());
-    missing.error().message += ", but part of the log is unreadable";
+  return blame_damage(model::nothing_under(std::to_string(index), map_.path), checked.verdict());
+}
+
+Result<GetResult> ArenaView::get_by_number(const std::string& digits, const RenderOptions& options,
+                                           FindingSink& findings) {
+  const auto number = base::whole_number<std::uint64_t>(digits);
+  if (!number) {
+    return fail(ErrorCode::invalid_argument, "number",
+                "'" + digits + "' is not a record number; `cat --number A..B` prints a range");
   }
-  return missing;
+  if (*number < map_.first_number()) {
+    return number_dropped(*number, map_.first_number(), map_.path);
+  }
+  model::VerdictSink checked(&findings);
+  if (map_.refusal) {
+    report_structure(checked);
+  }
+  ScanRequest request;
+  request.predicate.terms = {{std::string(model::k_number_column), digits}};
+  request.threads = 1;  // others would read ahead
+  model::JsonRowSink sink(*this, Face::log, options, model::JsonNumbers::verbatim);
+  VARVE_TRY(scan_log(request, sink, checked));
+  if (sink.rows().empty()) {
+    return blame_damage(fail(ErrorCode::invalid_argument, reasons::k_not_found,
+                             fmt::format("record {} was not found", *number), map_.path),
+                        checked.verdict());
+  }
+  return GetResult{std::move(sink.rows().front()),
+                   sink.last_bytes(static_cast<std::size_t>(LogColumn::payload))};
 }
 
 Result<GetResult> ArenaView::get_by_id(const std::string& id, FindingSink& findings) {
@@ -153,6 +212,9 @@ Result<GetResult> ArenaView::get(const std::string& key, const RenderOptions& op
   if (!map_.live) {
     return std::unexpected(*map_.refusal);
   }
+  if (key.starts_with(k_number_key)) {
+    return get_by_number(key.substr(k_number_key.size()), options, findings);
+  }
   if (!key.starts_with('@')) {
     const auto index = base::whole_number<std::uint64_t>(key);
     return index ? get_by_index(*index, options, findings) : get_by_id(key, findings);
@@ -172,9 +234,11 @@ Result<GetResult> ArenaView::get(const std::string& key, const RenderOptions& op
   const auto wanted = [&](const FramePlace& place) {
     return place.segment == number && place.offset == offset;
   };
-  VARVE_ASSIGN(const auto found, find_frame(wanted, findings));
-  return get_frame(static_cast<std::size_t>(segment - map_.segments.begin()), offset,
-                   found ? std::optional(found->index) : std::nullopt, options);
+  const auto position = static_cast<std::size_t>(segment - map_.segments.begin());
+  ScanStarts starts(map_);
+  VARVE_ASSIGN(const auto found,
+               find_frame(starts.of_segment(position).value_or(starts.first()), wanted, findings));
+  return get_frame(position, offset, found ? std::optional(found->index) : std::nullopt, options);
 }
 
 }  // namespace varve::arena

@@ -1,19 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Scanning the log face, forwards and backwards.
+// Scanning the log face forwards, and what scans of both faces share.
 
-#include <fmt/format.h>
-
-#include <algorithm>
 #include <utility>
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/commands/bookmark.hpp"
+#include "arena/commands/row_maker.hpp"
 #include "arena/commands/scan_walk.hpp"
 #include "arena/commands/view.hpp"
-#include "arena/log/position.hpp"
-#include "arena/log/record_index.hpp"
-#include "arena/read/findings.hpp"
-#include "arena/read/header_walk.hpp"
+#include "arena/log/scan_start.hpp"
 #include "arena/read/log_rows.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/state/state_rows.hpp"
@@ -22,6 +17,7 @@
 #include "engine/row_batcher.hpp"
 #include "engine/scan_delivery.hpp"
 #include "engine/state_order.hpp"
+#include "model/extra_columns.hpp"
 #include "model/log_extent.hpp"
 
 namespace varve::arena {
@@ -51,105 +47,6 @@ model::LogExtent log_extent(std::string_view generation, std::uint64_t dropped_l
   return extent;
 }
 
-// The option `from`, if it is a record number and not a position.
-std::optional<std::uint64_t> from_number(const ScanRequest& request) {
-  const auto from = request.options.find("from");
-  return from != request.options.end() ? base::whole_number<std::uint64_t>(from->second)
-                                       : std::nullopt;
-}
-
-Result<LogRequest> log_request(const ScanRequest& request, const StoreMap& map) {
-  const model::Projection wanted = model::project(log_schema(), request.columns);
-  const auto wants = [&](LogColumn column) { return wanted[static_cast<std::size_t>(column)]; };
-  LogRequest out{
-      wants(LogColumn::payload) || request.mapper != nullptr || wants(LogColumn::mutations),
-      model::filter_values(request.predicate, "id"), wants(LogColumn::mutations)};
-  const std::uint64_t first = map.first_number();
-  const std::uint64_t from = from_number(request).value_or(first);
-  if (from < first) {
-    return number_dropped(from, first, map.path);
-  }
-  out.first_frame = from - first;
-  return out;
-}
-
-// The id filter leaves out payloads that it cannot decode, although they may name the id.
-void report_unfiltered(std::uint64_t payloads, const StoreMap& map, ScanSummary& summary,
-                       FindingSink& findings) {
-  if (payloads == 0) {
-    return;
-  }
-  summary.verdict = worse(summary.verdict, Verdict::unknown);
-  findings.add(
-      error_finding("filter-incomplete", map.live_prefix,
-                    fmt::format("the id filter left out {} payload(s) that are encrypted, "
-                                "malformed or of an unknown form; "
-                                "read without the filter, or supply the key of an encrypted store",
-                                payloads),
-                    Verdict::unknown));
-}
-
-// Makes rows of the frames of a chunk; any thread.
-class RowMaker {
- public:
-  struct Scratch {
-    base::Buffer room;
-    PayloadScratch payload;
-  };
-
-  RowMaker(const PayloadContext& payloads, const LogRequest& request, unsigned threads)
-      : payloads_(payloads), request_(request), scratch_(base::thread_count(threads)) {}
-
-  Batch batch(const std::shared_ptr<LogRows>& rows) const {
-    if (request_.wants_mutations) {
-      rows->decode(payloads_);
-    }
-    return rows->batch(rows);
-  }
-  std::byte* room(LogRows& rows, const PlannedFrame& frame, unsigned worker) {
-    return direct() ? rows.room(frame.header.raw_len)
-                    : scratch_[worker].room.reserve(frame.header.raw_len);
-  }
-  // False if the filter could not inspect the payload.
-  bool add(LogRows& rows, std::uint64_t number, bool is_numbered, const SegmentContext& segment,
-           const PlannedFrame& frame, base::ByteSpan payload, unsigned worker) {
-    if (number < request_.first_frame && is_numbered) {
-      return true;
-    }
-    PayloadScratch& scratch = scratch_[worker].payload;
-    if (!request_.ids.empty()) {
-      const std::optional<bool> named = names_an_id(payloads_, payload, request_.ids, scratch);
-      if (!named.value_or(false)) {
-        return named.has_value();
-      }
-    }
-    if (payloads_.key) {
-      payload = look_at_payload(payloads_, payload, scratch).text;
-    }
-    rows.add(number, segment.file().number, segment.global(frame.offset), frame, payload,
-             request_.wants_payload);
-    return true;
-  }
-
- private:
-  // Whether payloads are decompressed straight into the column.
-  bool direct() const { return request_.wants_payload && request_.ids.empty() && !payloads_.key; }
-
-  const PayloadContext& payloads_;
-  const LogRequest& request_;
-  std::vector<Scratch> scratch_;
-};
-
-// A place in the log from which some frames can be read again: what a backward scan remembers.
-struct Stretch {
-  std::size_t position = 0;  // of the segment
-  std::uint64_t begin = 0;
-  std::uint64_t end = 0;  // behind the last of them
-  std::uint64_t frames = 0;
-  std::uint64_t first_number = 0;
-  bool numbered = true;
-};
-
 class ForwardScan final : public LogWalkBase {
  public:
   struct Output {
@@ -161,8 +58,8 @@ class ForwardScan final : public LogWalkBase {
   };
 
   ForwardScan(RowMaker& maker, const ScanRequest& request, BatchSink& sink, ScanSummary& summary,
-              FindingSink& findings, Unnumbered& unnumbered)
-      : LogWalkBase(request.strict, summary, findings, unnumbered),
+              FindingSink& findings)
+      : LogWalkBase(request.strict, summary, findings),
         maker_(maker),
         mapper_(request.mapper),
         follower_(sink.resumable_sink()),
@@ -188,7 +85,7 @@ class ForwardScan final : public LogWalkBase {
     }
   }
   void finish(Output& output, unsigned) {
-    output.batch = maker_.batch(output.rows);
+    output.batch = maker_.batch(output.rows, numbered_);
     if (mapper_ != nullptr && output.batch.rows > 0) {
       mapper_->map(output.batch);
     }
@@ -203,7 +100,37 @@ class ForwardScan final : public LogWalkBase {
       follower_->set_bookmark(std::move(bookmark), context_->map.first_number() + number_);
     }
     unfiltered_ += output.unfiltered;
-    return delivery_.deliver(std::move(output.batch));
+    VARVE_ASSIGN(const bool wants_more, delivery_.deliver(std::move(output.batch)));
+    // A follower's cursor also passes the records that it does not want.
+    if (!wants_more || frames.empty() || !numbered_ || follower_ != nullptr) {
+      return wants_more;
+    }
+    const std::uint64_t next = maker_.request().first_number + number_;
+    const auto wanted = maker_.request().numbers.lowest_from(next);
+    if (wanted > next && may_pause_) {
+      const std::uint64_t end = frames.back().offset + frames.back().header.frame_bytes();
+      paused_at_ = RecordMark{*ordinal(), {context_->file().number, end}};
+    }
+    return wanted && !paused_at_;
+  }
+
+  // Walks only where the wanted numbers are: it seeks the first, and pauses to seek again whenever
+  // a chunk ends before an unwanted record.
+  Result<void> walk_numbers(const StoreMap& map, const WalkOptions& options) {
+    const std::uint64_t origin = first_record_number(map.live_name);
+    ScanStarts starts(map);
+    for (std::optional<RecordMark> known = map.start; known;
+         known = std::exchange(paused_at_, std::nullopt)) {
+      const auto wanted = maker_.request().numbers.lowest_from(origin + known->ordinal);
+      if (!wanted) {
+        break;
+      }
+      const ScanStart start = starts.record(*wanted - origin, *known);
+      // What has stopped this search short would stop the next one too.
+      may_pause_ = map.store_is_arena && origin + start.mark.ordinal == *wanted;
+      VARVE_TRY(walk_from(map, start, map.segments.size(), options, *this));
+    }
+    return {};
   }
   std::uint64_t unfiltered() const { return unfiltered_; }
   model::ResumableSink* follower() const { return follower_; }
@@ -214,216 +141,42 @@ class ForwardScan final : public LogWalkBase {
   model::ResumableSink* follower_;
   model::ScanDelivery delivery_;
   std::uint64_t unfiltered_ = 0;
+  bool may_pause_ = false;
+  std::optional<RecordMark> paused_at_;
 };
-
-// First pass of a backward scan: proves the frames and remembers where stretches of them begin.
-class Surveyor final : public LogWalkBase, public ScratchHandler {
- public:
-  struct Output {
-    std::uint64_t begin = 0;
-  };
-  Surveyor(unsigned threads, bool strict, ScanSummary& summary, FindingSink& findings,
-           Unnumbered& unnumbered)
-      : LogWalkBase(strict, summary, findings, unnumbered), ScratchHandler(threads) {}
-
-  void begin(Output& output, const RawChunk& chunk) { output.begin = chunk.begin; }
-  Result<bool> deliver(Output& output, std::span<const PlannedFrame> frames) {
-    if (!frames.empty()) {
-      stretches.push_back({context_->position, output.begin,
-                           frames.back().offset + frames.back().header.frame_bytes(), frames.size(),
-                           number_, numbered_});
-    }
-    VARVE_TRY(accept(frames));
-    return true;
-  }
-
-  std::vector<Stretch> stretches;
-};
-
-// Walks the log, from the position in the option `from` if there is one. The frames before it are
-// not verified; their headers are read to number the rows.
-template <class Handler>
-Result<bool> walk_requested(const StoreMap& map, const ScanRequest& request,
-                            const WalkOptions& options, Handler& handler) {
-  const auto from = request.options.find("from");
-  if (from == request.options.end() || from_number(request)) {
-    return walk_log(map, options, handler);
-  }
-  const auto position = Position::parse(from->second);
-  if (!position) {
-    return fail(ErrorCode::invalid_argument, "from",
-                "--from takes a record number, or a position GENERATION@OFFSET, such as " +
-                    map.live_name + "@0");
-  }
-  VARVE_ASSIGN(const LogPlace place, place_of(*position, map.live_name, map.geometry, map.path));
-  if (place <= map.start.place && map.start.ordinal != 0) {
-    return place == map.start.place ? walk_log(map, options, handler)
-                                    : position_dropped(*position, map.path);
-  }
-  std::uint64_t skipped = 0;
-  bool begun = false;
-  for (std::size_t i = 0; i < map.segments.size(); ++i) {
-    VARVE_ASSIGN(const auto image, open_for_walk(map, i));
-    if (map.segments[i].number < place.segment) {
-      VARVE_ASSIGN(const HeaderSummary headers,
-                   map.store_is_arena ? HeaderSummary() : walk_headers(*image));
-      skipped += headers.frames;
-      continue;
-    }
-    const std::uint64_t start = begun ? 0 : place.offset;
-    if (!std::exchange(begun, true)) {
-      VARVE_ASSIGN(const auto frames, frames_before(*image, start));
-      if (!frames || map.segments[i].number != place.segment) {
-        return no_record_at(*position, map.path);
-      }
-      const auto ordinal = map.store_is_arena ? ordinal_at(map, place) : skipped + *frames;
-      handler.skip(ordinal.value_or(map.start.ordinal) - map.start.ordinal, *frames);
-      if (!ordinal) {
-        handler.skip_unnumbered(position->offset);
-      }
-    }
-    VARVE_ASSIGN(const bool go_on, walk_image(map, i, *image, start, options, handler));
-    if (!go_on) {
-      return false;
-    }
-  }
-  if (!begun && place != LogPlace{static_cast<std::uint32_t>(map.segments.size()), 0}) {
-    return no_record_at(*position, map.path);
-  }
-  return true;
-}
 
 }  // namespace
 
 Result<ScanSummary> ArenaView::scan_log(const ScanRequest& request, BatchSink& sink,
-                                        FindingSink& findings) {
+                                        FindingSink& findings, const ScanStart* start) {
   ScanSummary summary;
   const WalkOptions options =
       walk_options(request.strict ? Policy::strict : Policy::report, request.threads);
-  VARVE_ASSIGN(const LogRequest wanted, log_request(request, map_));
+  VARVE_ASSIGN(const LogRequest wanted, log_request(request, options_, map_));
   RowMaker maker(payloads_, wanted, options.threads);
-  ForwardScan scan(maker, request, sink, summary, findings, unnumbered_);
+  ForwardScan scan(maker, request, sink, summary, findings);
   VARVE_TRY(scan.apply_durable_option(map_, options_, request));
   VARVE_ASSIGN(const auto resumed, walk_from_bookmark(map_, options, scan.follower(), scan));
-  if (!resumed.has_value()) {
+  if (start != nullptr) {
+    VARVE_TRY(walk_from(map_, *start, map_.segments.size(), options, scan));
+  } else if (wanted.numbers.is_set() && scan.follower() == nullptr &&
+             !request.options.contains("from")) {
+    VARVE_TRY(scan.walk_numbers(map_, options));
+  } else if (!resumed.has_value()) {
     VARVE_TRY(walk_requested(map_, request, options, scan));
   }
   report_unfiltered(scan.unfiltered(), map_, summary, findings);
   return summary;
 }
 
-Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, BatchSink& sink,
-                                                FindingSink& findings) {
-  ScanSummary summary;
-  const WalkOptions options =
-      walk_options(request.strict ? Policy::strict : Policy::report, request.threads);
-  Surveyor surveyor(options.threads, request.strict, summary, findings, unnumbered_);
-  VARVE_TRY(surveyor.apply_durable_option(map_, options_, request));
-  VARVE_TRY(walk_requested(map_, request, options, surveyor));
-
-  struct Item {
-    const Stretch* stretch = nullptr;
-    std::shared_ptr<const SegmentImage> image;
-    std::uint64_t unfiltered = 0;
-    std::shared_ptr<LogRows> rows;
-    Batch batch;
-    std::optional<Error> error;
-  };
-  VARVE_ASSIGN(const LogRequest wanted, log_request(request, map_));
-  RowMaker maker(payloads_, wanted, options.threads);
-  model::ScanDelivery delivery(request, sink, findings, summary);
-  std::shared_ptr<const SegmentImage> image;  // a segment is open only while items need it
-  std::uint64_t unfiltered = 0;
-  std::optional<Error> error;
-  auto next = surveyor.stretches.rbegin();
-
-  const auto produce = [&]() -> std::optional<Item> {
-    if (next == surveyor.stretches.rend() || delivery.full() || error) {
-      return std::nullopt;
-    }
-    Item item;
-    item.stretch = &*next++;
-    if (!image || image->index() != map_.segments[item.stretch->position].number) {
-      auto opened = map_.open_segment(item.stretch->position);
-      if (!opened) {
-        error = std::move(opened).error();
-        return std::nullopt;
-      }
-      image = *std::move(opened);
-    }
-    item.image = image;
-    return item;
-  };
-  const auto work = [&](Item& item, unsigned worker) {
-    const SegmentContext segment{map_, item.stretch->position, *item.image};
-    ChunkReader reader(segment.image, {item.stretch->begin, false, item.stretch->end},
-                       options.max_unit_bytes);
-    RawChunk chunk;
-    item.rows = std::make_shared<LogRows>();
-    std::uint64_t done = 0;
-    while (done < item.stretch->frames) {
-      auto more = reader.next(chunk);
-      if (!more) {
-        item.error = std::move(more).error();
-        return;
-      }
-      if (!*more) {  // the frames were there in the first pass
-        item.error = fail(ErrorCode::locked, reasons::k_changing,
-                          "the log changed while it was read", segment.path())
-                         .error();
-        return;
-      }
-      for (const PlannedFrame& frame : chunk.frames) {
-        base::ByteSpan payload;
-        if (done == item.stretch->frames) {
-          break;
-        }
-        const auto fault = check_planned(
-            frame.header, chunk.data_of(frame),
-            [&] { return maker.room(*item.rows, frame, worker); }, payload);
-        if (!fault && !maker.add(*item.rows, item.stretch->first_number + done,
-                                 item.stretch->numbered, segment, frame, payload, worker)) {
-          ++item.unfiltered;
-        }
-        ++done;
-      }
-    }
-    item.rows->reverse();
-    item.batch = maker.batch(item.rows);
-    if (request.mapper != nullptr && item.batch.rows > 0) {
-      request.mapper->map(item.batch);
-    }
-  };
-  const auto consume = [&](Item& item) {
-    if (item.error) {
-      error = std::move(item.error);
-      return false;
-    }
-    item.image.reset();
-    unfiltered += item.unfiltered;
-    auto go_on = delivery.deliver(std::move(item.batch));
-    if (!go_on) {
-      error = std::move(go_on).error();
-      return false;
-    }
-    return *go_on;
-  };
-  constexpr unsigned k_max_open_segments = 16;
-  const unsigned threads =
-      map_.segments.size() > k_max_open_segments
-          ? std::min(base::thread_count(options.threads), k_max_open_segments - 2)
-          : base::thread_count(options.threads);
-  base::run_ordered_pipeline<Item>(threads, threads + 2, produce, work, consume);
-  if (error) {
-    return std::unexpected(std::move(*error));
-  }
-  report_unfiltered(unfiltered, map_, summary, findings);
-  return summary;
-}
-
 Result<ScanSummary> ArenaView::scan(const ScanRequest& request, BatchSink& sink,
                                     FindingSink& findings) {
   VARVE_TRY(model::refuse_reversed_state(request));
+  if (request.face == Face::state &&
+      !model::filter_values(request.predicate, model::k_number_column).empty()) {
+    return fail(ErrorCode::invalid_argument, "number",
+                "the filter 'number' applies only to the log");
+  }
   model::warn_of_state_option(request, "sorted-edges", findings);
   if (auto* const follower = sink.resumable_sink()) {
     follower->set_extent(log_extent(map_.live_name, map_.start.ordinal));
@@ -459,14 +212,11 @@ void ArenaView::render(Face face, const Batch& batch, const RenderOptions& optio
     return;
   }
   PayloadScratch scratch;
-  std::optional<std::uint64_t> first_number;
-  if (options_.options.contains("numbers")) {
-    first_number = map_.first_number();
-  }
+  constexpr auto k_number = static_cast<std::size_t>(LogColumn::number);
+  const bool with_number =
+      batch.columns.size() > k_number && batch.columns[k_number].layout != Column::Layout::absent;
   for (std::size_t row = 0; row < batch.rows; ++row) {
-    const Column& global = batch.columns[static_cast<std::size_t>(LogColumn::global)];
-    append_log_line(out, payloads_, batch, row, options, scratch, first_number,
-                    first_number && !unnumbered_.contains(global.value<std::uint64_t>(row)));
+    append_log_line(out, payloads_, batch, row, options, scratch, with_number);
   }
 }
 

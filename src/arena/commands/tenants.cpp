@@ -11,7 +11,9 @@
 #include "arena/state/state_rows.hpp"
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
+#include "engine/row_batcher.hpp"
 #include "io/join.hpp"
+#include "model/extra_columns.hpp"
 
 namespace varve::arena {
 
@@ -44,7 +46,8 @@ const Schema& tenant_schema(Face face) {
     schema.fields.push_back({std::string(k_tenant_column), ColumnType::text, false, true});
     return schema;
   };
-  static const Schema log = widen(log_schema());
+  // Each tenant has numbers of its own, so the column `number` makes way.
+  static const Schema log = widen({{log_schema().fields.begin(), log_schema().fields.end() - 1}});
   static const Schema state = widen(state_schema());
   return face == Face::state ? state : log;
 }
@@ -60,11 +63,12 @@ class TenantRows final : public BatchSink {
     memory->rows = std::exchange(batch.owner, memory);
     memory->dictionary.add(label_);
     memory->codes.resize(batch.rows);
+    batch.schema = &tenant_schema(request_.face);
+    batch.columns.resize(batch.schema->fields.size() - 1);
     Column& column = batch.columns.emplace_back();
     column.layout = Column::Layout::dictionary8;
     column.values = memory->codes.data();
     column.dictionary = &memory->dictionary;
-    batch.schema = &tenant_schema(request_.face);
     if (request_.mapper != nullptr) {
       request_.mapper->map(batch);
     }
@@ -198,7 +202,8 @@ class TenantsView final : public StoreView {
   Result<ScanSummary> scan(const ScanRequest& request, BatchSink& sink,
                            FindingSink& findings) override {
     if (request.options.contains("from") || options_.options.contains("from") ||
-        options_.options.contains("numbers")) {
+        options_.options.contains("numbers") ||
+        !model::filter_values(request.predicate, model::k_number_column).empty()) {
       return refusal();
     }
     ScanRequest inner = request;

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -14,38 +13,18 @@
 #include "arena/read/store_map.hpp"
 #include "arena/read/walker.hpp"
 #include "arena/state/state.hpp"
-#include "base/mutex.hpp"
 #include "engine/pinning_view.hpp"
 #include "varve/store.hpp"
 
 namespace varve::arena {
+
+struct ScanStart;  // log/scan_start.hpp
 
 // Where a frame of the log lies, and the index that `cat` gives it.
 struct FramePlace {
   std::uint64_t index = 0;
   std::uint32_t segment = 0;
   std::uint64_t offset = 0;  // in the segment
-};
-
-// The stretches of a log in which damage has left the records without numbers, as scans have found
-// them. Thread-safe.
-class Unnumbered {
- public:
-  void set_from(std::uint64_t global, bool unnumbered) {
-    const base::MutexLock held(mutex_);
-    if (unnumbered || !starts_.empty()) {
-      starts_[global] = unnumbered;
-    }
-  }
-  bool contains(std::uint64_t global) const {
-    const base::MutexLock held(mutex_);
-    const auto after = starts_.upper_bound(global);
-    return after != starts_.begin() && std::prev(after)->second;
-  }
-
- private:
-  mutable base::Mutex mutex_;
-  std::map<std::uint64_t, bool> starts_ VARVE_GUARDED_BY(mutex_);
 };
 
 class ArenaView final : public model::VersionView {
@@ -86,7 +65,9 @@ class ArenaView final : public model::VersionView {
   WalkOptions walk_options(Policy policy, unsigned threads) const;
   // What makes the format refuse the log before a frame is read; also reported to `findings`.
   Verdict report_structure(FindingSink& findings) const;
-  Result<ScanSummary> scan_log(const ScanRequest& request, BatchSink& sink, FindingSink& findings);
+  // From `start` if that is not null, and otherwise from where the request needs it.
+  Result<ScanSummary> scan_log(const ScanRequest& request, BatchSink& sink, FindingSink& findings,
+                               const ScanStart* start = nullptr);
   Result<ScanSummary> scan_log_reverse(const ScanRequest& request, BatchSink& sink,
                                        FindingSink& findings);
   Result<void> explain_generations(
@@ -100,11 +81,14 @@ class ArenaView final : public model::VersionView {
   // Without an index the frame is none of the log's: it stands behind an end, or in a payload.
   Result<GetResult> get_frame(std::size_t position, std::uint64_t offset,
                               std::optional<std::uint64_t> index, const RenderOptions& options);
-  // Scans the log for the first frame that is wanted.
-  Result<std::optional<FramePlace>> find_frame(const std::function<bool(const FramePlace&)>& wanted,
+  // Scans the log from `start` for the first frame that is wanted.
+  Result<std::optional<FramePlace>> find_frame(const ScanStart& start,
+                                               const std::function<bool(const FramePlace&)>& wanted,
                                                FindingSink& findings);
   Result<GetResult> get_by_index(std::uint64_t index, const RenderOptions& options,
                                  FindingSink& findings);
+  Result<GetResult> get_by_number(const std::string& digits, const RenderOptions& options,
+                                  FindingSink& findings);
   Result<GetResult> get_by_id(const std::string& id, FindingSink& findings);
 
   io::FileSystem& files_;
@@ -112,7 +96,6 @@ class ArenaView final : public model::VersionView {
   OpenOptions options_;
   PayloadContext payloads_;
   unsigned settle_ms_ = 20;
-  Unnumbered unnumbered_;
 };
 
 // `explain` of one file without the store around it.

@@ -164,6 +164,12 @@ Result<base::ByteSpan> PayloadLineParser::parse(std::string_view line) {
       return bad_line("the line has more than one payload");
     }
     has_payload = true;
+    if (key == "payload" && value.starts_with('"')) {  // as `--payload text` prints it
+      std::string scratch;
+      const base::ByteSpan text = base::as_bytes(unescape(value, scratch));
+      payload_.assign(text.begin(), text.end());
+      return {};
+    }
     if (key == "payload") {
       return take_payload(value);
     }

@@ -7,6 +7,7 @@
 #include "arena/payload/mutation_table.hpp"
 #include "base/text_coding.hpp"
 #include "engine/json_line.hpp"
+#include "model/extra_columns.hpp"
 
 namespace varve::arena {
 
@@ -46,6 +47,12 @@ const Schema& log_schema() {
        .computed = true,
        .role = ColumnRole::derived,
        .on_request = true},
+      {.name = std::string(model::k_number_column),
+       .type = ColumnType::uint64,
+       .nullable = true,
+       .computed = true,
+       .role = ColumnRole::position,
+       .on_request = true},
   }};
   return schema;
 }
@@ -62,6 +69,7 @@ void LogRows::clear() {
   payload_.set_size(0);
   mutations_ = {};
   decoded_.clear();
+  numbered_.clear();
 }
 
 void LogRows::reserve(std::size_t bytes) {
@@ -135,6 +143,13 @@ void LogRows::decode(const PayloadContext& context) {
   }
 }
 
+void LogRows::number(std::optional<std::uint64_t> first_number) {
+  number_.resize(rows());
+  std::ranges::transform(frame_, number_.begin(),
+                         [&](std::uint64_t frame) { return first_number.value_or(0) + frame; });
+  numbered_.assign(rows() / 8 + 1, first_number ? std::uint8_t{0xFF} : std::uint8_t{0});
+}
+
 Batch LogRows::batch(std::shared_ptr<const void> owner) const {
   Batch out;
   out.schema = &log_schema();
@@ -162,6 +177,10 @@ Batch LogRows::batch(std::shared_ptr<const void> owner) const {
     mutations.offsets = mutations_.offsets.data();
     mutations.data = mutations_.data.data();
     mutations.validity = decoded_.data();
+  }
+  if (!numbered_.empty()) {
+    fixed(LogColumn::number, number_.data());
+    out.columns[static_cast<std::size_t>(LogColumn::number)].validity = numbered_.data();
   }
   out.owner = std::move(owner);
   return out;
@@ -246,19 +265,18 @@ void append_payload(std::string& out, const PayloadContext& context, base::ByteS
 
 void append_log_line(std::string& out, const PayloadContext& context, const Batch& batch,
                      std::size_t row, const RenderOptions& options, PayloadScratch& scratch,
-                     std::optional<std::uint64_t> first_number, bool is_numbered) {
+                     bool with_number) {
   model::JsonLine line(out, options);
-  if (first_number && !is_numbered) {
-    line.key("number") += "null";
-  } else if (first_number) {
-    const Column& frames = batch.columns[index_of(LogColumn::frame)];
-    line.number("number", *first_number + frames.value<std::uint64_t>(row));
+  if (with_number) {
+    line.column(batch, index_of(LogColumn::number), row);
   }
   line.columns(batch, index_of(LogColumn::frame), index_of(LogColumn::comp_len), row);
   const base::ByteSpan payload =
       base::as_bytes(batch.columns[index_of(LogColumn::payload)].bytes(row));
   if (options.payload == PayloadForm::json) {
     append_payload(line.key("payload"), context, payload, scratch);
+  } else if (options.payload == PayloadForm::text) {
+    line.text("payload", base::as_text(payload));
   } else {
     line.payload("payload", payload);
   }

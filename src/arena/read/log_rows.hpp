@@ -10,6 +10,7 @@
 
 #include "arena/payload/payload.hpp"
 #include "arena/read/chunk_reader.hpp"
+#include "arena/read/number_filter.hpp"
 #include "varve/batch.hpp"
 #include "varve/scan.hpp"
 
@@ -26,8 +27,9 @@ enum class LogColumn : std::uint8_t {
   offset,
   global,
   mutations,  // computed: a JSON array; null unless the payload is a transaction
+  number,     // computed: null where damage hides how many records precede it
 };
-inline constexpr std::size_t k_log_columns = 9;
+inline constexpr std::size_t k_log_columns = 10;
 const Schema& log_schema();
 
 // What of the rows a scan wants.
@@ -36,6 +38,9 @@ struct LogRequest {
   std::vector<std::string> ids;  // rows whose transaction names one of these; empty: all
   bool wants_mutations = false;
   std::uint64_t first_frame = 0;  // earlier frames make no row
+  bool wants_number = false;
+  std::uint64_t first_number = 0;  // of frame 0
+  NumberFilter numbers = {};
 };
 
 // The rows of one chunk. Payloads are decompressed into their place in the column.
@@ -55,6 +60,9 @@ class LogRows {
   void reverse();
   // Fills the column `mutations` from the payloads, once all rows are in their order.
   void decode(const PayloadContext& context);
+  // Fills the column `number` likewise. `first_number` is that of frame 0; without it, all are
+  // null.
+  void number(std::optional<std::uint64_t> first_number);
   // Columns that point into this object, which `owner` keeps alive.
   Batch batch(std::shared_ptr<const void> owner) const;
 
@@ -72,16 +80,18 @@ class LogRows {
   base::Buffer payload_;
   Dictionary mutations_;               // by row; empty unless decode() was called
   std::vector<std::uint8_t> decoded_;  // one bit per row
+  std::vector<std::uint64_t> number_;
+  std::vector<std::uint8_t> numbered_;  // one bit per row; empty unless number() was called
 };
 
 // Whether a transaction names one of the ids anywhere; nullopt if that cannot be determined.
 std::optional<bool> names_an_id(const PayloadContext& context, base::ByteSpan payload,
                                 const std::vector<std::string>& ids, PayloadScratch& scratch);
 
-// Appends one row as a line of CONTRACT section 5. With the `first_number` of the log, the line
-// starts with the record's number, or null if it has none.
+// Appends one row as a line of CONTRACT section 5. `with_number` starts it with the column
+// `number`.
 void append_log_line(std::string& out, const PayloadContext& context, const Batch& batch,
                      std::size_t row, const RenderOptions& options, PayloadScratch& scratch,
-                     std::optional<std::uint64_t> first_number = {}, bool is_numbered = true);
+                     bool with_number = false);
 
 }  // namespace varve::arena

@@ -98,7 +98,8 @@ Result<SeqRange> parse_seq(std::string_view text) {
 }
 
 PayloadForm parse_payload_form(std::string_view text) {
-  constexpr std::array<std::string_view, 5> k_names{"json", "base64", "hex", "sha256", "none"};
+  constexpr std::array<std::string_view, 6> k_names{"json",   "base64", "hex",
+                                                    "sha256", "none",   "text"};
   for (std::size_t i = 0; i < k_names.size(); ++i) {
     if (text == k_names[i]) {
       return static_cast<PayloadForm>(i);

@@ -80,8 +80,12 @@ Result<void> take_log_options(const Session& session, Target& target) {
     if (!format.has_seq()) {
       const auto options = format.options();
       const bool has_from = std::ranges::count(options, "from", &OptionSpec::name) != 0;
-      return usage("seq", fmt::format("--seq: {} records have no sequence numbers{}", format.name(),
-                                      has_from ? "; `cat --from N` starts at a record" : ""));
+      return usage(
+          "seq",
+          fmt::format("--seq: {} records have no sequence numbers{}", format.name(),
+                      has_from
+                          ? "; `cat --from N` starts at a record, and --number A..B selects records"
+                          : ""));
     }
     VARVE_ASSIGN(const SeqRange range, parse_seq(arguments.value("seq")));
     target.predicate.seq_first = range.first;

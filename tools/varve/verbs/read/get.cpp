@@ -52,13 +52,26 @@ int write_result(Session& session, const GetResult& result, const std::string& f
   return k_done;
 }
 
-Result<int> get(Session& session, const std::string& path) {
+// A filter such as --number 120 is another way to write the key @number:120.
+Result<std::string> key_to_get(const Session& session, const Target& target) {
   const std::vector<std::string>& operands = session.arguments().operands;
   const std::string key = operands.size() > 1 ? operands[1] : "";
-  VARVE_ASSIGN(const Target target, locate_target(session, path));
-  if (key.empty() && target.options.empty()) {
-    return usage_error("get: KEY is missing");
+  const std::vector<FilterTerm>& terms = target.predicate.terms;
+  if (terms.empty()) {
+    if (key.empty() && target.options.empty()) {
+      return usage_error("get: KEY is missing");
+    }
+    return key;
   }
+  if (!key.empty() || terms.size() > 1) {
+    return usage_error("get: give either KEY or one --" + terms.front().name);
+  }
+  return "@" + terms.front().name + ":" + terms.front().value;
+}
+
+Result<int> get(Session& session, const std::string& path) {
+  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  VARVE_ASSIGN(const std::string key, key_to_get(session, target));
   VARVE_ASSIGN(const auto view, open_view(session, target));
   VARVE_ASSIGN(const std::size_t limit, max_findings(session));
   FindingPrinter findings(session, target.path, limit);
@@ -81,15 +94,20 @@ const Registration k_get({
     .summary = "print one record, job, allocation or document",
     .description = "Looks up one item by its key and prints it as JSON. -o writes the item's raw "
                    "bytes to a new file, or its JSON if it has no raw bytes.\n\n"
+                   "In a log, --number takes the number that an append returned or a consumer "
+                   "shows. A plain number as KEY counts frames from the first kept record, so it "
+                   "names another record after a drop, and a warning says so.\n\n"
                    "A key that is not found gives exit code 64. If the item could be in an "
                    "unreadable part of the store, the exit code is that of the fault.",
     .operands = {{"STORE", "file or directory of any format"},
                  {"KEY",
-                  "a sequence number, an id, an at:// URI, or @OFFSET (tay: @SEGMENT:OFFSET) for "
+                  "a sequence number (arena: a frame index), an id, an at:// URI, or @OFFSET (tay: "
+                  "@SEGMENT:OFFSET) for "
                   "the item at that byte; "
-                  "optional when a format option such as --root selects the item",
+                  "optional when a format option such as --number or --root selects the item",
                   true}},
     .examples = {{"get events.jss 4711", "the record with that sequence number"},
+                 {"get outbox --number 120 --payload text", "record 120 of a log, as text"},
                  {"get events.jss @8192", "the record that contains this byte"},
                  {"get heap.kladde 12 -o thing.bin", "the bytes of an allocation"},
                  {"get --root heap.kladde", "the root value, decoded using its type descriptor"},

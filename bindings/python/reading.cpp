@@ -105,7 +105,7 @@ class Store {
     const auto shape = query::face_shape(*views_.source().format, face, view->schema(face));
     std::map<std::string, std::string> columns;
     for (const query::TableColumn& column : shape.columns) {
-      if (column.pushdown == query::Pushdown::filter && !column.hidden) {
+      if (column.pushdown == query::Pushdown::filter && !column.is_argument) {
         columns[column.name] = column.filter->name;
       } else if (column.pushdown == query::Pushdown::seq) {
         columns[column.name] = "seq";

@@ -113,15 +113,13 @@ ScanRequest request_of(const Format& format, const OpenOptions& options,
 RenderOptions render_of(const std::string& payload,
                         const std::map<std::string, std::string>& options) {
   static const std::map<std::string, PayloadForm, std::less<>> forms = {
-      {"json", PayloadForm::json},
-      {"base64", PayloadForm::base64},
-      {"hex", PayloadForm::hex},
-      {"sha256", PayloadForm::sha256},
-      {"none", PayloadForm::none}};
+      {"json", PayloadForm::json}, {"base64", PayloadForm::base64},
+      {"hex", PayloadForm::hex},   {"sha256", PayloadForm::sha256},
+      {"none", PayloadForm::none}, {"text", PayloadForm::text}};
   RenderOptions render;
   const auto form = forms.find(payload);
   if (form == forms.end()) {
-    refuse("payload", "payload must be one of json, base64, hex, sha256, none");
+    refuse("payload", "payload must be one of json, base64, hex, sha256, none, text");
   }
   render.payload = form->second;
   if (const auto as = options.find("as"); as != options.end()) {

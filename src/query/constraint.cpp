@@ -252,7 +252,11 @@ class Compiler {
         }
         return true;
       case Pushdown::filter:
-        add_ids(column, range);
+        if (takes_ranges(column)) {
+          push_range(column, range.first, range.last, predicate_);
+        } else {
+          add_ids(column, range);
+        }
         return true;
       case Pushdown::uri:
       case Pushdown::thread:

@@ -321,6 +321,8 @@ void push_down(const TableColumn& column, const Accepted& accepted, Predicate& p
     push_values(column, {accepted.terms->begin(), accepted.terms->end()}, predicate);
   } else if (accepted.first > accepted.last) {
     return;  // a scan takes no empty range
+  } else if (takes_ranges(column) && (accepted.first != PlanLimits::min() || has_last)) {
+    push_range(column, accepted.first, accepted.last, predicate);
   } else if (column.pushdown == Pushdown::seq) {
     if (accepted.first > 0) {
       predicate.seq_first = static_cast<std::uint64_t>(accepted.first);

@@ -194,7 +194,11 @@ Result<void> DuckdbSession::add_tables(std::string_view statement, std::string_v
   const auto is_needed = [&](std::string_view name) {
     return lists_tables || may_name(statement, name);
   };
-  VARVE_ASSIGN(const std::shared_ptr<StoreTables> own, StoreTables::open(source_));
+  VARVE_ASSIGN(const std::shared_ptr<StoreTables> own,
+               StoreTables::open(with_extra_columns(source_, extra_columns)));
+  if (const auto log = log_with_number(source_, statement)) {
+    VARVE_TRY(add_withheld_columns(*log, *own->shape(log->kind).schema, withheld_));
+  }
   for (const TableKind kind : k_table_kinds) {
     // The format's views are over the log and the state.
     if (kind == TableKind::log || kind == TableKind::state || is_needed(to_text(kind))) {

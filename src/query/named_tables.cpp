@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "model/descriptor.hpp"
+#include "model/extra_columns.hpp"
 #include "model/table_options.hpp"
 
 namespace varve::query {
@@ -79,6 +80,16 @@ bool may_name(std::string_view statement, std::string_view name) {
   return !std::ranges::search(statement, name, {}, [](unsigned char c) {
             return static_cast<char>(std::tolower(c));
           }).empty();
+}
+
+std::optional<NamedTable> log_with_number(const StoreSource& source, std::string_view statement) {
+  const std::string name(to_text(TableKind::log));
+  if (may_name(statement, name) && may_name(statement, model::k_number_column) &&
+      std::ranges::count(source.format->filters(), model::k_number_column, &FilterSpec::name) !=
+          0) {
+    return NamedTable{name, source, TableKind::log};
+  }
+  return std::nullopt;
 }
 
 }  // namespace varve::query

@@ -36,4 +36,8 @@ std::string table_names(const StoreSource& source, const std::vector<NamedTable>
 // lower case.
 bool may_name(std::string_view statement, std::string_view name);
 
+// The log, if the statement may mean its column on request, `number`. That column is then offered
+// or withheld like those of a named table.
+std::optional<NamedTable> log_with_number(const StoreSource& source, std::string_view statement);
+
 }  // namespace varve::query

@@ -194,6 +194,9 @@ Result<Statement> SqlConnection::prepare(std::string_view text) {
     return sqlite3_prepare_v2(connection_, text.data(), static_cast<int>(text.size()), &raw, &tail);
   };
   if (opened_.empty()) {
+    if (auto log = log_with_number(tables_.source(), text)) {
+      named_.push_back(*std::move(log));
+    }
     VARVE_TRY(add_named_tables(
         text, may_name(text, "table_xinfo") ? std::nullopt : std::optional<std::string_view>("")));
   }

@@ -12,6 +12,7 @@
 #include "engine/row_batcher.hpp"
 #include "engine/state_order.hpp"
 #include "model/descriptor.hpp"
+#include "model/extra_columns.hpp"
 #include "model/table_options.hpp"
 #include "model/uri_option.hpp"
 #include "query/report_rows.hpp"
@@ -150,6 +151,18 @@ void push_values(const TableColumn& column, const std::vector<std::string>& valu
        std::identity());
 }
 
+bool takes_ranges(const TableColumn& column) {
+  return column.filter != nullptr && column.filter->name == model::k_number_column;
+}
+
+void push_range(const TableColumn& column, std::int64_t first, std::int64_t last,
+                Predicate& predicate) {
+  first = std::max<std::int64_t>(first, 0);
+  // The highest signed value stands for no bound, and a scan takes no empty range.
+  const std::string end = last == INT64_MAX ? "" : std::to_string(std::max(first, last));
+  push_values(column, {std::to_string(first) + ".." + end}, predicate);
+}
+
 TableShape face_shape(const Format& format, Face face, const Schema& schema) {
   TableShape shape{&schema, {}, key_of(format, face, schema)};
   const bool log = face == Face::log;
@@ -165,7 +178,8 @@ TableShape face_shape(const Format& format, Face face, const Schema& schema) {
   const auto account = std::ranges::find(format.filters(), "did", &FilterSpec::name);
   bool time_seen = !has_ranges || !format.has_time();
   for (const Field& field : schema.fields) {
-    TableColumn column{.name = field.name, .type = field.type, .hidden = typed && field.on_request};
+    const bool hidden = field.on_request && (typed || field.name == model::k_number_column);
+    TableColumn column{.name = field.name, .type = field.type, .hidden = hidden};
     if (field.role == ColumnRole::sequence) {
       shape.order = shape.columns.size();
     }
@@ -189,6 +203,9 @@ TableShape face_shape(const Format& format, Face face, const Schema& schema) {
     }
     shape.columns.push_back(std::move(column));
   }
+  // Where its column is withheld, the filter must not take that name.
+  std::erase_if(unused,
+                [](const FilterSpec* spec) { return spec->name == model::k_number_column; });
   for (const FilterSpec* filter : unused) {
     shape.columns.push_back({.name = std::string(filter->name),
                              .hidden = true,
@@ -210,10 +227,21 @@ Result<std::optional<Batch>> TableStream::next(FindingSink& findings) {
 }
 
 Result<std::unique_ptr<StoreTables>> StoreTables::open(StoreSource source) {
+  // Only a typed table withholds columns itself. Other views must keep equal options, so that they
+  // can share a snapshot.
+  bool withholds_number = false;
+  if (auto& options = source.open.options; !options.contains(model::k_table_option)) {
+    const auto extra = options.extract(model::k_extra_columns_option);
+    withholds_number = extra && !extra.mapped().contains(model::k_number_column);
+  }
   std::unique_ptr<StoreTables> tables(new StoreTables(std::move(source)));
   VARVE_ASSIGN(const auto view, tables->view());
-  tables->shapes_.push_back(
-      face_shape(*tables->source_.format, Face::log, view->schema(Face::log)));
+  const Schema* log = &view->schema(Face::log);
+  if (withholds_number && log->fields.back().name == model::k_number_column) {
+    tables->log_schema_.fields.assign(log->fields.begin(), log->fields.end() - 1);
+    log = &tables->log_schema_;
+  }
+  tables->shapes_.push_back(face_shape(*tables->source_.format, Face::log, *log));
   tables->shapes_.push_back(
       face_shape(*tables->source_.format, Face::state, view->schema(Face::state)));
   for (const Schema* schema : {&unit_schema(), &segment_schema(), &finding_schema()}) {

@@ -57,6 +57,13 @@ struct TableShape {
 void push_values(const TableColumn& column, const std::vector<std::string>& values,
                  Predicate& predicate);
 
+// Whether the column's filter also takes ranges.
+bool takes_ranges(const TableColumn& column);
+// Adds the term that passes `first` to `last`, inclusive, or at least those. The column takes
+// ranges.
+void push_range(const TableColumn& column, std::int64_t first, std::int64_t last,
+                Predicate& predicate);
+
 // The version of a store that all tables of one statement read.
 struct StatementSnapshot {
   base::Mutex mutex;
@@ -134,7 +141,9 @@ class TableStream {
 
 class StoreTables {
  public:
-  // Opens the first view, so that a path that is no store is told here.
+  // Opens the first view, so that a path that is no store is told here. If the source has the
+  // option model::k_extra_columns_option, the tables have only the columns on request that it
+  // names.
   static Result<std::unique_ptr<StoreTables>> open(StoreSource source);
 
   const TableShape& shape(TableKind kind) const;
@@ -158,6 +167,7 @@ class StoreTables {
 
   StoreSource source_;
   store::ViewPool views_;
+  Schema log_schema_;               // the view's, without a column on request that is withheld
   std::vector<TableShape> shapes_;  // by TableKind
   std::once_flag measured_;
   StoreSize size_;

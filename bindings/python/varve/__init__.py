@@ -178,9 +178,11 @@ class Store:
         (inclusive) and `until` (exclusive) are datetimes with a time zone, dates, microseconds
         since 1970, or text as `--since` takes it ("1h ago"). With `strict`, damage raises an
         exception instead of a DamageWarning. Other keywords are the format's filters and options;
-        a filter takes one value or any iterable, and an empty one selects nothing."""
+        a filter takes one value or any iterable, and an empty one selects nothing. `number`
+        selects records of an arena log, in the forms of `seq` or as a list."""
         if face not in ("log", "state"):
             raise ValueError("face must be 'log' or 'state'")
+        more["number"] = _arguments.number_terms(more.get("number"))
         scan = Scan(self._source, Request(
             face, *_arguments.seq_bounds(seq), _arguments.microseconds(since),
             _arguments.microseconds(until), limit, reverse, strict, partial, threads, payload,
@@ -227,13 +229,14 @@ class Store:
         """What a scan with these arguments would read and why, for formats that plan (jss)."""
         return self.scan(**arguments).plan()
 
-    def get(self, key="", payload="json"):
-        """One record, job, allocation or document, by its key, as `varve get` prints it."""
-        return json.loads(self._get(key, payload)[0])
+    def get(self, key="", payload="json", *, number: int | None = None):
+        """One record, job, allocation or document, by its key, as `varve get` prints it. In an
+        arena log, `number` finds a record by the number that `Log.append_numbered` returned."""
+        return json.loads(self._get(key, payload, number)[0])
 
-    def get_bytes(self, key=""):
+    def get_bytes(self, key="", *, number: int | None = None):
         """The raw bytes of an allocation or payload, or None."""
-        return self._get(key, "json")[1]
+        return self._get(key, "json", number)[1]
 
     def value(self, path: str = "/") -> typing.Any:
         """The root value of a typed kladde file as dicts, lists, strings and numbers, or the part
@@ -249,7 +252,13 @@ class Store:
                 raise error
         return document["resolved"]
 
-    def _get(self, key, payload):
+    def _get(self, key, payload, number=None):
+        if number is not None:
+            if key != "":
+                raise ValueError("give either a key or a number, not both")
+            if self.format != "arena":
+                raise ValueError(f"a {self.format} store has no record numbers; give a key")
+            key = f"@number:{number}"
         self._last.findings = _varve.Findings()
         try:
             return self._native.get(str(key), payload, self._last.findings)

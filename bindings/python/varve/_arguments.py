@@ -65,6 +65,16 @@ def microseconds(time: Any) -> int | None:
     return value
 
 
+def number_terms(number: Any) -> Any:
+    """The values of the filter `number`. A range or a pair (first, last) is one value, as for `seq`."""
+    is_span = isinstance(number, range) and number.step == 1
+    if not is_span and not (isinstance(number, tuple) and len(number) == 2):
+        return number
+    first, last = seq_bounds(number)
+    first = max(first or 0, 0)
+    return [] if last is not None and last < first else f"{first}..{'' if last is None else last}"
+
+
 def seq_bounds(seq: Any) -> tuple[int | None, int | None]:
     """The first and last number of a pair, a range or a single number."""
     if seq is None:

@@ -93,6 +93,17 @@ def _with_condition(scan: Scan, target: str, operator: str, value: Any) -> Scan:
     return scan
 
 
+def _with_numbers(scan: Scan, conditions: list[tuple[str, Any]]) -> Scan:
+    """Values of one filter are alternatives, so all conditions on `number` become one range."""
+    first, last = 0, 2**64 - 1
+    for operator, value in conditions:
+        values = value if operator == "In" else [value]
+        if values and all(type(one) is int for one in values):
+            first = first if operator in ("Lt", "LtEq") else max(first, min(values))
+            last = last if operator in ("Gt", "GtEq") else min(last, max(values))
+    return _with_filter(scan, "number", [f"{first}..{last}"]) if conditions else scan
+
+
 def narrowed(scan: Scan, predicate: polars.Expr) -> Scan:
     """A scan that returns at least the rows of `scan` that `predicate` accepts."""
     if scan._request.limit is not None:
@@ -102,10 +113,13 @@ def narrowed(scan: Scan, predicate: polars.Expr) -> Scan:
     except (KeyError, IndexError, TypeError, polars.exceptions.PolarsError):
         return scan  # Polars does not promise a stable form of serialized expressions
     targets = scan._source.native.pushdown(scan._arguments)
+    on_number = []
     for column, operator, value in conditions:
-        if column in targets:
+        if targets.get(column) == "number":
+            on_number.append((operator, value))
+        elif column in targets:
             scan = _with_condition(scan, targets[column], operator, value)
-    return scan
+    return _with_numbers(scan, on_number)
 
 
 def _interruptible(frames: Iterator[polars.DataFrame]) -> Iterator[polars.DataFrame]:

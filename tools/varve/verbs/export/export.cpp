@@ -9,6 +9,8 @@
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "exports/dataset/directory.hpp"
+#include "exports/export_target.hpp"
+#include "model/extra_columns.hpp"
 #include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
 #include "terminal/numbers.hpp"
@@ -133,6 +135,26 @@ Result<void> refuse_follow_options(const Arguments& arguments) {
   return {};
 }
 
+// Lines get their numbers from the view. A table needs the column, before the others.
+Result<void> add_number_column(const Schema& schema, exports::ExportOptions& options) {
+  if (schema.find(model::k_number_column) < 0) {
+    return usage_error("--numbers applies only to the log of one store");
+  }
+  VARVE_ASSIGN(const std::string form, exports::export_form(options));
+  if (form == "jsonl") {
+    return {};
+  }
+  VARVE_ASSIGN(const auto chosen, exports::export_columns(options, schema));
+  std::string names(model::k_number_column);
+  for (const std::size_t at : chosen) {
+    if (schema.fields[at].name != model::k_number_column) {
+      names += "," + schema.fields[at].name;
+    }
+  }
+  options.columns = std::move(names);
+  return {};
+}
+
 // `shared`, if not null, is the version of the store that the other tables have too.
 Result<int> export_table(Session& session, Target target, const std::string& table,
                          exports::ExportOptions options, model::Snapshot* shared) {
@@ -146,6 +168,9 @@ Result<int> export_table(Session& session, Target target, const std::string& tab
   if (session.has("plan")) {
     VARVE_ASSIGN(const Json plan, view->plan(request));
     return print_plan(session, target.path, plan);
+  }
+  if (session.has("numbers")) {
+    VARVE_TRY(add_number_column(view->schema(face), options));
   }
   options.render = render_options(session, target);
   std::optional<SignalGuard> guard;

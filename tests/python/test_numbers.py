@@ -1,0 +1,197 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Every way into a log knows its records by the numbers that the appends returned."""
+
+import csv
+import importlib.util
+import json
+import random
+import sqlite3
+import unittest
+import warnings
+
+import varve
+from query_support import ENGINES, bytes_read, printed, run, scratch, sql
+
+FIRST, END = 120, 303
+RELEASED_COLUMNS = "frame seq raw_len comp_len payload at.segment at.offset at.global".split()
+
+
+def text_of(number):
+    return f"invoice {number} für Zoë"
+
+
+def make_outbox():
+    path = scratch() / "outbox"
+    with varve.Log.open_or_create(path, standalone=True, segment_bytes=4096) as log:
+        log.append_numbered([text_of(n).encode() for n in range(END)])
+        log.drop_before_number(FIRST)
+    return path
+
+
+OUTBOX = make_outbox()
+
+
+def shown(rows):
+    return [(row["number"], row["payload"]) for row in rows]
+
+
+def expected(numbers):
+    return [(n, text_of(n)) for n in numbers]
+
+
+class Program(unittest.TestCase):
+    def test_get(self):
+        done = run("get", OUTBOX, "--number", 120, "-o", "-")
+        self.assertEqual((done.stdout, done.stderr), (text_of(120), ""))
+        self.assertIn("was dropped", run("get", OUTBOX, "--number", 119, code=64).stderr)
+        self.assertIn("not found", run("get", OUTBOX, "--number", END, code=64).stderr)
+        self.assertIn("either KEY", run("get", OUTBOX, 1, "--number", 120, code=64).stderr)
+        by_frame = run("get", OUTBOX, 120, "-o", "-")
+        self.assertEqual(by_frame.stdout, text_of(240))
+        self.assertIn("--number 120", by_frame.stderr)
+
+    def test_text_can_be_appended_again(self):
+        lines = run("cat", OUTBOX, "--number", "300..", "--payload", "text").stdout
+        self.assertEqual(shown(map(json.loads, lines.splitlines())), expected(range(300, END)))
+        copy = scratch() / "copy"
+        run("init", "--format", "arena", "--bare", copy)
+        run("append", copy, text=lines)
+        self.assertEqual(varve.open(copy).get_bytes(number=2), text_of(302).encode())
+
+    def test_exports_have_the_number_only_on_request(self):
+        def table(*options):
+            output = run("export", OUTBOX, "--to", "csv", *options).stdout
+            return list(csv.reader(output.splitlines()))
+
+        self.assertEqual(table()[0], RELEASED_COLUMNS)
+        self.assertEqual(table("--numbers")[0], ["number", *RELEASED_COLUMNS])
+        self.assertEqual(
+            table("--columns", "frame,number", "--number", 130),
+            [["frame", "number"], ["10", "130"]],
+        )
+        lines = printed("export", OUTBOX, "--to", "jsonl", "--numbers", "--payload", "text")
+        self.assertEqual(shown(lines), expected(range(FIRST, END)))
+
+    def test_a_backup_has_the_same_numbers(self):
+        backup = scratch() / "backup"
+        varve.backup(OUTBOX, backup)
+        self.assertEqual(run("get", backup, "--number", 299, "-o", "-").stdout, text_of(299))
+
+
+class Sql(unittest.TestCase):
+    CONDITIONS = {
+        "number = 200": [200],
+        "number in (302, 5, 121, -1)": [121, 302],
+        "number > 300": [301, 302],
+        "number < 122": [120, 121],
+        "number between 118 and 120.5": [120],
+        "number = 125 or number = 290": [125, 290],
+        "number < 0": [],
+        "number is null": [],
+    }
+
+    def test_conditions(self):
+        for engine in ENGINES:
+            for condition, numbers in self.CONDITIONS.items():
+                with self.subTest(condition, engine=engine):
+                    statement = f"select number, frame from log where {condition} order by 1"
+                    rows = sql(OUTBOX, engine, statement)
+                    self.assertEqual(rows, [(n, n - FIRST) for n in numbers])
+
+    def test_released_statements_keep_their_meaning(self):
+        for engine in ENGINES:
+            with self.subTest(engine):
+                row = printed("sql", "--json", "--engine", engine, OUTBOX, "select * from log")[0]
+                self.assertEqual(list(row), [*RELEASED_COLUMNS, "mutations"])
+                joined = "select number from log, (select 7 as number) as t where frame = 0"
+                self.assertEqual(sql(OUTBOX, engine, joined), [(7,)])
+                aliased = "select frame as number from log where number = 130"
+                self.assertEqual(sql(OUTBOX, engine, aliased), [(130,)])
+                warning = run("sql", "--engine", engine, OUTBOX, aliased).stderr
+                self.assertIn("log.number", warning)
+
+    @unittest.skipUnless(hasattr(sqlite3.Connection, "load_extension"), "needs another Python")
+    def test_sqlite_extension(self):
+        database = sqlite3.connect(":memory:")
+        self.addCleanup(database.close)
+        database.enable_load_extension(True)
+        database.load_extension(varve.extension_path("sqlite"))
+        database.execute(f"create virtual table plain using varve('{OUTBOX}')")
+        database.execute(f"create virtual table log using varve('{OUTBOX}', 'log with number')")
+        self.assertEqual(*(database.execute(f"select * from {t}").fetchall() for t in ("log", "plain")))
+        statement = "select number, cast(log.payload as text) from log join plain using (frame) "
+        rows = database.execute(statement + "where number >= 301").fetchall()
+        self.assertEqual(rows, expected([301, 302]))
+
+    @unittest.skipUnless(importlib.util.find_spec("duckdb"), "needs DuckDB")
+    def test_duckdb_extension(self):
+        import duckdb
+
+        database = duckdb.connect(config={"allow_unsigned_extensions": True})
+        database.load_extension(varve.extension_path("duckdb"))
+        plain = database.sql(f"from varve_log('{OUTBOX}')")
+        self.assertEqual(plain.columns, [*RELEASED_COLUMNS, "mutations"])
+        call = f"varve_log('{OUTBOX}', extra_columns := 'number', filters := ['number=301..'])"
+        rows = database.sql(f"select number, decode(payload) from {call}").fetchall()
+        self.assertEqual(rows, expected([301, 302]))
+
+
+class Python(unittest.TestCase):
+    def test_get(self):
+        store = varve.open(OUTBOX)
+        with warnings.catch_warnings():
+            warnings.simplefilter("error")
+            self.assertEqual(shown([store.get(number=120, payload="text")]), expected([120]))
+        with self.assertWarnsRegex(UserWarning, "number 120"):
+            self.assertEqual(store.get_bytes(120), text_of(240).encode())
+        with self.assertRaisesRegex(varve.Error, "dropped"):
+            store.get(number=0)
+
+    def test_scans(self):
+        store = varve.open(OUTBOX)
+        for selection, numbers in (
+            (130, [130]),
+            (0, []),
+            (range(118, 122), [120, 121]),
+            (range(130, 130), []),
+            (range(130, 160, 20), [130, 150]),
+            ((301, None), [301, 302]),
+            ([290, 125], [125, 290]),
+        ):
+            with self.subTest(selection):
+                scan = store.log(number=selection, payload="text")
+                self.assertEqual(shown(scan), expected(numbers))
+                self.assertEqual(scan.count(), len(numbers))
+        self.assertEqual(list(store.log(columns=["number"], limit=1)), [{"number": FIRST}])
+        with self.assertRaisesRegex(varve.Error, "only to the log"):
+            list(store.state(number=1))
+
+    def test_a_lookup_reads_no_more_of_a_longer_log(self):
+        def costs(records):
+            path = scratch() / "log"
+            chance = random.Random(1)
+            with varve.Log.open_or_create(path, standalone=True, segment_bytes=200_000) as log:
+                log.append_numbered([chance.randbytes(5000) for _ in range(records)])
+            store, n = varve.open(path), records // 2 + 3
+            lookups = [lambda: [store.get(number=n)], lambda: list(store.log(number=n))]
+            for engine in ENGINES:
+                store.sql("select 1", engine=engine)  # loads the engine
+                for condition in (f"= {n}", f">= {records - 1}"):
+                    statement = f"select frame from log where number {condition}"
+                    lookups.append(lambda s=statement, e=engine: list(store.sql(s, engine=e)))
+            if importlib.util.find_spec("polars"):
+                import polars
+
+                frame = store.log(columns=["number"]).to_polars()
+                lookups.append(frame.filter(polars.col("number").is_between(n, n)).collect)
+            for lookup in lookups:
+                before = bytes_read()
+                self.assertEqual(len(lookup()), 1)
+                yield bytes_read() - before
+
+        for small, large in zip(list(costs(203)), list(costs(2003))):
+            self.assertLess(large, 2 * small)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -218,8 +218,10 @@ Result<Target> new_target(const Session& session, const std::string& path) {
     return usage_error("a store cannot be created at a URL", serve::shown_address(path));
   }
   if (target.format == nullptr) {
-    return usage("format", fmt::format("--format is required; choose one of {}",
-                                       store::format_names(context.formats)));
+    return usage(
+        "format",
+        fmt::format("pass --as log or --as queue; otherwise --format is required; choose one of {}",
+                    store::format_names(context.formats)));
   }
   VARVE_TRY(take_options(session, target));
   VARVE_TRY(keep_out_of_stores(session, path));

@@ -363,8 +363,10 @@ Result<bool> SalvageSource::try_offers(std::vector<Offer> offers, bool of_log) {
       VARVE_TRY(store_.add(path_in(path_, offer.file), offer.patch));
     }
     VARVE_ASSIGN(FillSurvey after, survey());
-    const auto intact = [](const FillSurvey& one) {
-      return one.report ? one.report->kept.records + one.report->set_aside.records : 0;
+    // A document's records are those of its journals, and it needs fewer the less is damaged.
+    const bool has_log = format_.descriptor().fill->log_files != nullptr;
+    const auto intact = [has_log](const FillSurvey& one) {
+      return one.report && has_log ? one.report->kept.records + one.report->set_aside.records : 0;
     };
     // A file that is put back may have warnings of its own.
     auto tolerated = side_faults(survey_);

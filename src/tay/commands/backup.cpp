@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/reasons.hpp"
 #include "engine/catalogue_check.hpp"
 #include "engine/copy_catalogue.hpp"
 #include "engine/succession.hpp"
@@ -39,17 +38,20 @@ bool is_history(std::string_view path) {
          path == k_store_v2_name || path == k_current_name || path == k_adoption_name;
 }
 
-// While the owner writes (`busy`), add_what_is_whole() adds the history and the lock.
-Result<void> add_tree(io::FileSystem& files, const std::string& path, bool busy,
+// `busy`: the owner is writing. `has_history`: add_what_is_whole() has added the history and the
+// lock.
+Result<void> add_tree(io::FileSystem& files, const std::string& path, bool busy, bool has_history,
                       model::CopyRequest& out) {
   using model::Treatment;
-  const auto rule = [busy](const model::TreeEntry& entry) -> Treatment {
-    if (is_history(entry.path) || entry.path == k_lock_name) {
-      return {busy ? Treatment::handled : Treatment::member};
+  const auto rule = [busy, has_history](const model::TreeEntry& entry) -> Treatment {
+    const bool is_own = is_history(entry.path) || entry.path == k_lock_name;
+    if (is_own && has_history) {
+      return {Treatment::handled};
     }
-    return (busy && is_staging_name(entry.name)) || is_side_stage(entry.path)
-               ? Treatment{Treatment::leave, "temporary"}
-               : Treatment{Treatment::foreign};
+    if ((busy && is_staging_name(entry.name)) || (!is_own && is_side_stage(entry.path))) {
+      return {Treatment::leave, "temporary"};
+    }
+    return {is_own ? Treatment::member : Treatment::foreign};
   };
   VARVE_ASSIGN(const auto root, files.open_directory(path));
   VARVE_ASSIGN(auto survey, model::survey_tree(*root, rule, model::Unreadable::fail));
@@ -61,25 +63,21 @@ Result<void> add_tree(io::FileSystem& files, const std::string& path, bool busy,
   return {};
 }
 
-// While its owner goes on writing: the units that are whole now.
-Result<void> add_what_is_whole(io::FileSystem& files, const std::string& path, unsigned threads,
+// While its owner goes on writing: the units that are whole now, and a damaged segment as it is.
+// Adds nothing and returns false if the damage leaves in doubt which files are the history.
+Result<bool> add_what_is_whole(io::FileSystem& files, const std::string& path, unsigned threads,
                                model::CopyRequest& out) {
   VARVE_ASSIGN(Snapshot snapshot, take_pinned_snapshot(files, path, k_entry_limit));
   if (!snapshot.store_id || !snapshot.problems.empty()) {
-    return fail(ErrorCode::locked, reasons::k_store_busy,
-                "another process owns the store, and the store has problems that prevent a live "
-                "copy; stop the owner and try again",
-                path);
+    return false;
   }
   LogPassOptions options = reading_options(snapshot, {}, threads);
   options.writer_present = true;
   VARVE_ASSIGN(const LogPassResult pass,
                run_log_pass(*snapshot.segments_directory, snapshot.segments, options));
-  for (const Refusal& refusal : pass.refusals) {
-    if (refusal.kind != RefusalKind::incomplete_tail) {
-      return std::unexpected(to_error(refusal));
-    }
-  }
+  const bool is_damaged = std::ranges::any_of(pass.refusals, [](const Refusal& refusal) {
+    return refusal.kind != RefusalKind::incomplete_tail;
+  });
   if (snapshot.v2) {
     for (const auto& [file, identity] : snapshot.v2->index_files) {
       out.members.push_back({file, identity.size_bytes, std::nullopt, identity});
@@ -96,8 +94,10 @@ Result<void> add_what_is_whole(io::FileSystem& files, const std::string& path, u
     out.members.push_back({std::string(k_lock_name), 0, std::nullopt, *snapshot.listing.lock});
   }
   for (const Segment& segment : snapshot.segments) {
+    // Cut after its last intact unit, a damaged segment could pass for a clean one.
+    const std::uint64_t length = is_damaged ? segment.bytes() : segment.end;
     out.members.push_back(
-        {snapshot.segments_prefix + segment.name, segment.end, std::nullopt, segment.identity});
+        {snapshot.segments_prefix + segment.name, length, std::nullopt, segment.identity});
   }
   for (model::CopyMember& member : out.members) {
     member.read_from(snapshot.pins->find(member.path));
@@ -108,7 +108,7 @@ Result<void> add_what_is_whole(io::FileSystem& files, const std::string& path, u
         {marker.name, marker.bytes.size(), std::string(base::as_text(marker.bytes)), std::nullopt});
   }
   out.detail.set("records", pass.totals.intact);
-  return {};
+  return true;
 }
 
 Result<WriteReport> backup_once(io::FileSystem& files, const std::string& path,
@@ -128,10 +128,11 @@ Result<WriteReport> backup_once(io::FileSystem& files, const std::string& path,
   copy.detail.set("lock", busy                                 ? "busy"
                           : snapshot && snapshot->lock_missing ? "existing_root_or_lock_missing"
                                                                : "free");
+  bool has_history = false;
   if (busy) {
-    VARVE_TRY(add_what_is_whole(files, path, request.threads, copy));
+    VARVE_ASSIGN(has_history, add_what_is_whole(files, path, request.threads, copy));
   }
-  VARVE_TRY(add_tree(files, path, busy, copy));
+  VARVE_TRY(add_tree(files, path, busy, has_history, copy));
   if (!busy) {
     copy.confirm = model::confirm_idle(files, copy);
   }

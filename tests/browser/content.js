@@ -37,9 +37,22 @@ function makeArchive() {
     { ...post("e", "old", "Years ago"), kind: "create_resync" }]);
 }
 
+// The log of the guide, after its first drop.
+function makeOutbox() {
+  const program = `import varve
+with varve.Log.open_or_create("outbox", standalone=True) as log, varve.Consumer("outbox", "mailer") as mailer:
+    log.append_numbered([f"invoice {n} für Zoë".encode() for n in range(303)])
+    mailer.read_batch(limit=120)
+    mailer.commit()
+    log.drop_consumed()`;
+  const PYTHONPATH = path.resolve(varve, "../../../bindings/python");
+  execSync("/usr/bin/python3 -B -", { cwd: place.cwd, input: program, env: { ...process.env, PYTHONPATH } });
+}
+
 function makeEmbedded() {
   place.run(["init", "--format", "arena", "--bare", "log"]);
   place.run(["append", "log"], ["debit 5", "\0\x01", markup].map((text) => ({ payload: { $bytes: btoa(text).replaceAll("=", "") } })));
+  makeOutbox();
   // struct Pantry { vector<string> shopping; map<string, uint64_t> stock; }, with the markup as a key.
   place.run(["init", "--format", "kladde", "pantry"]);
   place.run(["append", "pantry"], JSON.parse(fs.readFileSync(`${__dirname}/pantry.json`)));
@@ -165,6 +178,33 @@ async function useQueue(page) {
   assert.match(await page.textContent(".grid tbody"), /\d ssucceeded$/);
 }
 
+async function useOutbox(page) {
+  const listed = () => page.locator(".grid.log :is(a, code)").allTextContents();
+  const opened = async (number) => {
+    await page.getByRole("heading", { name: `Record ${number}` }).waitFor();
+    await page.locator(".payload", { hasText: `invoice ${number} für Zoë` }).waitFor();
+  };
+  await page.waitForSelector(".grid.consumers");
+  assert.match(await look(page, "outbox"), /mailer120183/);
+  assert.deepStrictEqual((await listed()).slice(0, 2), ["302", "invoice 302 für Zoë"]);
+  await page.fill('input[name="to"]', "121");
+  await page.keyboard.press("Enter");
+  await page.getByText("Records up to 121").waitFor();
+  assert.deepStrictEqual(await listed(), ["121", "invoice 121 für Zoë", "120", "invoice 120 für Zoë"]);
+  await page.click(".grid.consumers a");
+  await opened(120);
+  await page.getByText("Next record").click();
+  await opened(121);
+  await look(page, "outbox-record");
+  await page.getByText("Previous record").click();
+  await opened(120);
+  await page.click("#tab-records");
+  await page.waitForSelector("table.rows");
+  assert.match(await look(page, "outbox-records"), /numbertextframe.*120invoice 120 für Zoë0/);
+  await page.locator("table.rows tbody tr").nth(2).click();
+  await opened(122);
+}
+
 async function main() {
   makeArchive();
   makeEmbedded();
@@ -176,7 +216,7 @@ async function main() {
     setTimeout(write, 300);
   };
   write();
-  const served = await place.start("serve", "--listen", "127.0.0.1:0", "feed", "jobs", "pantry", "log");
+  const served = await place.start("serve", "--listen", "127.0.0.1:0", "feed", "jobs", "pantry", "log", "outbox");
   const url = await proxy(/http\S+/.exec(served)[0]);
   const browser = await chromium.launch({ executablePath, args: ["--no-sandbox"] });
   const page = await browser.newPage({ reducedMotion: "reduce" });
@@ -189,6 +229,9 @@ async function main() {
   await useQueue(page);
   await page.selectOption("#store", "pantry");
   assert((await look(page, "document")).includes(`${markup}: 18446744073709551615`));
+  await page.selectOption("#store", "outbox");
+  await useOutbox(page);
+  await page.goto(url);
   await page.selectOption("#store", "log");
   await look(page, "log");
   assert.deepStrictEqual(await page.locator(".grid :is(a, code)").allTextContents(), ["2", markup, "1", "hex 00 01", "0", "debit 5"]);

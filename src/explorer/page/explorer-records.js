@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Records as a table, with the filters that the format has, and one record in full.
-import { chip, copyButton, counted, el, empty, grouped, notice, problem, roving, textField as text, timeText }
+import { card, chip, copyButton, counted, el, empty, grouped, notice, problem, roving, textField as text, timeText }
   from "./explorer-dom.js";
 import { failures, jobDetails } from "./explorer-job.js";
 import { jsonView } from "./explorer-json.js";
@@ -9,8 +9,24 @@ const most = 100;
 const screenful = 25;
 const top = "18446744073709551615";
 
+const numberKey = "@number:";
+
+// What `get` takes for a record of a log. Its number still names it after a drop.
+export const logKey = (row) => (row.number ? numberKey + row.number : `@${row.at.global}`);
+
+// A payload of plain bytes as `text` if it is UTF-8 without a NUL, else as `hex`. Nothing for any other.
+export function plainPayload(payload) {
+  if (payload?.$bytes === undefined || Object.keys(payload).length > 1) return {};
+  const bytes = Uint8Array.from(atob(payload.$bytes), (c) => c.charCodeAt(0));
+  try {
+    if (!bytes.includes(0)) return { text: new TextDecoder("utf-8", { fatal: true }).decode(bytes) };
+  } catch { /* not UTF-8 */ }
+  return { hex: Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ") };
+}
+
 // What `get` takes for a row, or null where the row has no key of its own.
 function keyOf(row, face, bySeq) {
+  if (face === "log" && "number" in row) return logKey(row);
   if (face === "log") return (bySeq ? row.seq : row.frame) ?? null;
   if (row.did && row.collection && row.rkey) return `at://${row.did}/${row.collection}/${row.rkey}`;
   return row.job_id ?? row.id ?? null;
@@ -20,7 +36,7 @@ const plain = (value) => (value === null ? "" : typeof value === "object"
   ? Object.entries(value).map(([k, v]) => `${k} ${typeof v === "object" ? JSON.stringify(v) : v}`).join(" · ")
   : String(value));
 
-const isNumber = (name, text) => /^-?\d+$/.test(text) && !/_id$|key$|^rev$|hex$/.test(name);
+const isNumber = (name, text) => /^-?\d+$/.test(text) && !/_id$|key$|^rev$|hex$|^text$/.test(name);
 
 // By its type, or by its name and size: formats also have times in milliseconds.
 const isTime = (name, value, type) => type === "timestamp_us" ||
@@ -53,8 +69,16 @@ function jobFirst(row) {
   return { ...row, record: { task, state, time, error, args, ...rest } };
 }
 
+// A numbered record begins with its number and its content.
+function numberFirst(row) {
+  if (!("number" in row.record)) return row;
+  const { number, payload, ...rest } = row.record;
+  const { text } = plainPayload(payload);
+  return { ...row, record: { number, [text === undefined ? "payload" : "text"]: text ?? payload, ...rest } };
+}
+
 function table(page, columns, open) {
-  const told = { rows: page.rows.map(jobFirst) };
+  const told = { rows: page.rows.map(jobFirst).map(numberFirst) };
   const typeOf = Object.fromEntries(columns.map((c) => [c.name, c.type]));
   if ("worker_key" in typeOf) typeOf.time = "timestamp_us";
   // Columns in which no row of the page says anything are left out.
@@ -186,13 +210,18 @@ function pageOf(context, told, info, face) {
     : table(told, columns, open), pager(context, told, bySeq)];
 }
 
+// Whether the store is a program's own log, whose user knows records by their numbers.
+async function isBareLog({ api, signal, store }) {
+  return store.format === "arena" && (await api.ask("overview", {}, { signal })).store.info?.detail.store === null;
+}
+
 export async function records(context) {
   const { panel, api, signal, parameters } = context;
   const face = parameters.face === "state" ? "state" : "log";
   // Where rows lie far apart the first ones are shown while the others are looked for.
   const backwards = parameters.before !== undefined;
-  const first = api.ask("records", { ...asked(parameters), limit: most, soon: backwards ? undefined : 45 },
-    { signal });
+  const query = { ...asked(parameters), numbers: face === "log" && await isBareLog(context) ? 1 : undefined };
+  const first = api.ask("records", { ...query, limit: most, soon: backwards ? undefined : 45 }, { signal });
   first.catch(() => {}); // it is told below
   const { store: info } = await api.ask("overview", {}, { signal });
   const bySeq = face === "log" && info.has_seq;
@@ -209,8 +238,7 @@ export async function records(context) {
     while (!backwards && told.more && told.rows.length < most) {
       const next = bySeq ? { after: told.last_seq }
         : { start: Number(told.start) + told.rows.length, generation: told.generation };
-      const rest = await api.ask("records", { ...asked(parameters), ...next, limit: most - told.rows.length },
-        { signal });
+      const rest = await api.ask("records", { ...query, ...next, limit: most - told.rows.length }, { signal });
       told = { ...rest, start: told.start, first_seq: told.first_seq, last_seq: rest.last_seq ?? told.last_seq,
         rows: [...told.rows, ...rest.rows] };
       show(told);
@@ -258,15 +286,19 @@ async function fetchRecord(context) {
   return { document: told.rows[0].record, findings: told.findings, cut: told.rows[0].cut_from_bytes };
 }
 
-// Neighbours by seq, where there are any.
+// Neighbours by number or by seq, where there are any.
 function neighbours(context, info, found) {
-  const seq = found.document.seq;
+  const { seq, number } = found.document;
   const { key, face } = context.parameters;
-  if (!info.has_seq || face === "state" || seq === undefined || key === undefined) return [];
   const step = (label, letter, place) => el("button", { type: "button", "data-key": letter, onclick: async () => {
     const told = await context.api.ask("records", { ...place, limit: 1 }, { signal: context.signal });
-    if (told.rows.length) context.go("record", { key: told.rows[0].record.seq });
+    if (told.rows.length) context.go("record", { key: keyOf(told.rows[0].record, "log", info.has_seq) });
   } }, label);
+  if (key?.startsWith(numberKey)) {
+    return [...(number === "0" ? [] : [step("Previous record", "p", { "f.number": `..${BigInt(number) - 1n}`, reverse: 1 })]),
+      step("Next record", "n", { "f.number": `${BigInt(number) + 1n}..` })];
+  }
+  if (!info.has_seq || face === "state" || seq === undefined || key === undefined) return [];
   return [step("Previous record", "p", { before: seq }), step("Next record", "n", { after: seq })];
 }
 
@@ -276,7 +308,7 @@ export async function record(context) {
   const { store: info } = await api.ask("overview", {}, { signal });
   const head = el("div", { class: "head" }, el("a", { href: context.address("records", back),
     onclick: (event) => { if (history.length > 1) { event.preventDefault(); history.back(); } } }, "Back to the list"),
-  el("h2", { class: "wrap" }, "Record ", el("span", { class: "mono" }, parameters.key ?? "")));
+  el("h2", { class: "wrap" }, "Record ", el("span", { class: "mono" }, parameters.key?.replace(numberKey, "") ?? "")));
   document.addEventListener("step-up", () => (history.length > 1 ? history.back() : context.go("records", back)),
     { signal });
   panel.replaceChildren(head, empty("Reading…"));
@@ -288,6 +320,7 @@ export async function record(context) {
     return;
   }
   const bytes = el("span");
+  const { text: content } = context.store.format === "arena" ? plainPayload(found.document.payload) : {};
   head.append(el("span", { class: "spring" }), ...neighbours(context, info, found), bytes,
     copyButton("Copy JSON", () => JSON.stringify(found.document, null, 2)));
   panel.replaceChildren(head,
@@ -295,7 +328,8 @@ export async function record(context) {
       chip("damaged"), " ", found.findings[0].message)) : "",
     found.cut ? el("p", { class: "soft" }, `The record is ${counted(found.cut, "byte")} as JSON, so its payload ` +
       "is omitted here. Use varve get to print it.") : "",
-    ...(found.job ? jobDetails(context, found.job) : []), jsonView(found.document));
+    ...(found.job ? jobDetails(context, found.job) : []),
+    content ? card("Text", el("div", { class: "payload mono" }, content)) : "", jsonView(found.document));
   placeOf(context, info, found.document.at).then((place) => {
     if (place) bytes.append(el("a", { class: "button", href: context.address("bytes", place) }, "Bytes"));
   }).catch(() => {});

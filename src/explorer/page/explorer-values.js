@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The content of the embedded stores: a document as a tree, and the newest records of a log.
-import { bytesText, copyButton, counted, el, empty, grid, notice } from "./explorer-dom.js";
-import { gaps, records } from "./explorer-records.js";
+import { bytesText, card, copyButton, counted, el, empty, filterForm, grid, notice, textField } from "./explorer-dom.js";
+import { gaps, logKey, plainPayload, records } from "./explorer-records.js";
 
 const pageSize = 100;
 const maxOpenEntries = 12;
@@ -47,30 +47,43 @@ export async function documentTree(context) {
   fault ? notice(fault.message) : "", el("div", { class: "card tree mono" }, node(type || "value", resolved, 0)));
 }
 
-// Text if the bytes are text, else hexadecimal.
 function payloadText(payload) {
-  if (payload?.$bytes === undefined) return JSON.stringify(payload) ?? "Open the record to see its content.";
-  const { $bytes, ...decoded } = payload;
-  if (Object.keys(decoded).length) return JSON.stringify(decoded);
-  const bytes = Uint8Array.from(atob($bytes), (c) => c.charCodeAt(0));
-  const text = new TextDecoder().decode(bytes);
-  return text.includes("\ufffd") || text.includes("\0")
-    ? `hex ${Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ")}` : text;
+  const { text, hex } = plainPayload(payload);
+  if (text !== undefined || hex !== undefined) return text ?? `hex ${hex}`;
+  return payload ? JSON.stringify({ ...payload, $bytes: undefined }) : "Open the record to see its content.";
+}
+
+// Each consumer's place links to the record that it takes next.
+function consumersOf(context, consumers = {}) {
+  const rows = Object.entries(consumers).map(([name, { place, lag }]) => [name,
+    Number(lag) ? el("a", { href: context.address("record", { key: logKey({ number: String(place) }) }) }, String(place))
+      : String(place ?? "unknown"), String(lag ?? "unknown")]);
+  return rows.length ? card("Consumers", grid(["name", "next record", "records behind"], rows, "consumers")) : "";
 }
 
 export async function newestRecords(context) {
-  const { panel, api, signal, parameters: { start, generation } } = context;
-  const told = await api.ask("records", { reverse: 1, numbers: 1, start, generation, limit: pageSize }, { signal });
+  const { panel, api, signal, parameters: { start, generation, to } } = context;
+  const told = await api.ask("records", { reverse: 1, numbers: 1, "f.number": to && `..${to}`, start, generation,
+    limit: pageSize }, { signal });
   context.dated(told);
-  const rows = told.rows.map(({ record }) => {
-    const text = payloadText(record.payload);
-    return [el("a", { href: context.address("record", { key: `@${record.at.global}` }) }, String(record.number ?? record.frame)),
-      bytesText(record.raw_len), el("code", { class: "clamp", onclick: (event) => event.target.classList.remove("clamp") }, text)];
-  });
+  const rows = told.rows.map(({ record }) => [
+    el("a", { href: context.address("record", { key: logKey(record) }) }, record.number ?? "none"),
+    bytesText(record.raw_len),
+    el("code", { class: "clamp", onclick: (event) => event.target.classList.remove("clamp") }, payloadText(record.payload))]);
   const turn = (label, key, place, disabled) =>
     el("button", { "data-key": key, disabled, onclick: () => context.go("content", place) }, label);
-  panel.replaceChildren(el("div", { class: "head" }, el("h2", {}, "Newest records")), gaps(context, told),
-    rows.length ? grid(["number", "size", "content"], rows, "log") : empty("There are no records."),
-    el("div", { class: "pager" }, turn("Newest", "p", {}, !start),
-      turn("Older", "n", { start: Number(told.start) + rows.length, generation: told.generation }, !told.more)));
+  const field = textField("to", "up to number", to, "newest");
+  Object.assign(field.querySelector("input"), { pattern: "[0-9,_ ]*", inputMode: "numeric", title: "a record's number" });
+  const nothing = empty(to ? `The log has no record up to number ${to}.` : "There are no records.");
+  const consumers = el("div");
+  panel.replaceChildren(consumers, el("div", { class: "head" }, el("h2", {}, to ? `Records up to ${to}` : "Newest records")),
+    filterForm((form) => context.go("content", { to: form.to.replace(/[,_ ]/g, "") || undefined }),
+      field, el("button", { class: "main" }, "Show")),
+    gaps(context, told), rows.length ? grid(["number", "size", "content"], rows, "log") : nothing,
+    el("div", { class: "pager" }, turn("Newest", "p", {}, !start && !to),
+      turn("Older", "n", { to, start: Number(told.start) + rows.length, generation: told.generation }, !told.more)));
+  // The overview reads every header, so the records do not wait for it.
+  const { detail } = (await api.ask("overview", {}, { signal })).store.info ?? {};
+  consumers.append(consumersOf(context, detail?.consumers));
+  if (detail?.dropped_records) nothing.append(" Earlier records were dropped.");
 }

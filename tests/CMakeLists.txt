@@ -242,6 +242,7 @@ if(TARGET varve_tool)
   varve_docs_test(check_pages)
   varve_docs_test(reference --check)
   varve_docs_test(runner_test)
+  varve_docs_test(services_test)
 endif()
 
 # Misuse that must not compile does not.

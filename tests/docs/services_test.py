@@ -1,0 +1,157 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The manual's services start on the stores that it creates, and never replace one in silence.
+
+    services_test.py VARVE"""
+import json
+import os
+import pathlib
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import unittest
+
+import pages
+
+VARVE = os.path.abspath(sys.argv.pop(1))
+ENVIRONMENT = os.environ | {"PATH": f"{os.path.dirname(VARVE)}:{os.environ['PATH']}"}
+PATIENCE_S = 120
+EVENT = '{"kind":"create","did":"did:plc:a","collection":"a.b.c","rkey":"1","record":{}}'
+
+
+def units():
+    """Yields the text of each unit that runs the program, and its command."""
+    for page in pages.manual():
+        for block in page.blocks:
+            found = re.search(r"^ExecStart=\S+/(varve .*)", block.text.replace("\\\n", ""), re.M)
+            if block.language == "ini" and found:
+                yield block.text, found[1]
+
+
+class Services(unittest.TestCase):
+    def setUp(self):
+        scratch = tempfile.TemporaryDirectory()
+        self.addCleanup(scratch.cleanup)
+        self.home = pathlib.Path(scratch.name)
+
+    def shell(self, command, code=0):
+        done = subprocess.run(command, shell=True, cwd=self.home, env=ENVIRONMENT, text=True,
+                              capture_output=True, check=False, timeout=PATIENCE_S)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stdout + done.stderr
+
+    def start(self, command, ready):
+        """Returns the process and what it has printed, up to the line that matches `ready`."""
+        process = subprocess.Popen(shlex.split(command), cwd=self.home, env=ENVIRONMENT, text=True,
+                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.addCleanup(process.stdout.close)
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        watchdog = threading.Timer(PATIENCE_S, process.kill)
+        watchdog.start()
+        self.addCleanup(watchdog.cancel)
+        printed = ""
+        while not re.search(ready, printed):
+            line = process.stdout.readline()
+            self.assertTrue(line, printed)
+            printed += line
+        return process, printed
+
+    def log_of(self, command, ready):
+        process, printed = self.start(command, ready)
+        process.terminate()
+        return printed + process.stdout.read()
+
+    def source(self):
+        self.shell(f"varve init --format jss source && echo '{EVENT}' | varve append source")
+        self.shell("varve seal source")
+        _, printed = self.start("varve serve --listen 127.0.0.1:0 source", "http://")
+        return re.search(r"http://\S+", printed)[0]
+
+    def test_the_next_command_after_a_new_log_appends_to_it(self):
+        last = self.shell("varve init --as log 'my log'").splitlines()[-1]
+        self.shell(last.removeprefix("next: "))
+        detail = self.shell("varve info --json 'my log'")
+        self.assertIn('"standalone":true', detail)
+        row = json.loads(self.shell("varve cat --numbers --payload text 'my log'"))
+        self.assertEqual((row["number"], row["payload"]), (0, "hello"))
+
+    def test_the_next_command_after_a_new_queue_serves_it(self):
+        made = json.loads(self.shell("varve init --as queue jobs --json"))
+        self.log_of(made["detail"]["next"] + " --socket jobs.sock", "serving jobs")
+
+    def test_a_new_queue_has_the_retention_of_a_served_one(self):
+        def retention(store):
+            return json.loads(self.shell(f"varve info --json {store}"))["detail"]["MANIFEST"][
+                "terminal_retention"]
+
+        self.log_of("varve job serve served --create --socket jobs.sock", "serving served")
+        self.shell("varve init --as queue jobs; varve init --as queue brief --retention 1h")
+        self.assertEqual(retention("jobs"), retention("served"))
+        self.assertNotEqual(retention("jobs"), retention("brief"))
+
+    def test_init_refuses_what_contradicts_the_use(self):
+        for options in ("log --format tay", "log --retention 1d", "log --dimensions 8",
+                        "log --format-version 4", "queue --format-version 1", "queue --bare"):
+            with self.subTest(options):
+                self.shell(f"varve init --as {options} store", code=64)
+        self.shell("varve init --as log --dry-run store; varve init --as queue --dry-run store")
+        self.assertEqual(list(self.home.iterdir()), [])
+        self.shell("varve init --as log store")
+        self.shell("varve init --as log store", code=73)
+
+    def test_each_service_says_once_that_it_has_created_its_store(self):
+        url = self.source()
+        runs = {
+            "queue": lambda: self.log_of("varve job serve jobs --create --socket s", "serving"),
+            "archive": lambda: self.shell(f"varve record {url} feed --idle-exit 0"),
+            "mirror": lambda: self.log_of(f"varve mirror --watch 1h {url} copy", "mirror copy"),
+        }
+        for kind, run in runs.items():
+            with self.subTest(kind):
+                self.assertIn(f"created a new, empty {kind}", run())
+                self.assertNotIn("created", run())
+
+    def test_a_backup_says_once_that_it_starts_a_series(self):
+        self.shell("varve init --as log outbox")
+        self.assertIn("first backup in nightly", self.shell("varve backup outbox --into nightly"))
+        self.assertNotIn("first backup", self.shell("varve backup outbox --into nightly"))
+
+    def test_no_unit_creates_a_store_on_an_unmounted_volume(self):
+        self.assertGreaterEqual(len(list(units())), 3)
+        for text, command in units():
+            (store,) = re.findall(r"/var/lib/\S+", command)[-1:]
+            if not re.search(rf"^Assert\w+={store}$", text, re.M):
+                # The service itself must refuse. systemd has made the directory above the store.
+                self.assertRegex(command, "^varve job serve ")
+                self.assertRegex(command, "--fair-queues --isolate-crashes")
+                self.shell(command.replace(store, "jobs"), code=66)
+                self.assertEqual(list(self.home.iterdir()), [])
+
+    @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd is not installed")
+    def test_the_assertions_of_the_units_hold_once_the_pages_are_followed(self):
+        guards = [guard.replace("/var/lib", str(self.home))
+                  for text, _ in units() for guard in re.findall(r"^Assert.*", text, re.M)]
+        self.assertEqual(len(guards), 2)
+        self.shell("mkdir -p varve/feed varve-app")
+        for guard in guards:
+            self.shell(f"systemd-analyze condition {guard}", code=1)
+        self.shell("varve init --format jss varve/feed && touch varve-app/app.db")
+        for guard in guards:
+            self.shell(f"systemd-analyze condition {guard}")
+
+    def test_the_recorder_and_the_exporter_accept_empty_stores(self):
+        self.shell("varve init --format jss feed && touch app.db")
+        recorded = self.shell(f"varve record {self.source()} feed --from 1 --limit 1")
+        self.assertIn("recorded 1 event", recorded)
+        self.assertNotIn("created", recorded)
+        self.assertIn("at seq 1", self.shell(
+            "varve export feed --follow --table posts -o app.db --idle-exit 0"))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -31,7 +31,7 @@ struct StoreUse {
 constexpr std::array k_store_uses = {
     StoreUse{"log",
              {{{"format", "arena"}, {"bare", "1"}, {"standalone", "1"}}},
-             R"(echo '{{"hex":"6869"}}' | varve append {})"},
+             R"(echo '{{"payload":"hello"}}' | varve append {})"},
     StoreUse{"queue",
              {{{"format", "tay"}, {"format-version", "2"}, {"retention", "7d", true}}},
              "varve job serve {} --fair-queues --isolate-crashes"},

@@ -429,6 +429,22 @@ class WriteAheadLog(unittest.TestCase):
                 log.restart_at(70)
                 self.assertEqual(log.append_numbered([b"d"]), range(70, 71))
 
+    def test_a_consumer_starts_at_the_end_retries_its_batch_and_is_removed(self):
+        path = f"{self.path}-outbox"
+        with varve.Log.open_or_create(path, standalone=True) as log:
+            log.append_numbered([b"old"])
+            self.assertRaises(ValueError, varve.Consumer, path, "late", start="last")
+            varve.Consumer(path, "late", start="end").close()
+            messages = [os.urandom(20_000) for _ in range(30)]
+            log.append_numbered(messages)
+            with varve.Consumer(path, "late", start="end") as late:
+                for _ in range(2):
+                    self.assertEqual([one.payload for one in late.read_batch(100)], messages)
+                    log.append_numbered([b"new"])
+                self.assertRaises(varve.Error, varve.recover, path, remove_consumer="late")
+            varve.recover(path, remove_consumer="late")
+            self.assertEqual(os.listdir(f"{path}/consumers"), [])
+
     def test_a_consumer_keeps_its_place_and_names_the_command_that_frees_it(self):
         path = f"{self.path}-outbox"
         varve.Log.open_or_create(path, standalone=True).close()

@@ -37,6 +37,9 @@ struct ListenOptions {
   // For the jobs of a schedule that an SDK declares without a timeout; 1..86400000.
   std::uint32_t schedule_timeout_ms = 30'000;
   bool starts_jobs = true;  // false: only producers are served
+  // Also logs the due jobs that no connected worker accepts. Leave it off if this process runs jobs
+  // itself.
+  bool logs_unserved_jobs = false;
 };
 
 // What a listener is doing. The totals count from listen().
@@ -51,6 +54,10 @@ struct ListenerStatistics {
   std::uint64_t runs_failed = 0;
   bool stalled = false;            // jobs cannot start or end, as on a full disk
   std::uint64_t jobs_refused = 0;  // requests to enqueue that failed
+  // For ten seconds: tasks with a due job that no responsive worker accepts, and worker processes
+  // whose heartbeats are missing.
+  std::uint64_t unserved_tasks = 0;
+  std::uint64_t frozen_workers = 0;
 };
 
 }  // namespace varve::tay

@@ -126,6 +126,10 @@ model::JobServerStatus server_status(const JobStoreStatistics& now, bool stoppin
   add("slots", "Jobs that the connected workers can run at once.", socket.slots);
   add("overdue_runs", "Unreported runs that are past their timeouts or were cancelled.",
       socket.overdue_runs);
+  add("unserved_tasks", "Tasks whose due jobs no responsive worker has accepted for ten seconds.",
+      socket.unserved_tasks);
+  add("frozen_workers", "Worker processes that have not answered for ten seconds.",
+      socket.frozen_workers);
   add("runs_started_total", "Runs sent to workers.", socket.runs_started);
   add("runs_failed_total", "Runs that failed, timed out or lost their worker.", socket.runs_failed);
   add("refused_total", "Jobs that producers sent and that were not stored.", socket.jobs_refused);
@@ -228,6 +232,7 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
   };
   socket.schedule_timeout_ms = service.schedule_timeout_ms;
   socket.starts_jobs = service.rank != ServerRank::for_producer;
+  socket.logs_unserved_jobs = service.rank == ServerRank::permanent;  // else its worker does
   socket.legacy_defaults = service.legacy_defaults;
   socket.fair_queues = service.fair_queues;
   socket.isolate_crashes = service.isolate_crashes;

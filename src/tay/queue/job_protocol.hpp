@@ -24,10 +24,14 @@
 // A run's timeout counts from `started`, if its worker is known to send that. Until then the run
 // stays current, so a stuck worker costs the job no attempt, and may still run it, once.
 //
-// The workers of varve.tasks report every run, so theirs never become silent. They add members to
-// `started` and `failed`: `timeout_ms`, `retry_in_ms` and `last` replace the job's own timeout,
-// backoff and remaining attempts, and with `keep_attempt` the run counts as interrupted. One
-// process may have several connections, so `alone` in `execute` asks it to isolate a job itself.
+// The workers of varve.tasks report every run, and add members to `started` and `failed`:
+// `timeout_ms`, `retry_in_ms` and `last` replace the job's own timeout, backoff and remaining
+// attempts, and with `keep_attempt` the run counts as interrupted. With `lingers`, the run has left
+// a call in a thread: its outcome is recorded, but it is silent until a second report. One process
+// may have several connections, so `alone` in `execute` asks it to isolate a job itself.
+//
+// A worker that has promised `heartbeats` and sends nothing is *frozen*. It keeps its runs, because
+// it may wake and continue them, but gets no further one.
 //
 // A worker that imports tasks by name cannot list them, and registers with `offers`. When it has a
 // free slot, it gets `offer_tasks` with the tasks of waiting jobs that it has not been asked about.
@@ -42,6 +46,7 @@
 #include <vector>
 
 #include "tay/queue/declarations.hpp"
+#include "tay/queue/job_quarantine.hpp"
 #include "tay/queue/job_wire.hpp"
 #include "tay/queue/scheduler.hpp"
 #include "varve/tay_listen.hpp"
@@ -50,6 +55,9 @@ namespace varve::tay {
 
 // A peer with this much unsent output is not served until it reads.
 inline constexpr std::size_t k_max_unsent_bytes = std::size_t{1} << 20;
+inline constexpr std::size_t k_max_named_tasks = 500;  // in one frame
+// How long a worker that has no free slot gets no job, and a refused write waits.
+inline constexpr std::uint64_t k_dispatch_pause_ms = 500;
 
 // One connection, as the protocol sees it.
 struct JobPeer {
@@ -69,7 +77,7 @@ struct JobPeer {
     bool stuck = false;  // not started within its timeout
     std::optional<std::uint64_t> retry_in_ms = std::nullopt;
     bool last = false;
-    std::uint64_t lost_workers = 0;  // by its job, in a row; only for varve.tasks
+    std::uint64_t lost_workers = 0;  // its job's level in the Quarantine; only for varve.tasks
   };
   std::string output;
   bool greeted = false;
@@ -80,6 +88,8 @@ struct JobPeer {
   std::set<std::string, std::less<>> offered;
   std::set<std::string, std::less<>> missing;  // a subset of `offered`
   bool sends_started = false;
+  bool sends_heartbeats = false;
+  std::string process;  // "PID:random", shared by the connections of a worker process; or empty
   std::map<std::string, Run, std::less<>> runs;  // by execution id
   std::size_t silent_runs = 0;
   std::optional<JobId> alone;  // a job that runs, or waits to run, with no other on this worker
@@ -88,6 +98,11 @@ struct JobPeer {
   // These and a run's times are of JobEngine::elapsed_ms().
   std::uint64_t paused_until_ms = 0;
   std::uint64_t heard_at_ms = 0;
+
+  // A worker of an earlier release does not name its process, so each suspect runs alone there.
+  bool must_run_alone(const Run& run) const {
+    return run.lost_workers >= (process.empty() ? k_suspect_level : k_alone_level);
+  }
 };
 
 class JobProtocol {
@@ -123,6 +138,13 @@ class JobProtocol {
     bool again_now = false;     // the job never began, so it need not wait for a retry
     Result<void> refusal = {};  // why the log did not take it
   };
+  // Due jobs that no responsive worker accepts.
+  using TaskAndQueue = std::pair<std::string, std::string>;
+  struct Unserved {
+    std::uint64_t since_ms = 0;
+    bool has_frozen_worker = false;
+    bool is_reported = false;
+  };
   struct Request {
     JobPeer& peer;
     const WireMessage& message;
@@ -157,7 +179,11 @@ class JobProtocol {
   bool is_this_store(std::string_view token);
   // True if the peer has yet to answer an offer.
   bool offer_tasks(JobPeer& peer);
+  bool is_frozen(const JobPeer& peer);
+  void find_waits(std::span<JobPeer* const> peers);
   void find_unclaimed(std::span<JobPeer* const> peers);
+  void find_unserved(std::span<JobPeer* const> peers);
+  void find_frozen(std::span<JobPeer* const> peers);
   void check_declarations();
   void note_refusal(const Error& error);
   Ending ending_of(Request& request, const JobPeer::Run& run);
@@ -166,6 +192,7 @@ class JobProtocol {
   std::optional<JobEngine::Index> running(const JobPeer::Run& run) const;
   Result<void> record(const Ending& ending);
   void end(Ending ending);
+  void end_as_reported(Request& request, const JobPeer::Run& run);
   void plan_retry(const JobPeer::Run& run);
   Ending ending_at_disconnect(const JobPeer& peer, const JobPeer::Run& run, bool lost);
   void set_state(JobPeer& peer, JobPeer::Run& run, JobPeer::Run::State state);
@@ -174,6 +201,8 @@ class JobProtocol {
   void watch_runs(JobPeer& peer);
   void count_runs(std::span<JobPeer* const> peers);
   std::optional<JobEngine::Index> available(const JobPeer& peer, const JobId& id) const;
+  std::uint64_t lost_workers(const JobId& id);
+  std::optional<JobEngine::Index> first_admitted(const JobPeer& peer);
   std::optional<JobEngine::Index> next_job(JobPeer& peer);
   void note_progress(const Result<void>& written);
   // False if the peer can take no ready job.
@@ -186,13 +215,16 @@ class JobProtocol {
   ListenOptions options_;
   bool draining_ = false;
   std::set<JobId> suspects_;  // their workers disconnected; see ListenOptions::isolate_crashes
+  Quarantine quarantine_;     // the same for the workers that name their `process`
   Declarations declarations_;
   ListenerStatistics statistics_;
   std::string run_prefix_;  // random, so that no execution id occurs in two listeners
   std::size_t next_peer_ = 0;
   std::list<Ending> unrecorded_;     // for lack of disk space, or an error of the disk
   std::set<std::string> unclaimed_;  // tasks that have available jobs and no worker
-  std::uint64_t find_unclaimed_at_ms_ = 0;
+  std::map<TaskAndQueue, Unserved> unserved_;
+  std::set<std::string> frozen_;  // the processes that were reported
+  std::uint64_t find_waits_at_ms_ = 0;
   std::vector<std::string> notes_;
   std::map<std::string, std::uint64_t> quiet_until_ms_;  // by the reason of a refusal
 };

@@ -18,8 +18,7 @@ namespace varve::tay {
 namespace {
 
 constexpr std::size_t k_max_tasks_per_peer = 4096;
-constexpr std::size_t k_max_named_tasks = 500;  // in one frame
-constexpr std::uint64_t k_unclaimed_interval_ms = 500;
+constexpr std::size_t k_max_process_name_bytes = 64;
 constexpr std::size_t k_max_schedule_id_bytes = 128;
 constexpr std::uint64_t k_max_peer_capacity = 65'535;
 constexpr std::uint32_t k_max_sdk_items = 10'000;
@@ -140,7 +139,10 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
     reply = (this->*route->answer)(request);
   }
   if (reply) {
-    append_frame(peer.output, route->reply, message.request_id, *std::move(reply));
+    // Another thread of the worker sends these, and would never read a reply.
+    if (!peer.sends_heartbeats || message.type != "heartbeat") {
+      append_frame(peer.output, route->reply, message.request_id, *std::move(reply));
+    }
   } else {
     if (message.type == "enqueue") {
       note_refusal(reply.error());
@@ -190,8 +192,17 @@ Result<Json> JobProtocol::hello(Request& request) {
   // That is how Tay's SDK names itself. Any other worker shows it with its first run.
   request.peer.sends_started =
       request.peer.is_varve || in.text("runtime_id").starts_with("python-");
-  return request.peer.is_varve ? Json::object().set("serves_tasks", true).set("offers_tasks", true)
-                               : Json::object();
+  if (!request.peer.is_varve) {
+    return Json::object();
+  }
+  request.peer.sends_heartbeats = is_set(in, "heartbeats");
+  if (is_given(in, "process")) {
+    request.peer.process = in.text("process").substr(0, k_max_process_name_bytes);
+  }
+  return Json::object()
+      .set("serves_tasks", true)
+      .set("offers_tasks", true)
+      .set("takes_heartbeats", true);
 }
 
 Result<Json> JobProtocol::heartbeat(Request& /*request*/) { return Json::object(); }
@@ -253,31 +264,6 @@ bool JobProtocol::offer_tasks(JobPeer& peer) {
                  Json::object().set("tasks", std::move(tasks)));
   }
   return peer.owes_answer;
-}
-
-// Workers that take offers may be too busy to answer, so only a refusal counts against them.
-void JobProtocol::find_unclaimed(std::span<JobPeer* const> peers) {
-  if (engine_.elapsed_ms() < find_unclaimed_at_ms_) {
-    return;
-  }
-  find_unclaimed_at_ms_ = engine_.elapsed_ms() + k_unclaimed_interval_ms;
-  unclaimed_.clear();
-  const bool offered = std::ranges::any_of(peers, &JobPeer::wants_offers);
-  for (const JobEngine::Index index : engine_.first_ready_of_each(false)) {
-    const std::string_view task = engine_.jobs().text(engine_.job(index).worker);
-    const auto runs = [task](const JobPeer* peer) {
-      return peer->demand.all_tasks || peer->demand.tasks.contains(task);
-    };
-    const auto lacks = [task](const JobPeer* peer) { return peer->missing.contains(task); };
-    if (unclaimed_.size() < k_max_named_tasks && std::ranges::none_of(peers, runs) &&
-        (!offered || std::ranges::any_of(peers, lacks))) {
-      unclaimed_.emplace(task);
-    }
-  }
-}
-
-Result<Json> JobProtocol::unclaimed(Request& /*request*/) {
-  return Json::object().set("tasks", Json::Array(unclaimed_.begin(), unclaimed_.end()));
 }
 
 Result<JobEngine::Index> JobProtocol::job_of(Request& request) const {

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import copy
 import datetime
 import functools
@@ -13,15 +12,20 @@ import pathlib
 import random
 import shlex
 import sys
-from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
-from typing import Any, Generic, Protocol, TypeVar, overload
+import types
+from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, overload
 
 from ._address import Address
 from ._client import Client, QueueError, TemporaryServer, accepted, frame
+from ._contexts import Manager, check_factory
 from ._handle import JobHandle
 from ._run import CurrentJob
-from ._testing import MemoryQueue
-from ._values import MAX_ARGUMENT_BYTES, Duration, Message, check_json, milliseconds
+from ._testing import MemoryQueue, Testing
+from ._values import MAX_ARGUMENT_BYTES, Duration, Message, check_json, milliseconds, signature_of
+
+if TYPE_CHECKING:
+    from ._typed import Signature
 
 if sys.version_info >= (3, 10):
     from typing import ParamSpec
@@ -31,7 +35,8 @@ else:
 P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
-_Context = Callable[[], contextlib.AbstractContextManager[Any]]
+_Context = TypeVar("_Context", bound=Callable[[], Manager])
+_Lifespan = TypeVar("_Lifespan", bound=Callable[..., Manager])
 _FailureHook = Callable[[CurrentJob, dict[str, Any], BaseException], object]
 _DAY = 86_400
 _MAX_RETRIES = 65_534
@@ -48,15 +53,6 @@ def _name_of(function: Callable[..., Any]) -> str:
         module = (main.__spec__.name if main.__spec__
                   else pathlib.Path(getattr(main, "__file__", module)).stem)
     return f"{module}.{function.__qualname__}"
-
-
-def signature_of(function: Callable[..., Any], follow_wrapped: bool = False) -> inspect.Signature:
-    """Evaluates no annotation, which may name something that only a type checker imports."""
-    if sys.version_info >= (3, 14):
-        import annotationlib
-        return inspect.signature(function, follow_wrapped=follow_wrapped,
-                                 annotation_format=annotationlib.Format.STRING)
-    return inspect.signature(function, follow_wrapped=follow_wrapped)
 
 
 class Task(Generic[P, R]):
@@ -79,11 +75,17 @@ class Task(Generic[P, R]):
         self._options: Message = {"queue": queue, "retries": retries, "timeout_ms": timeout_ms}
         self._unique: str | None = None
         self._at_most_once = False
+        self._types: Signature | None = None
         if schedule is not None:
             self._request((), {})  # its jobs have no arguments
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
         return self._function(*args, **kwargs)
+
+    def _use_annotations(self) -> None:
+        from ._typed import Signature  # which needs pydantic
+        self._types = Signature(self.name, self._function)
+        self._storable = self._types.encode_result
 
     def using(self, *, delay: Duration | None = None, at: datetime.datetime | None = None,
               unique: str | None = None, queue: str | None = None) -> Task[P, R]:
@@ -116,7 +118,7 @@ class Task(Generic[P, R]):
 
     def enqueue(self, /, *args: Any, **kwargs: Any) -> JobHandle[Any]:
         """Adds a job, and returns when it is on disk. Raises TypeError or ValueError if the
-        arguments do not fit the function or are not JSON."""
+        arguments do not fit the function or cannot be stored."""
         (reply,) = self._app._exchange([self._request(args, kwargs)])
         return self._app.job(accepted(reply)["job_id"])
 
@@ -165,6 +167,8 @@ class Task(Generic[P, R]):
                 raise TypeError(f"{self.name}: the keyword {taken.pop()} names another parameter")
             else:
                 named.update(value)
+        if self._types is not None:
+            named = self._types.encode_arguments(named)
         size = 5 + sum(check_json("a name", name) + check_json(f"{name} of {self.name}", value, 2)
                        for name, value in named.items())
         if size > MAX_ARGUMENT_BYTES:
@@ -174,6 +178,12 @@ class Task(Generic[P, R]):
                      options={**self._options, "id": os.urandom(16).hex()}, **members)
 
     def _call(self, named: Message) -> Any:
+        if self._types is not None:
+            self._types.check_result()
+            try:
+                named = self._types.decode_arguments(named)
+            except TypeError as error:
+                raise self._misfit(error) from None
         args: list[Any] = []
         for name, parameter in self._signature.parameters.items():
             if name not in named or parameter.kind > parameter.VAR_POSITIONAL:
@@ -191,11 +201,14 @@ class Task(Generic[P, R]):
         try:
             signature_of(function).bind(*args, **kwargs)
         except TypeError as error:
-            retry = shlex.join(["varve", "job", "retry", self._app._path, "--worker", self.name,
-                                "--error", "do not fit"])
-            raise TypeError(f"the job's arguments do not fit {self.name} ({error}); if its "
-                            "parameters have changed, let it accept these too, restart the "
-                            f"workers, and run `{retry}`") from None
+            raise self._misfit(error) from None
+
+    def _misfit(self, error: TypeError) -> TypeError:
+        retry = shlex.join(["varve", "job", "retry", self._app._path, "--worker", self.name,
+                            "--error", "do not fit"])
+        return TypeError(f"the job's arguments do not fit {self.name} ({error}); if its "
+                         "parameters have changed, let it accept these too, restart the "
+                         f"workers, and run `{retry}`")
 
     def _terms(self, attempt: int) -> Message:
         """Sent when a run starts, so that the options also hold for a job from another producer."""
@@ -219,12 +232,17 @@ class App:
     waits up to `timeout` for a server. `retention` is how long that server keeps ended jobs; by
     default it is the store's own, and seven days in a new store. `socket` is the server's socket,
     for a process that cannot see the store, which then starts no server. `async_jobs` is the
-    default of the worker's `--async-jobs`."""
+    default of the worker's `--async-jobs`. With `typed`, arguments and results arrive as what
+    their annotations name, which needs pydantic. `lifespan` is passed to the method of that name,
+    and `state` is a namespace for what it creates."""
+
+    state: types.SimpleNamespace
 
     def __init__(self, path: str | os.PathLike[str], *, retention: Duration | None = None,
                  timeout: Duration = 20, start_server: bool = True,
                  socket: str | os.PathLike[str] | None = None,
-                 async_jobs: int | None = None) -> None:
+                 async_jobs: int | None = None, typed: bool = False,
+                 lifespan: Callable[..., Manager] | None = None) -> None:
         if async_jobs is not None and (type(async_jobs) is not int
                                        or not 1 <= async_jobs <= MAX_ASYNC_JOBS):
             raise ValueError(f"async_jobs must be an integer from 1 to {MAX_ASYNC_JOBS}")
@@ -236,10 +254,14 @@ class App:
             [] if retention is None else [f"--retention={milliseconds('retention', retention)}ms"])
         self._tasks: dict[str, Task[Any, Any]] = {}
         self._policies: dict[str, Message] = {}
-        self._contexts: list[_Context] = []
+        self._contexts: list[Callable[[], Manager]] = []
+        self._lifespans: list[Callable[[], Manager]] = []
         self._failure_hooks: list[_FailureHook] = []
         self._clients: dict[int, Client] = {}  # by process
         self._memory: MemoryQueue | None = None
+        self._typed, self.state = typed, types.SimpleNamespace()
+        if lifespan is not None:
+            self.lifespan(lifespan)
 
     @overload
     def task(self, function: Callable[P, R], /) -> Task[P, R]: ...
@@ -248,13 +270,14 @@ class App:
     def task(self, /, *, name: str | None = ..., queue: str = ..., retries: int = ...,
              backoff: Duration | None = ..., max_backoff: Duration = ..., timeout: Duration = ...,
              cron: str | None = ..., every: Duration | None = ...,
-             timezone: str = ..., at_most_once: bool = ...) -> _Decorator: ...
+             timezone: str = ..., at_most_once: bool = ...,
+             typed: bool | None = ...) -> _Decorator: ...
 
     def task(self, function: Callable[..., Any] | None = None, /, *, name: str | None = None,
              queue: str = "default", retries: int = 0, backoff: Duration | None = None,
              max_backoff: Duration = 86_400, timeout: Duration = 3600, cron: str | None = None,
              every: Duration | None = None, timezone: str = "UTC",
-             at_most_once: bool = False) -> Any:
+             at_most_once: bool = False, typed: bool | None = None) -> Any:
         """Decorates a plain or async function. See docs/queue/tasks.md for the options."""
         timeout_ms = milliseconds("timeout", timeout)
         if not 1 <= timeout_ms <= _DAY * 1000:
@@ -277,6 +300,8 @@ class App:
                 None if backoff is None else milliseconds("backoff", backoff),
                 milliseconds("max_backoff", max_backoff), timeout_ms, schedule)
             task._at_most_once = at_most_once
+            if self._typed if typed is None else typed:
+                task._use_annotations()
             if _name_of(self._tasks.get(task.name, task)._function) != _name_of(decorated):
                 raise ValueError(f"two tasks have the name {task.name}")
             self._tasks[task.name] = task
@@ -294,12 +319,23 @@ class App:
             "max_backoff_ms": milliseconds("max_backoff", max_backoff)}
 
     def around(self, context: _Context) -> _Context:
-        """Runs every attempt of a job inside `with context():`. The first one is outermost."""
-        if (not callable(context) or inspect.isgeneratorfunction(context)
-                or inspect.isasyncgenfunction(inspect.unwrap(context))):
-            raise TypeError("around takes a function that returns a synchronous context manager; "
-                            "a generator needs @contextlib.contextmanager")
+        """Runs every attempt of a job inside `with context():` or `async with context():`. The
+        first one is outermost."""
+        check_factory("around", context)
         self._contexts.append(context)
+        return context
+
+    def lifespan(self, context: _Lifespan) -> _Lifespan:
+        """Each worker process enters `context()`, which may be async, before its first job, and
+        leaves it after its last. A function that needs an argument gets this App. A dict that it
+        yields is added to `state`."""
+        check_factory("lifespan", context)
+        try:
+            signature_of(context, follow_wrapped=True).bind()
+        except TypeError:
+            self._lifespans.append(lambda: context(self))
+        else:
+            self._lifespans.append(context)
         return context
 
     def on_failure(self, hook: _FailureHook) -> _FailureHook:
@@ -314,17 +350,16 @@ class App:
     def job(self, job_id: str) -> JobHandle[Any]:
         """The handle of a job that was enqueued earlier."""
         # A handle from a test never reaches the real queue, even after its block.
-        return JobHandle((self._memory or self)._exchange, job_id)
+        return JobHandle((self._memory or self)._exchange, job_id, self._decode_result)
 
-    @contextlib.contextmanager
-    def testing(self, *, eager: bool = False) -> Iterator[MemoryQueue]:
-        """Within the `with` block, jobs go to a MemoryQueue. They run when their result is awaited
-        or its `run` is called, or with `eager` as soon as they are enqueued."""
-        outer, self._memory = self._memory, MemoryQueue(self._tasks.__getitem__, eager)
-        try:
-            yield self._memory
-        finally:
-            self._memory = outer
+    def _decode_result(self, name: str, stored: Any) -> Any:
+        task = self._tasks.get(name)
+        return task._types.decode_result(stored) if task and task._types else stored
+
+    def testing(self, *, eager: bool = False) -> Testing:
+        """Within the `with` or `async with` block, jobs go to a MemoryQueue. They run when their
+        result is awaited or its `run` is called, or with `eager` as soon as they are enqueued."""
+        return Testing(self, eager)
 
     def _exchange(self, frames: Sequence[bytes]) -> list[Message]:
         if self._memory is not None:

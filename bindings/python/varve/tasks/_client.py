@@ -18,6 +18,7 @@ from collections.abc import Callable, Sequence
 from typing import IO
 
 from ._address import Address, Denied
+from ._log import log
 from ._values import Message, encode
 
 RECONNECT_SECONDS = 0.02
@@ -39,6 +40,7 @@ def _close_inherited() -> None:
 
 
 os.register_at_fork(after_in_child=_close_inherited)
+_RANDOM_NAME = os.urandom(8).hex()  # a process id alone may recur in another container
 
 
 class QueueError(Exception):
@@ -67,9 +69,11 @@ def accepted(reply: Message) -> Message:
 
 class Connection:
     """To the owner of a store. Raises OSError if there is none, or when it goes, and QueueError if
-    waiting cannot help."""
+    waiting cannot help. With `slots`, it is a worker's, and gets jobs only while it sends
+    heartbeats."""
 
     def __init__(self, address: Address, timeout: float, slots: int = 0) -> None:
+        self._sending = threading.Lock()
         self._close: Callable[[], object] = lambda: None
 
         def connect(path: str) -> socket.socket:
@@ -85,13 +89,16 @@ class Connection:
         def greet() -> None:
             (reply,) = self.exchange([frame(
                 "hello", mode="worker" if slots else "client", runtime_id="varve.tasks",
-                max_concurrency=slots, store=address.token())])
+                max_concurrency=slots, store=address.token(), heartbeats=bool(slots),
+                process=f"{os.getpid()}:{_RANDOM_NAME}")])
             if reply["type"] == "error":  # the store is a copy, with the address of its original
                 raise ConnectionError(reply["error"]["message"])
             if not reply.get("serves_tasks"):
                 raise QueueError(f"the server of {address.path} is from an earlier release; "
                                  "restart it", "unknown_type")
             self.offers_tasks = bool(reply.get("offers_tasks"))
+            # A server of an earlier release would answer them.
+            self.heartbeat = frame("heartbeat") if reply.get("takes_heartbeats") else b""
 
         try:
             address.reach(connect, greet)
@@ -103,10 +110,19 @@ class Connection:
                 raise QueueError(f"cannot connect: {error}", "no_listener") from None
 
     def close(self) -> None:
-        self._close()
+        with self._sending:  # or a heartbeat could go to the next owner of the descriptor
+            self._close()
 
     def send(self, frames: Sequence[bytes]) -> None:
-        self.socket.sendall(b"".join(frames), socket.MSG_NOSIGNAL)
+        with self._sending:
+            self.socket.sendall(b"".join(frames), socket.MSG_NOSIGNAL)
+
+    def beat(self) -> None:
+        """From any thread; never blocks. The kernel takes so few bytes either all or not at all."""
+        if self.heartbeat and self._sending.acquire(blocking=False):
+            with contextlib.suppress(OSError):
+                self.socket.send(self.heartbeat, socket.MSG_NOSIGNAL | socket.MSG_DONTWAIT)
+            self._sending.release()
 
     def receive(self) -> Message:
         while len(self.unread) < (end := 4 + int.from_bytes(self.unread[:4], "big")):
@@ -132,6 +148,7 @@ class TemporaryServer:
         self._process: subprocess.Popen[bytes] | None = None
         self._next_start = 0.0
         self._refusals = 0  # in a row
+        self._has_announced = False
         self._scratch = ""
         self._pid = os.getpid()
         self._lock = threading.Lock()
@@ -143,6 +160,16 @@ class TemporaryServer:
             return beside
         self._scratch = self._scratch or tempfile.mkdtemp(prefix="varve-")
         return os.path.join(self._scratch, "jobs.sock")
+
+    def _announce_creation(self) -> None:
+        """A wrong working directory or a missing mount would otherwise look like an idle queue."""
+        try:
+            is_new = not os.listdir(self._path)
+        except OSError as error:
+            is_new = isinstance(error, FileNotFoundError)
+        if is_new and not self._has_announced:
+            log.warning("there is no queue in %s; creating an empty one", self._path)
+        self._has_announced = is_new
 
     def keep_running(self) -> None:
         """Starts the server unless it runs. Raises QueueError if starting it again cannot help."""
@@ -165,6 +192,7 @@ class TemporaryServer:
             bundled = pathlib.Path(__file__).parents[1] / "bin"
             if not (program := shutil.which("varve", path=bundled) or shutil.which("varve")):
                 raise QueueError("the program `varve` is not on the PATH", "no_listener")
+            self._announce_creation()
             self._process = subprocess.Popen(
                 [program, "job", "serve", self._path, "--socket", self._socket_path(),
                  *self._options],

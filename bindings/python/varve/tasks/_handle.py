@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from ._client import QueueError, accepted, frame
 from ._values import Duration, Message, milliseconds
@@ -31,8 +31,9 @@ class JobHandle(Generic[R]):
 
     id: str
 
-    def __init__(self, exchange: Callable[[Sequence[bytes]], list[Message]], job_id: str) -> None:
-        self._exchange, self.id = exchange, job_id
+    def __init__(self, exchange: Callable[[Sequence[bytes]], list[Message]], job_id: str,
+                 decode: Callable[[str, Any], Any] = lambda _, stored: stored) -> None:
+        self._exchange, self.id, self._decode = exchange, job_id, decode
 
     def __repr__(self) -> str:
         return f"<JobHandle {self.id}>"
@@ -64,7 +65,7 @@ class JobHandle(Generic[R]):
             last = job.get("last_error", {"message": "", "traceback": ""})
             summary = f"job {self.id} ({job['task']}) was {job['state']}: {last['message']}"
             raise JobFailed(summary.removesuffix(": "), last["message"], last["traceback"])
-        value: R = self._ask("result", full=True)["result"]
+        value: R = self._decode(job["task"], self._ask("result", full=True)["result"])
         return value
 
     async def aresult(self, timeout: Duration | None = None) -> R:

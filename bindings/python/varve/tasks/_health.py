@@ -12,14 +12,16 @@ from collections.abc import Iterator, Sequence
 
 from ._app import App
 from ._client import Connection, QueueError, frame
+from ._log import log, printable
 from ._loop import BLOCKED_SECONDS, LoopSlot
-from ._run import log
 from ._slot import GRACE_SECONDS, Slot
+from ._values import Message
 
 _CHECK_SECONDS = 0.5
 # A server or another worker that restarts is absent for less time.
 _SERVER_PATIENCE_SECONDS = 5
 _WORKER_PATIENCE_SECONDS = 2
+_START_SECONDS = 10  # in which the jobs that waited for this worker are not reported
 _DATAGRAMS = socket.AF_UNIX, socket.SOCK_DGRAM
 _MAX_STATUS_LENGTH = 1000  # systemd drops a message of more than 4 KiB
 
@@ -40,11 +42,26 @@ def _hangs(slots: Sequence[Slot]) -> Iterator[str]:
                    "the worker, and let CancelledError pass through the task")
 
 
-class Health:
-    """For the main thread. `own_tasks` are not reported as lacking a worker."""
+def _delays(slots: Sequence[Slot]) -> Iterator[str]:
+    """What keeps some jobs waiting, but is no reason for the watchdog to end all others."""
+    if any(slot.leftovers.are_hung() for slot in slots):
+        yield ("a call hangs in a thread after its job has ended, and keeps that job from running "
+               "again; the log names both; restart the worker, and give the call a timeout")
+    since = time.monotonic() - _WORKER_PATIENCE_SECONDS
+    if any(0 < slot.kept_waiting_since[0] < since for slot in slots):
+        yield ("a job that keeps crashing its worker must run alone, so the other jobs of its "
+               "process wait until it has ended")
 
-    def __init__(self, app: App, own_tasks: Sequence[str], status_file: str | None) -> None:
-        self._app, self._own_tasks = app, own_tasks
+
+class Health:
+    """For the main thread. `own_tasks` are not reported as lacking a worker. Jobs that wait outside
+    the worker's `queues` are only logged."""
+
+    def __init__(self, app: App, own_tasks: Sequence[str], queues: Sequence[str] | None,
+                 status_file: str | None) -> None:
+        self._app, self._own_tasks, self._queues = app, own_tasks, queues
+        self._patient_until = float("inf")
+        self._other_waits: list[str] = []
         self._status_file = status_file and os.path.abspath(status_file)
         self._connection: Connection | None = None
         self._check_at = 0.0
@@ -62,6 +79,26 @@ class Health:
                                socket.MSG_DONTWAIT, address)
                 return True
         return False
+
+    def started(self) -> None:
+        self._patient_until = time.monotonic() + _START_SECONDS
+        self.notify("READY=1")
+
+    def _own_waits(self, unserved: Sequence[Message]) -> list[str]:
+        own: list[str] = []
+        others: list[str] = []
+        for wait in unserved if time.monotonic() >= self._patient_until else ():
+            task, queue = wait["task"], wait["queue"]
+            reason = ("their workers do not answer; restart those if they hang" if wait["frozen"]
+                      else f"no worker takes them; start one with --queue {shlex.quote(queue)}")
+            if task not in self._unclaimed_since:  # which has a message of its own
+                (others if self._queues and queue not in self._queues else own).append(
+                    f"jobs of the task {task!r} wait in the queue {queue!r}, and {reason}")
+        for text in others:
+            if text not in self._other_waits:
+                log.warning("%s", text)
+        self._other_waits = others
+        return own
 
     def _ask_server(self) -> list[str]:
         path, now = self._app._path, time.monotonic()
@@ -82,16 +119,20 @@ class Health:
         return [f"jobs wait for the task {name!r}, which no worker has; start a worker that has "
                 f"it, or run `{shlex.join(['varve', 'job', 'cancel', path, '--worker', name])}`"
                 for name, since in self._unclaimed_since.items()
-                if now - since >= _WORKER_PATIENCE_SECONDS]
+                if now - since >= _WORKER_PATIENCE_SECONDS
+                ] + self._own_waits(reply.get("unserved", ()))
 
-    def check(self, slots: Sequence[Slot], stopping: bool = False) -> None:
-        """Does nothing if it was called a moment ago, unless the stop is new."""
+    def check(self, slots: Sequence[Slot], stopping: bool = False,
+              known: Sequence[str] = ()) -> None:
+        """Does nothing if it was called a moment ago, unless the stop is new. `known` are the
+        problems that the caller has found."""
         if time.monotonic() < self._check_at and stopping == (self._status == "stopping"):
             return
         hangs = list(_hangs(slots))
-        problems = hangs + ([] if stopping else self._ask_server())
+        problems = hangs + ([] if stopping else [*known, *_delays(slots), *self._ask_server()])
         self._check_at = time.monotonic() + _CHECK_SECONDS
-        status = "; ".join(problems) or ("stopping" if stopping else "ok" if slots else "starting")
+        status = printable("; ".join(problems)) or (
+            "stopping" if stopping else "ok" if slots else "starting")
         try:
             if self._status_file:
                 staged = pathlib.Path(f"{self._status_file}.tmp")

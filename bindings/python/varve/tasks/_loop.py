@@ -10,53 +10,22 @@ import collections
 import contextlib
 import json
 import time
-from collections.abc import Awaitable, Callable
-from typing import Any
 
 from ._client import RECONNECT_SECONDS, Connection, accepted
-from ._run import Cancelled, Runner, arun
-from ._slot import GRACE_SECONDS, Crew, Slot, shared_numbers
+from ._leftovers import shared_numbers
+from ._run import LoopRunner, arun
+from ._slot import BEAT_SECONDS, GRACE_SECONDS, Crew, Slot
 from ._values import Message
 
 BLOCKED_SECONDS = 5  # a loop that has not turned for so long is reported
-_BEAT_SECONDS = 0.5
-_CLOCK_SLACK_SECONDS = 0.02  # by which the server's timeout may precede the worker's
-
-
-class _LoopRunner(Runner):
-    """`revoked` is done once the server has cancelled the job or recorded its timeout."""
-
-    def __init__(self, revoked: asyncio.Future[None], deadline: float, crew: Crew) -> None:
-        self.is_interruption = crew.watch_for_ctrl_c()
-        self._revoked, self._deadline = revoked, deadline
-
-    async def call_hook(self, hook: Callable[[], Any], seconds: float) -> None:
-        self._revoked, self._deadline = asyncio.get_running_loop().create_future(), 0
-        if hasattr(called := await asyncio.to_thread(hook), "__await__"):
-            await self.complete(called, seconds)
-
-    async def complete(self, awaitable: Awaitable[Any], seconds: float) -> Any:
-        work = asyncio.ensure_future(awaitable)
-        await asyncio.wait([work, self._revoked], timeout=seconds,
-                           return_when=asyncio.FIRST_COMPLETED)
-        is_late = time.monotonic() >= self._deadline - _CLOCK_SLACK_SECONDS
-        was_running = work.cancel()  # only once, so that the function can clean up
-        try:
-            return await work
-        except asyncio.CancelledError as error:
-            if not was_running:
-                raise
-            raise (asyncio.TimeoutError("the run exceeded its timeout") if is_late
-                   else Cancelled()) from error
-        except KeyboardInterrupt as error:  # it ends a thread, but must not end the other jobs
-            raise RuntimeError("the task raised KeyboardInterrupt") from error
 
 
 class _Session:
     """One connection of a LoopSlot. Everything here runs on the loop."""
 
-    def __init__(self, slot: LoopSlot, writer: asyncio.StreamWriter) -> None:
-        self._slot, self._writer = slot, writer
+    def __init__(self, slot: LoopSlot, connection: Connection,
+                 writer: asyncio.StreamWriter) -> None:
+        self._slot, self._connection, self._writer = slot, connection, writer
         self._loop = asyncio.get_running_loop()
         # For each request that has no reply yet; None if nobody awaits it.
         self._replies: collections.deque[asyncio.Future[Message] | None] = collections.deque()
@@ -81,9 +50,9 @@ class _Session:
         slot = self._slot
         task, job = slot.job_of(order)
         self._send(slot.start_report(seat, order, task))
-        outcome = await arun(task, job, order["args"],
-                             _LoopRunner(revoked, slot.crew.deadlines[seat], slot.crew))
-        reply = await self._ask(*slot.end_reports(order, outcome))
+        outcome = await arun(task, job, order["args"], LoopRunner(
+            revoked, slot.crew.deadlines[seat], slot.crew.watch_for_ctrl_c()))
+        reply = await self._ask(*slot.end_reports(seat, order, outcome))
         if reply["type"] == "jobs":
             while ask := slot.repeated_ask(seat, reply["jobs"]):
                 await asyncio.sleep(GRACE_SECONDS)
@@ -126,24 +95,53 @@ class _Session:
                 elif message["type"] == "cancel_execution":
                     if revoked := self._revoked.get(message["execution_id"]):
                         revoked.set_result(None)
-                elif reply := self._replies.popleft():
+                elif (reply := self._replies.popleft()) and not reply.cancelled():
                     reply.set_result(message)
         except (OSError, EOFError):
             pass
         finally:
             self._writer.transport.abort()
             for reply in filter(None, self._replies):
-                reply.set_exception(ConnectionError("the server closed the connection"))
+                if not reply.cancelled():
+                    reply.set_exception(ConnectionError("the server closed the connection"))
+
+    async def _tend(self) -> None:
+        """Sends the heartbeats from the loop, so that a blocked loop gets no jobs."""
+        while not self._writer.is_closing():
+            self._writer.write(self._connection.heartbeat)
+            if self._slot.leftovers and (releases := self._slot.leftovers.releases()):
+                self._send(*releases)
+            await asyncio.sleep(BEAT_SECONDS)
+
+    async def _await_retirement(self) -> None:
+        """Returns once the process should end, which alone stops a call that hangs."""
+        slot = self._slot
+        with contextlib.suppress(ConnectionError):
+            while True:
+                await asyncio.sleep(BEAT_SECONDS)
+                if slot.must_retire() and not slot.jobs:
+                    await self._ask(slot.withdrawal())
+                    if not slot.jobs:
+                        slot.retires = True
+                        return
+                    # A job was on its way, and the others must not wait for it.
+                    self._send(slot.renewal())
 
     async def serve(self, reader: asyncio.StreamReader) -> None:
-        reading, stop = self._loop.create_task(self._read(reader)), self._loop.create_future()
-        self._loop.add_reader(self._slot.crew.stop_reader, stop.cancel)
-        await asyncio.wait([reading, stop], return_when=asyncio.FIRST_COMPLETED)
+        reading = self._loop.create_task(self._read(reader))
+        tending = self._loop.create_task(self._tend())
+        retiring = self._loop.create_task(self._await_retirement())
+        self._loop.add_reader(self._slot.crew.stop_reader, retiring.cancel)
+        await asyncio.wait([reading, retiring], return_when=asyncio.FIRST_COMPLETED)
         self._loop.remove_reader(self._slot.crew.stop_reader)
+        retiring.cancel()
         self._leaving = True
         with contextlib.suppress(ConnectionError):
             await self._ask(self._slot.withdrawal())
             await asyncio.gather(*self._jobs)
+            self._send(*self._slot.leftovers.releases())
+            self._slot.leftovers.keep_open(self._connection.socket)
+        tending.cancel()
         self._writer.close()
         await reading
 
@@ -164,13 +162,13 @@ class LoopSlot(Slot):
         return super().is_overdue() or (
             self.is_blocked() and any(0 < deadline < late for deadline in self.deadlines))
 
-    def reset(self) -> None:
-        super().reset()
+    def restart(self) -> None:
+        super().restart()
         self._turned_at[0] = 0
 
-    def _beat(self) -> None:
+    def _note_turn(self) -> None:
         self._turned_at[0] = time.monotonic()
-        asyncio.get_running_loop().call_later(_BEAT_SECONDS, self._beat)
+        asyncio.get_running_loop().call_later(BEAT_SECONDS, self._note_turn)
 
     async def _prepare(self) -> None:
         # Python 3.9 binds these to the loop on which they are made.
@@ -178,14 +176,15 @@ class LoopSlot(Slot):
         self.free_seats: asyncio.Queue[int] = asyncio.Queue()
         for seat in self.seats:
             self.free_seats.put_nowait(seat)
-        self._beat()
+        self._note_turn()
 
     async def _run_session(self, connection: Connection) -> None:
         reader = asyncio.StreamReader()
         reader.feed_data(bytes(connection.unread))
         loop, protocol = asyncio.get_running_loop(), asyncio.StreamReaderProtocol(reader)
         transport, _ = await loop.create_unix_connection(lambda: protocol, sock=connection.socket)
-        await _Session(self, asyncio.StreamWriter(transport, protocol, reader, loop)).serve(reader)
+        writer = asyncio.StreamWriter(transport, protocol, reader, loop)
+        await _Session(self, connection, writer).serve(reader)
 
     def _serve(self, connection: Connection) -> None:
         self._complete(self._run_session(connection))

@@ -7,27 +7,31 @@ import contextlib
 import contextvars
 import functools
 import inspect
-import logging
 import re
 import time
 import traceback
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from ._calls import Call, Calls, current_calls
+from ._contexts import Bridge, Manager, is_async
+from ._log import log
 from ._values import Duration, Message, check_json, encode, milliseconds
 
 if TYPE_CHECKING:
     from ._app import Task
 
-log = logging.getLogger("varve.tasks")
 # The server's limits.
 _MAX_RESULT_BYTES = 512 << 10
 _MAX_ERROR_BYTES = 8192
 _INTERRUPTED_DELAY_MS = 3000  # by then the other slots of the stopping worker have withdrawn
+_CLOCK_SLACK_SECONDS = 0.02  # by which the server's timeout may precede the worker's
 # asyncio has no type for these errors. The text decides only whether advice is added.
 _OTHER_LOOP = re.compile(r"(attached|bound) to a different (event )?loop|Event loop is closed")
 _ONE_LOOP_ADVICE = ("to share connections between async jobs, run them on one event loop: start "
                     "the worker with --async-jobs N, or set async_jobs in the App")
+_TEST_LOOP_ADVICE = ("to share connections with an async test, run the jobs on its event loop: "
+                     "write `async with app.testing()`, and await `arun`, `aresult` or `aenqueue`")
 
 
 class RetryLater(Exception):
@@ -84,29 +88,70 @@ class Outcome(NamedTuple):
     kind: str  # the type of the report
     report: Message
     error: BaseException | None = None
+    calls: Sequence[Call] = ()  # that still run in threads
 
 
 class Runner:
     """How a run waits. This one blocks its thread, so its coroutines never suspend. `block` runs a
-    coroutine to its end. `is_interruption` recognises a failure that the worker's stop caused."""
+    coroutine to its end; a runner on a loop has none. `is_interruption` recognises a failure that
+    the worker's stop caused."""
 
-    def __init__(self, block: Callable[[Any], Any],
+    def __init__(self, block: Callable[[Any], Any] | None = None,
                  is_interruption: Callable[[BaseException], bool] = lambda _: False) -> None:
-        self._block, self.is_interruption = block, is_interruption
+        self.block, self.is_interruption = block, is_interruption
 
     async def complete(self, awaitable: Awaitable[Any], seconds: float) -> Any:
-        return self._block(asyncio.wait_for(awaitable, seconds))
+        assert self.block is not None
+        return self.block(asyncio.wait_for(awaitable, seconds))
 
     async def call_hook(self, hook: Callable[[], Any], seconds: float) -> None:
         if inspect.isawaitable(called := hook()):
             await self.complete(called, seconds)
 
 
+class _InlineRunner(Runner):
+    """Inside the `complete` of another runner, which enforces the timeout."""
+
+    async def complete(self, awaitable: Awaitable[Any], seconds: float) -> Any:
+        return await awaitable
+
+
+class LoopRunner(Runner):
+    """`revoked` is done once the server has cancelled the job or recorded its timeout."""
+
+    def __init__(self, revoked: asyncio.Future[None], deadline: float,
+                 is_interruption: Callable[[BaseException], bool] = lambda _: False) -> None:
+        super().__init__(None, is_interruption)
+        self._revoked, self._deadline = revoked, deadline
+
+    async def call_hook(self, hook: Callable[[], Any], seconds: float) -> None:
+        self._revoked, self._deadline = asyncio.get_running_loop().create_future(), 0
+        if hasattr(called := await asyncio.to_thread(hook), "__await__"):
+            await self.complete(called, seconds)
+
+    async def complete(self, awaitable: Awaitable[Any], seconds: float) -> Any:
+        work = asyncio.ensure_future(awaitable)
+        await asyncio.wait([work, self._revoked], timeout=seconds,
+                           return_when=asyncio.FIRST_COMPLETED)
+        is_late = time.monotonic() >= self._deadline - _CLOCK_SLACK_SECONDS
+        was_running = work.cancel()  # only once, so that the function can clean up
+        try:
+            return await work
+        except asyncio.CancelledError as error:
+            if not was_running:
+                raise
+            raise (asyncio.TimeoutError("the run exceeded its timeout") if is_late
+                   else Cancelled()) from error
+        except KeyboardInterrupt as error:  # it ends a thread, but must not end the other jobs
+            raise RuntimeError("the task raised KeyboardInterrupt") from error
+
+
 async def _fail(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runner,
                 error: BaseException, last: bool) -> Outcome:
     described, advice = _describe(error), ""
-    if not task._app._async_jobs and _OTHER_LOOP.search(described["traceback"]):
-        advice = f"; {_ONE_LOOP_ADVICE}"
+    in_test = task._app._memory is not None
+    if (in_test or not task._app._async_jobs) and _OTHER_LOOP.search(described["traceback"]):
+        advice = f"; {_TEST_LOOP_ADVICE if in_test else _ONE_LOOP_ADVICE}"
         described["message"] += advice
     log.exception("job %s (%s) failed in attempt %d of %d, %s%s", job.id, task.name, job.attempt,
                   job.max_attempts, "and will not be retried" if last else "and is retried", advice)
@@ -136,28 +181,64 @@ def run(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runne
     raise AssertionError("a blocking Runner was suspended")
 
 
+class _Attempt:
+    """The application's contexts, and the function inside them."""
+
+    def __init__(self, task: Task[Any, Any], arguments: Message) -> None:
+        self._task, self._arguments, self._seconds = task, arguments, task._timeout_ms / 1000
+        self.began = time.monotonic()
+        self.result = None  # it stays so if a context suppresses an exception
+        self.has_bad_result = False  # the work is done, so that must not repeat it
+
+    async def _run_within(self, manager: Any, rest: Sequence[Callable[[], Manager]]) -> None:
+        async with manager:
+            await self.run(rest, _InlineRunner())
+
+    async def run(self, contexts: Sequence[Callable[[], Manager]], runner: Runner) -> None:
+        task = self._task
+        with contextlib.ExitStack() as entered:
+            for count, context in enumerate(contexts, 1):
+                manager: Any = context()
+                if is_async(manager) and (task._is_async or runner.block is None):
+                    # In one asyncio task with the function, so that the timeout covers both.
+                    await runner.complete(self._run_within(manager, contexts[count:]),
+                                          self._seconds)
+                    return
+                if runner.block and is_async(manager):
+                    manager = Bridge(manager, runner.block)
+                entered.enter_context(manager)
+            called = task._call(dict(self._arguments))
+            if inspect.isawaitable(called):
+                called = await runner.complete(called, self._seconds)
+            # The contexts see these failures too, so that they can roll back.
+            if time.monotonic() - self.began > self._seconds:
+                raise TimeoutError("the function returned after its timeout")
+            self.has_bad_result = True
+            check_json("the result", called := task._storable(called))
+            if len(encode(called)) > _MAX_RESULT_BYTES:
+                raise ValueError("the result exceeds 512 KiB of JSON")
+            self.result, self.has_bad_result = called, False
+
+
 async def arun(task: Task[Any, Any], job: CurrentJob, arguments: Message,
                runner: Runner) -> Outcome:
-    token, began, has_bad_result = _current.set(job), time.monotonic(), False
+    job_token, calls_token = _current.set(job), current_calls.set(calls := Calls())
+    try:
+        outcome = await _outcome(task, job, arguments, runner)
+    finally:
+        _current.reset(job_token)
+        current_calls.reset(calls_token)
+    return outcome._replace(calls=left) if (left := calls.unfinished()) else outcome
+
+
+async def _outcome(task: Task[Any, Any], job: CurrentJob, arguments: Message,
+                   runner: Runner) -> Outcome:
+    attempt = _Attempt(task, arguments)
     try:
         if task._at_most_once and (job.interrupted or job.attempt > 1):
             raise GiveUp("an earlier run was cut off and may have done its work, or still be doing "
                          "it; restart the workers, check that, and retry the job if it has not")
-        result = None  # if a context suppresses an exception
-        with contextlib.ExitStack() as contexts:
-            for context in task._app._contexts:
-                contexts.enter_context(context())
-            called = task._call(dict(arguments))
-            if inspect.isawaitable(called):
-                called = await runner.complete(called, task._timeout_ms / 1000)
-            # The contexts see these failures too, so that they can roll back.
-            if time.monotonic() - began > task._timeout_ms / 1000:
-                raise TimeoutError("the function returned after its timeout")
-            has_bad_result = True  # the work is done, so that must not repeat it
-            check_json("the result", called := task._storable(called))
-            if len(encode(called)) > _MAX_RESULT_BYTES:
-                raise ValueError("the result exceeds 512 KiB of JSON")
-            result, has_bad_result = called, False
+        await attempt.run(task._app._contexts, runner)
     except RetryLater as later:
         log.info("job %s (%s) runs again in %g s", job.id, task.name, later.delay_ms / 1000)
         return _postpone(later.delay_ms)
@@ -167,14 +248,12 @@ async def arun(task: Task[Any, Any], job: CurrentJob, arguments: Message,
     except KeyboardInterrupt:
         raise
     except BaseException as error:
-        gives_up = has_bad_result or isinstance(error, GiveUp)
+        gives_up = attempt.has_bad_result or isinstance(error, GiveUp)
         if not gives_up and not task._at_most_once and runner.is_interruption(error):
             log.warning("job %s (%s) failed after Ctrl-C, which also reached the programs that it "
                         "ran; it runs again without using an attempt", job.id, task.name)
             return _postpone(_INTERRUPTED_DELAY_MS)
         return await _fail(task, job, arguments, runner, error,
                            gives_up or job.attempt >= job.max_attempts)
-    finally:
-        _current.reset(token)
-    log.info("job %s (%s) completed in %.3f s", job.id, task.name, time.monotonic() - began)
-    return Outcome("succeeded", {"result": result})
+    log.info("job %s (%s) completed in %.3f s", job.id, task.name, time.monotonic() - attempt.began)
+    return Outcome("succeeded", {"result": attempt.result})

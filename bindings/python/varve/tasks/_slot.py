@@ -19,16 +19,21 @@ import signal
 import struct
 import threading
 import time
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Sequence
 from typing import Any, Protocol
 
 from ._app import App, Task
+from ._calls import SharedLoop, new_loop
 from ._client import RECONNECT_SECONDS, Connection, QueueError, accepted, frame
 from ._handle import ENDED
-from ._run import CurrentJob, Outcome, Runner, log, run
+from ._leftovers import Leftovers, shared_numbers
+from ._log import log
+from ._run import CurrentJob, Outcome, Runner, run
 from ._values import Message
 
 GRACE_SECONDS = 0.5  # in which an async function can handle its cancellation
+BEAT_SECONDS = 0.5  # the server takes a slot for frozen after four times as long
+_LEFTOVER_POLL_MS = 100
 _ANNOUNCE_SECONDS = 60  # the timeout of Framework.announce_end
 _SIGNAL_SECONDS = 2  # by which the main thread may see Ctrl-C later than a task's program does
 _RUN = struct.Struct("32sd")  # a job's id, and milliseconds since 1970 at the start of its run
@@ -47,18 +52,6 @@ class Framework(Protocol):
         """`job` has ended, and is as the server describes it."""
 
 
-def shared_numbers(count: int) -> Any:
-    return memoryview(mmap.mmap(-1, 8 * count)).cast("d")
-
-
-def _spin(loop: asyncio.AbstractEventLoop) -> None:
-    asyncio.set_event_loop(loop)
-    while True:
-        # asyncio passes these on to the loop, besides storing them in the job that raised them.
-        with contextlib.suppress(SystemExit, KeyboardInterrupt):
-            loop.run_forever()
-
-
 class Crew:
     """What the slots of a worker share."""
 
@@ -74,16 +67,7 @@ class Crew:
         self.missing: set[str] = set()  # the tasks whose failed import was logged
         self._turn = threading.Lock()  # of the slot that starts a job next
         self._alone = False  # the job that started last must have no company
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._loop_lock = threading.Lock()
-
-    def loop(self) -> asyncio.AbstractEventLoop:
-        """The one event loop of this process, which has a thread of its own."""
-        with self._loop_lock:
-            if self._loop is None:
-                self._loop = asyncio.new_event_loop()
-                threading.Thread(target=_spin, args=[self._loop], daemon=True).start()
-            return self._loop
+        self.loop = SharedLoop()
 
     def stops_within(self, seconds: float | None, connection: Connection | None = None) -> bool:
         """Waits for the stop, or until the connection has something to read."""
@@ -103,10 +87,12 @@ class Crew:
             yield RECONNECT_SECONDS
         try:
             while (alone or self._alone) and max(company) > time.monotonic():
+                slot.kept_waiting_since[0] = slot.kept_waiting_since[0] or time.monotonic()
                 yield RECONNECT_SECONDS
             self._alone = alone
             self.deadlines[seat] = time.monotonic() + seconds
         finally:
+            slot.kept_waiting_since[0] = 0
             self._turn.release()
 
     def watch_for_ctrl_c(self) -> Callable[[BaseException], bool]:
@@ -135,14 +121,28 @@ class Slot:
         self.deadlines = crew.deadlines[seats.start:seats.stop]
         self._tasks: list[str] = []  # those that the current connection has registered
         self._own_loop: asyncio.AbstractEventLoop | None = None
+        self._connection: Connection | None = None  # while it needs start_heartbeats()
+        self.leftovers = Leftovers()
+        self.retires = False  # its process ends, to stop a call that hangs
+        # By time.monotonic(), while a job waits because one must run alone; else 0.
+        self.kept_waiting_since = shared_numbers(1)
 
     def is_overdue(self) -> bool:
         """Whether a run is past its timeout, and ending the process would interrupt no other."""
         return bool(0 < max(self.deadlines) < time.monotonic() - GRACE_SECONDS)
 
-    def reset(self) -> None:
+    def must_retire(self) -> bool:
+        return self.crew.in_processes and self.leftovers.are_overdue()
+
+    def _free_seats(self) -> None:
         for seat in self.seats:
             self.crew.deadlines[seat] = 0
+
+    def restart(self) -> None:
+        """Before a new thread or process runs the slot."""
+        self._free_seats()
+        self.leftovers.keep_only([])
+        self.kept_waiting_since[0] = 0
 
     def _takes(self, is_async: bool) -> bool:
         return self.is_async == (is_async and bool(self.crew.app._async_jobs))
@@ -157,6 +157,10 @@ class Slot:
 
     def withdrawal(self) -> bytes:
         return frame("unregister_tasks", tasks=self._tasks, all_tasks=False, offers=False)
+
+    def renewal(self) -> bytes:
+        """Undoes the withdrawal."""
+        return frame("register_tasks", tasks=self._tasks, offers=self.crew.framework is not None)
 
     def answer(self, offer: Message) -> bytes:
         assert self.crew.framework is not None
@@ -186,11 +190,16 @@ class Slot:
                            time.time() * 1000)
         return _report("started", order, task._terms(order["attempt"]))
 
-    def end_reports(self, order: Message, outcome: Outcome) -> list[bytes]:
+    def end_reports(self, seat: int, order: Message, outcome: Outcome) -> list[bytes]:
         """Only the server knows whether the report ends the job, and how. It holds the job until
         the report, so the reply to `jobs` shows the effect of this run and of no other."""
         asks = [frame("jobs", job_id=order["job_id"])] if self.crew.framework else []
-        return [_report(outcome.kind, order, outcome.report), *asks]
+        report = outcome.report
+        if outcome.calls:
+            release = _report("failed", order, {}) if outcome.kind == "failed" else None
+            self.leftovers.add(order, outcome, self.crew.deadlines[seat], release)
+            report = {**report, "lingers": release is not None}
+        return [_report(outcome.kind, order, report), *asks]
 
     def repeated_ask(self, seat: int, jobs: list[Message]) -> bytes | None:
         """The request to send after a pause if the server has not yet stored the end of the seat's
@@ -224,9 +233,10 @@ class Slot:
                                      if (job["attempted_at"] or 0) <= began], None)
 
     def _complete(self, coroutine: Any) -> Any:
-        if self.crew.app._async_jobs:
-            return asyncio.run_coroutine_threadsafe(coroutine, self.crew.loop()).result()
-        self._own_loop = self._own_loop or asyncio.new_event_loop()
+        # What an async lifespan has opened belongs to the shared loop.
+        if self.crew.app._async_jobs or self.crew.loop.exists():
+            return self.crew.loop.complete(coroutine)
+        self._own_loop = self._own_loop or new_loop()
         return self._own_loop.run_until_complete(coroutine)
 
     def _execute(self, connection: Connection, order: Message) -> Outcome:
@@ -236,25 +246,38 @@ class Slot:
         connection.send([self.start_report(self.seats[0], order, task)])
         return run(task, job, order["args"], Runner(self._complete, self.crew.watch_for_ctrl_c()))
 
+    def _must_leave(self, connection: Connection, output: list[bytes]) -> bool:
+        """Waits for that, or until there is something to read or in `output`."""
+        while self.leftovers:
+            output += self.leftovers.releases()
+            self.retires = self.must_retire()
+            if self.retires or self.crew.stops_within(0):
+                return True
+            waiting = select.poll()
+            waiting.register(connection.socket, select.POLLIN)
+            if output or connection.unread or waiting.poll(_LEFTOVER_POLL_MS):
+                return False
+        return (self.crew.stops_within(0) if output
+                else not connection.unread and self.crew.stops_within(None, connection))
+
     def _converse(self, connection: Connection) -> None:
         crew, error = self.crew, None
         output: list[bytes] = []
         unanswered, leaving = 0, False
         while not leaving or unanswered or output:
-            if not leaving and (crew.stops_within(0) if output else not connection.unread
-                                and crew.stops_within(None, connection)):
+            if not leaving and self._must_leave(connection, output):
                 # Before the report, which frees the slot for another job.
                 output.insert(0, self.withdrawal())
                 leaving = True
             if output:
                 connection.send(output)
-                self.reset()
+                self._free_seats()
                 unanswered += len(output)
                 output = []
             message = accepted(connection.receive())
             if message["type"] == "execute":
                 outcome = self._execute(connection, message)
-                output, error = self.end_reports(message, outcome), outcome.error
+                output, error = self.end_reports(self.seats[0], message, outcome), outcome.error
                 unanswered += 1  # for `started`
             elif message["type"] == "offer_tasks":
                 if not leaving:
@@ -272,15 +295,18 @@ class Slot:
                     self.announce(self.seats[0], message["jobs"], error)
 
     def _serve(self, connection: Connection) -> None:
+        self._connection = connection
         try:
             self._converse(connection)
+            self.leftovers.keep_open(connection.socket)
         finally:
-            self.reset()
+            self._connection = None
+            self._free_seats()
 
     def run(self) -> None:
-        """Returns once the worker is to stop and the slot's jobs have ended."""
+        """Returns once the worker is to stop or the slot retires, and its jobs have ended."""
         app = self.crew.app
-        while not self.crew.stops_within(RECONNECT_SECONDS):
+        while not self.retires and not self.crew.stops_within(RECONNECT_SECONDS):
             try:
                 connection = Connection(app._address, app._timeout, slots=len(self.seats))
             except (OSError, QueueError):  # the main thread reports that
@@ -290,8 +316,23 @@ class Slot:
                 connection.socket.settimeout(None)
                 accepted(*connection.exchange([self.registration(connection)]))
                 self._serve(connection)
-        if self._own_loop is not None:
+        while self.leftovers.are_awaited():
+            time.sleep(RECONNECT_SECONDS)
+        self.leftovers.releases()  # so that only those remain which still run
+        if self._own_loop is not None and not self.leftovers:
             self._own_loop.close()
+
+
+def start_heartbeats(slots: Sequence[Slot]) -> None:
+    """For the slots of this process, whose own threads may be inside a task for hours."""
+    def beat() -> None:
+        while True:
+            time.sleep(BEAT_SECONDS)
+            for slot in slots:
+                if connection := slot._connection:
+                    connection.beat()
+
+    threading.Thread(target=beat, daemon=True).start()
 
 
 def _report(kind: str, order: Message, members: Message) -> bytes:

@@ -4,31 +4,45 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import contextlib
 import contextvars
 import dataclasses
 import json
+import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
+from ._calls import Call, SharedLoop, tracking
 from ._client import QueueError
+from ._contexts import aenter_lifespans, enter_lifespans
 from ._handle import ENDED
-from ._run import CurrentJob, Runner, run
+from ._log import log
+from ._run import CurrentJob, LoopRunner, Outcome, Runner, arun, current_job, run
 from ._values import Message
 
 if TYPE_CHECKING:
-    from ._app import Task
+    from ._app import App, Task
+
+_CALL_SECONDS = 10
+# For all tests, because the connections that a module keeps outlive each of them.
+_loop = SharedLoop()
 
 
 def _stored(value: Any) -> Any:
     return json.loads(json.dumps(value, sort_keys=True))
 
 
-def _complete(coroutine: Any) -> Any:
-    # The test's own thread may be running an event loop already.
+def _complete_apart(coroutine: Any) -> Any:
+    """On a loop of its own, for a caller that blocks the one on which the jobs should run."""
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         context = contextvars.copy_context()
         return pool.submit(lambda: context.run(asyncio.run, coroutine)).result()
+
+
+async def _run_on_loop(task: Task[Any, Any], job: CurrentJob, arguments: Message) -> Outcome:
+    return await arun(task, job, arguments, LoopRunner(
+        asyncio.get_running_loop().create_future(), time.monotonic() + task._timeout_ms / 1000))
 
 
 @dataclasses.dataclass
@@ -62,6 +76,10 @@ class MemoryQueue:
     def __init__(self, find_task: Callable[[str], Task[Any, Any]], eager: bool) -> None:
         self.jobs = []
         self._find_task, self._eager = find_task, eager
+        self._starting = threading.Lock()
+        self._test_loop: asyncio.AbstractEventLoop | None = None  # within `async with`
+        self._calls: dict[str, Sequence[Call]] = {}  # that each job's last run has left running
+        self._deferred: list[MemoryJob] = []  # eager ones, which an async job has enqueued
 
     def run(self) -> None:
         """Runs the waiting jobs with their retries, and the jobs that they enqueue, without any
@@ -69,16 +87,56 @@ class MemoryQueue:
         for job in self.jobs:  # which may grow meanwhile
             self._run(job)
 
+    async def arun(self) -> None:
+        """As `run`, without blocking the event loop."""
+        await asyncio.to_thread(self.run)
+
+    def _blocks_loop(self) -> bool:
+        """Whether the calling thread is that of the jobs' loop."""
+        try:
+            running = asyncio.get_running_loop()
+        except RuntimeError:
+            return False
+        return running is (self._test_loop or (_loop.exists() and _loop.get()))
+
+    def _complete(self, coroutine: Any) -> Any:
+        if self._blocks_loop():
+            return _complete_apart(coroutine)
+        return asyncio.run_coroutine_threadsafe(coroutine, self._test_loop or _loop.get()).result()
+
+    def _attempt(self, task: Task[Any, Any], job: MemoryJob) -> Outcome:
+        current = CurrentJob(job.id, job.queue, job.attempt, job.inserted_at, False, task.name,
+                             task._retries + 1)
+        if task._is_async and task._app._async_jobs:
+            outcome: Outcome = self._complete(_run_on_loop(task, current, _stored(job.args)))
+            return outcome
+        return run(task, current, _stored(job.args), Runner(self._complete))
+
+    def _awaits_call(self, job: MemoryJob) -> bool:
+        """A retry waits for the calls of the previous run, but a test must not hang with them."""
+        calls = self._calls.get(job.id, ())
+        if concurrent.futures.wait([call.future for call in calls], _CALL_SECONDS).not_done:
+            log.warning("job %s (%s) is not retried, because %s still runs in a thread", job.id,
+                        job.task, ", ".join(call.name() for call in calls))
+            return True
+        return False
+
     def _run(self, job: MemoryJob) -> None:
-        while job.state not in (*ENDED, "executing"):
+        self._run_attempts(job)
+        while self._deferred and not self._blocks_loop():
+            self._run_attempts(self._deferred.pop(0))
+
+    def _run_attempts(self, job: MemoryJob) -> None:
+        while job.state not in (*ENDED, "executing") and not self._awaits_call(job):
             task = self._find_task(job.task)
-            job.attempt += job.state != "retryable"
-            job.state = "executing"
+            with self._starting:  # a test may await one job in several threads
+                if job.state in (*ENDED, "executing"):
+                    return
+                job.attempt += job.state != "retryable"
+                job.state = "executing"
             # As in a worker, the task does not see the context of a web request.
-            current = CurrentJob(job.id, job.queue, job.attempt, job.inserted_at, False, task.name,
-                                 task._retries + 1)
-            kind, report, error = contextvars.Context().run(
-                run, task, current, _stored(job.args), Runner(_complete))
+            kind, report, error, self._calls[job.id] = contextvars.Context().run(
+                self._attempt, task, job)
             if kind == "succeeded":
                 job.state, job.result = "completed", _stored(report["result"])
             elif "keep_attempt" in report:
@@ -101,7 +159,9 @@ class MemoryQueue:
         job = MemoryJob(options["id"], task, request["args"], options["queue"], key, now, due,
                         "scheduled" if (due or 0) > now else "available")
         self.jobs.append(job)
-        if self._eager:
+        if self._eager and current_job() and self._blocks_loop():
+            self._deferred.append(job)
+        elif self._eager:
             self._run(job)
         return job
 
@@ -120,3 +180,44 @@ class MemoryQueue:
 
     def _exchange(self, frames: Sequence[bytes]) -> list[Message]:
         return [self._answer(json.loads(one[4:])) for one in frames]
+
+
+class Testing(contextlib.ContextDecorator):
+    """What `App.testing` returns. The block is inside the App's lifespan. With `async with`, that
+    and the async jobs run on the test's event loop, and otherwise on one in another thread."""
+
+    def __init__(self, app: App, eager: bool) -> None:
+        self._app, self._eager = app, eager
+
+    def _recreate_cm(self) -> Testing:
+        return Testing(self._app, self._eager)  # for each call of a decorated function
+
+    @contextlib.contextmanager
+    def _collecting(self, loop: asyncio.AbstractEventLoop | None) -> Iterator[MemoryQueue]:
+        queue = MemoryQueue(self._app._tasks.__getitem__, self._eager)
+        outer, self._app._memory, queue._test_loop = self._app._memory, queue, loop
+        try:
+            yield queue
+        finally:
+            self._app._memory, queue._test_loop = outer, None
+
+    def __enter__(self) -> MemoryQueue:
+        with contextlib.ExitStack() as stack:
+            queue = stack.enter_context(self._collecting(None))
+            stack.enter_context(enter_lifespans(self._app, queue._complete))
+            self._entered = stack.pop_all()
+        return queue
+
+    def __exit__(self, *_: object) -> None:
+        self._entered.close()  # as in a worker, a lifespan sees no exception
+
+    async def __aenter__(self) -> MemoryQueue:
+        async with contextlib.AsyncExitStack() as stack:
+            stack.enter_context(tracking(loop := asyncio.get_running_loop()))
+            queue = stack.enter_context(self._collecting(loop))
+            await aenter_lifespans(self._app, stack)
+            self._aentered = stack.pop_all()
+        return queue
+
+    async def __aexit__(self, *_: object) -> None:
+        await self._aentered.aclose()

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import datetime
+import inspect
 import json
 import math
+import sys
+from collections.abc import Callable
 from typing import Any, Union
 
 Message = dict[str, Any]
@@ -13,6 +16,7 @@ Duration = Union[float, datetime.timedelta]  # a number counts seconds
 _MAX_DEPTH = 30  # the server's limit for arguments
 MAX_ARGUMENT_BYTES = 256 << 10
 _MAX_SECONDS = 100 * 365 * 86_400
+_TYPED_ADVICE = "annotate its type and set typed=True in the task or the App"
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
 
 
@@ -23,6 +27,15 @@ def milliseconds(name: str, duration: Duration) -> int:
     if not 0 <= seconds <= _MAX_SECONDS:
         raise ValueError(f"{name} must be from 0 to 100 years, not {duration!r}")
     return round(seconds * 1000)
+
+
+def signature_of(function: Callable[..., Any], follow_wrapped: bool = False) -> inspect.Signature:
+    """Evaluates no annotation, which may name something that only a type checker imports."""
+    if sys.version_info >= (3, 14):
+        import annotationlib
+        return inspect.signature(function, follow_wrapped=follow_wrapped,
+                                 annotation_format=annotationlib.Format.STRING)
+    return inspect.signature(function, follow_wrapped=follow_wrapped)
 
 
 def check_json(name: str, value: Any, depth: int = 1) -> int:
@@ -41,11 +54,12 @@ def check_json(name: str, value: Any, depth: int = 1) -> int:
     if isinstance(value, dict):
         for key in value:
             if not isinstance(key, str):
-                raise TypeError(f"{name} has the key {key!r}, but the keys of JSON are text")
+                raise TypeError(f"{name} has the key {key!r}, but the keys of JSON are text; "
+                                f"for other keys, {_TYPED_ADVICE}")
         value = [*value, *value.values()]
     if not isinstance(value, (list, tuple)):
         raise TypeError(f"{name} has a value of type {type(value).__name__}, which is not JSON; "
-                        "use text, numbers, booleans, None, lists and dicts")
+                        f"use text, numbers, booleans, None, lists and dicts, or {_TYPED_ADVICE}")
     return 5 + sum(check_json(name, item, depth + 1) for item in value)
 
 

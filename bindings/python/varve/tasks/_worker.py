@@ -1,16 +1,15 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The worker command.
 
-Slots (_slot.py, _loop.py) run the jobs, each in a thread or a process. The main thread runs no
-task: it replaces slots, kills those past their timeout, reports problems (_health.py), and keeps a
-temporary server on standby."""
+Slots (_slot.py, _loop.py) run the jobs, each in a thread or a process (_process.py). The main
+thread runs no task: it replaces slots, kills those past their timeout, reports problems
+(_health.py), and keeps a temporary server on standby."""
 from __future__ import annotations
 
 import argparse
 import contextlib
 import io
 import logging
-import multiprocessing
 import os
 import signal
 import sys
@@ -21,14 +20,15 @@ from typing import Any
 from ._app import MAX_ASYNC_JOBS, App
 from ._client import RECONNECT_SECONDS, Connection, QueueError, TemporaryServer, accepted, frame
 from ._health import Health
+from ._log import PrintableFormatter, log
 from ._loop import LoopSlot
-from ._run import log
+from ._process import SIGNALS, WATCH_SECONDS, Child, Life
 from ._slot import Crew, Framework, Slot
 from ._values import Message
 
-_WATCH_SECONDS = 0.1
+_RETRY_SECONDS = 2  # between the starts of a process whose lifespan fails
+_FAILING = "a process cannot start, because its lifespan fails; the log has the error"
 _SCHEDULE_PREFIX = "varve.tasks:"
-_SIGNALS = (signal.SIGTERM, signal.SIGINT)
 
 
 def _count(text: str) -> int:
@@ -56,7 +56,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def _reset_signals() -> None:
-    for number in _SIGNALS:
+    for number in SIGNALS:
         signal.signal(number, signal.SIG_DFL)
 
 
@@ -80,9 +80,11 @@ class Worker:
         self._slots += [LoopSlot(crew, range(seat, seat + size))
                         for seat in range(plain, plain + loops * size, size)]
         self._running: dict[Slot, Any] = {}  # the thread or process of each
-        self._health = Health(app, [] if framework else list(app._tasks), options.status_file)
+        self._failing: set[Slot] = set()  # those whose last process did not get past its lifespan
+        self._life = Life(crew, [] if options.processes else self._slots)
+        self._health = Health(app, [] if framework else list(app._tasks), options.queues,
+                              options.status_file)
         self._stopping = False
-        self._pid = os.getpid()
         self._server: TemporaryServer | None = None
         # Its server may run the jobs of other workers too, and must outlast them.
         self._drain_ms = max([3_600_000, *(task._timeout_ms for task in app._tasks.values())])
@@ -91,35 +93,45 @@ class Worker:
                 "--fair-queues", "--isolate-crashes", f"--drain={self._drain_ms}ms",
                 *app._server_options])
 
-    def _run_process(self, slot: Slot, start_method: str | None) -> None:
-        def end_with_parent() -> None:
-            while os.getppid() == self._pid:
-                time.sleep(_WATCH_SECONDS)
-            os.killpg(0, signal.SIGKILL)
-
-        # multiprocessing has made this process's method the default, also for the tasks' own.
-        multiprocessing.set_start_method(start_method, force=True)
-        os.setpgid(0, 0)  # so that a timeout also stops the programs that the task has started
-        for number in _SIGNALS:  # systemd signals every process of a service
-            signal.signal(number, lambda *_: None)
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, _SIGNALS)
-        threading.Thread(target=end_with_parent, daemon=True).start()
-        slot.run()
-
     def _start(self, slot: Slot) -> Any:
-        slot.reset()
-        if not self._options.processes:
-            thread = threading.Thread(target=slot.run, daemon=True)
-            thread.start()
-            return thread
-        process = multiprocessing.get_context("fork").Process(
-            target=self._run_process, args=[slot, multiprocessing.get_start_method(True)])
-        signal.pthread_sigmask(signal.SIG_BLOCK, _SIGNALS)
-        try:
-            process.start()
-        finally:
-            signal.pthread_sigmask(signal.SIG_UNBLOCK, _SIGNALS)
-        return process
+        slot.restart()
+        if self._options.processes:
+            return Child(slot)
+        thread = threading.Thread(target=slot.run, daemon=True)
+        thread.start()
+        return thread
+
+    def _start_all(self) -> None:
+        """Returns when every process has entered the lifespan, and exits if one cannot."""
+        if self._app._lifespans:
+            self._health.check([])
+        failed = not self._options.processes and not self._life.begin()
+        self._running = {} if failed else {slot: self._start(slot) for slot in self._slots}
+        starting = list(self._running.values()) if self._options.processes else []
+        while starting and not failed and not self._crew.stops_within(RECONNECT_SECONDS):
+            self._tend_server()
+            if self._app._lifespans:
+                self._health.check([])
+            failed = any(not one.is_alive() and not one.has_begun() for one in starting)
+            starting = [one for one in starting if not one.has_begun()]
+        if failed and not self._stopping:
+            sys.exit("varve.tasks: the lifespan failed to start")
+
+    def _replace_ended(self) -> None:
+        for slot, one in self._running.items():
+            if isinstance(one, Child) and one.has_begun():
+                self._failing.discard(slot)
+            if one.is_alive() or self._stopping:
+                continue
+            if isinstance(one, Child) and not one.has_begun():
+                self._failing.add(slot)
+                if time.monotonic() < one.started_at + _RETRY_SECONDS:
+                    continue
+            self._running[slot] = self._start(slot)
+
+    def _tend_server(self) -> None:
+        if self._server is not None:
+            self._server.keep_running()
 
     def _declare(self, connection: Connection) -> None:
         """Stores the policies and schedules of the code."""
@@ -147,8 +159,7 @@ class Worker:
 
     def _prepare(self) -> None:
         while not self._stopping:
-            if self._server is not None:
-                self._server.keep_running()
+            self._tend_server()
             with contextlib.suppress(OSError):
                 self._declare(Connection(self._app._address, self._app._timeout))
                 return
@@ -171,7 +182,7 @@ class Worker:
             if not slot.is_overdue():
                 busy = True
             elif self._options.processes:
-                os.killpg(one.pid, signal.SIGKILL)
+                one.kill()
         return busy
 
     def _describe_slots(self) -> str:
@@ -188,30 +199,29 @@ class Worker:
             for name in sorted({*self._app._policies, *(self._options.queues or ())} - used):
                 log.info("no task is declared with the queue %s; check its name", name)
         self._prepare()
-        for slot in self._slots:
-            self._running[slot] = self._start(slot)
+        if not self._stopping:
+            self._start_all()
         log.info("running the jobs of %s %s; queues: %s; tasks: %s", self._app._path,
                  self._describe_slots(), ", ".join(self._options.queues or ["all"]),
                  "all" if self._takes_all else ", ".join(self._app._tasks))
-        self._health.notify("READY=1")
-        while not self._crew.stops_within(_WATCH_SECONDS):
+        self._health.started()
+        while not self._crew.stops_within(WATCH_SECONDS):
             self._enforce_timeouts()
-            for slot, one in self._running.items():
-                if not one.is_alive() and not self._stopping:
-                    self._running[slot] = self._start(slot)
-            if self._server is not None:
-                self._server.keep_running()
-            self._health.check(self._slots)
+            self._replace_ended()
+            self._tend_server()
+            self._health.check(self._slots, known=[_FAILING] if self._failing else [])
         log.info("stopping after the running jobs; Ctrl-C stops at once")
 
     def run(self) -> None:
         """Returns after SIGTERM or SIGINT. Exits the process if the queue cannot be used."""
-        logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
+        handler = logging.StreamHandler()
+        handler.setFormatter(PrintableFormatter("%(asctime)s %(levelname)s %(message)s"))
+        logging.basicConfig(handlers=[handler])  # unless the application has its own
         if self._options.quiet or log.level == logging.NOTSET:
             log.setLevel(logging.WARNING if self._options.quiet else logging.INFO)
         if isinstance(sys.stdout, io.TextIOWrapper):  # else a task's output waits in a buffer
             sys.stdout.reconfigure(line_buffering=True)
-        for number in _SIGNALS:
+        for number in SIGNALS:
             signal.signal(number, self._stop)
         os.register_at_fork(after_in_child=_reset_signals)  # for the processes that tasks start
         try:
@@ -225,6 +235,10 @@ class Worker:
                 self._health.check([], stopping=True)
                 time.sleep(RECONNECT_SECONDS)
             self._health.check([], stopping=True)
+            self._life.end()
             # The server would wait for a thread that hangs, which ends only with this process.
             if self._server is not None:
-                self._server.stop(0 if any(self._crew.deadlines) else self._drain_ms / 1000)
+                hangs = any(self._crew.deadlines) or self._life.has_hung_work()
+                self._server.stop(0 if hangs else self._drain_ms / 1000)
+        if self._life.has_hung_work():
+            self._life.exit()

@@ -22,7 +22,9 @@ from django.utils.module_loading import import_string
 
 from .._app import App, Task
 from .._client import QueueError, accepted
-from .._run import RetryLater, current_job, log
+from .._contexts import check_factory
+from .._log import log
+from .._run import RetryLater, current_job
 from .._values import Message
 
 _PACKAGE = ("django_tasks" if django.VERSION < (6,) or any(
@@ -31,7 +33,7 @@ framework, _base, _signals, _exceptions = (
     importlib.import_module(_PACKAGE + part) for part in ("", ".base", ".signals", ".exceptions"))
 _BaseTaskBackend: Any = import_string(f"{_PACKAGE}.backends.base.BaseTaskBackend")
 
-_APP_OPTIONS = ("path", "retention", "start_server", "socket", "async_jobs")
+_APP_OPTIONS = ("path", "retention", "start_server", "socket", "async_jobs", "lifespan")
 _TASK_OPTIONS = ("retries", "backoff", "max_backoff", "timeout")
 _MISSING_TASK_SECONDS = 10
 _STATUS = {"executing": "RUNNING", "completed": "SUCCESSFUL", "discarded": "FAILED",
@@ -39,9 +41,12 @@ _STATUS = {"executing": "RUNNING", "completed": "SUCCESSFUL", "discarded": "FAIL
 
 
 @functools.cache
-def _shared_app(_settings: str, /, **options: Any) -> App:
+def _shared_app(_settings: str, /, lifespan: str | None = None, **options: Any) -> App:
     """Django makes a backend for each thread. Those with equal settings share connections."""
-    return App(**options)
+    app = App(**options)
+    if lifespan is not None:  # imported late, because its module may declare tasks
+        app.lifespan(lambda: import_string(lifespan)())
+    return app
 
 
 def _time(ms: float | None) -> datetime.datetime | None:
@@ -62,7 +67,7 @@ def _stand_in(path: str, **fields: Any) -> Any:
 
     missing.__module__, _, missing.__name__ = path.rpartition(".")
     missing.__qualname__ = missing.__name__
-    return _base.Task(func=missing, **fields)
+    return _base.Task(func=missing, priority=0, **fields)  # Django 6.0 has no default for it
 
 
 def _storable(value: Any) -> Any:
@@ -108,6 +113,8 @@ class Backend(_BaseTaskBackend):
 
     def load_configured_tasks(self) -> None:
         """Makes their schedules known to the worker, and fails on a mistyped path."""
+        if "lifespan" in self.options:
+            check_factory("lifespan", import_string(self.options["lifespan"]))
         for path in self.options.get("tasks", {}):
             task = _django_task(path)
             if task.module_path != path:

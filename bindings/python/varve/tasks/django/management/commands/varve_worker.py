@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`manage.py varve_worker`."""
 import argparse
+import logging
 from typing import Any
 
 from django.core.management.base import BaseCommand, CommandError
 from django.db import connections
 
+from ...._log import escape_record
 from ...._worker import Worker, add_arguments
 from ... import Backend, framework
 
@@ -26,4 +28,5 @@ class Command(BaseCommand):
             connection.close()
             if hasattr(connection, "close_pool"):
                 connection.close_pool()
+        logging.getLogger(framework.__name__).addFilter(escape_record)  # it logs failures too
         Worker(backend.app, argparse.Namespace(**options), backend).run()

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The runs of a slot that have ended while one of their calls continues in a thread.
+
+Such a run frees its seat. If it failed, it is reported with `lingers`, so the server holds its job
+until a second report says that the calls have ended."""
+from __future__ import annotations
+
+import mmap
+import socket
+import time
+from typing import Any, NamedTuple
+
+from ._calls import Call
+from ._log import log
+from ._run import Outcome
+from ._values import Message
+
+HUNG_SECONDS = 5  # after its run has failed or its timeout has passed, a call is reported
+
+
+def shared_numbers(count: int) -> Any:
+    """Zeros that the forked processes of a worker share with it."""
+    return memoryview(mmap.mmap(-1, 8 * count)).cast("d")
+
+
+class _Run(NamedTuple):
+    calls: list[Call]
+    release: bytes | None  # the second report, if the server holds the job
+    deadline: float  # these two by time.monotonic()
+    hangs_at: float
+
+
+class Leftovers:
+    """Only `are_hung` may be called while another thread or process runs the slot."""
+
+    def __init__(self) -> None:
+        self._runs: list[_Run] = []
+        self._hang_at = shared_numbers(1)  # of the first run; 0 without one
+        self._kept: list[socket.socket] = []
+
+    def __bool__(self) -> bool:
+        return bool(self._hang_at[0])
+
+    def are_hung(self) -> bool:
+        return bool(0 < self._hang_at[0] < time.monotonic())
+
+    def are_overdue(self) -> bool:
+        """Whether one is past its timeout, and ending the process would cut no other short."""
+        now = time.monotonic()
+        return any(run.deadline < now for run in self._runs) and not self.are_awaited()
+
+    def are_awaited(self) -> bool:
+        """Whether a call that its job started and never cancelled is still within its time."""
+        now = time.monotonic()
+        return any(not call.waiter.cancelled() and not call.future.done()
+                   for run in self._runs if now < run.deadline for call in run.calls)
+
+    def keep_only(self, runs: list[_Run]) -> None:
+        self._runs = runs
+        self._hang_at[0] = min((run.hangs_at for run in runs), default=0)
+
+    def add(self, order: Message, outcome: Outcome, deadline: float,
+            release: bytes | None) -> None:
+        if release or any(call.waiter.cancelled() for call in outcome.calls):
+            log.warning("job %s (%s) has left %s running in a thread%s", order["job_id"],
+                        order["task"], ", ".join(sorted({call.name() for call in outcome.calls})),
+                        "; the job does not run again until that ends" if release else "")
+        hangs_at = (time.monotonic() if release else deadline) + HUNG_SECONDS
+        self._runs.append(_Run(list(outcome.calls), release, deadline, hangs_at))
+        self._hang_at[0] = min(self._hang_at[0] or hangs_at, hangs_at)
+
+    def releases(self) -> list[bytes]:
+        """Forgets the runs whose calls have ended, and returns their reports."""
+        reports, rest = [], []
+        for run in self._runs:
+            if not all(call.future.done() for call in run.calls):
+                rest.append(run)
+            elif run.release:
+                reports.append(run.release)
+        self.keep_only(rest)
+        return reports
+
+    def keep_open(self, connection: socket.socket) -> None:
+        """For a slot that leaves: the server holds the jobs until their calls end with the
+        process."""
+        if any(run.release for run in self._runs):
+            self._kept.append(connection.dup())

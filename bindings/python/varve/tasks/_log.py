@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The logger of varve.tasks, which shows the control characters of a job's text as escapes."""
+from __future__ import annotations
+
+import logging
+import re
+
+# Controls other than tab and line feed, and the marks that reverse the direction of text.
+_CONTROLS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
+
+
+def printable(text: str) -> str:
+    return _CONTROLS.sub(lambda found: ascii(found[0])[1:-1], text)
+
+
+def escape_record(record: logging.LogRecord) -> bool:
+    """A filter, so that it also covers the application's handlers. Error trackers still get the
+    exception itself, and a record without control characters is unchanged."""
+    if _CONTROLS.search(message := record.getMessage()):
+        record.msg, record.args = printable(message), ()
+    if record.exc_info and _CONTROLS.search(
+            trace := logging.Formatter().formatException(record.exc_info)):
+        record.exc_text = printable(trace)
+    return True
+
+
+class PrintableFormatter(logging.Formatter):
+    """For the worker's own handler, which also gets what tasks and libraries log."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        return printable(super().format(record))
+
+
+log = logging.getLogger("varve.tasks")
+log.addFilter(escape_record)

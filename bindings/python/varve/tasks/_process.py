@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The start and the end of a process that runs jobs: the worker itself, or one that it forks."""
+from __future__ import annotations
+
+import atexit
+import contextlib
+import logging
+import multiprocessing
+import os
+import signal
+import sys
+import threading
+import time
+from collections.abc import Sequence
+from typing import NoReturn
+
+from ._contexts import enter_lifespans
+from ._flush import flush_logging, flush_reports
+from ._leftovers import shared_numbers
+from ._log import log
+from ._slot import Crew, Slot, start_heartbeats
+
+WATCH_SECONDS = 0.1
+SIGNALS = (signal.SIGTERM, signal.SIGINT)
+_LEAVE_SECONDS = 10  # for a lifespan, which may be waiting for what a hung function holds
+
+
+class Life:
+    """Of the calling process, in which `slots` run."""
+
+    def __init__(self, crew: Crew, slots: Sequence[Slot]) -> None:
+        self._crew, self._slots = crew, slots
+        self._lifespans = contextlib.ExitStack()
+
+    def begin(self) -> bool:
+        """Returns False if a lifespan has failed, which is logged."""
+        try:
+            self._lifespans = enter_lifespans(self._crew.app, self._crew.loop.complete)
+        except Exception:
+            log.exception("the lifespan failed to start")
+            return False
+        start_heartbeats(self._slots)
+        return True
+
+    def has_hung_work(self) -> bool:
+        """For slots that have stopped. Python would wait at exit for threads that never end."""
+        return any(slot.leftovers or (self._crew.loop.exists() and any(slot.deadlines))
+                   for slot in self._slots)
+
+    def _give_up(self) -> None:
+        log.error("the lifespan has not ended within %d s, and a job hangs; exiting",
+                  _LEAVE_SECONDS)
+        flush_reports()
+        self.exit()
+
+    def end(self) -> None:
+        timer = threading.Timer(_LEAVE_SECONDS, self._give_up)
+        if self.has_hung_work() or any(any(slot.deadlines) for slot in self._slots):
+            timer.start()
+        try:
+            self._lifespans.close()
+        except BaseException:
+            log.exception("the lifespan failed to end")
+        timer.cancel()
+        flush_reports()
+
+    def run_exit_handlers(self) -> None:
+        atexit._run_exitfuncs()
+        logging.shutdown()
+        for stream in sys.stdout, sys.stderr:
+            with contextlib.suppress(AttributeError, OSError, ValueError):  # absent or closed
+                stream.flush()
+
+    def exit(self) -> NoReturn:
+        """Without waiting for any thread."""
+        self.run_exit_handlers()
+        if self._crew.in_processes:
+            os.killpg(0, signal.SIGKILL)  # with the programs that a hung call has started
+        os._exit(0)
+
+
+class Child:
+    """A forked process that runs one slot, as the worker sees it."""
+
+    def __init__(self, slot: Slot) -> None:
+        self._slot, self._parent = slot, os.getpid()
+        self._began, self._ended = shared_numbers(1), shared_numbers(1)  # 1 once it has
+        self._was_killed = self._was_reported = False
+        self.started_at = time.monotonic()
+        self._process = multiprocessing.get_context("fork").Process(
+            target=self._run, args=[multiprocessing.get_start_method(True)])
+        flush_logging()  # or each process would send the buffered records again
+        signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
+        try:
+            self._process.start()
+        finally:
+            signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
+
+    def has_begun(self) -> bool:
+        return bool(self._began[0])
+
+    def kill(self) -> None:
+        """For a job that is past its timeout."""
+        assert self._process.pid is not None
+        self._was_killed = True
+        os.killpg(self._process.pid, signal.SIGKILL)
+
+    def is_alive(self) -> bool:
+        """Logs the end of the process, unless it followed the worker's stop."""
+        if (code := self._process.exitcode) is None:
+            return True
+        if not self._was_reported:
+            self._was_reported, pid = True, self._process.pid
+            if self._was_killed:
+                log.warning("process %d was killed, because a job exceeded its timeout", pid)
+            elif not self._ended[0] or (code and not self._slot.leftovers):
+                log.error("process %d %s", pid, f"exited with code {code}" if code >= 0 else
+                          f"died of signal {-code} ({signal.strsignal(-code)})")
+            elif not self._slot.crew.stops_within(0):
+                log.warning("process %d has ended, to stop a call that hung in a thread", pid)
+        return False
+
+    def _watch(self) -> None:
+        flushed_for = 0.0
+        while os.getppid() == self._parent:
+            time.sleep(WATCH_SECONDS)
+            # The worker is about to kill this process, with the reports of its earlier jobs.
+            if flushed_for < (deadline := max(self._slot.deadlines)) < time.monotonic():
+                flushed_for = deadline
+                threading.Thread(target=flush_reports, daemon=True).start()
+        os.killpg(0, signal.SIGKILL)
+
+    def _run(self, start_method: str | None) -> None:
+        # multiprocessing has made this process's method the default, also for the tasks' own.
+        multiprocessing.set_start_method(start_method, force=True)
+        os.setpgid(0, 0)  # so that a timeout also stops the programs that the task has started
+        for number in SIGNALS:  # systemd signals every process of a service
+            signal.signal(number, lambda *_: None)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
+        atexit._clear()  # they are the worker's; those that this process registers will run
+        threading.Thread(target=self._watch, daemon=True).start()
+        life = Life(self._slot.crew, [self._slot])
+        try:
+            if not life.begin():
+                sys.exit(1)
+            self._began[0] = 1
+            self._slot.run()
+            self._ended[0] = 1
+        finally:
+            life.end()
+            if life.has_hung_work():
+                life.exit()
+            life.run_exit_handlers()

@@ -1,0 +1,246 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The arguments and results of typed tasks: JSON in the store, and objects in the program.
+
+Only a function's annotations choose classes. pydantic converts in both directions, but its round
+trip can silently change a value, so each value is stored in the first form that returns intact:
+
+1. Without the fields that are unset, by alias or else by name.
+2. With every field, and the paths of the unset ones under the key `varve:unset`. That preserves a
+   default that a factory made or that was changed in place, and the tag of a union."""
+from __future__ import annotations
+
+import collections
+import dataclasses
+import functools
+import inspect
+import json
+import sys
+import types
+import typing
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+from ._values import Message, check_json, signature_of
+
+try:
+    import pydantic
+except ImportError as error:
+    raise ImportError("typed=True needs pydantic: pip install 'varve[pydantic]'") from error
+if pydantic.VERSION.startswith("1."):
+    raise ImportError("typed=True needs pydantic 2: pip install 'varve[pydantic]'")
+
+_UNSET, _VALUE = "varve:unset", "varve:value"  # the second wraps a value that is not an object
+_RESULT = "return"  # its key among the annotations
+_POSITIONAL = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
+_UNTYPED = (inspect.Parameter.empty, typing.NoReturn, getattr(typing, "Never", typing.NoReturn))
+
+
+def _parts(value: Any) -> Mapping[Any, Any] | None:
+    """What a value consists of; None if it is compared as a whole."""
+    if isinstance(value, pydantic.BaseModel):
+        fields = {name: vars(value).get(name) for name in type(value).model_fields}
+        return {**fields, **(value.__pydantic_private__ or {}), **(value.model_extra or {})}
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        return {field.name: getattr(value, field.name, None) for field in dataclasses.fields(value)}
+    if isinstance(value, (list, tuple, collections.deque)):
+        return dict(enumerate(value))
+    if isinstance(value, (set, frozenset)):
+        return {part: part for part in value}
+    return value if isinstance(value, Mapping) else None
+
+
+def _models(value: Any, path: str = "") -> Iterator[tuple[str, pydantic.BaseModel]]:
+    if isinstance(value, pydantic.BaseModel):
+        yield path, value
+    for key, part in (_parts(value) or {}).items():
+        yield from _models(part, f"{path}{key}.")
+
+
+def _change(sent: Any, back: Any, path: str) -> str | None:
+    """The first difference. It names no value, which may be a secret. `==` alone would not do: it
+    ignores some fields, and takes an enum for its number."""
+    if type(back) is not type(sent) and (type(sent), type(back)) != (int, float):
+        return f"{path} would arrive as {type(back).__name__} instead of {type(sent).__name__}"
+    parts, others = _parts(sent), _parts(back)
+    if parts is None or others is None:
+        return None if sent == back else f"{path} would arrive with another value"
+    keys = {key: key for key in others}
+    if parts.keys() != keys.keys() or (
+            isinstance(sent, collections.OrderedDict) and list(parts) != list(keys)):
+        return f"{path} would arrive with other items"
+    for key, part in parts.items():
+        where = f"{path}.{key}" if isinstance(key, (str, int)) else f"an item of {path}"
+        found = _change(key, keys[key], f"a key of {path}") or _change(part, others[key], where)
+        if found:
+            return found
+    if isinstance(sent, pydantic.BaseModel) and sent.model_fields_set != back.model_fields_set:
+        return f"{path} would arrive with other fields set"
+    return None
+
+
+def _explain(error: Exception) -> str:
+    """pydantic's own text would repeat the value."""
+    if not isinstance(error, pydantic.ValidationError):
+        return str(error)
+    return "; ".join(f"{'.'.join(map(str, one['loc']))}: {one['msg']}".removeprefix(": ")
+                     for one in error.errors()[:3])
+
+
+def _imports_by_name(schema: Any) -> bool:
+    if isinstance(schema, dict):
+        return any(_imports_by_name(part) for key, part in schema.items() if key != "default")
+    if isinstance(schema, (list, tuple)):
+        return any(map(_imports_by_name, schema))
+    return inspect.isfunction(schema) and schema.__name__ == "import_string"
+
+
+class _Codec:
+    """For one annotation. Its methods raise TypeError, with `name` for the value."""
+
+    def __init__(self, annotation: Any) -> None:
+        self._adapter: pydantic.TypeAdapter[Any] = pydantic.TypeAdapter(annotation)
+        if _imports_by_name(self._adapter.core_schema):
+            raise TypeError("ImportString would let a stored job choose what is imported")
+
+    def decode(self, name: str, stored: Any) -> Any:
+        unset = None
+        if isinstance(stored, dict) and isinstance(stored.get(_UNSET), list):
+            stored = dict(stored)
+            unset = set(map(str, stored.pop(_UNSET)))
+            stored = stored.get(_VALUE, stored)
+        try:
+            # The store sorts the keys.
+            value = self._adapter.validate_json(json.dumps(stored, sort_keys=True))
+        except pydantic.ValidationError as error:
+            raise TypeError(f"{name}: {_explain(error)}") from None
+        for path, model in _models(value) if unset else ():
+            model.model_fields_set.difference_update(
+                [field for field in model.model_fields_set if path + field in (unset or ())])
+        return value
+
+    def _dump(self, value: Any, by_alias: bool, with_unset: bool) -> Any:
+        stored = json.loads(self._adapter.dump_json(
+            value, by_alias=by_alias, exclude_unset=not with_unset, round_trip=True,
+            warnings=False))
+        unset = [path + field for path, model in (_models(value) if with_unset else ())
+                 for field in type(model).model_fields if field not in model.model_fields_set]
+        if not unset:
+            return stored
+        return {**(stored if isinstance(stored, dict) else {_VALUE: stored}), _UNSET: unset}
+
+    def encode(self, name: str, value: Any) -> Any:
+        problems = []
+        for with_unset in False, True:
+            for by_alias in True, False:
+                try:
+                    stored = self._dump(value, by_alias, with_unset)
+                    problem = _change(value, self.decode(name, stored), name)
+                except TypeError as error:
+                    problem = str(error)
+                except ValueError as error:  # pydantic cannot write the value at all
+                    problem = f"{name}: {_explain(error)}"
+                if problem is None:
+                    return stored
+                problems.append(problem)
+        # The first form that has every field fails for the real reason.
+        raise TypeError(problems[2])
+
+
+class Signature:
+    """The annotations of a task's function. Each is evaluated when it is first needed, because it
+    may name a class that is defined after the task. Parameters without one stay JSON."""
+
+    def __init__(self, task: str, function: Callable[..., Any]) -> None:
+        self._task, self._outer = task, signature_of(function).parameters
+        # A decorator's (*args, **kwargs) stand for the parameters of the function that it wraps.
+        inner = signature_of(function, follow_wrapped=True)
+        self._inner, self._returns = inner.parameters, inner.return_annotation
+        self._function = inspect.unwrap(function)
+        self._codecs: dict[str, _Codec | None] = {}
+
+    def _evaluate(self, name: str, annotation: Any) -> Any:
+        function: Any = self._function
+        while isinstance(function, functools.partial):
+            function = inspect.unwrap(function.func)
+        if sys.version_info >= (3, 14) and inspect.isfunction(function):
+            import annotationlib  # unlike text, this finds the names of an enclosing function
+            annotation = annotationlib.get_annotations(
+                function, format=annotationlib.Format.FORWARDREF).get(name, annotation)
+        holder = types.SimpleNamespace(__annotations__={name: annotation})
+        return typing.get_type_hints(holder, getattr(function, "__globals__", {}),
+                                     include_extras=True)[name]
+
+    def _codec(self, name: str) -> _Codec | None:
+        if name not in self._codecs:
+            annotation = self._returns if name == _RESULT else self._inner[name].annotation
+            try:
+                if annotation is not inspect.Parameter.empty:
+                    annotation = self._evaluate(name, annotation)
+                self._codecs[name] = (None if any(annotation is one for one in _UNTYPED)
+                                      else _Codec(annotation))
+            except (NameError, AttributeError, TypeError, pydantic.PydanticUserError) as error:
+                raise TypeError(
+                    f"the annotation of {'the result' if name == _RESULT else name} of {self._task}"
+                    f" cannot be used ({str(error).splitlines()[0]}); name a type that pydantic "
+                    "supports and that is imported at run time, or set typed=False") from None
+        return self._codecs[name]
+
+    def _variadic(self, kind: object) -> _Codec | None:
+        names = [name for name, parameter in self._inner.items() if parameter.kind is kind]
+        return self._codec(names[0]) if names else None
+
+    def _codecs_of_rest(self, count: int) -> Sequence[_Codec | None]:
+        """For the items of the function's *args."""
+        unnamed = [name for name, parameter in self._inner.items()
+                   if parameter.kind in _POSITIONAL and name not in self._outer]
+        return [self._codec(unnamed[position]) if position < len(unnamed)
+                else self._variadic(inspect.Parameter.VAR_POSITIONAL) for position in range(count)]
+
+    def _convert(self, named: Message, convert: Callable[[_Codec, str, Any], Any]) -> Message:
+        converted = dict(named)
+        for name, value in named.items():
+            if name in self._outer and self._outer[name].kind is inspect.Parameter.VAR_POSITIONAL:
+                converted[name] = [convert(codec, name, item) if codec else item
+                                   for codec, item in zip(self._codecs_of_rest(len(value)), value)]
+            elif codec := (self._codec(name) if name in self._inner
+                           else self._variadic(inspect.Parameter.VAR_KEYWORD)):
+                converted[name] = convert(codec, name, value)
+        return converted
+
+    def check_result(self) -> None:
+        """Raises TypeError for an annotation that would fail a job after its work."""
+        self._codec(_RESULT)
+
+    def _encode(self, codec: _Codec, name: str, value: Any) -> Any:
+        try:
+            return codec.encode(name, value)
+        except TypeError as error:
+            raise TypeError(f"{self._task} cannot store a value intact ({error}); use exactly the "
+                            "annotated class, and leave secrets out") from None
+
+    def encode_arguments(self, named: Message) -> Message:
+        self.check_result()
+        return self._convert(named, self._encode)
+
+    def decode_arguments(self, named: Message) -> Message:
+        return self._convert(named, _Codec.decode)
+
+    def encode_result(self, value: Any) -> Any:
+        if (codec := self._codec(_RESULT)) is None:
+            return value
+        try:
+            return self._encode(codec, "the result", value)
+        except TypeError as refusal:
+            # The work is done, so JSON that fits the annotation, such as a dict for a model, is
+            # stored as it is.
+            try:
+                check_json("the result", value)
+                codec.decode("the result", value)
+            except (TypeError, ValueError):
+                raise refusal from None
+            return value
+
+    def decode_result(self, stored: Any) -> Any:
+        """None stays None: it is also the result of a run whose exception a context suppressed."""
+        codec = None if stored is None else self._codec(_RESULT)
+        return codec.decode(f"the result does not fit {self._task}", stored) if codec else stored

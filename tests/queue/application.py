@@ -6,14 +6,16 @@ That lets them run on the Python that each version of Django needs."""
 import atexit
 import collections
 import importlib
+import importlib.util
 import json
+import logging
 import os
 import pathlib
-import runpy
 import subprocess
 import sys
 import tempfile
 import types
+import unittest
 
 from served import PATIENCE_S, VARVE, Served
 
@@ -31,6 +33,8 @@ sys.path[:0] = [_library.name, str(ROOT / "tests/docs")]
 os.environ.update(PYTHONPATH=_library.name, PYTHONDONTWRITEBYTECODE="1")
 JobFailed = importlib.import_module("varve.tasks").JobFailed
 
+logging.getLogger("varve.tasks").addHandler(logging.NullHandler())  # or warnings go to stderr
+
 NOTE = """
 def note(text):
     with open("notes", "a") as notes:
@@ -38,11 +42,17 @@ def note(text):
 """
 
 
+def needs(*modules):
+    missing = [name for name in modules if not importlib.util.find_spec(name)]
+    return unittest.skipIf(missing, f"needs {', '.join(missing)}; tests/queue/web installs them")
+
+
 class Application(Served):
     def load(self, text):
         """Saves the module `shop`, and returns it."""
         self.write("shop.py", text)
-        shop = types.SimpleNamespace(**runpy.run_path("shop.py", run_name="shop"))
+        sys.modules["shop"] = shop = types.ModuleType("shop")
+        exec(compile(text, "shop.py", "exec"), vars(shop))
         self.addCleanup(lambda: [one._server.stop() for one in shop.app._clients.values()])
         return shop
 
@@ -68,6 +78,11 @@ class Application(Served):
 
     def notes(self):
         return collections.Counter((self.directory / "notes").read_text().splitlines())
+
+    def status(self):
+        """Of a worker with `--status-file status`."""
+        path = self.directory / "status"
+        return path.read_text().strip() if path.exists() else ""
 
     def python(self, *arguments, **options):
         process = self.start(sys.executable, *arguments, **options)

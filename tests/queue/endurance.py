@@ -3,12 +3,18 @@
 import collections
 import concurrent.futures
 import contextlib
+import http.client
 import random
+import socket
+import subprocess
 import threading
 import time
 
 from application import FULL_SIZE, Application
-from served import until
+from served import PATIENCE_S, until
+
+# isort: split
+import pages
 
 RESTARTS, KILLS = (30, 50) if FULL_SIZE else (2, 2)
 MAX_JOBS_WITHOUT_PROGRESS = 30
@@ -78,3 +84,30 @@ class Endurance(Application):
                 victim.wait()
                 server, worker = (self.serve(), worker) if turn % 2 else (server, next_worker())
         self.varve("verify", self.store)
+
+
+class Web(Endurance):
+    def gunicorn(self, application):
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            self.port = listener.getsockname()[1]
+            self.python("-m", "gunicorn", "--preload", "--workers", "2", "--threads", "2",
+                        "--no-control-socket", "--bind", f"fd://{listener.fileno()}", application,
+                        pass_fds=[listener.fileno()])
+
+    def request(self, method, path):
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)
+        with contextlib.closing(connection):
+            connection.request(method, path)
+            response = connection.getresponse()
+            self.assertLess(response.status, 300, self.log.read_text()[-3000:])
+            return response.read().decode()
+
+    def follow(self, page, heading):
+        script, shown = pages.session(page, heading)
+        script = script.replace("localhost:8000", f"--noproxy '*' 127.0.0.1:{self.port}")
+        printed = subprocess.check_output(["sh", "-ec", script], text=True, timeout=PATIENCE_S,
+                                          stderr=subprocess.DEVNULL)
+        self.assertEqual(printed, shown)
+
+    def submit(self, name):
+        self.request("POST", f"/work/{name}")

@@ -1,60 +1,19 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Flask and Django under gunicorn and FastAPI under uvicorn, through restarts and kills. See
-`web`."""
-import contextlib
-import http.client
-import http.server
-import importlib.util
+"""Flask and Django under gunicorn, through restarts and kills. See `web`."""
 import os
 import shutil
-import socket
-import sqlite3
 import subprocess
-import threading
 import unittest
-from unittest import mock
 
 import django
-from application import NOTE
-from endurance import Endurance
-from served import PATIENCE_S, VARVE, until
+from application import NOTE, needs
+from endurance import Web
+from served import VARVE, until
 
 # isort: split
 import pages
 
 FRAMEWORK = "django.tasks" if django.VERSION >= (6,) else "django_tasks"
-
-
-def needs(*modules):
-    missing = [name for name in modules if not importlib.util.find_spec(name)]
-    return unittest.skipIf(missing, f"needs {', '.join(missing)}; tests/queue/web installs them")
-
-
-class Web(Endurance):
-    def gunicorn(self, application):
-        with socket.create_server(("127.0.0.1", 0)) as listener:
-            self.port = listener.getsockname()[1]
-            self.python("-m", "gunicorn", "--preload", "--workers", "2", "--threads", "2",
-                        "--no-control-socket", "--bind", f"fd://{listener.fileno()}", application,
-                        pass_fds=[listener.fileno()])
-
-    def request(self, method, path):
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)
-        with contextlib.closing(connection):
-            connection.request(method, path)
-            response = connection.getresponse()
-            self.assertLess(response.status, 300, self.log.read_text()[-3000:])
-            return response.read().decode()
-
-    def follow(self, page, heading):
-        script, shown = pages.session(page, heading)
-        script = script.replace("localhost:8000", f"--noproxy '*' 127.0.0.1:{self.port}")
-        printed = subprocess.check_output(["sh", "-ec", script], text=True, timeout=PATIENCE_S,
-                                          stderr=subprocess.DEVNULL)
-        self.assertEqual(printed, shown)
-
-    def submit(self, name):
-        self.request("POST", f"/work/{name}")
 
 
 @needs("flask")
@@ -76,55 +35,6 @@ web.post("/work/<name>")(lambda name: work.enqueue(name).id)
         job_id = self.request("POST", "/greetings/Ada")
         self.endure()
         self.assertEqual(self.request("GET", f"/greetings/{job_id}"), "Hello, Ada")
-
-
-class Prices(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"  # so that the client keeps its connections
-
-    def do_GET(self):
-        self.send_response_only(200)
-        self.send_header("Content-Length", "2")
-        self.end_headers()
-        self.wfile.write(b"42")
-
-
-@needs("fastapi", "uvicorn", "httpx", "sqlalchemy", "aiosqlite", "greenlet")
-class FastAPI(Web):
-    def test_the_application_of_the_guide(self):
-        service = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Prices))
-        service.socket.listen(1024)  # with a short backlog, requests wait minutes for TCP's retries
-        service.handle_error = lambda *_: None  # a worker is killed during a request
-        threading.Thread(target=service.serve_forever, args=[0.05], daemon=True).start()
-        self.addCleanup(service.shutdown)
-        self.enterContext(mock.patch.dict(
-            os.environ, PRICES_URL=f"http://127.0.0.1:{service.server_port}", no_proxy="127.0.0.1"))
-        guide = pages.block("docs/queue/async.md", "A FastAPI application", "python")
-        for before, after in (("timeout=10", "timeout=120"), ("timeout=30", "timeout=120"),
-                              ("shop.db", "shop.db?timeout=120"), ("retries=3, ", ""),
-                              ("AsyncClient(", "AsyncClient(timeout=120, ")):
-            self.assertIn(before, guide)
-            guide = guide.replace(before, after)
-        self.write("shop.py", guide + NOTE + """
-@app.task
-async def work(name):
-    await refresh(name)
-    note(name)
-@web.post("/work/{name}")
-async def order_work(name: str):
-    await work.aenqueue(name)
-""")
-        with socket.create_server(("127.0.0.1", 0)) as listener:
-            self.port = listener.getsockname()[1]
-            self.python("-m", "uvicorn", "--fd", str(listener.fileno()), "--no-access-log",
-                        "shop:web", pass_fds=[listener.fileno()])
-        ids = [self.request("POST", f"/prices/item{n}").strip('"') for n in range(20)]
-        worker = self.worker()
-        self.assertEqual([self.request("GET", f"/jobs/{one}") for one in ids], ["42"] * 20)
-        self.follow("docs/queue/async.md", "A FastAPI application")
-        self.stop(worker)
-        with contextlib.closing(sqlite3.connect("shop.db")) as database:
-            self.assertEqual(database.execute("select count(*) from prices").fetchone(), (21,))
-        self.endure()
 
 
 SETTINGS = f"""
@@ -354,6 +264,27 @@ check.assertEqual((result.task.module_path, result.status, result.attempts),
         until(lambda: self.notes()["welcome SUCCESSFUL False"] == 5)
         self.await_log("no problem keeps jobs from running")
         self.stop(old)
+
+    def test_the_result_of_a_removed_task_can_be_read(self):
+        self.worker()
+        job_id = self.script("-c", PRELUDE + "print(ended(export.enqueue('keys')).id)").strip()
+        self.write("shop/tasks.py", TASKS + "del export")
+        self.script("-c", PRELUDE + f"""
+check.assertEqual(default_task_backend.get_result("{job_id}").return_value, {{"1": "one"}})""")
+
+    def test_a_worker_enters_the_lifespan(self):
+        self.write("shop/tasks.py", TASKS + """
+import contextlib
+@contextlib.contextmanager
+def lifespan():
+    yield note("began")
+    note("ended")
+""")
+        self.configure('["lifespan"] = "shop.tasks.lifespan"')
+        worker = self.worker("--processes", "2")
+        self.await_log("running the jobs")
+        self.stop(worker)
+        self.assertEqual(self.notes(), {"began": 2, "ended": 2})
 
     def test_a_mistyped_setting_fails_the_check(self):
         settings = (self.directory / "settings.py").read_text()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-foreach(name access loop operate tasks workers)
+foreach(name access calls lifespan loop operate tasks waits workers)
   add_test(NAME queue.${name}
            COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/test_${name}.py")
   set_tests_properties(queue.${name} PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")

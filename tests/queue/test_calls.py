@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The calls that async jobs make in threads, and async jobs in `app.testing()`."""
+import asyncio
+import os
+import unittest
+
+from application import NOTE, Application
+from served import PATIENCE_S, until
+
+SHOP = NOTE + """
+import asyncio, concurrent.futures, os, pathlib, threading, time
+from varve.tasks import App, current_job
+app = App("jobs", timeout=120)
+own_pool = concurrent.futures.ThreadPoolExecutor(4)
+meeting, loops, threads = threading.Barrier(50), [], set()
+
+def notes():
+    return pathlib.Path("notes").read_text()
+
+def upload(name):
+    note(name)
+    while not os.path.exists(name):
+        time.sleep(0.05)
+    note(f"{name} done")
+
+@app.task
+async def meet():
+    await asyncio.to_thread(meeting.wait)
+
+@app.task
+async def fan_out():
+    def work():
+        threads.add(threading.get_ident())
+        time.sleep(0.01)
+    await asyncio.gather(*[asyncio.to_thread(work) for _ in range(500)])
+    return len(threads)
+
+@app.task(retries=1, backoff=0)
+async def publish(name, own=False):
+    if current_job().attempt == 2:
+        return f"{name} done" in notes()
+    call = asyncio.get_running_loop().run_in_executor(own_pool if own else None, upload, name)
+    while name not in notes():
+        await asyncio.sleep(0.02)
+    await asyncio.wait_for(call, 0.01)
+
+@app.task(timeout=1, retries=1, backoff=0)
+async def stuck():
+    if current_job().attempt == 1:
+        await asyncio.to_thread(upload, "never")
+    return os.getpid()
+
+@app.task
+async def fire_and_forget():
+    asyncio.get_running_loop().run_in_executor(None, upload, "forgotten")
+
+@app.task
+async def healthy():
+    loops.append(asyncio.get_running_loop())
+    return await asyncio.to_thread(os.getpid)
+
+@app.task
+async def parent():
+    await healthy()
+    healthy.enqueue()
+    await healthy.aenqueue()
+"""
+MODES = "--threads=1", "--async-jobs=1"
+
+
+class Calls(Application):
+    def setUp(self):
+        super().setUp()
+        self.shop = self.load(SHOP)
+
+    def test_every_job_gets_a_thread_and_one_job_gets_a_bounded_number(self):
+        self.worker("--async-jobs", "50")
+        self.assertLess(self.shop.fan_out.enqueue().result(PATIENCE_S), 100)
+        for handle in self.shop.meet.enqueue_many([()] * 50):
+            handle.result(PATIENCE_S)
+
+    def test_a_retry_waits_for_the_call_and_other_jobs_do_not(self):
+        for mode in MODES:
+            worker = self.worker(mode)
+            names = [f"{mode} {kind}" for kind in ("default", "own")]
+            handles = [self.shop.publish.enqueue(name, "own" in name) for name in names]
+            until(lambda names=names: all(self.notes()[name] for name in names))
+            self.shop.healthy.enqueue().result(PATIENCE_S)
+            for name, handle in zip(names, handles, strict=True):
+                self.await_log(f"job {handle.id} (shop.publish) has left upload running")
+                self.write(name, "")
+                self.assertTrue(handle.result(PATIENCE_S))
+            self.stop(worker)
+
+    def test_a_call_that_hangs_is_reported_and_does_not_block_a_stop(self):
+        for mode in MODES:
+            worker = self.worker(mode, "--status-file", "status")
+            handle = self.shop.publish.enqueue(mode, True)
+            until(lambda: "a call hangs in a thread" in self.status())
+            self.stop(worker)
+            self.assertEqual((handle.state(), self.notes()[mode]), ("available", 1))
+            handle.cancel()
+
+    def test_a_process_is_replaced_to_end_a_call_that_is_past_its_timeout(self):
+        for mode in [], ["--async-jobs=2"]:
+            worker = self.worker("--processes=1", *mode)
+            pid = self.shop.healthy.enqueue().result(PATIENCE_S)
+            self.assertNotEqual(self.shop.stuck.enqueue().result(PATIENCE_S), pid)
+            self.stop(worker)
+
+    def test_a_stop_waits_for_a_call_that_a_completed_job_has_started(self):
+        worker = self.worker("--async-jobs=1")
+        self.shop.fire_and_forget.enqueue().result(PATIENCE_S)
+        worker.terminate()
+        self.await_log("stopping")
+        self.write("forgotten", "")
+        self.assertEqual((worker.wait(PATIENCE_S), self.notes()["forgotten done"]), (0, 1))
+
+    def test_the_jobs_of_all_tests_share_a_loop(self):
+        async def inside_an_async_test():
+            with self.shop.app.testing() as queue:
+                await (await self.shop.parent.aenqueue()).aresult()
+                queue.run()
+
+        for async_jobs in None, 5:
+            self.shop.app._async_jobs = async_jobs
+            with self.shop.app.testing(eager=True):
+                self.shop.parent.enqueue()
+            asyncio.run(inside_an_async_test())
+        self.assertEqual((len(self.shop.loops), len(set(self.shop.loops))), (12, 1))
+
+    def test_async_with_runs_the_jobs_on_the_loop_of_the_test(self):
+        async def test():
+            async with self.shop.app.testing() as queue:
+                await self.shop.parent.aenqueue()
+                await queue.arun()
+                self.assertEqual(self.shop.loops, [asyncio.get_running_loop()] * 3)
+                self.assertEqual(self.shop.healthy.enqueue().result(), os.getpid())  # no deadlock
+                handle = self.shop.publish.enqueue("slow")
+                result = asyncio.ensure_future(handle.aresult())
+                await asyncio.to_thread(until, lambda: queue.jobs[-1].error)
+                self.write("slow", "")
+                self.assertTrue(await result)
+
+        asyncio.run(test())
+
+
+if __name__ == "__main__":
+    unittest.main()

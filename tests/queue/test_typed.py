@@ -1,0 +1,184 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Typed arguments and results. See `web`."""
+import collections
+import datetime
+import decimal
+import json
+import typing
+import unittest
+import uuid
+
+from application import NOTE, Application, needs
+from served import PATIENCE_S
+
+# isort: split
+import pages
+
+SHOP = NOTE + """
+import dataclasses, datetime, decimal, enum, functools, typing, uuid
+import pydantic
+from pydantic import BaseModel, Field
+from varve.tasks import App
+app = App("jobs", timeout=120, typed=True)
+
+@app.task
+async def ship(order: "Order", /, when: datetime.date, *more: "Size", **rest: uuid.UUID) -> "Order":
+    note(repr((order.model_dump(exclude_unset=True), when, more, rest)))
+    return order
+
+class Size(enum.IntEnum):
+    SMALL = 1
+class Colour(str, enum.Enum):
+    RED = "red"
+class Order(BaseModel):
+    price: decimal.Decimal
+    comment: typing.Optional[str] = None
+class Rush(Order): pass
+class Twin(BaseModel):
+    price: decimal.Decimal
+class Made(BaseModel):
+    id: uuid.UUID = Field(default_factory=uuid.uuid4)
+    tags: list[str] = []
+class Aliased(BaseModel):
+    user_id: int = Field(0, alias="userId")
+class Renamed(BaseModel):
+    user_id: int = Field(0, serialization_alias="userId")
+class Cat(BaseModel):
+    kind: typing.Literal["cat"] = "cat"
+class Dog(BaseModel):
+    kind: typing.Literal["dog"] = "dog"
+class Login(BaseModel):
+    password: pydantic.SecretStr
+class Hidden(BaseModel):
+    token: str = Field("", exclude=True)
+    _cache: int = 0
+class Open(BaseModel, extra="allow", strict=True):
+    day: datetime.date
+    @pydantic.computed_field
+    def year(self) -> int: return self.day.year
+class Tree(BaseModel):
+    children: list["Tree"] = []
+class Plugin(BaseModel):
+    code: pydantic.ImportString
+@dataclasses.dataclass(eq=False)
+class Box:
+    content: typing.Any
+    order: typing.Optional[Order] = None
+
+@app.task(typed=False)
+def untyped(value: uuid.UUID): pass
+
+def logged(function):
+    @functools.wraps(function)
+    def wrapper(*args, **kwargs): return function(*args, **kwargs)
+    return wrapper
+@app.task
+@logged
+def wrapped(size: Size, colour: Colour, raw) -> str: return repr((size, colour, raw))
+"""
+
+
+@needs("pydantic")
+class Typed(Application):
+    def setUp(self):
+        super().setUp()
+        self.shop = self.load(SHOP)
+
+    def echo(self, annotation, returns=None):
+        def echo(value):
+            return value
+
+        echo.__annotations__ = {"value": annotation, "return": returns or annotation}
+        return self.shop.app.task(echo)
+
+    def through(self, annotation, value, returns=None):
+        with self.shop.app.testing():
+            return self.echo(annotation, returns).enqueue(value).result()
+
+    def test_the_example_of_the_guide(self):
+        program, shown = (one.text for one in pages.Page("docs/queue/typed.md").blocks)
+        self.assertEqual(self.script("-c", program), shown)
+
+    def test_a_worker_gets_the_types_and_the_store_has_plain_json(self):
+        shop, key, day = self.shop, uuid.UUID(int=7), datetime.date(2030, 1, 31)
+        order = shop.Order(price="1.10")
+        handle = shop.ship.enqueue(order, day, shop.Size.SMALL, key=key)
+        (listed,) = self.listed("list")
+        self.assertEqual(listed["args"], {"order": {"price": "1.10"}, "when": "2030-01-31",
+                                          "more": [1], "key": str(key)})
+        added = self.job("add", "--worker", "shop.ship", "--args", json.dumps(listed["args"]))
+        stale = self.job("add", "--worker", "shop.ship", "--args", '{"order":{},"when":"x"}')
+        self.worker("--async-jobs", "2")
+        for one in handle, shop.app.job(added.strip()):
+            self.assertEqual((result := one.result(PATIENCE_S), result.model_fields_set),
+                             (order, {"price"}))
+        self.assertEqual(self.notes(), {
+            repr(({"price": order.price}, day, (shop.Size.SMALL,), {"key": key})): 2})
+        self.assertRegex(self.failure(shop.app.job(stale.strip())).error,
+                         "do not fit shop.ship .order: price: Field required.*varve job retry")
+
+    def test_values_arrive_intact(self):
+        shop, changed = self.shop, self.shop.Made()
+        changed.tags.append("in place")
+        berlin = datetime.datetime.fromisoformat("2030-01-01T12:00:00+01:00")
+        for annotation, value in (
+                (decimal.Decimal, decimal.Decimal("1.10")), (shop.Colour, shop.Colour.RED),
+                (datetime.timedelta, datetime.timedelta(days=1, microseconds=1)),
+                (dict[uuid.UUID, tuple[int, ...]], {uuid.uuid4(): (2**63,)}), (set[int], {1}),
+                (shop.Order | None, None), (shop.Order, shop.Order(price=1, comment=None)),
+                (shop.Aliased, shop.Aliased(userId=3)), (shop.Renamed, shop.Renamed(user_id=3)),
+                (shop.Tree, shop.Tree(children=[shop.Tree()])),
+                (shop.Made, shop.Made()), (dict[str, list[shop.Made]], {"a": [changed]}),
+                (list[shop.Made], [shop.Made(tags=[]), changed]),
+                (shop.Cat | shop.Dog, shop.Dog()),
+                (shop.Order | shop.Rush | int, 3),
+                (shop.Open, shop.Open(day=datetime.date.max, more=[1]))):
+            with self.subTest(value=value):
+                self.assertEqual(repr(self.through(annotation, value)), repr(value))
+        self.assertEqual(self.through(datetime.datetime, berlin).isoformat(), berlin.isoformat())
+        self.assertEqual(repr(self.through(float, 3)), "3.0")
+        self.assertEqual(self.through(shop.Box, shop.Box(1, shop.Order(price=2))).order.price, 2)
+        made = self.through(list[shop.Made], [shop.Made(tags=[]), changed])
+        self.assertEqual([one.model_fields_set for one in made], [{"tags"}, set()])
+
+    def test_a_value_that_would_change_is_refused_without_showing_it(self):
+        shop, cached = self.shop, self.shop.Hidden()
+        cached._cache = 1
+        for annotation, value in (
+                (shop.Login, shop.Login(password="hunter2")), (int, "hunter2"),
+                (shop.Hidden, shop.Hidden(token="hunter2")), (shop.Hidden, cached),
+                (shop.Order, shop.Rush(price=1)), (shop.Box, shop.Box(1, shop.Rush(price=1))),
+                (shop.Box, shop.Box(shop.Size.SMALL)), (shop.Order, {"price": 1}),
+                (shop.Order | shop.Twin, shop.Twin(price=1)),
+                (list[int], (1,)), (int, True),
+                (dict[str | shop.Colour, int], {shop.Colour.RED: 1}),
+                (collections.OrderedDict[str, int], collections.OrderedDict(b=1, a=2)),
+                (float, float("nan")), (float, 2**63 - 1), (bytes, b"\xff"), (typing.Any, object()),
+                (dict[str, list[str]], {"varve:unset": []})):
+            with self.subTest(value=value), self.assertRaisesRegex(TypeError, "intact") as raised:
+                self.through(annotation, value)
+            self.assertNotIn("hunter2", str(raised.exception))
+
+    def test_a_result_is_checked_and_fails_without_a_retry(self):
+        shop = self.shop
+        self.assertEqual(self.through(dict, {"price": "2"}, shop.Order), shop.Order(price=2))
+        with shop.app.testing():
+            handle = self.echo(shop.Rush, shop.Order).enqueue(shop.Rush(price=1))
+            self.assertIn("as Order instead of Rush", self.failure(handle).error)
+
+    def test_an_unusable_annotation_is_refused_before_the_work(self):
+        for annotation, returns in (("Missing", int), (int, "Missing"), (int, unittest.TestCase),
+                                    (self.shop.Plugin, int)):
+            with self.subTest(annotation=annotation), self.assertRaisesRegex(TypeError, "typed=F"):
+                self.through(annotation, 1, returns)
+
+    def test_a_decorated_task_is_typed_and_other_values_stay_json(self):
+        shop = self.shop
+        with shop.app.testing():
+            handle = shop.wrapped.enqueue(shop.Size.SMALL, raw=(1,), colour=shop.Colour.RED)
+            self.assertEqual(handle.result(), repr((shop.Size.SMALL, shop.Colour.RED, [1])))
+            self.assertRaisesRegex(TypeError, "typed=True", shop.untyped.enqueue, uuid.uuid4())
+
+
+if __name__ == "__main__":
+    unittest.main()

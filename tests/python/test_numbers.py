@@ -118,7 +118,8 @@ class Sql(unittest.TestCase):
         database.load_extension(varve.extension_path("sqlite"))
         database.execute(f"create virtual table plain using varve('{OUTBOX}')")
         database.execute(f"create virtual table log using varve('{OUTBOX}', 'log with number')")
-        self.assertEqual(*(database.execute(f"select * from {t}").fetchall() for t in ("log", "plain")))
+        stars = [database.execute(f"select * from {name}").fetchall() for name in ("log", "plain")]
+        self.assertEqual(*stars)
         statement = "select number, cast(log.payload as text) from log join plain using (frame) "
         rows = database.execute(statement + "where number >= 301").fetchall()
         self.assertEqual(rows, expected([301, 302]))

@@ -66,7 +66,7 @@ def microseconds(time: Any) -> int | None:
 
 
 def number_terms(number: Any) -> Any:
-    """The values of the filter `number`. A range or a pair (first, last) is one value, as for `seq`."""
+    """The values of the filter `number`. As for `seq`, a pair (first, last) is a range."""
     is_span = isinstance(number, range) and number.step == 1
     if not is_span and not (isinstance(number, tuple) and len(number) == 2):
         return number

@@ -28,6 +28,7 @@
 
 #include "varve/cxx23.hpp"
 #include "varve/kladde.hpp"
+#include "varve/kladde_checks.hpp"
 #include "varve/kladde_types.hpp"
 #include "varve/result.hpp"
 
@@ -40,20 +41,24 @@
 //   };
 //
 // The names, order and types of the fields determine the file's fingerprint. It does not compile
-// unless it lists every member.
+// unless it lists every member. That includes inherited ones, for which the struct and its bases
+// must be aggregates.
 // clang-format off
-#define VARVE_KLADDE_CHECKED_STRUCT(Name, ...)                                              \
-  VARVE_KLADDE_STRUCT(Name, __VA_ARGS__)                                                    \
-  static void kladde_every_member_must_be_listed([[maybe_unused]] const Name& kladde_all) { \
-    static_assert(std::is_empty_v<Name> __VA_OPT__(|| true), "every member must be listed"); \
-    _Pragma("GCC diagnostic push") _Pragma("GCC diagnostic ignored \"-Wshadow\"")           \
-    __VA_OPT__([[maybe_unused]] const auto& [__VA_ARGS__] = kladde_all;)                    \
-    _Pragma("GCC diagnostic pop")                                                           \
+#define VARVE_KLADDE_CHECKED_STRUCT(Name, ...)                                                 \
+  VARVE_KLADDE_STRUCT(Name, __VA_ARGS__)                                                       \
+  [[maybe_unused]] void kladde_is_checked() {}                                                 \
+  static void kladde_every_member_must_be_listed([[maybe_unused]] const Name& kladde_all) {    \
+    static_assert(std::is_empty_v<Name> __VA_OPT__(|| true), "every member must be listed");   \
+    _Pragma("GCC diagnostic push") _Pragma("GCC diagnostic ignored \"-Wshadow\"")              \
+    __VA_OPT__(::varve::kladde::detail::bind_members(kladde_all, [](const auto& kladde_each) { \
+      [[maybe_unused]] const auto& [__VA_ARGS__] = kladde_each;                                \
+    });)                                                                                       \
+    _Pragma("GCC diagnostic pop")                                                              \
   }
 // clang-format on
 
-// The same, with the same bytes in the file, for a struct with members that are not stored or that
-// it inherits. A member that is not listed has its default value after reading.
+// The same, with the same bytes in the file, for a struct with members that are not stored. A
+// member that is not listed has its default value after reading.
 #define VARVE_KLADDE_STRUCT(Name, ...)                            \
   static constexpr const char* kladde_name = #Name;               \
   static constexpr const char* kladde_field_names = #__VA_ARGS__; \
@@ -147,6 +152,12 @@ struct Descriptors {
   TypeTable table;
   std::map<const void*, std::uint32_t> known;
 
+  // The key of a type in `known`.
+  template <class T>
+  static const void* tag_of() {
+    static char tag = 0;
+    return &tag;
+  }
   template <class T>
   std::uint32_t index_of();
   std::uint32_t add(Type type);
@@ -161,6 +172,9 @@ struct Descriptors {
                       std::uint32_t count);
   static Type enum_of(std::string_view name, std::size_t width, std::string_view names,
                       std::span<const std::uint64_t> values);
+  // A struct with the field "0", for a variant that is no struct. Without a name, it is named after
+  // the primitive, struct or enum at `type`.
+  Type alternative_of(std::string_view name, std::uint32_t type) const;
   // An enum with one variant per struct, numbered from 0.
   static Type union_of(std::string_view name, std::size_t width, std::span<const Type> structs);
 };
@@ -189,9 +203,8 @@ struct Codec {
 
 template <class T>
 std::uint32_t Descriptors::index_of() {
-  static char tag = 0;
   const auto index = static_cast<std::uint32_t>(table.size());
-  if (const auto [entry, fresh] = known.try_emplace(&tag, index); !fresh) {
+  if (const auto [entry, fresh] = known.try_emplace(tag_of<T>(), index); !fresh) {
     return entry->second;
   }
   table.emplace_back();
@@ -229,8 +242,14 @@ concept Time =
     Scalar<typename T::rep> && (is_instance<T, std::chrono::duration> ||
                                 std::same_as<T, std::chrono::sys_time<typename T::duration>>);
 template <class T>
-concept Key = (Scalar<T> && std::is_integral_v<T>) || std::same_as<T, std::string> ||
-              ByteString<T> || Enum<T> || (Time<T> && std::is_integral_v<typename T::rep>);
+inline constexpr bool is_integer_array = false;
+template <class T, std::size_t N>
+inline constexpr bool is_integer_array<std::array<T, N>> =
+    N > 0 && Scalar<T> && !std::is_floating_point_v<T>;
+template <class T>
+concept Key =
+    (Scalar<T> && std::is_integral_v<T>) || std::same_as<T, std::string> || ByteString<T> ||
+    is_integer_array<T> || Enum<T> || (Time<T> && std::is_integral_v<typename T::rep>);
 
 template <class T>
 inline constexpr Layout layout_of = Layout::slotted;
@@ -354,6 +373,9 @@ struct Codec<V> {
     static_assert(Codec<T>::size > 0, "a vector cannot count elements that have no bytes");
     static_assert(Codec<T>::fixed || layout != Layout::slotted,
                   "elements that contain small strings or small vectors need a PackedVector");
+    if constexpr (!is_instance<V, std::deque>) {
+      check_derived_container<V, std::vector<T>>();
+    }
     return all.container_of(all.index_of<T>(), layout);
   }
   VARVE_NODISCARD static Result<void> encode(Output& out, const V& value) {
@@ -395,10 +417,11 @@ struct Codec<M> {
   static constexpr bool fixed = true;
   static constexpr std::size_t size = sizeof(Id);
   static Type describe(Descriptors& all) {
-    static_assert(
-        Key<K>,
-        "the key of a map or a set is an integer, an enum, a time, a std::string or a byte string");
+    static_assert(Key<K>,
+                  "the key of a map or a set is an integer, an enum, a time, a std::string, a byte "
+                  "string, or a std::array of bytes or integers");
     static_assert(Codec<V>::fixed, "the value of a map cannot contain small strings or vectors");
+    check_keyed_container<M>();
     const std::array types{all.index_of<bool>(), all.index_of<K>(), all.index_of<V>()};
     return all.container_of(all.add(Descriptors::struct_of("Slot", "live, key, value", types)),
                             Layout::slotted);
@@ -466,6 +489,7 @@ struct Codec<T> {
   static constexpr bool fixed = Fields::fixed;
   static constexpr std::size_t size = Fields::size;
   static Type describe(Descriptors& all) {
+    check_struct<T>();
     return Descriptors::struct_of(T::kladde_name, T::kladde_field_names, Fields::indices(all));
   }
   VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
@@ -477,79 +501,19 @@ struct Codec<T> {
                       value.kladde_fields());
   }
   // The position of a member among the stored fields; their number if it is not stored.
-  template <class M>
-  static std::size_t position_of(M T::* member) {
+  template <class M, class Owner>
+  static std::size_t position_of(M Owner::* member) {
     static const T sample{};
     const void* const wanted = &(sample.*member);
     std::size_t position = 0;
+    // The types are compared too, because an empty member may share its address with another.
     std::apply(
-        [&](const auto&... fields) { (void)((&fields == wanted || ++position == 0) || ...); },
+        [&]<class... F>(const F&... fields) {
+          (void)(((std::is_same_v<const F, const M> && &fields == wanted) || ++position == 0) ||
+                 ...);
+        },
         sample.kladde_fields());
     return position;
-  }
-};
-
-// An enum of `Width` bytes whose variants have these payloads. In a slotted place all variants are
-// padded to the size of the largest.
-template <std::size_t Width, class... Payload>
-struct UnionCodec {
-  static constexpr bool fixed = (Codec<Payload>::fixed && ...);
-  static constexpr std::size_t size = Width + std::max({Codec<Payload>::size...});
-  template <class EncodePayload>
-  VARVE_NODISCARD static Result<void> encode_variant(Output& out, std::size_t index,
-                                                     EncodePayload payload) {
-    const std::size_t begin = out.bytes.size();
-    put_number(out, index, Width);
-    VARVE_TRY(payload());
-    if (!out.packed) {
-      out.bytes.resize(begin + size);
-    }
-    return {};
-  }
-  template <class DecodePayload>
-  static bool decode_variant(Input& in, DecodePayload payload) {
-    const std::byte* const begin = in.at;
-    const bool decoded = payload(take_number(in, Width));
-    in.at = in.packed ? in.at : begin + size;
-    return decoded;
-  }
-};
-
-template <class T>
-struct Codec<std::optional<T>> : UnionCodec<1, T> {
-  static Type describe(Descriptors& all) {
-    const std::array some{all.index_of<T>()};
-    const std::array variants{Descriptors::struct_of("None", "", {}),
-                              Descriptors::struct_of("Some", "0", some)};
-    return Descriptors::union_of("Option", 1, variants);
-  }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const std::optional<T>& value) {
-    return Codec::encode_variant(
-        out, value ? 1 : 0, [&] { return value ? Codec<T>::encode(out, *value) : Result<void>(); });
-  }
-  static bool decode(Input& in, std::optional<T>& value) {
-    value.reset();
-    return Codec::decode_variant(in, [&](std::uint64_t index) {
-      return index == 0 || Codec<T>::decode(in, value.emplace());
-    });
-  }
-};
-
-// Each struct is a variant, with its name and fields.
-template <Struct... A>
-struct Codec<std::variant<A...>> : UnionCodec<4, A...> {
-  static Type describe(Descriptors& all) {
-    const std::array<Type, sizeof...(A)> variants{Codec<A>::describe(all)...};
-    return Descriptors::union_of("Variant", 4, variants);
-  }
-  VARVE_NODISCARD static Result<void> encode(Output& out, const std::variant<A...>& value) {
-    const auto payload = [&]<class T>(const T& chosen) { return Codec<T>::encode(out, chosen); };
-    return Codec::encode_variant(out, value.index(), [&] { return std::visit(payload, value); });
-  }
-  static bool decode(Input& in, std::variant<A...>& value) {
-    return Codec::decode_variant(in, [&](std::uint64_t index) {
-      return ((index-- == 0 && Codec<A>::decode(in, value.template emplace<A>())) || ...);
-    });
   }
 };
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The standard types that a kladde document stores as its structs and maps (kladde_codec.hpp). The
-// namespace `detail` is not a stable interface.
+// The standard types that a kladde document stores as its structs, enums and maps
+// (kladde_codec.hpp). The namespace `detail` is not a stable interface.
 #pragma once
 
 #include "varve/kladde_codec.hpp"
@@ -74,7 +74,10 @@ struct Codec<S> {
   using AsMap = std::map<typename S::key_type, std::tuple<>>;
   static constexpr bool fixed = true;
   static constexpr std::size_t size = sizeof(Id);
-  static Type describe(Descriptors& all) { return Codec<AsMap>::describe(all); }
+  static Type describe(Descriptors& all) {
+    check_keyed_container<S>();
+    return Codec<AsMap>::describe(all);
+  }
   VARVE_NODISCARD static Result<void> encode(Output& out, const S& value) {
     AsMap map;
     for (const auto& key : value) {
@@ -90,6 +93,116 @@ struct Codec<S> {
       value.insert(value.end(), std::move(map.extract(map.begin()).key()));
     }
     return decoded;
+  }
+};
+
+template <>
+struct Codec<std::monostate> {
+  static constexpr bool fixed = true;
+  static constexpr std::size_t size = 0;
+  static Type describe(Descriptors&) { return Descriptors::struct_of("monostate", "", {}); }
+  VARVE_NODISCARD static Result<void> encode(Output&, const std::monostate&) { return {}; }
+  static bool decode(Input&, std::monostate&) { return true; }
+};
+
+// An enum of `Width` bytes whose variants have these payloads. In a slotted place all variants are
+// padded to the size of the largest.
+template <std::size_t Width, class... Payload>
+struct UnionCodec {
+  static constexpr bool fixed = (Codec<Payload>::fixed && ...);
+  static constexpr std::size_t size = Width + std::max({Codec<Payload>::size...});
+  template <class EncodePayload>
+  VARVE_NODISCARD static Result<void> encode_variant(Output& out, std::size_t index,
+                                                     EncodePayload payload) {
+    const std::size_t begin = out.bytes.size();
+    put_number(out, index, Width);
+    VARVE_TRY(payload());
+    if (!out.packed) {
+      out.bytes.resize(begin + size);
+    }
+    return {};
+  }
+  template <class DecodePayload>
+  static bool decode_variant(Input& in, DecodePayload payload) {
+    const std::byte* const begin = in.at;
+    const bool decoded = payload(take_number(in, Width));
+    in.at = in.packed ? in.at : begin + size;
+    return decoded;
+  }
+};
+
+template <class T>
+struct Codec<std::optional<T>> : UnionCodec<1, T> {
+  static Type describe(Descriptors& all) {
+    const std::array some{all.index_of<T>()};
+    const std::array variants{Descriptors::struct_of("None", "", {}),
+                              Descriptors::struct_of("Some", "0", some)};
+    return Descriptors::union_of("Option", 1, variants);
+  }
+  VARVE_NODISCARD static Result<void> encode(Output& out, const std::optional<T>& value) {
+    return Codec::encode_variant(
+        out, value ? 1 : 0, [&] { return value ? Codec<T>::encode(out, *value) : Result<void>(); });
+  }
+  static bool decode(Input& in, std::optional<T>& value) {
+    value.reset();
+    return Codec::decode_variant(in, [&](std::uint64_t index) {
+      return index == 0 || Codec<T>::decode(in, value.emplace());
+    });
+  }
+};
+
+// Whether an alternative is stored as a variant with its own name and fields. Any other one is the
+// only field of its variant.
+template <class A>
+concept OwnVariant = Struct<A> || std::same_as<A, std::monostate>;
+
+// Empty if the descriptor of A names it. The names are part of the fingerprint.
+template <class A>
+constexpr std::string_view alternative_name() {
+  if constexpr (Text<A>) {
+    return "String";
+  } else if constexpr (Vector<A>) {
+    return ByteString<A> ? "Bytes" : "Vec";
+  } else if constexpr (Map<A> || Set<A>) {
+    return Map<A> ? "Map" : "Set";
+  } else if constexpr (is_instance<A, std::optional> || is_instance<A, std::variant>) {
+    return is_instance<A, std::optional> ? "Option" : "Variant";
+  } else if constexpr (Scalar<A> || Enum<A> || Time<A>) {
+    return "";
+  } else {
+    return is_instance<A, std::tuple> || is_instance<A, std::pair> ? "Tuple" : "Array";
+  }
+}
+
+template <class... A>
+struct Codec<std::variant<A...>> : UnionCodec<4, A...> {
+  static Type describe(Descriptors& all) {
+    const std::array<Type, sizeof...(A)> variants{describe_alternative<A>(all)...};
+    return Descriptors::union_of("Variant", 4, variants);
+  }
+  VARVE_NODISCARD static Result<void> encode(Output& out, const std::variant<A...>& value) {
+    const auto payload = [&]<class T>(const T& chosen) { return Codec<T>::encode(out, chosen); };
+    return Codec::encode_variant(out, value.index(), [&] { return std::visit(payload, value); });
+  }
+  static bool decode(Input& in, std::variant<A...>& value) {
+    return Codec::decode_variant(in, [&](std::uint64_t index) {
+      return decode_alternative(in, value, index, std::index_sequence_for<A...>());
+    });
+  }
+
+ private:
+  template <class T>
+  static Type describe_alternative(Descriptors& all) {
+    if constexpr (OwnVariant<T>) {
+      return Codec<T>::describe(all);
+    } else {
+      return all.alternative_of(alternative_name<T>(), all.index_of<T>());
+    }
+  }
+  template <std::size_t... I>
+  static bool decode_alternative(Input& in, std::variant<A...>& value, std::uint64_t index,
+                                 std::index_sequence<I...>) {
+    return ((index == I && Codec<A>::decode(in, value.template emplace<I>())) || ...);
   }
 };
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Durable C++ values in a kladde file: integers other than char, floats, bool, std::string, vector,
-// deque, array, pair, tuple, map, unordered_map, set, unordered_set, optional, variant of structs,
+// deque, array, pair, tuple, map, unordered_map, set, unordered_set, optional, variant, monostate,
 // chrono durations and times of the system clock, and the structs, enums and compact containers of
 // kladde_codec.hpp, nested freely.
 //
-//   VARVE_ASSIGN(auto note, kladde::Document<Note>::open_or_create(files, "note.kladde"));
+//   VARVE_ASSIGN(auto note, kladde::Document<Note>::open_evolving(files, "note.kladde"));
 //   VARVE_TRY(note.root().field(&Note::lines).push_back("water the beans"));
 //
 // The whole value is kept in memory, so reads do no I/O. Each mutation is one transaction of the
@@ -16,6 +16,7 @@
 #include <memory>
 #include <optional>
 
+#include "varve/kladde_defaults.hpp"
 #include "varve/kladde_ref.hpp"
 #include "varve/kladde_store.hpp"
 
@@ -47,9 +48,13 @@ Conversion conversion_of(Convert convert) {
 struct History {
   std::uint32_t first = 1;  // the version of layouts[0]
   std::optional<std::uint32_t> unversioned;
-  std::vector<TypeTable> layouts;
-  std::vector<Conversion> steps;  // from each layout to the next
+  std::vector<DeclaredType> types;
+  std::vector<Conversion> steps;  // from each type to the next
 };
+VARVE_NODISCARD Result<HeapPointer> open_evolving_heap(io::FileSystem& files,
+                                                       const std::string& path,
+                                                       const History& history, Encoder initial,
+                                                       const StoreOptions& options);
 VARVE_NODISCARD Result<HeapPointer> open_versioned_heap(io::FileSystem& files,
                                                         const std::string& path,
                                                         const History& history, Encoder initial,
@@ -85,7 +90,8 @@ class Scope {
 
 }  // namespace detail
 
-// The versions of a document, for Document::open_versioned(). T is the type of the newest one.
+// The versions of a document, for Document::open_evolving() or open_versioned(). T is the type of
+// the newest one.
 //
 //   const auto versions = Migrations<ShopV1>().then<ShopV2>(to_cents).then<Shop>(drop_trial);
 template <class T>
@@ -93,17 +99,17 @@ class Migrations {
  public:
   // `first` is the number of the oldest version. Raise it when you remove the oldest steps.
   explicit Migrations(std::uint32_t first = 1)
-      : history_{first, std::nullopt, {Document<T>::types()}, {}} {}
+      : history_{first, std::nullopt, {detail::DefaultsCollector::run<T>()}, {}} {}
   // Adds the next version. `convert` takes a T and returns a New or a Result<New>; New may be T.
   template <class New, std::invocable<T> Convert>
   [[nodiscard]] Migrations<New> then(Convert convert) const {
     Migrations<New> next;
-    next.history_ = history_;
-    next.history_.layouts.push_back(Document<New>::types());
+    detail::DeclaredType newest = std::exchange(next.history_, history_).types.front();
+    next.history_.types.push_back(std::move(newest));
     next.history_.steps.push_back(detail::conversion_of<T, New>(std::move(convert)));
     return next;
   }
-  // States the version of a file that has none, in case several versions have its layout.
+  // States the version of a file that has none, in case it could have several.
   [[nodiscard]] Migrations unversioned_is(std::uint32_t number) const {
     Migrations stated = *this;
     stated.history_.unversioned = number;
@@ -131,8 +137,9 @@ class Document {
     return open(files, path, options);
   }
   // Fails without writing (ErrorCode::unsupported, reason "schema-mismatch") if the file has
-  // another type; ErrorCode::damaged if its value is invalid; ErrorCode::limit if it is larger than
-  // `options.max_memory_bytes`. With `options.read_only` it is a snapshot, and mutations fail.
+  // another type, and names the difference; ErrorCode::damaged if its value is invalid;
+  // ErrorCode::limit if it is larger than `options.max_memory_bytes`. With `options.read_only` it
+  // is a snapshot, and mutations fail.
   VARVE_NODISCARD static Result<Document> open(io::FileSystem& files, const std::string& path,
                                                const StoreOptions& options = {}) {
     VARVE_ASSIGN(detail::HeapPointer heap, detail::open_heap(files, path, types(), options));
@@ -146,6 +153,36 @@ class Document {
     VARVE_TRY(
         detail::create_missing_heap(files, path, types(), detail::encoder_of(initial), options));
     return open(files, path, options);
+  }
+  // As open_or_create(), but converts a file that an earlier declaration of T wrote. Fields,
+  // enumerators and alternatives are matched by name at any depth, and may be added or reordered. A
+  // new field takes its default member value. A number may be widened, a value made optional, and a
+  // container replaced by another of its kind. Any other difference fails without writing
+  // (ErrorCode::unsupported, reason "schema-mismatch"), and so does a version above 1
+  // ("unknown-version").
+  //
+  // The file is replaced atomically, as by migrate(), and older programs then refuse it. With
+  // `options.read_only`, the value is converted in memory instead, now and by each refresh().
+  VARVE_NODISCARD static Result<Document> open_evolving(io::FileSystem& files,
+                                                        const std::string& path,
+                                                        const T& initial = {},
+                                                        const StoreOptions& options = {}) {
+    return open_evolving(files, path, Migrations<T>(), initial, options);
+  }
+  // The same with numbered steps. The file is matched by name only to the type of its own version,
+  // and then passes every later step; all of that takes effect together or not at all. A file
+  // without a version that could have several fails with "ambiguous-version". A read-only document
+  // keeps the steps' functions for refresh(), so what they refer to must outlive it.
+  template <std::same_as<Migrations<T>> Versions>  // so that braces are never taken for versions
+  VARVE_NODISCARD static Result<Document> open_evolving(io::FileSystem& files,
+                                                        const std::string& path,
+                                                        const Versions& versions,
+                                                        const T& initial = {},
+                                                        const StoreOptions& options = {}) {
+    VARVE_ASSIGN(detail::HeapPointer heap,
+                 detail::open_evolving_heap(files, path, versions.history_,
+                                            detail::encoder_of(initial), options));
+    return Document(std::move(heap));
   }
   // Creates the file at the newest version, or opens it and runs the steps that are due. Each step
   // replaces value and version together, as migrate() replaces a value, so it takes effect once. A
@@ -166,7 +203,7 @@ class Document {
   // and returns a T or a Result<T>. The file is replaced atomically: after a crash it has the old
   // value or the new one, and an error or an exception from `convert` leaves the old one. Needs
   // memory for both values, and disk space for both files. It goes by layout, so prefer
-  // open_versioned(). It refuses a step that the file has passed ("schema-mismatch"). Between equal
+  // open_evolving(). It refuses a step that the file has passed ("schema-mismatch"). Between equal
   // layouts it only renames types, and refuses a due step that changes the value
   // ("ambiguous-version").
   template <class Old, std::invocable<Old> Convert>

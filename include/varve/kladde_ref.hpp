@@ -125,6 +125,18 @@ auto view_of(Input in, const Location& location) {
   }
 }
 
+// The same for a key, which cannot have a Ref.
+template <class K>
+auto view_of_key(Input in, const Location& location) {
+  if constexpr (is_integer_array<K>) {
+    K key{};
+    Codec<K>::decode(in, key);
+    return key;
+  } else {
+    return view_of<K>(in, location);
+  }
+}
+
 // Calls a visitor of for_each(), and returns whether to continue.
 template <class Visit, class First, class Second>
 VARVE_NODISCARD Result<bool> visit_with(Visit& visit, First first, Second second) {
@@ -209,12 +221,12 @@ class ContainerRef : public RefBase<C> {
 // since been replaced, lost an element, had one inserted before its end, or had a change rolled
 // back. A reference into a SmallVector names a position, and does not become stale.
 //
-// Vectors and maps have for_each(), which copies nothing. Its visitor gets a number, a time or an
-// enum by value, a std::string as std::string_view, a byte string as std::span, and any other value
-// as a Ref. It returns void, bool (false stops), Result<void> or Result<bool>; an error or an
-// exception ends the iteration. It may change the document, and erase from the container: each
-// element that stays is visited once. A view survives erase(), put() and set(), but not an edit of
-// that very string in place, nor the end of the visit.
+// Vectors and maps have for_each(), which copies nothing. Its visitor gets a number, a time, an
+// enum or a key that is an array by value, a std::string as std::string_view, a byte string as
+// std::span, and any other value as a Ref. It returns void, bool (false stops), Result<void> or
+// Result<bool>; an error or an exception ends the iteration. It may change the document, and erase
+// from the container: each element that stays is visited once. A view survives erase(), put() and
+// set(), but not an edit of that very string in place, nor the end of the visit.
 template <class T>
 class Ref : public detail::RefBase<T> {
  public:
@@ -225,8 +237,10 @@ template <detail::Struct T>
 class Ref<T> : public detail::RefBase<T> {
  public:
   using detail::RefBase<T>::RefBase;
-  template <class M>
-  Ref<M> field(M T::* member) const {
+  // The member may be an inherited one.
+  template <class M, class Owner = T>
+    requires std::is_base_of_v<Owner, T> || std::same_as<Owner, T>
+  Ref<M> field(M Owner::* member) const {
     return Ref<M>(detail::field_of(this->location(), detail::Codec<T>::position_of(member)));
   }
 };
@@ -275,7 +289,12 @@ class Ref<std::variant<A...>> : public detail::RefBase<std::variant<A...>> {
   Ref<T> as() const {
     constexpr std::array matches{std::same_as<T, A>...};
     const auto position = std::ranges::find(matches, true) - matches.begin();
-    return Ref<T>(detail::variant_of(this->location(), static_cast<std::size_t>(position)));
+    auto variant = detail::variant_of(this->location(), static_cast<std::size_t>(position));
+    if constexpr (detail::OwnVariant<T>) {
+      return Ref<T>(std::move(variant));
+    } else {
+      return Ref<T>(detail::field_of(variant, 0));
+    }
   }
 };
 
@@ -319,8 +338,8 @@ class Ref<V> : public detail::ContainerRef<V, std::size_t, typename V::value_typ
   }
 };
 
-// Keys are integers, enums, times, strings or byte strings. The first keyed access builds a hash
-// index in memory.
+// Keys are integers, enums, times, strings, byte strings, or arrays of bytes or integers. They are
+// compared byte by byte. The first keyed access builds a hash index in memory.
 template <detail::Map M>
 class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::mapped_type> {
   using K = typename M::key_type;
@@ -380,8 +399,9 @@ class Ref<M> : public detail::ContainerRef<M, typename M::key_type, typename M::
     for (bool more = true; more;) {
       VARVE_ASSIGN(more, walk.next_entry());
       if (more) {
-        VARVE_ASSIGN(more, detail::visit_with(visit, detail::view_of<K>(walk.key, walk.location),
-                                              detail::view_of<V>(walk.value, walk.location)));
+        VARVE_ASSIGN(more,
+                     detail::visit_with(visit, detail::view_of_key<K>(walk.key, walk.location),
+                                        detail::view_of<V>(walk.value, walk.location)));
       }
     }
     return {};

@@ -10,16 +10,18 @@ import sys
 PROGRAM = """
 #include <varve/kladde_document.hpp>
 struct Plain { int x; };
-struct State { %s VARVE_KLADDE_CHECKED_STRUCT(State, a) };
+struct Base { int inherited; };
+struct State %s VARVE_KLADDE_CHECKED_STRUCT(State, a) };
 int main() {
   auto file = varve::kladde::Document<State>::open_or_create(varve::io::posix_file_system(), "f");
   return file->root().field(&State::a).get().has_value();
 }
 """
 MISTAKES = [
-    ("c++17", "int a;", "Varve needs C++23"),
-    ("c++23", "std::vector<Plain> a;", "cannot store this type"),
-    ("c++23", "int a; int forgotten;", "2 elements"),
+    ("c++17", "{ int a;", "Varve needs C++23"),
+    ("c++23", "{ std::vector<Plain> a;", "cannot store this type"),
+    ("c++23", "{ int a; int forgotten;", "2 elements"),
+    ("c++23", ": Base { int a;", "including those that the struct inherits"),
 ]
 
 

@@ -2,6 +2,7 @@
 // The descriptors of C++ types, with upstream's layouts for containers.
 #include <algorithm>
 
+#include "kladde/document/type_match.hpp"
 #include "varve/kladde_codec.hpp"
 
 namespace varve::kladde::detail {
@@ -92,6 +93,15 @@ Type Descriptors::enum_of(std::string_view name, std::size_t width, std::string_
   }
   std::ranges::sort(type.variants, {}, &TypeVariant::discriminant);
   return type;
+}
+
+Type Descriptors::alternative_of(std::string_view name, std::uint32_t type) const {
+  if (name.empty()) {
+    const Type& named = table[type];
+    name = named.kind == TypeKind::primitive ? primitive_name(named.primitive)
+                                             : std::string_view(named.name);
+  }
+  return tuple_of(name, {&type, 1});
 }
 
 Type Descriptors::union_of(std::string_view name, std::size_t width,

@@ -6,6 +6,7 @@
 
 #include "base/assert.hpp"
 #include "kladde/codec/layout.hpp"
+#include "kladde/document/type_match.hpp"
 #include "kladde/write/consolidation.hpp"
 #include "kladde/write/store_core.hpp"
 
@@ -35,19 +36,6 @@ void splice_bytes(Image& image, std::size_t offset, std::size_t removed, base::B
   while (!image.ends.empty() && image.ends.back() >= offset) {
     image.ends.pop_back();
   }
-}
-
-TypeTable with_variant_structs(TypeTable table) {
-  for (std::size_t type = table.size(); type-- > 0;) {
-    for (std::size_t variant = 0; variant < table[type].variants.size(); ++variant) {
-      Type fields;
-      fields.kind = TypeKind::structure;
-      fields.fields = table[type].variants[variant].fields;
-      table[type].references.push_back(static_cast<std::uint32_t>(table.size()));
-      table.push_back(std::move(fields));
-    }
-  }
-  return table;
 }
 
 std::unexpected<Error> allocation_too_large(const std::string& path) {
@@ -157,6 +145,17 @@ Result<Id> Heap::create(base::ByteSpan bytes) {
     find(id)->loan = static_cast<std::uint32_t>(loans_.size());
   }
   return id;
+}
+
+Result<void> Heap::fill(Id id, base::ByteSpan bytes) {
+  VARVE_ASSERT(!store_ && images_.size(id) == 0);
+  if (bytes.size() > k_max_u32) {
+    return allocation_too_large(path_);
+  }
+  images_.remove(id);
+  charge_bytes_ -= k_allocation_charge_bytes;
+  add_image(id, bytes);
+  return check_charge();
 }
 
 void Heap::add_image(Id id, base::ByteSpan bytes) {
@@ -340,8 +339,8 @@ void Heap::make_transaction() {
   end_appends();
 }
 
-Result<void> Heap::check_charge() const {
-  if (charge_bytes_ <= options_.max_memory_bytes) {
+Result<void> Heap::check_charge(std::uint64_t more_bytes) const {
+  if (charge_bytes_ + more_bytes <= options_.max_memory_bytes) {
     return {};
   }
   return fail(ErrorCode::limit, word::limit,

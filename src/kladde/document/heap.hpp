@@ -39,6 +39,10 @@ class Heap {
   Result<void> write_new_file(const TypeTable& schema, Encoder initial);
   // Replaces the file by one with this type and value, and closes the heap.
   Result<void> migrate(const TypeTable& schema, Encoder value);
+  // A heap without a store that has this type and value. Its root has the same id as this one's.
+  Result<HeapPointer> in_memory(const TypeTable& table, Encoder value) const;
+  // Makes this heap, from in_memory(), the value of the file that `source` has open for reading.
+  void stand_in_for(Heap& source);
   // A hash of a value of that type. Equal values have equal hashes.
   Result<base::Sha256> digest_of(const TypeTable& schema, Encoder value) const;
   bool sorts_maps() const { return sorts_maps_; }
@@ -46,8 +50,11 @@ class Heap {
   Result<void> close();
   // See Document::refresh(); in replica.cpp.
   Result<bool> refresh();
-  // May refuse a file that refresh() has loaded again.
-  std::function<Result<void>(const Heap& fresh)> check_reloaded;
+  // If set, refresh() loads the file again by this function, which must give the same type.
+  std::function<Result<HeapPointer>()> reopen;
+  // Takes over StoreStatus::lost_header from earlier openings of the same call, which a migration
+  // has closed, and updates `earlier` for the next one.
+  void carry_lost_header(std::string& earlier);
   // The descriptors in the file, with their names and lineage; empty if the file has none.
   Result<TypeTable> stored_schema() const;
   // Durably replaces them by a table with the same fingerprint.
@@ -81,6 +88,10 @@ class Heap {
 
   // Changes; they need an open scope. `inserted` must not point into the image.
   Result<Id> create(base::ByteSpan bytes);
+  // Without a store: gives an allocation that was created empty its bytes.
+  Result<void> fill(Id id, base::ByteSpan bytes);
+  // Fails if the value, with so many bytes more, exceeds the memory limit.
+  Result<void> check_charge(std::uint64_t more_bytes = 0) const;
   void free(Id id);
   Result<void> splice(Id id, std::size_t offset, std::size_t removed, base::ByteSpan inserted,
                       Cut cut = Cut::anywhere);
@@ -152,7 +163,6 @@ class Heap {
   void make_transaction();
   // Makes the logged changes final in memory.
   void forget_edits() noexcept;
-  Result<void> check_charge() const;
   // Begins to compact the file if the value has drained from a charge of at least `min_peak_bytes`,
   // and continues a compaction by about so much work.
   void shrink_file(std::uint64_t min_peak_bytes, std::uint64_t max_work);
@@ -200,6 +210,34 @@ class Heap {
   Transaction transaction_;
   std::unique_ptr<Replica> replica_;  // from the first change that refresh() applies
   bool must_reload_ = false;          // a refresh has failed
+  bool stands_in_ = false;            // the images are not the store's allocations
 };
+
+// The calls that open a heap, in heap_open.cpp.
+
+inline constexpr const char* k_schema_mismatch = "schema-mismatch";
+
+// The fingerprint in the governing header; nullopt without one, which opening the store reports.
+// Fails if the only header that names a root is corrupt.
+Result<std::optional<Fingerprint>> root_type_in(io::FileSystem& files, const std::string& path);
+Result<std::unique_ptr<Store>> open_document_store(io::FileSystem& files, const std::string& path,
+                                                   const StoreOptions& options);
+// As Heap::stored_schema().
+Result<TypeTable> schema_in(Store& store, const StoreOptions& options, const std::string& path);
+// Opens the store read-only, whatever the options say, and so changes no byte.
+Result<std::unique_ptr<Store>> peek_at(io::FileSystem& files, const std::string& path,
+                                       StoreOptions options);
+// Opens the store, and loads its value as the type that `choose` returns for it.
+using ChooseType = std::function<Result<TypeTable>(Store& store)>;
+Result<HeapPointer> load_heap(io::FileSystem& files, const std::string& path,
+                              const StoreOptions& options, const ChooseType& choose);
+// As open_heap(), but refuses another type without reading the descriptors to name the difference.
+Result<HeapPointer> probe_heap(io::FileSystem& files, const std::string& path,
+                               const TypeTable& table, const StoreOptions& options);
+// Makes a refusal by probe_heap() name how `stored` differs from `table`.
+Error with_difference(Error refusal, const TypeTable& stored, const TypeTable& table);
+// The descriptors of a file; empty if they cannot be read.
+TypeTable readable_schema(io::FileSystem& files, const std::string& path,
+                          const StoreOptions& options);
 
 }  // namespace varve::kladde::detail

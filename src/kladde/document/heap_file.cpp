@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A document's file as a whole: creating, loading and replacing it.
+// A document's file as a whole: creating, reloading and replacing it.
 //
 // A migration and a purge replace the file in the same steps, under the old file's lock:
 // 1. Write every allocation into a new store under a staging name, and fold and close it.
@@ -11,8 +11,8 @@
 #include <cerrno>
 #include <numeric>
 
+#include "base/assert.hpp"
 #include "base/ensure.hpp"
-#include "base/text_coding.hpp"
 #include "engine/replace_file.hpp"
 #include "io/take_after.hpp"
 #include "kladde/document/heap.hpp"
@@ -22,24 +22,8 @@ namespace varve::kladde::detail {
 
 namespace {
 
-constexpr unsigned k_snapshot_attempts = 5;
-// The heap has every byte in memory, so the store's cache serves only loading and flushing.
-constexpr StoreCore::Use k_document_use{
-    .cache_pages = 512, .stay_pinned = true, .short_pauses = true};
 // Of one transaction into a replacement.
 constexpr std::uint64_t k_copy_bytes = std::uint64_t{256} << 10;
-
-Result<void> check_root_type(const Fingerprint& found, const Fingerprint& wanted,
-                             const std::string& path) {
-  if (found == wanted) {
-    return {};
-  }
-  return fail(ErrorCode::unsupported, "schema-mismatch",
-              "the file's root type has the fingerprint " + base::to_hex(found) + ", not " +
-                  base::to_hex(wanted) +
-                  "; `varve get --root` shows its value, and Document::migrate converts it",
-              path);
-}
 
 // A locked staging file that is a store with this header and no allocations.
 Result<io::StagedFile> stage_store(io::Directory& directory, const std::string& name,
@@ -224,6 +208,33 @@ Result<void> Heap::migrate(const TypeTable& schema, Encoder value) {
   return {};
 }
 
+Result<HeapPointer> Heap::in_memory(const TypeTable& table, Encoder value) const {
+  HeapPointer fresh(new Heap(files_, path_, table, options_, nullptr));
+  // With the same id, references to the root survive a refresh that converts the value again.
+  fresh->root_ = root_;
+  fresh->reserved_ids_ = {root_};
+  base::Bytes encoded;
+  Output out{*fresh, encoded, !fresh->is_fixed(0)};
+  VARVE_TRY(value.encode(out, value.value));
+  fresh->add_image(root_, encoded);
+  VARVE_TRY(fresh->check_charge());
+  return fresh;
+}
+
+void Heap::carry_lost_header(std::string& earlier) {
+  std::string& own = StoreCore::of(*store_).lost_header;
+  if (own.empty()) {
+    own = earlier;
+  }
+  earlier = own;
+}
+
+void Heap::stand_in_for(Heap& source) {
+  VARVE_ASSERT(options_.read_only && !store_);
+  store_ = std::move(source.store_);
+  stands_in_ = true;
+}
+
 bool sorts_maps(const Heap& heap) { return heap.sorts_maps(); }
 
 Result<base::Sha256> Heap::digest_of(const TypeTable& schema, Encoder value) const {
@@ -237,18 +248,7 @@ Result<base::Sha256> Heap::digest_of(const TypeTable& schema, Encoder value) con
   return hash.digest();
 }
 
-Result<TypeTable> Heap::stored_schema() const {
-  const Id id = store_->roots().schema_table;
-  if (id == 0) {
-    return TypeTable();
-  }
-  if (store_->size(id) > options_.max_memory_bytes) {
-    return fail(ErrorCode::limit, word::limit, "the schema exceeds the memory limit", path_);
-  }
-  base::Bytes encoded(store_->size(id));
-  VARVE_TRY(store_->read(id, 0, encoded));
-  return decode_type_table(encoded);
-}
+Result<TypeTable> Heap::stored_schema() const { return schema_in(*store_, options_, path_); }
 
 Result<void> Heap::store_schema(const TypeTable& schema) {
   Roots roots = store_->roots();
@@ -292,7 +292,7 @@ Result<void> Heap::purge() {
   VARVE_TRY(drop_dead_slots());
   VARVE_ASSIGN(const std::uint64_t epoch, replace_file(images_, carried, store_->roots()));
   forget_edits();
-  VARVE_ASSIGN(auto store, StoreCore::open(files_, path_, options_, k_document_use));
+  VARVE_ASSIGN(auto store, open_document_store(files_, path_, options_));
   if (store->status().epoch != epoch) {
     return fail(ErrorCode::locked, "locked",
                 "the file was purged, but another writer has changed it since; open it again",
@@ -321,44 +321,9 @@ Result<void> create_missing_heap(io::FileSystem& files, const std::string& path,
              : created;
 }
 
-Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
-                              const TypeTable& table, const StoreOptions& options) {
-  VARVE_TRY(encode_type_table(table));
-  const Fingerprint wanted = type_fingerprint(table);
-  // Opening for writing folds the journal, so the type is compared first.
-  VARVE_ASSIGN(auto file, files.open_file(path, io::OpenMode::read));
-  VARVE_ASSIGN(const Slots slots, read_slots(*file));
-  if (slots.governing) {
-    if (const Slot& other = slots.slot[1 - *slots.governing];
-        slots.slot[*slots.governing].header.root_allocation == 0 && other.has_magic &&
-        !other.valid()) {
-      return fail(ErrorCode::damaged, word::other_slot,
-                  "the header that names the root value is corrupt; `varve salvage` shows what can "
-                  "be recovered",
-                  path);
-    }
-    VARVE_TRY(check_root_type(slots.slot[*slots.governing].header.root_fingerprint, wanted, path));
-  }
-  file.reset();
-  for (unsigned attempt = 1;; ++attempt) {
-    VARVE_ASSIGN(auto store, StoreCore::open(files, path, options, k_document_use));
-    VARVE_TRY(check_root_type(store->roots().root_fingerprint, wanted, path));
-    HeapPointer heap(new Heap(files, path, table, options, std::move(store)));
-    auto loaded = heap->load();
-    if (loaded) {
-      return heap;
-    }
-    if (loaded.error().code != ErrorCode::locked || attempt == k_snapshot_attempts) {
-      return std::unexpected(std::move(loaded).error());
-    }
-  }
-}
-
 Result<void> Heap::reload() {
-  VARVE_ASSIGN(const HeapPointer fresh, open_heap(files_, path_, declared_, options_));
-  if (check_reloaded) {
-    VARVE_TRY(check_reloaded(*fresh));
-  }
+  VARVE_ASSIGN(const HeapPointer fresh,
+               reopen ? reopen() : open_heap(files_, path_, declared_, options_));
   const std::uint64_t generation = find(root_)->generation;
   Image& root = *fresh->find(fresh->root_);
   images_.replace_by(fresh->images_);
@@ -367,6 +332,7 @@ Result<void> Heap::reload() {
   }
   store_.swap(fresh->store_);
   charge_bytes_ = fresh->charge_bytes_;
+  stands_in_ = fresh->stands_in_;
   replica_.reset();
   return {};
 }

@@ -1,47 +1,16 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Decides which migrations are due.
-//
-// A file's history is stored as marks: empty structs at the end of its descriptor table, which no
-// type refers to. They do not change the fingerprint, are replaced atomically with the value, and
-// survive every copy. Their names are:
-//
-//   varve.version.N          the version, from open_versioned()
-//   varve.migrated.OLD.NEW   two fingerprints, for each step that migrate() has run
+// Decides which steps of open_versioned() and migrate() are due. Both go by exact layouts.
 #include <fmt/format.h>
 
 #include <algorithm>
 
 #include "base/text_coding.hpp"
-#include "base/whole_number.hpp"
 #include "kladde/document/heap.hpp"
+#include "kladde/document/versions.hpp"
 
 namespace varve::kladde::detail {
 
 namespace {
-
-constexpr std::string_view k_mark_prefix = "varve.";
-constexpr std::string_view k_version_mark = "varve.version.";
-constexpr const char* k_schema_mismatch = "schema-mismatch";
-
-TypeTable with_mark(TypeTable table, std::string_view name) {
-  table.push_back(Descriptors::struct_of(name, "", {}));
-  return table;
-}
-
-TypeTable versioned_schema(const History& history, std::size_t index) {
-  return with_mark(history.layouts[index],
-                   fmt::format("{}{}", k_version_mark, history.first + index));
-}
-
-std::optional<std::uint64_t> version_in(const TypeTable& stored) {
-  for (const Type& type : stored) {
-    if (const std::string_view name = type.name; name.starts_with(k_version_mark)) {
-      return base::whole_number<std::uint64_t>(name.substr(k_version_mark.size()))
-          .value_or(UINT64_MAX);
-    }
-  }
-  return std::nullopt;
-}
 
 bool has_names_of(const TypeTable& stored, const TypeTable& table) {
   return std::ranges::mismatch(stored, table, {}, &Type::name, &Type::name).in2 == table.end();
@@ -50,8 +19,8 @@ bool has_names_of(const TypeTable& stored, const TypeTable& table) {
 // The position in the history of a file that has the layout at `opened`.
 Result<std::size_t> position_in(const History& history, std::size_t opened,
                                 std::optional<std::uint64_t> version, const std::string& path) {
-  const Fingerprint found = type_fingerprint(history.layouts[opened]);
-  if (!version && std::ranges::count(history.layouts, found, type_fingerprint) == 1) {
+  const Fingerprint found = type_fingerprint(history.types[opened].table);
+  if (!version && std::ranges::count(history.types, found, fingerprint_of_declared) == 1) {
     return opened;
   }
   if (!version && !history.unversioned) {
@@ -61,21 +30,40 @@ Result<std::size_t> position_in(const History& history, std::size_t opened,
                 path);
   }
   const std::uint64_t number = version ? *version : *history.unversioned;
-  if (number < history.first || number - history.first >= history.layouts.size()) {
-    return fail(ErrorCode::unsupported, "unknown-version",
-                fmt::format("the file has version {}, but this program knows versions {} to {}; "
-                            "use a release that knows it",
-                            number, history.first, history.first + history.steps.size()),
-                path);
-  }
-  if (type_fingerprint(history.layouts[number - history.first]) != found) {
+  VARVE_ASSIGN(const std::size_t position, position_of_version(history, number, path));
+  if (type_fingerprint(history.types[position].table) != found) {
     return fail(ErrorCode::unsupported, k_schema_mismatch,
                 fmt::format("the file does not have the layout declared for its version {}; add a "
                             "step instead of changing a released type",
                             number),
                 path);
   }
-  return number - history.first;
+  return position;
+}
+
+// Names how a file that has none of the listed layouts differs from that of its version.
+std::unexpected<Error> unlisted_layout(Error refusal, const TypeTable& stored,
+                                       const History& history) {
+  const std::size_t newest = history.steps.size();
+  const auto position =
+      position_of_version(history, version_in(stored).value_or(history.first + newest), "");
+  return std::unexpected(
+      with_difference(std::move(refusal), stored, history.types[position.value_or(newest)].table));
+}
+
+Result<HeapPointer> open_at_version(io::FileSystem& files, const std::string& path,
+                                    const TypeTable& table, std::uint64_t known,
+                                    const StoreOptions& options) {
+  VARVE_ASSIGN(HeapPointer heap, open_heap(files, path, table, options));
+  VARVE_ASSIGN(const TypeTable schema, heap->stored_schema());
+  if (const std::uint64_t now = version_in(schema).value_or(known); now != known) {
+    return fail(
+        ErrorCode::unsupported, "unknown-version",
+        fmt::format("the file has changed from version {} to {}; use a release that knows it",
+                    known, now),
+        path);
+  }
+  return heap;
 }
 
 Result<void> run_step(Heap& heap, const Conversion& convert, const TypeTable& schema,
@@ -116,13 +104,19 @@ Result<HeapPointer> open_versioned_heap(io::FileSystem& files, const std::string
   const std::size_t newest = history.steps.size();
   VARVE_TRY(
       create_missing_heap(anchored, path, versioned_schema(history, newest), initial, options));
+  std::string lost_header;
   for (std::size_t index = newest;;) {
-    auto opened = open_heap(anchored, path, history.layouts[index], options);
-    if (!opened && opened.error().reason == k_schema_mismatch && index > 0) {
+    auto opened = probe_heap(anchored, path, history.types[index].table, options);
+    if (!opened && opened.error().reason == k_schema_mismatch) {
+      if (index == 0) {
+        return unlisted_layout(std::move(opened).error(), readable_schema(anchored, path, options),
+                               history);
+      }
       --index;
       continue;
     }
     VARVE_ASSIGN(HeapPointer heap, std::move(opened));
+    heap->carry_lost_header(lost_header);
     VARVE_ASSIGN(const TypeTable stored, heap->stored_schema());
     const auto version = version_in(stored);
     VARVE_ASSIGN(const std::size_t position, position_in(history, index, version, path));
@@ -136,16 +130,9 @@ Result<HeapPointer> open_versioned_heap(io::FileSystem& files, const std::string
       if (!version && !options.read_only) {
         VARVE_TRY(heap->store_schema(versioned_schema(history, newest)));
       }
-      heap->check_reloaded = [known = history.first + newest](const Heap& fresh) -> Result<void> {
-        VARVE_ASSIGN(const TypeTable schema, fresh.stored_schema());
-        if (const std::uint64_t now = version_in(schema).value_or(known); now != known) {
-          return fail(
-              ErrorCode::unsupported, "unknown-version",
-              fmt::format("the file has changed from version {} to {}; use a release that knows it",
-                          known, now),
-              fresh.path());
-        }
-        return {};
+      heap->reopen = [&anchored, path, options, table = history.types[newest].table,
+                      known = history.first + newest] {
+        return open_at_version(anchored, path, table, known, options);
       };
       return heap;
     }
@@ -157,7 +144,7 @@ Result<HeapPointer> open_migrated_heap(io::FileSystem& files, const std::string&
                                        const Conversion& convert, const Conversion& identity,
                                        const StoreOptions& options) {
   io::FileSystem& anchored = files.anchored();
-  auto current = open_heap(anchored, path, table, options);
+  auto current = probe_heap(anchored, path, table, options);
   if (current && type_fingerprint(old) == type_fingerprint(table)) {
     VARVE_ASSIGN(const TypeTable stored, (*current)->stored_schema());
     if (has_names_of(stored, old) && !has_names_of(stored, table)) {
@@ -193,9 +180,13 @@ Result<HeapPointer> open_migrated_heap(io::FileSystem& files, const std::string&
                 path);
   }
   const TypeTable schema = with_marks_of(recorded ? table : with_mark(table, step), stored);
+  std::string lost_header;
+  heap->carry_lost_header(lost_header);
   VARVE_TRY(run_step(*heap, convert, schema, options));
   heap.reset();
-  return open_heap(anchored, path, table, options);
+  VARVE_ASSIGN(heap, open_heap(anchored, path, table, options));
+  heap->carry_lost_header(lost_header);
+  return heap;
 }
 
 }  // namespace varve::kladde::detail

@@ -315,7 +315,7 @@ Result<bool> Heap::refresh() {
   const bool followed =
       !std::exchange(must_reload_, true) && core.file->is_at_path().value_or(false) &&
       core.tail.advance(*core.file, load_request_for(options_), take).value_or(false) &&
-      (records.empty() || apply_foreign(records, bytes));
+      (records.empty() || (!stands_in_ && apply_foreign(records, bytes)));
   if (!followed) {
     VARVE_TRY(reload());
     StoreCore::of(*store_).signals.hold(k_refresh_signal);

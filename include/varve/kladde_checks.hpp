@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Compile-time warnings about types of which a kladde document would lose a part. The namespace
+// `detail` is not a stable interface.
+#pragma once
+
+#include <concepts>
+#include <cstddef>
+#include <cstdlib>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <type_traits>
+#include <unordered_map>
+#include <utility>
+
+#include "varve/cxx23.hpp"
+
+// Compilers hide warnings in system headers, which installed headers usually are. The line marker
+// makes the rest of this file an ordinary header, and the pragma allows that under -Wpedantic.
+#pragma GCC system_header
+# 24 __FILE__
+
+// Turns off the warnings about one type, comparator or equality. Write it outside any namespace:
+//
+//   VARVE_KLADDE_ALLOW(shop::ShortestFirst)
+#define VARVE_KLADDE_ALLOW(...) \
+  template <>                   \
+  inline constexpr bool varve::kladde::detail::is_allowed<__VA_ARGS__> = true;
+
+namespace varve::kladde::detail {
+
+template <class T>
+inline constexpr bool is_allowed = false;
+
+// Initialises one member of the aggregate T. It does not convert to a base class, so that brace
+// elision passes it on to the members of the base. Like AnyBase, it is never evaluated.
+template <class T>
+struct AnyMember {
+  template <class M>
+    requires(!std::is_base_of_v<M, T>)
+  operator M() const {
+    std::abort();
+  }
+};
+template <class T>
+struct AnyBase {
+  template <class B>
+    requires std::is_base_of_v<B, T> && (!std::is_empty_v<B>)
+  operator B() const {
+    std::abort();
+  }
+};
+
+template <class T, class Indices>
+inline constexpr bool takes_initialisers = false;
+template <class T, std::size_t... I>
+inline constexpr bool takes_initialisers<T, std::index_sequence<I...>> =
+    requires { T{(void(I), AnyMember<T>{})...}; };
+
+template <class T>
+inline constexpr std::size_t listed_count =
+    std::tuple_size_v<decltype(std::declval<const T&>().kladde_fields())>;
+
+// Whether T is an aggregate with at least N members, including those of its bases.
+template <class T, std::size_t N>
+concept HasMembers = std::is_aggregate_v<T> && takes_initialisers<T, std::make_index_sequence<N>>;
+
+// The cheap conditions come first, because the members of other structs may be incomplete types.
+template <class T>
+concept InheritsMembers = std::is_aggregate_v<T> && !std::is_standard_layout_v<T> &&
+                          requires { T{AnyBase<T>{}}; } && HasMembers<T, listed_count<T>>;
+
+// `bind` has the structured binding of VARVE_KLADDE_CHECKED_STRUCT. That cannot take members from
+// two classes, so those are counted instead. Compilers instantiate this function at the end of the
+// file, when the members' types are complete.
+template <class T, class Bind>
+void bind_members([[maybe_unused]] const T& value, [[maybe_unused]] Bind bind) {
+  if constexpr (InheritsMembers<T>) {
+    static_assert(!HasMembers<T, listed_count<T> + 1>,
+                  "every member must be listed, including those that the struct inherits");
+  } else {
+    bind(value);
+  }
+}
+
+// The class that declares a member function; of an overloaded one, the overload that is not const.
+template <class Owner, class Returned>
+Owner* owner_of(Returned (Owner::*)());
+template <class... A>
+std::map<A...>* standard_map_in(const std::map<A...>*);
+template <class... A>
+std::unordered_map<A...>* standard_map_in(const std::unordered_map<A...>*);
+
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Weffc++"
+#pragma GCC diagnostic ignored "-Winvalid-offsetof"
+#pragma GCC diagnostic ignored "-Wnon-virtual-dtor"
+
+template <class T>
+struct FollowedByAByte {
+  [[no_unique_address]] T value;
+  char kladde_next;
+};
+template <class Base>
+struct ExtendedByAByte : Base {
+  char kladde_next;
+};
+
+// Whether T has data beside that of its base. sizeof misses a member in the base's tail padding.
+template <class T, class Base>
+constexpr bool adds_data_to(const Base*) {
+  if constexpr (std::is_same_v<T, Base>) {
+    return false;
+  } else {
+    constexpr std::size_t k_vtable_bytes =
+        alignof(Base) > sizeof(void*) ? alignof(Base) : sizeof(void*);
+    constexpr bool k_adds_vtable = std::is_polymorphic_v<T> && !std::is_polymorphic_v<Base>;
+    return offsetof(FollowedByAByte<T>, kladde_next) >
+           offsetof(ExtendedByAByte<Base>, kladde_next) + (k_adds_vtable ? k_vtable_bytes : 0);
+  }
+}
+template <class T, class BasePointer>
+concept AddsData = adds_data_to<T>(BasePointer());
+
+template <class T, class... Listed>
+concept OneOf = (std::same_as<T, Listed> || ...);
+template <class Compare, class K>
+concept StandardComparison =
+    OneOf<Compare, std::less<K>, std::less<>, std::ranges::less, std::greater<K>, std::greater<>,
+          std::ranges::greater, std::equal_to<K>, std::equal_to<>, std::ranges::equal_to>;
+// Whether two keys are the same to `Compare` only if their bytes are.
+template <class Compare, class K>
+concept ComparesBytes =
+    is_allowed<Compare> || StandardComparison<Compare, K> ||
+    (std::same_as<K, std::string> && StandardComparison<Compare, std::string_view>);
+
+template <class T>
+[[deprecated(
+    "a kladde document stores only the base class of this struct, and loses its other members. "
+    "Declare it with VARVE_KLADDE_CHECKED_STRUCT, list the inherited members too, and open "
+    "existing files with open_evolving; or accept the loss with VARVE_KLADDE_ALLOW(type)")]]
+void undeclared_derived_struct() {}
+template <class T>
+[[deprecated(
+    "a kladde document loses a member of this struct that VARVE_KLADDE_CHECKED_STRUCT does not "
+    "list. List it, and open existing files with open_evolving; or accept the loss with "
+    "VARVE_KLADDE_STRUCT or VARVE_KLADDE_ALLOW(type)")]]
+void unlisted_member() {}
+template <class T>
+[[deprecated(
+    "a kladde document stores only the elements of this container, and loses its other members. "
+    "Write a struct that has a standard container as a member; or accept the loss with "
+    "VARVE_KLADDE_ALLOW(type)")]]
+void container_with_members() {}
+template <class T>
+[[deprecated(
+    "a kladde document compares keys byte by byte, and ignores this comparator or equality. Use "
+    "the standard one and normalise the keys; or, if it has no state and never takes different "
+    "keys for equal, write VARVE_KLADDE_ALLOW(type)")]]
+void own_key_comparison() {}
+template <class T>
+[[deprecated(
+    "a kladde document keeps one value per key, and loses the others of this multimap. Write a "
+    "std::map of std::vector; or, if no key repeats, VARVE_KLADDE_ALLOW(type)")]]
+void repeated_keys() {}
+
+// They stay warnings under -Werror, because these types compiled in earlier releases.
+#pragma GCC diagnostic warning "-Wdeprecated-declarations"
+
+template <class T>
+void check_struct() {
+  if constexpr (is_allowed<T>) {
+    return;
+  } else if constexpr (requires { requires AddsData<T, decltype(owner_of(&T::kladde_fields))>; }) {
+    undeclared_derived_struct<T>();
+  } else if constexpr (requires {
+                         { owner_of(&T::kladde_is_checked) } -> std::same_as<T*>;
+                         requires HasMembers<T, listed_count<T> + 1>;
+                       }) {
+    // The macro's own check does not run in a template, nor if it is given another struct's name.
+    unlisted_member<T>();
+  }
+}
+
+// `Base` is the standard container that C is stored as.
+template <class C, class Base>
+void check_derived_container() {
+  if constexpr (!is_allowed<C> && AddsData<C, Base*>) {
+    container_with_members<C>();
+  }
+}
+
+// A hash alone cannot change which keys are equal, so any hash is accepted.
+template <class C>
+void check_keyed_container() {
+  using K = typename C::key_type;
+  if constexpr (is_allowed<C>) {
+    return;
+  } else if constexpr (requires(C& map, const typename C::value_type& entry) {
+                         { map.insert(entry) } -> std::same_as<typename C::iterator>;
+                       }) {
+    repeated_keys<C>();
+  } else if constexpr (requires { typename C::key_equal; }) {
+    if constexpr (!ComparesBytes<typename C::key_equal, K>) {
+      own_key_comparison<typename C::key_equal>();
+    }
+  } else if constexpr (requires { typename C::key_compare; }) {
+    if constexpr (!ComparesBytes<typename C::key_compare, K>) {
+      own_key_comparison<typename C::key_compare>();
+    }
+  } else {
+    container_with_members<C>();  // of an unknown kind, which may keep an order or other state
+  }
+  if constexpr (requires(C* map) { detail::standard_map_in(map); }) {
+    check_derived_container<
+        C, std::remove_pointer_t<decltype(detail::standard_map_in(std::declval<C*>()))>>();
+  }
+}
+
+#pragma GCC diagnostic pop
+
+}  // namespace varve::kladde::detail

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The default member values of a document's structs, for fields that a file does not have yet. The
+// namespace `detail` is not a stable interface.
+#pragma once
+
+#include <functional>
+
+#include "varve/kladde_ref.hpp"
+
+namespace varve::kladde::detail {
+
+using UseFields = std::function<Result<void>(std::span<const Encoder> fields)>;
+// Passes the stored members of a struct to `use`. Without a value, it constructs one.
+using WithFields = Result<void> (*)(const void* value, const UseFields& use);
+
+// Of the struct at `type` in the descriptor table, or of one variant of the enum there.
+struct StructDefaults {
+  std::uint32_t type = 0;
+  std::optional<std::size_t> variant;
+  WithFields with_fields = nullptr;
+};
+
+// A program's type: its descriptors, and the defaults of all its structs.
+struct DeclaredType {
+  TypeTable table;
+  std::vector<StructDefaults> defaults;
+};
+
+std::unexpected<Error> no_default_constructor(const char* name);
+
+template <Struct T>
+VARVE_NODISCARD Result<void> with_fields_of(const void* value, const UseFields& use) {
+  if (value != nullptr) {
+    return std::apply(
+        [&](const auto&... fields) {
+          return use(std::array<Encoder, sizeof...(fields)>{encoder_of(fields)...});
+        },
+        static_cast<const T*>(value)->kladde_fields());
+  }
+  if constexpr (requires { T{}; }) {
+    const T fresh{};
+    return with_fields_of<T>(std::addressof(fresh), use);
+  } else {
+    return no_default_constructor(T::kladde_name);
+  }
+}
+
+// Finds the structs in a type, which may contain itself.
+class DefaultsCollector {
+ public:
+  template <class T>
+  static DeclaredType run() {
+    DefaultsCollector collector;
+    collector.all_.index_of<T>();
+    collector.seen_.resize(collector.all_.table.size());
+    collector.visit<T>();
+    return {std::move(collector.all_.table), std::move(collector.found_)};
+  }
+
+ private:
+  template <class T>
+  void visit() {
+    // A codec that a program has specialised may describe other types than its parts.
+    const auto known = all_.known.find(Descriptors::tag_of<T>());
+    if (known == all_.known.end() || seen_[known->second]) {
+      return;
+    }
+    const std::uint32_t index = known->second;
+    seen_[index] = true;
+    if constexpr (Struct<T>) {
+      visit_struct<T>(index, std::nullopt);
+    } else if constexpr (is_instance<T, std::variant>) {
+      visit_alternatives(index, std::type_identity<T>());
+    } else if constexpr (is_instance<T, std::tuple> || is_instance<T, std::pair>) {
+      visit_each(std::type_identity<T>());
+    } else if constexpr (Map<T>) {
+      visit<typename T::mapped_type>();
+    } else if constexpr (!Text<T> && requires { typename T::value_type; }) {
+      visit<typename T::value_type>();
+    }
+  }
+  template <template <class...> class List, class... Part>
+  void visit_each(std::type_identity<List<Part...>>) {
+    (visit<std::remove_reference_t<Part>>(), ...);
+  }
+  template <class T>
+  void visit_struct(std::uint32_t index, std::optional<std::size_t> variant) {
+    found_.push_back({index, variant, with_fields_of<T>});
+    visit_each(std::type_identity<decltype(std::declval<T&>().kladde_fields())>());
+  }
+  template <class A>
+  void visit_alternative(std::uint32_t index, std::size_t variant) {
+    if constexpr (Struct<A>) {
+      visit_struct<A>(index, variant);
+    } else {
+      visit<A>();
+    }
+  }
+  template <class... A>
+  void visit_alternatives(std::uint32_t index, std::type_identity<std::variant<A...>>) {
+    std::size_t variant = 0;
+    (visit_alternative<A>(index, variant++), ...);
+  }
+
+  Descriptors all_;
+  std::vector<bool> seen_;  // by type
+  std::vector<StructDefaults> found_;
+};
+
+}  // namespace varve::kladde::detail

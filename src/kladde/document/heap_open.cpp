@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Opens a document's file, and refuses one of another type. Opening for writing folds the journal,
+// so the type is compared before that.
+#include "base/text_coding.hpp"
+#include "kladde/document/heap.hpp"
+#include "kladde/document/type_match.hpp"
+#include "kladde/write/store_core.hpp"
+
+namespace varve::kladde::detail {
+
+namespace {
+
+constexpr unsigned k_snapshot_attempts = 5;
+
+Result<void> check_root_type(const Fingerprint& found, const Fingerprint& wanted,
+                             const std::string& path) {
+  if (found == wanted) {
+    return {};
+  }
+  return fail(ErrorCode::unsupported, k_schema_mismatch,
+              "the file's root type has the fingerprint " + base::to_hex(found) + ", not " +
+                  base::to_hex(wanted) +
+                  "; `varve get --root` shows its value, and Document::migrate converts it",
+              path);
+}
+
+}  // namespace
+
+Result<std::optional<Fingerprint>> root_type_in(io::FileSystem& files, const std::string& path) {
+  VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
+  VARVE_ASSIGN(const Slots slots, read_slots(*file));
+  if (!slots.governing) {
+    return std::nullopt;
+  }
+  const Header& header = slots.slot[*slots.governing].header;
+  if (const Slot& other = slots.slot[1 - *slots.governing];
+      header.root_allocation == 0 && other.has_magic && !other.valid()) {
+    return fail(ErrorCode::damaged, word::other_slot,
+                "the header that names the root value is corrupt; `varve salvage` shows what can "
+                "be recovered",
+                path);
+  }
+  return header.root_fingerprint;
+}
+
+Result<std::unique_ptr<Store>> open_document_store(io::FileSystem& files, const std::string& path,
+                                                   const StoreOptions& options) {
+  // The heap has every byte in memory, so the store's cache serves only loading and flushing.
+  return StoreCore::open(files, path, options,
+                         {.cache_pages = 512, .stay_pinned = true, .short_pauses = true});
+}
+
+Result<TypeTable> schema_in(Store& store, const StoreOptions& options, const std::string& path) {
+  const Id id = store.roots().schema_table;
+  if (id == 0) {
+    return TypeTable();
+  }
+  if (store.size(id) > options.max_memory_bytes) {
+    return fail(ErrorCode::limit, word::limit, "the schema exceeds the memory limit", path);
+  }
+  base::Bytes encoded(store.size(id));
+  VARVE_TRY(store.read(id, 0, encoded));
+  return decode_type_table(encoded);
+}
+
+Result<std::unique_ptr<Store>> peek_at(io::FileSystem& files, const std::string& path,
+                                       StoreOptions options) {
+  options.read_only = true;
+  return open_document_store(files, path, options);
+}
+
+TypeTable readable_schema(io::FileSystem& files, const std::string& path,
+                          const StoreOptions& options) {
+  const auto store = peek_at(files, path, options);
+  TypeTable stored = store ? schema_in(**store, options, path).value_or(TypeTable()) : TypeTable();
+  if (!stored.empty() && type_fingerprint(stored) != (*store)->roots().root_fingerprint) {
+    stored.clear();
+  }
+  return stored;
+}
+
+Error with_difference(Error refusal, const TypeTable& stored, const TypeTable& table) {
+  if (stored.empty()) {
+    return refusal;
+  }
+  if (const auto match = match_types(stored, table); !match) {
+    refusal.message = match.error().message;
+  } else if (!match->first_change.empty()) {
+    refusal.message = match->first_change + "; Document::open_evolving converts the file";
+  }
+  return refusal;
+}
+
+Result<HeapPointer> load_heap(io::FileSystem& files, const std::string& path,
+                              const StoreOptions& options, const ChooseType& choose) {
+  for (unsigned attempt = 1;; ++attempt) {
+    VARVE_ASSIGN(auto store, open_document_store(files, path, options));
+    VARVE_ASSIGN(TypeTable table, choose(*store));
+    HeapPointer heap(new Heap(files, path, std::move(table), options, std::move(store)));
+    auto loaded = heap->load();
+    if (loaded) {
+      return heap;
+    }
+    if (loaded.error().code != ErrorCode::locked || attempt == k_snapshot_attempts) {
+      return std::unexpected(std::move(loaded).error());
+    }
+  }
+}
+
+Result<HeapPointer> probe_heap(io::FileSystem& files, const std::string& path,
+                               const TypeTable& table, const StoreOptions& options) {
+  VARVE_TRY(encode_type_table(table));
+  const Fingerprint wanted = type_fingerprint(table);
+  VARVE_ASSIGN(const auto found, root_type_in(files, path));
+  VARVE_TRY(check_root_type(found.value_or(wanted), wanted, path));
+  return load_heap(files, path, options, [&](Store& store) -> Result<TypeTable> {
+    VARVE_TRY(check_root_type(store.roots().root_fingerprint, wanted, path));
+    return table;
+  });
+}
+
+Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,
+                              const TypeTable& table, const StoreOptions& options) {
+  auto heap = probe_heap(files, path, table, options);
+  if (!heap && heap.error().reason == k_schema_mismatch) {
+    return std::unexpected(
+        with_difference(std::move(heap).error(), readable_schema(files, path, options), table));
+  }
+  return heap;
+}
+
+}  // namespace varve::kladde::detail

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A file's history, which is stored as marks: empty structs at the end of its descriptor table,
+// which no type refers to. They do not change the fingerprint, are replaced atomically with the
+// value, and survive every copy. Their names are:
+//
+//   varve.version.N          the version, from open_evolving() or open_versioned()
+//   varve.migrated.OLD.NEW   two fingerprints, for each step that migrate() has run
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "varve/kladde_document.hpp"
+
+namespace varve::kladde::detail {
+
+inline constexpr std::string_view k_mark_prefix = "varve.";
+
+TypeTable with_mark(TypeTable table, std::string_view name);
+// What a file stores at this position in the history.
+TypeTable versioned_schema(const History& history, std::size_t position);
+std::optional<std::uint64_t> version_in(const TypeTable& stored);
+// Fails with "unknown-version" if the history does not list the version.
+Result<std::size_t> position_of_version(const History& history, std::uint64_t version,
+                                        const std::string& path);
+Fingerprint fingerprint_of_declared(const DeclaredType& type);
+
+}  // namespace varve::kladde::detail

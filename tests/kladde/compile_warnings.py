@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""A type that a document would store incompletely draws one warning, and no other type does.
+
+The warnings must appear for installed headers too, and must not stop a build with -Werror.
+
+Usage: compile_warnings.py COMPILER INCLUDE_DIRECTORY
+"""
+
+import re
+import subprocess
+import sys
+
+PROGRAM = """
+#include <cstdint>
+#include <strings.h>
+#include <varve/kladde_document.hpp>
+using std::string;
+using Uuid = std::array<std::uint8_t, 16>;
+
+struct User { string name; VARVE_KLADDE_CHECKED_STRUCT(User, name) };
+struct Padded { string name; bool open = false; VARVE_KLADDE_CHECKED_STRUCT(Padded, name, open) };
+struct Nothing { VARVE_KLADDE_CHECKED_STRUCT(Nothing) };
+struct Extra { int extra = 0; };
+
+struct Customer : User { int credit = 0; };
+struct InPadding : Padded { bool hidden = false; };
+struct OnNothing : Nothing { char mark = 0; };
+struct TwoBases : User, Extra {};
+struct Constructed final : User { Constructed() {} int credit = 0; };
+struct Alternative : User { int credit = 0; };
+struct Coloured : std::vector<int> { int colour = 0; };
+struct Counted : std::map<int, int> { int hits = 0; };
+struct Pasted { string name; int credit = 0; VARVE_KLADDE_CHECKED_STRUCT(User, name) };
+template <class T>
+struct Leaky { T kept; std::optional<string> lost; VARVE_KLADDE_CHECKED_STRUCT(Leaky, kept) };
+struct NoCase {
+  bool operator()(const string& a, const string& b) const {
+    return strcasecmp(a.c_str(), b.c_str()) < 0;
+  }
+};
+struct ByTens { bool operator()(int a, int b) const { return a / 10 < b / 10; } };
+struct SameTens { bool operator()(int a, int b) const { return a / 10 == b / 10; } };
+struct SameSign { bool operator()(int a, int b) const { return (a < 0) == (b < 0); } };
+struct Hash { template <class K> std::size_t operator()(const K&) const { return 0; } };
+using Lossy = std::tuple<
+    std::vector<Customer>, InPadding, OnNothing, TwoBases, std::optional<Constructed>,
+    std::variant<int, Alternative>, Coloured, Counted, Pasted, Leaky<int>,
+    std::map<string, int, NoCase>, std::set<int, ByTens>,
+    std::unordered_map<int, int, Hash, SameTens>, std::unordered_set<int, Hash, SameSign>,
+    std::map<std::int64_t, int, std::less<short>>, std::multimap<int, int>,
+    std::unordered_multimap<int, int>>;
+
+struct Alias : Padded { bool is_open() const { return open; } };
+struct Virtual : Padded { virtual ~Virtual() = default; };
+struct Cached { int kept = 0; int cache = 0; VARVE_KLADDE_STRUCT(Cached, kept) };
+struct Partial : User { int cache = 0; VARVE_KLADDE_STRUCT(Partial, name) };
+struct Later;
+struct Listed : User {
+  std::optional<string> note;
+  std::variant<std::monostate, int, string> tag;
+  std::tuple<int> single;
+  std::vector<Later> later;
+  VARVE_KLADDE_CHECKED_STRUCT(Listed, name, note, tag, single, later)
+};
+struct Early { std::optional<std::vector<Later>> later; VARVE_KLADDE_CHECKED_STRUCT(Early, later) };
+struct Elsewhere;  // never complete in this file
+struct Declared {
+  std::tuple<std::vector<Elsewhere>, int> first;
+  std::vector<Elsewhere> second;
+  VARVE_KLADDE_CHECKED_STRUCT(Declared, first, second)
+};
+extern "C" {
+struct FromC { int x; VARVE_KLADDE_CHECKED_STRUCT(FromC, x) };
+}
+int kept = 0;  // shadowed by the macro
+class Private {
+  int secret = 0;
+ public:
+  VARVE_KLADDE_CHECKED_STRUCT(Private, secret)
+};
+struct Later : Padded { Uuid id{}; VARVE_KLADDE_CHECKED_STRUCT(Later, id, name, open) };
+template <class T>
+struct Box { T value; bool full; VARVE_KLADDE_CHECKED_STRUCT(Box, value, full) };
+struct Path : std::vector<int> { using vector::vector; };
+struct Index : std::unordered_map<int, int> {};
+struct Shortest {
+  bool operator()(const string& a, const string& b) const {
+    return a.size() != b.size() ? a.size() < b.size() : a < b;
+  }
+};
+struct Accepted : User { int cache = 0; };
+VARVE_KLADDE_ALLOW(Shortest)
+VARVE_KLADDE_ALLOW(Accepted)
+VARVE_KLADDE_ALLOW(std::multimap<int, bool>)
+using Complete = std::tuple<
+    Alias, Virtual, Cached, Partial, Listed, Early, Private, Box<std::optional<int>>, Box<User>,
+    Path, Index, Accepted, std::multimap<int, bool>, std::map<string, int, Shortest>,
+    std::map<string, int, std::less<>>, std::set<int, std::greater<int>>,
+    std::set<string, std::ranges::less>, std::unordered_map<Uuid, int, Hash>,
+    std::unordered_set<string, Hash, std::equal_to<>>, varve::kladde::PackedVector<int>,
+    std::deque<bool>>;
+
+int main() {
+  const auto complete = varve::kladde::Migrations<Complete>();
+  return varve::kladde::Document<Lossy>::types().empty();
+}
+"""
+EXPECTED = {
+    "undeclared_derived_struct": [
+        "Alternative",
+        "Constructed",
+        "Customer",
+        "InPadding",
+        "OnNothing",
+        "TwoBases",
+    ],
+    "unlisted_member": ["Leaky", "Pasted"],
+    "container_with_members": ["Coloured", "Counted"],
+    "own_key_comparison": ["ByTens", "NoCase", "SameSign", "SameTens", "std::less"],
+    "repeated_keys": ["std::multimap", "std::unordered_multimap"],
+}
+# The function and its type, as g++ and clang print them.
+NAMED = re.compile(r"(\w+)(?:\(\) \[with T = |<)([\w:]+).* is deprecated: .*VARVE_KLADDE_ALLOW")
+FLAGS = "-std=c++23 -fsyntax-only -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror"
+
+
+def main() -> None:
+    compiler, include = sys.argv[1:]
+    for option in ("-I", "-isystem"):
+        command = [compiler, *FLAGS.split(), "-Wno-sign-conversion", option, include, "-xc++", "-"]
+        done = subprocess.run(command, input=PROGRAM, capture_output=True, text=True, check=False)
+        found: dict[str, list[str]] = {}
+        for warning in re.findall("warning: (.*)", done.stderr):
+            match = NAMED.search(warning)
+            kind, name = match.groups() if match else ("other", warning)
+            found[kind] = sorted([*found.get(kind, []), name])
+        if done.returncode != 0 or found != EXPECTED:
+            sys.exit(f"{done.stderr}\nwith {option}, exit {done.returncode} and these: {found}")
+
+
+if __name__ == "__main__":
+    main()

@@ -216,27 +216,27 @@ TEST_F(DocumentMatching, ANewFieldHasTheValueThatItHasInANewStruct) {
 }
 
 template <class T>
-struct Chain {
+struct Links {
   T price{};
-  std::vector<Chain> next;
-  VARVE_KLADDE_CHECKED_STRUCT(Chain, price, next)
+  std::vector<Links> next;
+  VARVE_KLADDE_CHECKED_STRUCT(Links, price, next)
 };
 
 TEST_F(DocumentMatching, AValueIsConvertedAtAnyDepth) {
   constexpr short k_depth = 3 * detail::k_max_decoded_depth;
   {
-    auto document = must(Document<Chain<short>>::create(files_, k_path));
+    auto document = must(Document<Links<short>>::create(files_, k_path));
     auto link = document.root();
     for (short depth = 1; depth <= k_depth; ++depth) {
-      must(link.field(&Chain<short>::next).push_back({depth, {}}));
-      link = link.field(&Chain<short>::next).at(0);
+      must(link.field(&Links<short>::next).push_back({depth, {}}));
+      link = link.field(&Links<short>::next).at(0);
     }
   }
-  auto document = must(Document<Chain<double>>::open_evolving(files_, k_path));
+  auto document = must(Document<Links<double>>::open_evolving(files_, k_path));
   auto link = document.root();
   for (short depth = 1; depth <= k_depth; ++depth) {
-    link = link.field(&Chain<double>::next).at(0);
-    ASSERT_EQ(must(link.field(&Chain<double>::price).get()), depth);
+    link = link.field(&Links<double>::next).at(0);
+    ASSERT_EQ(must(link.field(&Links<double>::price).get()), depth);
   }
 }
 
@@ -374,9 +374,9 @@ TEST_F(DocumentMatching, ALostHeaderIsStillReportedAfterAConversion) {
 // Each table that still decodes is stored with its own fingerprint, as another writer could.
 TEST_F(DocumentMatching, NoStoredDescriptorsMakeItMisbehave) {
   using Stored = std::tuple<std::map<short, Noted<Two>>, PackedVector<std::variant<short, Bytes>>,
-                            SmallString, Chain<float>>;
+                            SmallString, Links<float>>;
   using Declared = std::tuple<std::map<int, Noted<Three>>, std::vector<std::variant<int, Bytes>>,
-                              std::string, Chain<double>>;
+                              std::string, Links<double>>;
   must(must(Document<Stored>::create(files_, k_path,
                                      {{{1, {}}}, {short{300}, Bytes(3)}, "text", {1, {{2, {}}}}}))
            .close());

@@ -241,7 +241,11 @@ class LogInspection {
     VARVE_RULE(loss_is_told, lost_.empty() || report->verdict != Verdict::clean, summary());
     VARVE_RULE(loss_is_told, report->lost_records >= lost_.size() || report->unknown_records != 0,
                "too few lost in " + summary());
-    VARVE_RULE(loss_is_told, report->lost_records <= model_.hurt.size() || model_.crashed,
+    // Three things show that a segment is complete: its end marker, the stored count and the next
+    // seq. Once all may be damaged, `verify` can only say that the extent of the loss is unknown.
+    const bool lacks_evidence = model_.damages >= 3 && report->unknown_records != 0;
+    VARVE_RULE(loss_is_told,
+               report->lost_records <= model_.hurt.size() || model_.crashed || lacks_evidence,
                "too many lost in " + summary());
   }
 

@@ -205,6 +205,7 @@ class LogProgram : public ProductLife {
   void drop_before(std::uint64_t number) {
     tell(fmt::format("before {}", number));
     may_lose_place_ = may_lose_place_ || number > log_.first;
+    ++forced_drops_;
     const bool overtakes = consumer_ && log_.healthy() && first_untaken() < number;
     trim([&] { return dropping(writer_->drop_before_number(number)); },
          [this, number, overtakes](bool done, bool replaced) {
@@ -283,6 +284,26 @@ class LogProgram : public ProductLife {
     is_overtaken_ = false;
   }
 
+  static std::vector<std::string> payloads_in(std::span<const arena::NumberedRecord> batch) {
+    std::vector<std::string> payloads;
+    for (const arena::NumberedRecord& record : batch) {
+      payloads.emplace_back(base::as_text(record.payload));
+    }
+    return payloads;
+  }
+  // A batch is full unless the log ends or is damaged, and a retry returns it again.
+  Result<std::span<const arena::NumberedRecord>> read_and_retry(std::size_t limit) {
+    VARVE_ASSIGN(const auto first, consumer_->read_batch(limit));
+    const std::vector<std::string> payloads = payloads_in(first);
+    VARVE_RULE(model,
+               first.size() == limit || consumer_->place() + first.size() == log_.end ||
+                   !log_.healthy() || is_failing(),
+               fmt::format("a batch has only {} of {} records", first.size(), limit));
+    VARVE_ASSIGN(const auto again, consumer_->read_batch(limit));
+    VARVE_RULE(one_meaning, payloads_in(again) == payloads, "a retry gets another batch");
+    return again;
+  }
+
   void consume() {
     if (!has_consumer_) {
       return;
@@ -294,7 +315,7 @@ class LogProgram : public ProductLife {
       }
       consumer_ = *std::move(opened);
     }
-    const auto batch = consumer_->read_batch(1 + below(12));
+    const auto batch = read_and_retry(1 + below(12));
     if (!batch) {
       return help_consumer(batch.error());
     }
@@ -370,6 +391,7 @@ class LogProgram : public ProductLife {
     tell(fmt::format("{} at {}", restarts ? "restart" : "end", end));
     if (restarts) {
       doubt_place();
+      ++forced_drops_;
     }
     // A second log that keeps a reader's place is restarted for each batch.
     trim(
@@ -467,6 +489,7 @@ class LogProgram : public ProductLife {
   std::set<std::string> may_repeat_;  // of those, as was announced
   bool may_lose_place_ = false;       // since the consumer last read
   bool is_overtaken_ = false;         // by a drop, so that it must fail
+  std::uint64_t forced_drops_ = 0;    // attempts to remove records, taken or not
   std::uint64_t payloads_ = 0;
   bool may_lack_reserve_ = false;
   bool may_lack_note_ = false;  // the writer may have found no space for committed_end

@@ -9,6 +9,8 @@
 #include <string>
 #include <string_view>
 
+#include "varve/cxx23.hpp"
+
 // Define VARVE_WARN_UNUSED_RESULT to get a compiler warning for each Result that is ignored. It is
 // off by default, because a program may be built with -Werror.
 #ifdef VARVE_WARN_UNUSED_RESULT

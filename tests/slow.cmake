@@ -3,7 +3,8 @@
 string(JOIN "|" varve_slow_tests
   "^engines" "^life.*(EveryReader|Rules)" "^oracle" "^remote" "^exports" "\\.on_nfs$"
   "^docs.(cookbook|examples)" "^python.(options|queries|tables)" "^repair.(drill|service)"
-  "^queue.(server|tasks)" "^record.(endurance|history|refetch|unattended)" "^cli.Repair" "KilledExport"
+  "^queue.(calls|lifespan|server|tasks|waits)"
+  "^record.(endurance|history|refetch|unattended)" "^cli.Repair" "KilledExport"
   "AddressSpaceLimit" "WriterWithoutMemory" "/Interleaving" "/LiveStore" "BusyStores" "EveryBit"
   "EveryFailingCall" "FlushInterruption" "ManySmallAllocations" "EqualWordsAreLinear"
   "ArenaCompaction(Live|Memory|.AChain)" "JssNextWriter" "ShowsAsCurrent" "RecordMonth"

@@ -47,7 +47,14 @@ SELECTING = ANY_FORMAT | {
     "partition": "0/97",
 }
 FORMAT_OPTIONS: dict[str, dict[str, object]] = {
-    "arena": {"number": "1", "id": "2", "from": "2", "numbers": None, "generation": "gen-1", "sorted-edges": None},
+    "arena": {
+        "id": "2",
+        "from": "2",
+        "number": "1",
+        "numbers": None,
+        "generation": "gen-1",
+        "sorted-edges": None,
+    },
     "kladde": {"id": "2", "world": "older", "full": None},
     "tay": {
         "type": "started",

@@ -111,6 +111,22 @@ static void use_numbers(const char* directory) {
   check_ok(varve_log_close(log, &error), &error, "close");
 }
 
+/* Of the log that use_numbers() has left, whose first record is 71. */
+static void get_by_number(const char* directory) {
+  char path[4096];
+  snprintf(path, sizeof path, "%s/numbered", directory);
+  varve_error* error = NULL;
+  varve_store* store = NULL;
+  char* json = NULL;
+  const varve_get_options as_text = {sizeof as_text, VARVE_PAYLOAD_TEXT};
+  check_ok(varve_open(path, NULL, &store, &error), &error, "open as a store");
+  check_ok(varve_get(store, "@number:72", &as_text, NULL, NULL, &json, NULL, NULL, &error), &error,
+           "get by number");
+  CHECK(strstr(json, "\"number\":72,") != NULL && strstr(json, "\"payload\":\"ccc\"") != NULL);
+  varve_text_free(json);
+  varve_close(store);
+}
+
 static void use_a_consumer(const char* directory) {
   char path[4096];
   snprintf(path, sizeof path, "%s/outbox", directory);
@@ -200,6 +216,7 @@ int main(int argc, char** argv) {
   check_ok(varve_log_close(log, &error), &error, "close");
   use_a_key_file(argv[1]);
   use_numbers(argv[1]);
+  get_by_number(argv[1]);
   use_a_consumer(argv[1]);
   return failures == 0 ? 0 : 1;
 }

@@ -108,6 +108,7 @@ class LogInspection {
                                                  {.threads = 1, .options = {{"numbers", "1"}}});
     if (works(view, "opening")) {
       scan(**view);
+      look_up(**view);
       verify(**view);
     }
   }
@@ -208,6 +209,25 @@ class LogInspection {
                  silence("cat"));
       VARVE_RULE(model, rows == model_.end - model_.first || !model_.healthy(),
                  fmt::format("cat prints {} rows", rows));
+    }
+  }
+
+  // The oldest, a middle and the newest record, and the first that is lost.
+  void look_up(StoreView& view) const {
+    if (model_.first == model_.end) {
+      return;
+    }
+    const std::uint64_t middle = model_.first + (model_.end - model_.first) / 2;
+    for (const std::uint64_t number :
+         {model_.first, lost_.empty() ? middle : lost_[0], middle + 1, model_.end - 1}) {
+      FindingList findings;
+      const auto got = view.get(fmt::format("@number:{}", number), {}, findings);
+      if (number < model_.end && works(got, "get")) {
+        check_meaning("get", number, got->raw.value());
+      }
+      const bool told = findings.errors() + findings.warnings() != 0 ||
+                        (!got && got.error().code != ErrorCode::invalid_argument);
+      VARVE_RULE(loss_is_told, told || lost_.empty() || number != lost_[0], silence("get"));
     }
   }
 

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Compares a log with its copy, unit by unit. Two histories of a log share a beginning and then
-// differ, so a record that is the same in both, a witness, proves all that comes before it.
+// differ, so a record that is the same in both, a witness, proves all that comes before it. A
+// record that the log repeats, such as a commit marker, is no witness.
 //
 //   the copy's unit   the store's bytes there   what follows
 //   intact            the same                  a witness proves the pending units
 //   intact            damaged or missing        it is pending; its own checksum may be the witness
+//   intact            another unit's checksum   nothing from here on in this file is proven
 //   intact            another intact unit       another history: nothing in this file is proven
 //   damaged           anything                  the walk continues at the store's next intact unit
 #include "engine/fill_rules.hpp"
@@ -13,6 +15,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "engine/fill_witness.hpp"
 #include "engine/piece.hpp"
 #include "io/join.hpp"
 
@@ -130,6 +133,7 @@ class LogComparison {
     FileWindow copy(std::move(bytes), store.max_bytes);
     find_intact(log.file);
     seal_.reset();
+    is_counted_ = is_contradicted_ = false;
     const std::size_t proven_before = work_.offers.size();
     VARVE_ASSIGN(const Outcome outcome, walk(log, store, copy, only_to_witness));
     if (outcome == Outcome::conflict) {
@@ -137,7 +141,7 @@ class LogComparison {
         offer.doubt = "later in this file, the copy has other records than the store";
       }
       settle(k_other_records, false);
-    } else if (outcome == Outcome::parted || !rules_.later_files_prove) {
+    } else if (outcome == Outcome::parted || !rules_.later_files_prove || is_contradicted_) {
       settle(k_no_witness);
     }
     return outcome;
@@ -147,8 +151,9 @@ class LogComparison {
 
   // Turns the pending units into offers, which are proven if there is no doubt.
   void settle(const std::string& doubt, bool can_be_taken = true) {
+    witnesses_.forget_pending();
     for (Offer& offer : std::exchange(pending_, {})) {
-      offer.doubt = doubt;
+      offer.doubt = is_contradicted_ && can_be_taken ? k_other_checksum : doubt;
       offer.patch.read = can_be_taken ? offer.patch.read : nullptr;
       append(work_.offers, std::move(offer));
     }
@@ -194,7 +199,7 @@ class LogComparison {
           return Outcome::conflict;
         }
       } else if (good->kind == FillUnit::witness) {
-        settle("");
+        VARVE_TRY(meet_witness(store, copy, *good));
         if (only_to_witness) {
           return Outcome::witnessed;
         }
@@ -225,6 +230,14 @@ class LogComparison {
         return false;
       }
     }
+    const bool is_alone = pending_.empty();
+    if (!identified) {
+      VARVE_ASSIGN(const bool is_another, has_another_checksum(store, copy, at, unit));
+      is_contradicted_ = is_contradicted_ || is_another;
+    }
+    if (rules_.records_repeat) {
+      VARVE_TRY(witnesses_.add_pending(copy, unit));
+    }
     Offer offer = blank_;
     offer.patch.offset = at;
     offer.patch.length = unit.length;
@@ -242,11 +255,29 @@ class LogComparison {
       // If the damage goes on, this unit may be the only sign that later ones are lost.
       VARVE_ASSIGN(const bool last_byte, has_survived(store, copy, end - 1, end));
       VARVE_ASSIGN(const auto next, rules_.unit_at(store, end));
-      if (last_byte || next || end == store.file.size || unit.records == 0) {
+      const bool damage_ends = last_byte || next || end == store.file.size || unit.records == 0;
+      if (damage_ends && is_alone) {
         settle("");
+      } else if (damage_ends) {
+        VARVE_TRY(meet_witness(store, copy, unit));
       }
     }
     return true;
+  }
+
+  // Both logs have `unit`, which proves the pending ones unless it is a repeated record.
+  Result<void> meet_witness(FileWindow& store, FileWindow& copy, const FillUnit& unit) {
+    bool proves = true;
+    if (rules_.records_repeat && !pending_.empty()) {
+      if (!std::exchange(is_counted_, true)) {
+        VARVE_TRY(witnesses_.count_records(rules_, store, copy, intact_));
+      }
+      VARVE_ASSIGN(proves, witnesses_.proves_pending(copy, unit));
+    }
+    if (proves) {
+      settle("");
+    }
+    return {};
   }
 
   static void append(std::vector<Offer>& offers, Offer offer) {
@@ -277,6 +308,9 @@ class LogComparison {
   std::vector<Offer> pending_;  // of this file and those before it, waiting for a witness
   Offer blank_;
   std::optional<Offer> seal_;
+  WitnessJudge witnesses_;
+  bool is_counted_ = false;       // whether `witnesses_` knows the records of this file
+  bool is_contradicted_ = false;  // a damaged record of this file has another checksum
   std::map<std::uint64_t, std::uint64_t> intact_;  // the store's records: ends by beginnings
 };
 

@@ -55,6 +55,8 @@ struct FillUnit {
   std::uint64_t records = 0;
   std::uint64_t check_offset = 0;  // in the file: the checksum that covers the unit
   std::uint64_t check_bytes = 0;
+  // The length of a header that begins with the checksum; 0 if the unit has no such header.
+  std::uint64_t head_bytes = 0;
 };
 
 // One file of the store's log, which may be missing, and its counterpart.
@@ -139,11 +141,15 @@ struct FillRules {
   std::string_view blind_spots = {};
   // The consequences, separated by spaces, that stay even if the other files are written anew.
   std::string_view lasting_harms = {};
+  // Whether a record has neither number nor time, so that two histories can both have it.
+  bool records_repeat = false;
 };
 
 inline constexpr const char* k_no_witness =
     "no later record is the same in both, so the copy may be of another history";
 inline constexpr const char* k_other_records = "the copy has other records than the store";
+inline constexpr const char* k_other_checksum =
+    "a damaged record has another checksum than the copy's, which may be of another history";
 inline constexpr const char* k_copy_is_damaged = "the copy is damaged too";
 
 // `file` is empty for a store of one file.

@@ -40,7 +40,8 @@ Result<std::optional<FillUnit>> frame_unit_at(model::FileWindow& file, std::uint
                  payload)) {
     return std::nullopt;
   }
-  return FillUnit{FillUnit::witness, frame.size(), 1, offset + k_crc32_offset, k_raw_len_offset};
+  return FillUnit{FillUnit::witness,       frame.size(),     1,
+                  offset + k_crc32_offset, k_raw_len_offset, k_header_bytes};
 }
 
 // The lowest number that may stand for different records in the two generations.
@@ -197,7 +198,8 @@ const model::FillRules& fill_rules() {
   static const model::FillRules rules{.log_files = paired_segments,
                                       .unit_at = frame_unit_at,
                                       .side_files = arena_side_files,
-                                      .thorough_option = "keep-frames-behind-end"};
+                                      .thorough_option = "keep-frames-behind-end",
+                                      .records_repeat = true};
   return rules;
 }
 

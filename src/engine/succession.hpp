@@ -11,6 +11,8 @@
 
 namespace varve::model {
 
+struct SharedHistory;  // engine/shared_history.hpp
+
 // From the best answer to the worst.
 enum class Succession : std::uint8_t {
   contained,   // the later copy is known to continue the earlier one
@@ -20,7 +22,8 @@ enum class Succession : std::uint8_t {
   lost,        // it lacks records, and no drop, truncation, retention or flush explains that
 };
 
-// Two copies of a store whose later log no longer reaches back to the end of the earlier one.
+// Two copies of a store whose later log lacks records of the earlier one, or no longer reaches back
+// to its end.
 struct CopyPair {
   io::FileSystem& files;
   const OpenOptions& options;
@@ -29,6 +32,7 @@ struct CopyPair {
   LogExtent then;
   LogExtent now;
   bool replaced = false;  // other files were put in the store's place between the two
+  const SharedHistory* shared = nullptr;  // null unless every record was compared
 };
 
 }  // namespace varve::model

@@ -12,6 +12,7 @@
 #include "jss/commands/backup.hpp"
 #include "jss/commands/deletions.hpp"
 #include "jss/commands/fill.hpp"
+#include "jss/commands/removed_rows.hpp"
 #include "jss/commands/table_view.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/index/index_layout.hpp"
@@ -192,6 +193,7 @@ class JssFormat final : public model::WritableFormat<init_store, open_store_appe
         .make_census = make_census,
         .make_remembering = remembering_format,
         .explain_backup_differences = explain_backup_differences,
+        .compare_copies = judge_removed_rows,
         .fill = &fill_rules(),
         .index_folder = k_index_folder};
     return described;

@@ -203,7 +203,8 @@ class SeriesBackup {
 
   // Compares `earlier_[index]` with the copy or store at `later`, which has the placement `now`.
   Result<void> compare(std::size_t index, const std::string& later,
-                       const std::optional<model::Placement>& now, BackupFacts& facts) const {
+                       const std::optional<model::Placement>& now, bool is_due,
+                       BackupFacts& facts) const {
     const std::string place = place_of(earlier_[index].name);
     auto then = model::read_placement(files_, place);
     if (!then || !now) {
@@ -218,9 +219,10 @@ class SeriesBackup {
                        : now->birth != 0 && then->birth != 0 && now->birth != then->birth;
     facts.repaired = now->last_repair > then->last_repair ||
                      (facts.verified && index > 0 && !earlier_[index - 1].verified);
-    VARVE_ASSIGN(facts.succession, compare_copies(format_, files_, store_path(files_, place),
-                                                  store_path(files_, later), open_options(),
-                                                  facts.reborn || facts.repaired || facts.held));
+    VARVE_ASSIGN(
+        facts.succession,
+        compare_copies(format_, files_, store_path(files_, place), store_path(files_, later),
+                       open_options(), {facts.reborn || facts.repaired || facts.held, is_due}));
     return {};
   }
 
@@ -285,12 +287,13 @@ class SeriesBackup {
         }
         // A backup that has rotted since its verification cannot answer for the one before it.
         for (const std::string& next : verified | std::views::reverse) {
-          if (!facts.held && compare(i, next, model::read_placement(files_, next), facts)) {
+          if (!facts.held &&
+              compare(i, next, model::read_placement(files_, next), i >= due, facts)) {
             return {};
           }
         }
         VARVE_TRY(placement_);
-        return compare(i, newest, *placement_, facts);
+        return compare(i, newest, *placement_, i >= due, facts);
       };
       if (const auto checked = check(); !checked) {
         out.errors[i] = checked.error().text();

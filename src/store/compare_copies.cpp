@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "engine/function_sink.hpp"
+#include "engine/shared_history.hpp"
 #include "engine/swap_note.hpp"
 #include "io/access.hpp"
 #include "io/join.hpp"
@@ -21,8 +22,13 @@ constexpr std::uint64_t k_max_known_truncations = 4;
 
 class CopyComparison {
  public:
-  CopyComparison(const Format& format, model::CopyPair pair, StoreView& before, StoreView& after)
-      : format_(format), pair_(std::move(pair)), before_(before), after_(after) {}
+  CopyComparison(const Format& format, model::CopyPair pair, StoreView& before, StoreView& after,
+                 bool before_removal)
+      : format_(format),
+        pair_(std::move(pair)),
+        before_(before),
+        after_(after),
+        before_removal_(before_removal) {}
 
   Result<Succession> run() {
     VARVE_ASSIGN(pair_.then, model::read_extent(before_));
@@ -50,9 +56,18 @@ class CopyComparison {
   }
 
  private:
-  Result<Succession> by_format() const {
+  Result<Succession> by_format(const model::SharedHistory* shared = nullptr) const {
     const auto compare = format_.descriptor().compare_copies;
-    return compare != nullptr ? compare(pair_) : Succession::plausible;
+    model::CopyPair pair = pair_;
+    pair.shared = shared;
+    return compare != nullptr ? compare(pair) : Succession::plausible;
+  }
+
+  // The answer if the later log has another record under a number of the earlier one.
+  Succession after_parting() const {
+    const bool may_be_cut =
+        pair_.now.truncations.count() > pair_.then.truncations.count() + k_max_known_truncations;
+    return may_be_cut ? Succession::plausible : Succession::lost;
   }
 
   Result<Succession> by_record(const model::Cursor& end) const {
@@ -65,9 +80,7 @@ class CopyComparison {
                                             : model::cursor_up_to(last, now, format_, after_));
     const bool has_number = same_place && same_place->last == last;
     if (how.kind == Kind::went_back || how.kind == Kind::another_store) {
-      const bool may_be_cut =
-          now.truncations.count() > pair_.then.truncations.count() + k_max_known_truncations;
-      return may_be_cut && has_number ? Succession::plausible : Succession::lost;
+      return has_number ? after_parting() : Succession::lost;
     }
     VARVE_ASSIGN(const bool has_gap, has_new_gap(last));
     if (has_gap) {
@@ -77,12 +90,45 @@ class CopyComparison {
       // A compaction states how many records it replaced.
       return now.predecessor && now.predecessor->end <= last ? Succession::lost : by_format();
     }
-    if (!format_.descriptor().log.sparse) {
-      return has_number ? Succession::contained : Result<Succession>(unreadable());
+    const bool is_sparse = format_.descriptor().log.sparse;
+    if (!is_sparse && !has_number) {
+      return unreadable();
     }
-    // The salvage of a sparse log keeps the numbers, so its last record vouches for no other.
-    VARVE_ASSIGN(const bool fewer, has_fewer({pair_.replaced ? 0 : last, last}));
+    // A record with a time vouches for those before it, unless a repair has kept its number.
+    if (pair_.replaced || (before_removal_ && !end.time_us)) {
+      return by_every_record(last);
+    }
+    if (!is_sparse) {
+      return Succession::contained;
+    }
+    VARVE_ASSIGN(const bool fewer, has_fewer({last, last}));
     return fewer ? Succession::plausible : Succession::contained;
+  }
+
+  Result<Succession> by_every_record(std::uint64_t last) const {
+    VARVE_ASSIGN(const auto shared,
+                 model::shared_history(format_, before_, after_,
+                                       {.last = last,
+                                        .threads = pair_.options.threads,
+                                        .max_memory_bytes = pair_.options.max_memory_bytes}));
+    if (!shared ||
+        (shared->later_is_damaged && (shared->parted_at || shared->lacking_count != 0))) {
+      return unreadable();
+    }
+    if (shared->parted_at) {
+      return after_parting();
+    }
+    if (shared->lacking_count == 0 && !shared->removed_to) {
+      return Succession::contained;
+    }
+    if (format_.descriptor().log.sparse) {
+      return by_format(&*shared);
+    }
+    if (shared->lacking_count != 0) {
+      return Succession::lost;
+    }
+    // A drop has removed the start, and the rest may be repeated records of another history.
+    return shared->proven_to ? Succession::contained : Succession::plausible;
   }
 
   // Whether the later copy has a gap in place of records up to this number.
@@ -143,6 +189,7 @@ class CopyComparison {
   model::CopyPair pair_;
   StoreView& before_;
   StoreView& after_;
+  bool before_removal_;
 };
 
 }  // namespace
@@ -189,14 +236,14 @@ Result<model::Placement> placement_of(const Format& format, io::FileSystem& file
 
 Result<Succession> compare_copies(const Format& format, io::FileSystem& files,
                                   const std::string& earlier, const std::string& later,
-                                  const OpenOptions& options, bool replaced) {
+                                  const OpenOptions& options, CopyOccasion occasion) {
   VARVE_ASSIGN(const auto before, format.open(files, earlier, options));
   VARVE_ASSIGN(const StoreInfo info, before->info());
   const Json* const tenants = info.detail.find("tenants");
   if (tenants == nullptr || tenants->as_array() == nullptr) {
     VARVE_ASSIGN(const auto after, format.open(files, later, options));
-    return CopyComparison(format, {files, options, earlier, later, {}, {}, replaced}, *before,
-                          *after)
+    return CopyComparison(format, {files, options, earlier, later, {}, {}, occasion.replaced},
+                          *before, *after, occasion.before_removal)
         .run();
   }
   Succession worst = Succession::contained;
@@ -207,7 +254,7 @@ Result<Succession> compare_copies(const Format& format, io::FileSystem& files,
       return Succession::lost;
     }
     VARVE_ASSIGN(const Succession one, compare_copies(format, files, io::join(earlier, path),
-                                                      io::join(later, path), options, replaced));
+                                                      io::join(later, path), options, occasion));
     worst = std::max(worst, one);
   }
   return worst;

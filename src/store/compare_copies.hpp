@@ -4,7 +4,9 @@
 //
 // 1. Take the earlier copy's last record that no truncation has removed since.
 // 2. If the later log still reaches back to it, it must have that record, and no new gap before it.
-// 3. Otherwise the format compares the two in its own terms: a queue's jobs, a document's pages.
+// 3. Where that record may not vouch for the others, compare them all (engine/shared_history.hpp).
+// 4. For what the later log lacks, the format compares the two in its own terms: a queue's jobs, a
+//    document's pages, an archive's retention and compaction.
 //
 // A server's data directory is compared tenant by tenant.
 #pragma once
@@ -20,10 +22,15 @@ namespace varve::store {
 Result<model::Placement> placement_of(const Format& format, io::FileSystem& files,
                                       const std::string& origin);
 
-// `earlier` and `later` are paths of stores. With `replaced`, the answer `contained` vouches for
-// every record, which can take a scan of both. Fails if damage or an error leaves the answer open.
+// With either, the answer `contained` vouches for every record, which can take a scan of both.
+struct CopyOccasion {
+  bool replaced = false;  // other files may have been put in the store's place between the two
+  bool before_removal = false;  // of the earlier copy
+};
+
+// `earlier` and `later` are paths of stores. Fails if damage or an error leaves the answer open.
 Result<model::Succession> compare_copies(const Format& format, io::FileSystem& files,
                                          const std::string& earlier, const std::string& later,
-                                         const OpenOptions& options, bool replaced);
+                                         const OpenOptions& options, CopyOccasion occasion);
 
 }  // namespace varve::store

@@ -23,11 +23,6 @@ namespace varve::model {
 
 namespace {
 
-// A missing file is damage; any other error of the system says nothing about the store.
-bool stops_the_fill(const Error& error) {
-  return is_inconclusive(error) && error.system_errno != ENOENT;
-}
-
 Result<std::uint64_t> digest_of(std::span<const Offer> offers) {
   base::Xxh3Stream hash;
   for (const Offer& offer : offers) {
@@ -108,6 +103,10 @@ Result<int> differing_bytes(FileWindow& one, FileWindow& other) {
 
 }  // namespace
 
+bool stops_the_fill(const Error& error) {
+  return is_inconclusive(error) && error.system_errno != ENOENT;
+}
+
 SalvageSource::SalvageSource(const Format& format, io::FileSystem& files, std::string path)
     : format_(format), files_(files), path_(std::move(path)), store_(files), copies_(files) {}
 
@@ -151,19 +150,9 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
   }
   VARVE_ASSIGN(survey_, survey());
   verdict_ = survey_.report ? survey_.report->verdict : Verdict::damaged;
-  for (const FillCopy& copy : copies) {
-    const bool is_done = !taken_.empty() && survey_.damaged.empty() && loses_nothing(survey_);
-    VARVE_TRY(is_done ? Result<void>() : fill_from(copy.store, false));
-  }
-  // Only now, so that no guess takes the place of what an older copy proves.
-  for (const FillCopy& copy : copies) {
-    if (request.options.contains(k_fill_unproven_option) && !declined_.empty()) {
-      VARVE_TRY(fill_from(copy.store, true));
-    }
-  }
+  VARVE_TRY(fill_from_all(copies, request.options.contains(k_fill_unproven_option)));
   // What is taken is read again when it is written, and must not change into filler meanwhile.
   copies_.admit_no_more_unreadable();
-  judge_end();
   exact_ = needs_no_rewrite(survey_, lasting_harms_of(format_)) && !lost_end_bytes_ &&
            (!taken_.empty() || !store_.unreadable().empty()) &&
            std::ranges::none_of(format_.descriptor().other_readings, [&](const OtherReading& way) {
@@ -186,6 +175,30 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
       error.error().length = range.length;
       error.error().message += ", and no copy provably has these bytes";
       return error;
+    }
+  }
+  return {};
+}
+
+Result<void> SalvageSource::fill_from_all(std::span<const FillCopy> copies, bool takes_unproven) {
+  for (const FillCopy& copy : copies) {
+    if (taken_.empty() || !survey_.damaged.empty() || !loses_nothing(survey_)) {
+      VARVE_TRY(fill_from(copy.store, false));
+    }
+  }
+  // Only now, so that no guess takes the place of what an older copy proves.
+  for (const FillCopy& copy : copies) {
+    if (takes_unproven && !declined_.empty()) {
+      VARVE_TRY(fill_from(copy.store, true));
+    }
+  }
+  judge_end();
+  for (const FillCopy& copy : copies) {
+    VARVE_TRY(fill_by_role(copy.store, false));
+  }
+  for (const FillCopy& copy : copies) {
+    if (takes_unproven && !declined_.empty()) {
+      VARVE_TRY(fill_by_role(copy.store, true));
     }
   }
   return {};
@@ -437,7 +450,7 @@ bool SalvageSource::is_made_good(const UnreadableRange& range) const {
 }
 
 bool SalvageSource::alters(const std::string& file) const {
-  return std::ranges::count(taken_, file, &Offer::file) != 0 ||
+  return takes_from_copy(file) ||
          std::ranges::any_of(store_.unreadable(), [&](const UnreadableRange& range) {
            return relative_to_store(path_, range.path) == file;
          });

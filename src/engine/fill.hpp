@@ -7,7 +7,8 @@
 //      A format says how to compare them (fill_rules.hpp).
 //   3. Lay what is proven over the store (overlay.hpp), and survey again. Withdraw it if one of the
 //      store's checksums then fails.
-//   4. If nothing is wrong any more, the new store is a copy of the filled one, byte for byte.
+//   4. Take the other side files that are damaged or missing, as their roles allow.
+//   5. If nothing is wrong any more, the new store is a copy of the filled one, byte for byte.
 //      Otherwise the format salvages the filled store as it would any other.
 #pragma once
 
@@ -15,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/fill_copies.hpp"
 #include "engine/fill_rules.hpp"
 #include "varve/store.hpp"
 
@@ -51,10 +53,15 @@ class SalvageSource {
   SalvageSource(const Format& format, io::FileSystem& files, std::string path);
 
   Result<void> prepare(const SalvageRequest& request);
+  Result<void> fill_from_all(std::span<const FillCopy> copies, bool takes_unproven);
   Result<FillSurvey> survey();
   Result<void> fill_from(const std::string& copy, bool takes_unproven);
   Result<bool> fill_side_files(FillWork& work, bool takes_unproven);
   Result<bool> fill_log(FillWork& work, bool takes_unproven);
+  Result<void> fill_by_role(const std::string& copy, bool takes_unproven);
+  Result<std::vector<std::string>> wanted_side_files(const FillWork& work);
+  Result<std::vector<Offer>> offer_side_files(const FillWork& work);
+  bool takes_from_copy(const std::string& file) const;
   Result<bool> try_offers(std::vector<Offer> offers, bool of_log);
   void decline(Offer offer, const std::string& copy = {});
   void judge_end();

@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "engine/fill.hpp"
+#include "engine/side_files.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
+#include "model/descriptor.hpp"
 #include "model/make_finding.hpp"
 
 namespace varve::model {
@@ -107,8 +109,12 @@ void SalvageSource::describe(SalvageReport& report) const {
          count_of(unproven_bytes, "unproven byte") +
              " may be of another history, and later records may be missing after them"});
   }
-  const bool complete =
-      is_whole && !taken_.empty() && unproven_bytes == 0 && survey_.damaged.empty() && is_all_good;
+  const bool is_partly_filled = std::ranges::any_of(survey_.faults, [this](const Finding& fault) {
+    return takes_from_copy(fault.file) &&
+           shows_damaged_side_file(format_.descriptor().entries, fault);
+  });
+  const bool complete = is_whole && !is_partly_filled && !taken_.empty() && unproven_bytes == 0 &&
+                        survey_.damaged.empty() && is_all_good;
   report.detail.set("fill", Json::object()
                                 .set("complete", complete)
                                 .set("filled", std::move(filled))

@@ -143,6 +143,9 @@ struct FillRules {
   std::string_view lasting_harms = {};
   // Whether a record has neither number nor time, so that two histories can both have it.
   bool records_repeat = false;
+  // Changes the offer of a whole side file (engine/side_files.hpp), where the store's damaged one
+  // may have more than the copy's. An offer without `read` is dropped.
+  Result<void> (*fit_side_file)(const FillWork& work, Offer& offer) = nullptr;
 };
 
 inline constexpr const char* k_no_witness =
@@ -151,6 +154,9 @@ inline constexpr const char* k_other_records = "the copy has other records than 
 inline constexpr const char* k_other_checksum =
     "a damaged record has another checksum than the copy's, which may be of another history";
 inline constexpr const char* k_copy_is_damaged = "the copy is damaged too";
+
+// A missing file is damage; any other error of the system says nothing about the store.
+bool stops_the_fill(const Error& error);
 
 // `file` is empty for a store of one file.
 std::string path_in(const std::string& store, const std::string& file);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What each entry of a store's directory is. A format lists its entries once, in its descriptor;
-// writers, `verify`, `backup` and `salvage` all decide from that list.
+// writers, `verify`, `backup`, `restore` and `salvage` all decide from that list.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +22,30 @@ enum class EntryKind : std::uint8_t {
   unknown,    // matches no rule
 };
 
+// What a side file means to the store, which decides how each command treats it.
+//
+//   role         a fill                       `restore --replace`        pruning
+//   intent       takes it, and says so        names what it changes      spares the last intact
+//   copy evidence     takes it within one history  reverts it                 likewise progress
+//   leaves it                    reverts it                 likewise disposable   leaves it reverts
+//   or renews it       ignores it
+enum class SideRole : std::uint8_t {
+  none,        // not a side file
+  intent,      // what an operator or a program has asked for
+  evidence,    // what happened to the records
+  progress,    // how far a reader has come
+  disposable,  // the store does without it, or makes it again
+};
+
+constexpr bool is_worth_keeping(SideRole role) {
+  return role != SideRole::none && role != SideRole::disposable;
+}
+
+enum class SideLifetime : std::uint8_t {
+  permanent,  // no writer removes it, so its absence is a loss if an earlier copy has it
+  removable,  // only `verify` can say that it is missing
+};
+
 struct EntryRule {
   enum Scope : std::uint8_t {
     checked,    // `verify` reads it
@@ -34,7 +58,15 @@ struct EntryRule {
   const char* pattern;
   EntryKind kind;
   Scope scope = checked;
+  SideRole role = SideRole::none;
+  SideLifetime lifetime = SideLifetime::permanent;
 };
+
+constexpr EntryRule side_file(const char* pattern, SideRole role,
+                              SideLifetime lifetime = SideLifetime::permanent,
+                              EntryKind kind = EntryKind::saved) {
+  return {pattern, kind, EntryRule::checked, role, lifetime};
+}
 
 // The first rule that matches applies.
 using EntryRules = std::span<const EntryRule>;

@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <map>
 #include <ranges>
 
 #include "base/bytes.hpp"
@@ -21,6 +20,7 @@
 #include "store/backup_directory.hpp"
 #include "store/compare_copies.hpp"
 #include "store/prune_plan.hpp"
+#include "store/spared_parts.hpp"
 
 namespace varve::store {
 
@@ -226,48 +226,6 @@ class SeriesBackup {
     return {};
   }
 
-  // The parts whose damage is only a warning, so that a backup verifies with it. Each has the file
-  // that an intact copy must have, if there is one.
-  using Parts = std::map<std::string, std::string>;
-  Result<Parts> damaged_parts(const std::string& place) const {
-    VARVE_ASSIGN(const auto view, view_of(place));
-    VerifyRequest quick;
-    quick.quick = true;
-    FindingList findings;
-    VARVE_TRY(view->verify(quick, findings));
-    Parts parts;
-    for (const Finding& finding : findings.findings()) {
-      if (finding.code == "consumer-place" || finding.code == "damaged-note") {
-        parts[finding.file] = finding.file;
-      } else if (finding.code == "missing-start" || finding.code == "missing-end") {
-        parts[finding.code.substr(finding.code.find('-') + 1) + " of the archive"] = ".";
-        parts["segment next to " + finding.file] = ".";  // in case of a second loss
-      }
-    }
-    return parts;
-  }
-
-  // Finds the last intact version of each part that is damaged in `newest`.
-  void survey_parts(const std::string& newest, Survey& out) const {
-    auto wanted = earlier_.empty() ? Parts() : damaged_parts(newest);
-    for (std::size_t i = 0; i < earlier_.size() && !(wanted && wanted->empty()); ++i) {
-      const std::string place = place_of(earlier_[i].name);
-      const auto damaged = wanted ? damaged_parts(place) : wanted;
-      if (!damaged) {
-        out.facts[i].use = BackupFacts::Use::unknown;
-        out.errors[i] = damaged.error().text();
-        continue;
-      }
-      const std::string copy = store_path(files_, place);
-      std::erase_if(*wanted, [&](const Parts::value_type& part) {
-        const bool has_it =
-            !damaged->contains(part.first) && files_.identity_of(io::join(copy, part.second));
-        out.facts[i].intact_part = has_it ? part.first : out.facts[i].intact_part;
-        return has_it && earlier_[i].verified;  // other damage may hide the warning
-      });
-    }
-  }
-
   // `newest` is the new backup, or the store if there is none. Each backup is compared with the
   // next verified one when that is new, and again before its removal.
   Survey survey(const std::string& newest, std::optional<std::uint64_t> keep_last) const {
@@ -302,7 +260,14 @@ class SeriesBackup {
         verified.push_back(place_of(earlier_[i].name));
       }
     }
-    survey_parts(newest, out);
+    SparedParts parts(format_, files_, open_options(), store_path(files_, newest));
+    for (std::size_t i = 0; i < earlier_.size(); ++i) {
+      const std::string copy = store_path(files_, place_of(earlier_[i].name));
+      if (const auto found = parts.add_older(copy, out.facts[i]); !found) {
+        out.facts[i].use = BackupFacts::Use::unknown;
+        out.errors[i] = found.error().text();
+      }
+    }
     return out;
   }
 
@@ -338,7 +303,11 @@ class SeriesBackup {
       case BackupFate::unchecked:
         return "it could not be checked (" + error + ")";
       case BackupFate::last_intact:
-        return "it has the last intact " + facts.intact_part + "; see `varve verify`";
+        return "it has the last intact " + facts.intact_part +
+               (facts.part_is_missing
+                    ? ", which the store has lost; `varve salvage --fill-from` puts that back, or "
+                      "delete this backup"
+                    : "; see `varve verify`");
       case BackupFate::last_copy:
         return "it has records that the store has lost since; rename it to keep it for good, or "
                "delete it";

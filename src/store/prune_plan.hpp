@@ -29,6 +29,7 @@ struct BackupFacts {
 
   // A part of the store that it is the last to have intact, such as a consumer's place.
   std::string intact_part = {};
+  bool part_is_missing = false;  // from the store, which `verify` cannot show
 };
 
 enum class BackupFate : std::uint8_t {

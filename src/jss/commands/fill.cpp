@@ -20,6 +20,7 @@
 #include "jss/codec/block.hpp"
 #include "jss/codec/encode.hpp"
 #include "jss/codec/names.hpp"
+#include "jss/commands/fill_gaps.hpp"
 #include "jss/commands/salvage_gaps.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
@@ -425,7 +426,8 @@ const model::FillRules& fill_rules() {
           "An archive cannot always show that its newest rows or its oldest segments were deleted. "
           "An exporter that had read the newest then stops with exit code 66, until a recorder "
           "has fetched them again.",
-      .lasting_harms = "start_lost"};
+      .lasting_harms = "start_lost",
+      .fit_side_file = fit_list_of_gaps};
   return rules;
 }
 

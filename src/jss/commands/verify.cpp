@@ -23,8 +23,8 @@
 #include "jss/read/note_json.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/server_database.hpp"
+#include "jss/read/server_directory.hpp"
 #include "jss/read/walker.hpp"
-#include "jss/write/compaction_note.hpp"
 #include "model/make_finding.hpp"
 
 namespace varve::jss {
@@ -355,24 +355,39 @@ class SuccessionCheck {
   std::uint64_t max_seq_ = 0;
 };
 
-// Their content can be rebuilt, but a sector that the disk cannot read stops the archive's writers.
-Result<void> read_side_files(const io::Directory& directory, FindingSink& findings) {
-  constexpr std::array k_notes{k_record_note_name, k_scope_note_name, k_retention_note_name,
-                               k_compaction_note_name};
+// Why a side file is damaged; empty if it is not.
+std::string_view fault_of_note(std::string_view name, std::string_view text) {
+  if (name == k_gaps_note_name) {
+    return has_damaged_gap(text)
+               ? "a line is not a JSON object, and counts as a gap without bounds; "
+                 "`varve salvage --fill-from COPY` takes it from a backup"
+               : "";
+  }
+  return NoteJson().parse(text)
+             ? ""
+             : "the note is not a JSON object, and is ignored; it has no events, but a recorder "
+               "may fetch some again or report a gap; take the file from a backup, or delete it";
+}
+
+// A sector that the disk cannot read stops the archive's writers, so that is an error.
+Result<void> read_side_files(const Archive& log, FindingSink& findings) {
+  constexpr std::size_t k_max_bytes = std::size_t{64} << 20;
+  const io::Directory& directory = *log.directory();
   for (const auto& entry : directory.list().value_or(std::vector<io::DirectoryEntry>())) {
-    if (entry.name.starts_with("varve-") && entry.name.ends_with(".json")) {
-      constexpr std::size_t k_max_bytes = std::size_t{64} << 20;
-      const auto text = read_note_file(directory, entry.name, k_max_bytes);
-      if (!text && model::is_unreadable(text.error())) {
-        return std::unexpected(text.error());
-      }
-      // A note of another size than listed was replaced or removed meanwhile.
-      if (text && text->size() == entry.identity.size_bytes &&
-          std::ranges::count(k_notes, entry.name) != 0 && !NoteJson().parse(*text)) {
-        findings.add(model::warning_finding(
-            "damaged-note", entry.name,
-            "the note is not a JSON object, and is ignored; it has no events, but a recorder "
-            "may fetch some again or report a gap; take the file from a backup, or delete it"));
+    const model::EntryRule* const rule = model::rule_for(k_entries, entry.name);
+    if (rule == nullptr || !model::is_worth_keeping(rule->role) ||
+        rule->lifetime != model::SideLifetime::permanent) {
+      continue;
+    }
+    const auto text = read_note_file(directory, entry.name, k_max_bytes);
+    if (!text && model::is_unreadable(text.error())) {
+      return std::unexpected(text.error());
+    }
+    // A note of another size than listed was replaced or removed meanwhile.
+    if (text && text->size() == entry.identity.size_bytes) {
+      if (const std::string_view fault = fault_of_note(entry.name, *text); !fault.empty()) {
+        findings.add(
+            model::warning_finding("damaged-note", log.prefix() + entry.name, std::string(fault)));
       }
     }
   }
@@ -401,7 +416,9 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
     for (const Finding& note : log->notes()) {
       all.add(note);
     }
-    VARVE_TRY(log->is_directory() ? read_side_files(*log->directory(), all) : Result<void>());
+    if (log->is_directory()) {
+      VARVE_TRY(read_side_files(*log, all));
+    }
   }
   VARVE_ASSIGN(const auto ends, missing_ends(*archive_));
   std::ranges::for_each(ends, [&](const Finding& end) { all.add(end); });

@@ -36,22 +36,32 @@ model::Gap with_times(model::Gap gap, std::span<const model::SegmentBounds> seal
 }
 
 // Without their line feeds.
-Result<std::vector<std::string>> read_gap_lines(const io::Directory& directory) {
-  VARVE_ASSIGN(const std::string text,
-               read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes));
+std::vector<std::string> gap_lines_of(std::string_view text) {
   std::vector<std::string> lines;
   // An editor may have added a byte order mark.
   for (std::size_t at = text.starts_with("\xef\xbb\xbf") ? 3 : 0; at < text.size();) {
     const std::size_t end = std::min(text.find('\n', at), text.size());
     if (end != at) {
-      lines.push_back(text.substr(at, end - at));
+      lines.emplace_back(text.substr(at, end - at));
     }
     at = end + 1;
   }
   return lines;
 }
 
+Result<std::vector<std::string>> read_gap_lines(const io::Directory& directory) {
+  VARVE_ASSIGN(const std::string text,
+               read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes));
+  return gap_lines_of(text);
+}
+
 }  // namespace
+
+bool has_damaged_gap(std::string_view list) {
+  NoteJson reader;
+  return std::ranges::any_of(gap_lines_of(list),
+                             [&](const std::string& line) { return !reader.parse(line); });
+}
 
 model::Gap parse_gap(std::string_view line) {
   NoteJson reader;

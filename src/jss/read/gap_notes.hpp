@@ -25,6 +25,8 @@ inline constexpr std::string_view k_retention_note_name = "varve-retention.json"
 
 // The reverse of Gap::json(). A line that is not understood is a gap without bounds.
 model::Gap parse_gap(std::string_view line);
+// Whether the text of a list has such a line.
+bool has_damaged_gap(std::string_view list);
 // Whether a recorded gap has both bounds, and they are sure to be the archive's own numbers. Those
 // of a gap in another source can be used again after a failover.
 inline bool is_own_loss(const model::Gap& gap) {

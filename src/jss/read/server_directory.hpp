@@ -21,6 +21,14 @@ inline constexpr model::EntryRule k_entries[] = {
     {"*.before-*", model::EntryKind::saved, model::EntryRule::unchecked},
     {"varve-record.lock", model::EntryKind::lock},
     {"varve-index", model::EntryKind::cache},
+    model::side_file("varve-gaps.jsonl", model::SideRole::evidence),
+    model::side_file("varve-record.json", model::SideRole::evidence),
+    model::side_file("varve-record-scope.json", model::SideRole::evidence),
+    model::side_file("varve-compaction.json", model::SideRole::evidence),
+    model::side_file("varve-retention.json", model::SideRole::evidence),
+    // A compaction purges it, so an older copy may have deleted records.
+    model::side_file("varve-record-rejected.jsonl", model::SideRole::evidence,
+                     model::SideLifetime::removable),
     {"varve-*", model::EntryKind::saved},
     {".varve-*", model::EntryKind::saved},
 

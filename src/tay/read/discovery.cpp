@@ -9,8 +9,7 @@
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
 #include "engine/inner_swap.hpp"
-#include "io/disk_reserve.hpp"
-#include "model/job_queue_format.hpp"
+#include "tay/codec/entries.hpp"
 #include "tay/read/refusal.hpp"
 
 namespace varve::tay {
@@ -155,10 +154,9 @@ class Judge {
       }
       return true;
     }
-    if (entry.identity.type == io::FileType::regular &&
-        (name == io::k_reserve_name || name == model::k_socket_note_name || name == k_errors_name ||
-         name == k_errors_stage_name || name == k_policies_name || name == k_policies_stage_name ||
-         name == k_holds_name || name == k_holds_stage_name)) {
+    if (const model::EntryRule* const rule = model::rule_for(k_entries, name);
+        entry.identity.type == io::FileType::regular && rule != nullptr &&
+        rule->role != model::SideRole::none) {
       return true;
     }
     if (!directory && (name == k_store_v2_name || name == k_current_name)) {

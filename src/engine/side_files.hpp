@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The side files of a store: the entries that have a role (model/entries.hpp), and their condition.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+
+#include "model/entries.hpp"
+#include "varve/store.hpp"
+
+namespace varve::model {
+
+struct FoundSideFile {
+  const EntryRule* rule = nullptr;  // never null
+  std::uint64_t bytes = 0;
+
+  // Whether a later copy of the store has lost something if it lacks this file.
+  bool must_remain() const {
+    return rule->lifetime == SideLifetime::permanent && is_worth_keeping(rule->role) &&
+           (bytes != 0 || rule->role == SideRole::intent);
+  }
+};
+
+// The side files that the store at `path` has, by their paths relative to it. Reads no file. Empty
+// for a store of one file.
+Result<std::map<std::string, FoundSideFile>> list_side_files(const Format& format,
+                                                             io::FileSystem& files,
+                                                             const std::string& path);
+
+// Whether a finding of `verify` says that a side file which is worth keeping is damaged or missing.
+bool shows_damaged_side_file(EntryRules rules, const Finding& finding);
+
+// The paths of all such files, by a quick `verify`.
+Result<std::set<std::string>> damaged_side_files(const Format& format, StoreView& view);
+
+}  // namespace varve::model

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "jss/commands/fill_gaps.hpp"
+
+#include <algorithm>
+
+#include "io/join.hpp"
+#include "jss/read/gap_notes.hpp"
+#include "jss/read/note_json.hpp"
+
+namespace varve::jss {
+
+namespace {
+
+// Whether each intact line of `own` that begins within `copied` is at the same place there.
+bool keeps_intact_lines(std::string_view own, std::string_view copied) {
+  for (std::size_t at = 0; at < std::min(own.size(), copied.size());) {
+    const std::string_view line = own.substr(at, own.find('\n', at) - at);
+    if (copied.substr(at, line.size()) != line && NoteJson().parse(line)) {
+      return false;
+    }
+    at += line.size() + 1;
+  }
+  return true;
+}
+
+}  // namespace
+
+Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) {
+  if (io::split_path(offer.file).name != k_gaps_note_name) {
+    return {};
+  }
+  VARVE_ASSIGN(model::FileWindow own, work.in_store(offer.file));
+  VARVE_ASSIGN(model::FileWindow copy, work.in_copy(offer.file));
+  VARVE_ASSIGN(const base::ByteSpan ours, own.at(0, own.file.size));
+  VARVE_ASSIGN(const base::ByteSpan theirs, copy.at(0, copy.file.size));
+  if (!own.file.read) {
+    return {};
+  }
+  if (base::as_text(ours).starts_with(base::as_text(theirs))) {
+    offer.patch.read = nullptr;  // the damage is newer than the copy
+    return {};
+  }
+  if (ours.size() < copy.file.size ||
+      !keeps_intact_lines(base::as_text(ours), base::as_text(theirs))) {
+    offer.doubt = "the list may have had other gaps than the copy's";
+    return {};
+  }
+  offer.patch.replaces_file = false;
+  offer.note.clear();
+  return {};
+}
+
+}  // namespace varve::jss

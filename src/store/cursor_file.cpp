@@ -27,8 +27,12 @@ Result<CursorFile> CursorFile::open(io::FileSystem& files, const std::string& pa
   std::string text(k_max_bytes, ' ');
   VARVE_TRY(file.lock_->read_at(std::as_writable_bytes(std::span(text)), 0));
   text.erase(text.find_last_not_of(" \r\n") + 1);
-  file.cursor_ = model::Cursor::parse(text);
-  if (!file.cursor_ && !text.empty()) {
+  const std::size_t line_end = text.find('\n');
+  file.cursor_ = model::Cursor::parse(text.substr(0, line_end));
+  if (line_end != std::string::npos) {
+    file.landmark_ = model::Cursor::parse(text.substr(line_end + 1));
+  }
+  if ((!file.cursor_ && !text.empty()) || (!file.landmark_ && line_end != std::string::npos)) {
     return fail(ErrorCode::invalid_argument, "cursor-file",
                 "this file does not contain a cursor; name a new file, and the start with --from",
                 path);
@@ -36,8 +40,9 @@ Result<CursorFile> CursorFile::open(io::FileSystem& files, const std::string& pa
   return file;
 }
 
-Result<void> CursorFile::save(const model::Cursor& cursor) {
-  if (cursor_ == cursor) {
+Result<void> CursorFile::save(const model::Cursor& cursor,
+                              const std::optional<model::Cursor>& landmark) {
+  if (cursor_ == cursor && landmark_ == landmark) {
     return {};
   }
   const std::string staging = "." + name_ + ".tmp";
@@ -46,10 +51,12 @@ Result<void> CursorFile::save(const model::Cursor& cursor) {
   VARVE_ASSIGN(auto lock, directory_->open_file(staging, io::OpenMode::read_write));
   VARVE_TRY(lock->lock(io::LockKind::exclusive));
   VARVE_TRY(io::take_after(staged.file(), *directory_, name_, io::MadeFor::writing));
-  VARVE_TRY(staged.file().write_at(base::as_bytes(cursor.text() + '\n'), 0));
+  const std::string text = cursor.text() + '\n' + (landmark ? landmark->text() + '\n' : "");
+  VARVE_TRY(staged.file().write_at(base::as_bytes(text), 0));
   VARVE_TRY(staged.publish(name_, io::Replace::yes));
   lock_ = std::move(lock);
   cursor_ = cursor;
+  landmark_ = landmark;
   return {};
 }
 

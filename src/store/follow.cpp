@@ -19,6 +19,7 @@
 #include "store/backup_directory.hpp"
 #include "store/change_watch.hpp"
 #include "store/continued_scan.hpp"
+#include "store/landmark.hpp"
 
 namespace varve::store {
 
@@ -83,8 +84,13 @@ bool passes(const Error& error) {
 class Follower {
  public:
   Follower(const Format& format, io::FileSystem& files, const FollowRequest& request,
-           FollowOutput& output, FindingSink& findings)
-      : format_(format), files_(files), request_(request), output_(output), findings_(findings) {
+           FollowOutput& output, FindingSink& findings, Landmark* landmark)
+      : format_(format),
+        files_(files),
+        request_(request),
+        output_(output),
+        findings_(findings),
+        landmark_(landmark) {
     rows_.limit = UINT64_MAX;  // the rows that are skipped must not count
     if (request.cursor || (!request.from_end && !request.from_time_us)) {
       start_at(request.cursor.value_or(model::Cursor()));
@@ -244,6 +250,9 @@ class Follower {
     if (!is_whole) {
       cursor = cursor_within(batch, row - 1);
     }
+    if (landmark_ != nullptr) {
+      landmark_->add(format_, batch, std::min(row, batch.rows), cursor);
+    }
     VARVE_TRY(report(cursor));
     stopped_ = left_ == 0;
     return !stopped_;
@@ -306,6 +315,7 @@ class Follower {
     if (!scan_ || left_ == 0) {
       return {};
     }
+    VARVE_TRY(check_landmark(*view));
     VARVE_TRY(report_listed_gaps(*view));
     model::FunctionSink sink([&](const Batch& batch) { return print(*view, batch); });
     VARVE_ASSIGN(const ScanSummary summary, scan_->run(*view, rows_, sink, findings_));
@@ -318,6 +328,19 @@ class Follower {
     is_ahead_ = is_ahead_ && left_ == request_.scan.limit;
     if (!std::exchange(stopped_, false) && !is_ahead_) {
       VARVE_TRY(report(place_after_poll()));
+    }
+    return {};
+  }
+
+  Result<void> check_landmark(StoreView& view) {
+    if (landmark_ == nullptr || has_looked_) {
+      return {};
+    }
+    VARVE_ASSIGN(const auto how, landmark_->resume(scan_->cursor(), format_, view));
+    if (how) {
+      VARVE_TRY(on_break(*how));
+      rows_.options.erase("from");
+      start_at(how->next);
     }
     return {};
   }
@@ -385,6 +408,9 @@ class Follower {
   Result<void> on_break(const model::Continuity& how) {
     if (how.kind == model::Continuity::Kind::restarted || request_.allow_gap) {
       output_.interrupted(how);
+      if (landmark_ != nullptr) {
+        landmark_->forget();
+      }
       return {};
     }
     broken_ = true;
@@ -398,6 +424,7 @@ class Follower {
   const FollowRequest& request_;
   FollowOutput& output_;
   NewFindings findings_;
+  Landmark* landmark_;  // may be null
   ScanRequest rows_ = request_.scan;
   std::optional<ContinuedScan> scan_;  // once the start is known
   std::set<std::string> listed_;       // the gaps that the output has been given
@@ -415,7 +442,12 @@ class Follower {
 
 Result<Verdict> follow(const Format& format, io::FileSystem& files, const FollowRequest& request,
                        FollowOutput& output, FindingSink& findings) {
-  return Follower(format, files, request, output, findings).run();
+  return Follower(format, files, request, output, findings, nullptr).run();
+}
+
+Result<Verdict> follow(const Format& format, io::FileSystem& files, const FollowRequest& request,
+                       FollowOutput& output, FindingSink& findings, Landmark& landmark) {
+  return Follower(format, files, request, output, findings, &landmark).run();
 }
 
 }  // namespace varve::store

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A cursor recognises its log by its last record. If that is a commit marker or a heartbeat, a log
+// that was restored and written again may have an equal one under the same number. So a reader also
+// keeps a landmark: the last record that did not repeat a recent one.
+//
+// Records with a sequence number have a time too, and need no landmark.
+#pragma once
+
+#include <optional>
+#include <unordered_set>
+
+#include "model/cursor.hpp"
+
+namespace varve::store {
+
+class Landmark {
+ public:
+  // `saved` is what before() returned in an earlier run.
+  explicit Landmark(std::optional<model::Cursor> saved = {}) : record_(saved) {}
+
+  // Call it before the first add(). Returns `went_back` if the log has another record in the
+  // landmark's place, and nullopt otherwise; the check of `cursor` itself is the caller's. Decodes
+  // only the landmark and the records just before `cursor`.
+  Result<std::optional<model::Continuity>> resume(const model::Cursor& cursor, const Format& format,
+                                                  StoreView& view);
+  // Takes the first `rows` rows of a batch. `cursor` is after the last of them.
+  void add(const Format& format, const Batch& batch, std::size_t rows, const model::Cursor& cursor);
+  // For a log that does not continue.
+  void forget() { *this = Landmark(); }
+
+  // What to save with `cursor`; nullopt if its own record is the landmark, or if there is none.
+  std::optional<model::Cursor> before(const model::Cursor& cursor) const {
+    return record_ && record_->last < cursor.last ? record_ : std::nullopt;
+  }
+
+ private:
+  bool is_new(std::uint64_t fingerprint);
+
+  std::optional<model::Cursor> record_;
+  // The fingerprints of the recent records, in two generations of limited size.
+  std::unordered_set<std::uint64_t> recent_;
+  std::unordered_set<std::uint64_t> older_;
+};
+
+}  // namespace varve::store

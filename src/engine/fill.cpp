@@ -10,6 +10,7 @@
 #include "base/checksum.hpp"
 #include "base/words.hpp"
 #include "engine/fill_copies.hpp"
+#include "engine/intent.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/piece.hpp"
 #include "engine/store_guard.hpp"
@@ -163,6 +164,7 @@ Result<void> SalvageSource::prepare(const SalvageRequest& request) {
   if (best != copies.end() && restorable_.contains(best->store) && !loses_nothing(survey_)) {
     restore_.set("from", best->store);
     tell_restore(format_, files_, best->store, path_, restore_);
+    tell_intent_changes(intent_changes(format_, files_, best->store, path_), restore_);
   }
   if (request.options.contains(k_skip_unreadable_option)) {
     return {};

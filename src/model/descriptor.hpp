@@ -24,6 +24,7 @@ enum class Succession : std::uint8_t;
 class JobQueueFormat;  // model/job_queue_format.hpp
 class StateCensus;     // model/state_census.hpp
 struct FillRules;      // engine/fill_rules.hpp
+struct IntentRules;    // engine/intent.hpp
 
 // Sets `by_writer` where writing to the store explains a difference from its backup catalogue.
 using ExplainDifferences = Result<void> (*)(ChangedBackup& backup);
@@ -101,6 +102,8 @@ struct FormatDescriptor {
   // call, and for a format with nothing to convert.
   Result<WriteReport> (*convert)(io::FileSystem& files, const std::string& path,
                                  const std::string& target, const WriteRequest& request) = nullptr;
+  // Null if a restore changes nothing that an operator or a program has set.
+  const IntentRules* intent = nullptr;
 };
 
 }  // namespace varve::model

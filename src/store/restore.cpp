@@ -13,6 +13,7 @@
 #include "engine/copy_catalogue.hpp"
 #include "engine/function_sink.hpp"
 #include "engine/inner_swap.hpp"
+#include "engine/intent.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/replace_whole.hpp"
 #include "engine/staging_directory.hpp"
@@ -86,6 +87,7 @@ class Restorer {
         }
         return {};
       }
+      VARVE_TRY(keep_intent(staged));
       renew_reserve(staged);
       VARVE_TRY(guard_->share_access(staged, {}));
       return guard_->confirm_unchanged();
@@ -113,6 +115,15 @@ class Restorer {
     if (old && old->size_bytes != 0 && home) {
       std::ignore = io::hold_reserve(**home, std::min(old->size_bytes, k_most_bytes));
     }
+  }
+
+  Result<void> keep_intent(const std::string& staged) const {
+    const model::IntentRules* const rules = format_->descriptor().intent;
+    if (intent_.empty() || rules->keep == nullptr) {
+      return {};
+    }
+    VARVE_ASSIGN(const auto root, files_.open_directory(staged));
+    return rules->keep(*root, intent_);
   }
 
   Result<void> find_backup() {
@@ -383,6 +394,10 @@ class Restorer {
 
   void find_consequences() {
     model::tell_restore(*format_, files_, source_, guard_ ? request_.target : "", consequences_);
+    if (guard_) {
+      intent_ = model::intent_changes(*format_, files_, source_, request_.target);
+      model::tell_intent_changes(intent_, consequences_);
+    }
     if (const auto older = static_cast<std::uint64_t>(
             std::ranges::count(catalogue_.files, true, &model::ListedFile::before_compaction))) {
       model::add_consequence(
@@ -468,6 +483,7 @@ class Restorer {
   RestoreRequest request_;
   std::string warning_;
   Json consequences_ = Json::object();
+  std::vector<model::IntentChange> intent_;
   std::string directory_;  // of backup.json
   std::string source_;     // the store in it
   model::Catalogue catalogue_;

@@ -13,6 +13,7 @@
 #include "tay/commands/append.hpp"
 #include "tay/commands/job_list.hpp"
 #include "tay/commands/repair_impact.hpp"
+#include "tay/commands/restored_policies.hpp"
 #include "tay/commands/view.hpp"
 
 namespace varve::tay {
@@ -51,7 +52,8 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
         .explain_backup_differences = explain_backup_differences,
         .job_queue = this,
         .compare_copies = compare_copies,
-        .fill = &fill_rules()};
+        .fill = &fill_rules(),
+        .intent = &intent_rules()};
     return described;
   }
   std::string_view key_help() const override {

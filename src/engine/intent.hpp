@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What a restore does to the side files of the role `intent` (model/entries.hpp). An operator may
+// have paused a queue, or a program may have added a consumer, since the backup was made.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "varve/store.hpp"
+
+namespace varve::model {
+
+// One difference between a store and the backup that is to replace it.
+struct IntentChange {
+  enum class Kind : std::uint8_t {
+    consumer_kept,     // only the store has it; the restore registers it at the first record
+    consumer_returns,  // only the backup has it
+    consumers_unknown,
+    policy,
+    policies_unknown,
+  };
+  Kind kind = Kind::policy;
+  std::string name = {};  // of the consumer or the queue
+  // Of a policy: the member, and its values before and after the restore.
+  std::string setting = {};
+  Json now = {};
+  Json restored = {};
+};
+
+struct IntentRules {
+  // Takes the roots of the two. What cannot be read is a change of an `unknown` kind, because a
+  // damaged store must still be restored.
+  std::vector<IntentChange> (*compare)(const io::Directory& backup,
+                                       const io::Directory& store) = nullptr;
+  // Durably adds to the restored copy what must outlive the restore. May be null.
+  Result<void> (*keep)(io::Directory& restored, std::span<const IntentChange> changes) = nullptr;
+};
+
+// The differences between the stores at the two paths, in order of name.
+std::vector<IntentChange> intent_changes(const Format& format, io::FileSystem& files,
+                                         const std::string& backup, const std::string& store);
+
+// Adds a consequence (model/consequences.hpp) to `detail` for each.
+void tell_intent_changes(std::span<const IntentChange> changes, Json& detail);
+
+}  // namespace varve::model

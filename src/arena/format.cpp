@@ -8,6 +8,7 @@
 #include "arena/codec/codec.hpp"
 #include "arena/codec/entries.hpp"
 #include "arena/commands/append.hpp"
+#include "arena/commands/restored_consumers.hpp"
 #include "arena/commands/tenants.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/log/disk_space.hpp"
@@ -227,7 +228,8 @@ class ArenaFormat final
         .outside_key = {k_master_key_name, "key-file"},
         .compare_copies = compare_copies,
         .fill = &fill_rules(),
-        .make_reserve = make_reserve};
+        .make_reserve = make_reserve,
+        .intent = &intent_rules()};
     return described;
   }
   std::string_view key_help() const override {

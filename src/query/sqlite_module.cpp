@@ -29,9 +29,20 @@ struct Host {
   TableKind kind;
 };
 
+// SQLite's mask of the used columns, in the order of the shape.
+sqlite3_uint64 used_columns(const TableShape& shape, sqlite3_uint64 declared) {
+  constexpr std::size_t k_last_bit = 63;  // stands for all further columns
+  sqlite3_uint64 used = 0;
+  for (std::size_t bit = 0; bit <= k_last_bit; ++bit) {
+    used |= (declared >> bit & 1) << std::min(declared_column(shape, bit), k_last_bit);
+  }
+  return used;
+}
+
 std::string declaration(const TableShape& shape, bool with_key) {
   std::string out = "CREATE TABLE x(";
-  for (const TableColumn& column : shape.columns) {
+  for (std::size_t place = 0; place < shape.columns.size(); ++place) {
+    const TableColumn& column = shape.columns[declared_column(shape, place)];
     out += out.ends_with('(') ? "" : ",";
     out += base::in_quotes(column.name) + " " + model::sqlite_type(column.type) +
            (column.hidden ? " HIDDEN" : "");
@@ -231,19 +242,19 @@ int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   Table& table = *static_cast<Table*>(vtab);
   const TableShape& shape = table.shape();
   ScanPlan plan;
-  plan.columns_used = info->colUsed;
+  plan.columns_used = used_columns(shape, info->colUsed);
   double share = 1;
   double start_cost = k_start_cost;
   std::optional<double> looked_up;  // rows per lookup
   // After a scan for each side of an OR, SQLite tests the other conditions on the rows. An argument
   // has no value there, so such a plan must not look cheap.
-  const bool may_split = !names_an_argument(shape, info->colUsed);
+  const bool may_split = !names_an_argument(shape, plan.columns_used);
   for (int i = 0; i < info->nConstraint; ++i) {
     const auto& constraint = info->aConstraint[i];
     if (constraint.iColumn < 0) {
       continue;
     }
-    const auto at = static_cast<std::size_t>(constraint.iColumn);
+    const auto at = declared_column(shape, static_cast<std::size_t>(constraint.iColumn));
     const TableColumn& column = shape.columns[at];
     const bool joins = !column.is_argument && may_join(info, i);
     auto op = joins || column.pushdown != Pushdown::nothing ? operator_of(column, constraint.op)
@@ -317,7 +328,9 @@ int filter(sqlite3_vtab_cursor* cursor, int number, const char* plan, int, sqlit
 int next(sqlite3_vtab_cursor* cursor) { return static_cast<Cursor*>(cursor)->next(); }
 int at_end(sqlite3_vtab_cursor* cursor) { return static_cast<Cursor*>(cursor)->at_end() ? 1 : 0; }
 int column(sqlite3_vtab_cursor* cursor, sqlite3_context* context, int at) {
-  return static_cast<Cursor*>(cursor)->column(context, static_cast<std::size_t>(at));
+  const TableShape& shape = static_cast<Table*>(cursor->pVtab)->shape();
+  return static_cast<Cursor*>(cursor)->column(context,
+                                              declared_column(shape, static_cast<std::size_t>(at)));
 }
 int row_id(sqlite3_vtab_cursor* cursor, sqlite3_int64* out) {
   *out = static_cast<Cursor*>(cursor)->row_id();

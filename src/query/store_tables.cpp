@@ -163,6 +163,15 @@ void push_range(const TableColumn& column, std::int64_t first, std::int64_t last
   push_values(column, {std::to_string(first) + ".." + end}, predicate);
 }
 
+std::size_t declared_column(const TableShape& shape, std::size_t place) {
+  const std::size_t last_field = shape.schema->fields.size() - 1;
+  if (place < last_field || place >= shape.columns.size() ||
+      !takes_ranges(shape.columns[last_field])) {
+    return place;
+  }
+  return place + 1 == shape.columns.size() ? last_field : place + 1;
+}
+
 TableShape face_shape(const Format& format, Face face, const Schema& schema) {
   TableShape shape{&schema, {}, key_of(format, face, schema)};
   const bool log = face == Face::log;

@@ -64,6 +64,10 @@ bool takes_ranges(const TableColumn& column);
 void push_range(const TableColumn& column, std::int64_t first, std::int64_t last,
                 Predicate& predicate);
 
+// The index in the shape of the column that SQLite has at this place. SQLite binds the arguments of
+// `log('id')` to the hidden columns in their order, so the newer `number` is declared last.
+std::size_t declared_column(const TableShape& shape, std::size_t place);
+
 // The version of a store that all tables of one statement read.
 struct StatementSnapshot {
   base::Mutex mutex;

@@ -110,6 +110,16 @@ class Sql(unittest.TestCase):
                 warning = run("sql", "--engine", engine, OUTBOX, aliased).stderr
                 self.assertIn("log.number", warning)
 
+    def test_the_argument_of_the_table_is_still_an_id(self):
+        store = scratch() / "warm"
+        run("init", "--format", "arena", store)
+        for name in ("v0", "v1"):
+            atom = {"Atom": {"id": name, "vector": {"dim": 4096, "indices": [1]}}}
+            run("append", store, text=json.dumps({"payload": {"mutations": [atom]}}))
+        self.assertEqual(sql(store, "sqlite", "select frame from log('v1')"), [(1,)])
+        statement = "select number, id, line ->> 'frame' from log('v1') where number > 0"
+        self.assertEqual(sql(store, "sqlite", statement), [(1, "v1", 1)])
+
     @unittest.skipUnless(hasattr(sqlite3.Connection, "load_extension"), "needs another Python")
     def test_sqlite_extension(self):
         database = sqlite3.connect(":memory:")
@@ -190,8 +200,9 @@ class Python(unittest.TestCase):
                 self.assertEqual(len(lookup()), 1)
                 yield bytes_read() - before
 
-        for small, large in zip(list(costs(203)), list(costs(2003))):
-            self.assertLess(large, 2 * small)
+        small = list(costs(203))
+        for index, large in enumerate(costs(2003)):
+            self.assertLess(large, 2 * small[index], index)
 
 
 if __name__ == "__main__":

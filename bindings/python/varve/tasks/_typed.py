@@ -4,13 +4,17 @@
 Only a function's annotations choose classes. pydantic converts in both directions, but its round
 trip can silently change a value, so each value is stored in the first form that returns intact:
 
-1. Without the fields that are unset, by alias or else by name.
-2. With every field, and the paths of the unset ones under the key `varve:unset`. That preserves a
-   default that a factory made or that was changed in place, and the tag of a union."""
+1. Without the fields that are unset, by alias or else by name. Only if their defaults are
+   constants, since a factory that gives the same value now may not do so in the worker.
+2. With every field, and the paths of the unset ones under the key `varve:unset`. That also
+   preserves a default that was changed in place, and the tag of a union."""
 from __future__ import annotations
 
 import collections
 import dataclasses
+import datetime
+import decimal
+import enum
 import functools
 import inspect
 import json
@@ -32,6 +36,11 @@ if pydantic.VERSION.startswith("1."):
 _UNSET, _VALUE = "varve:unset", "varve:value"  # the second wraps a value that is not an object
 _RESULT = "return"  # its key among the annotations
 _POSITIONAL = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
+_CONSTANTS = (type(None), str, bytes, int, float, decimal.Decimal, enum.Enum, datetime.timedelta)
+_COLLECTIONS = (list, tuple, set, frozenset, dict)
+# From pydantic 2.11. A field with a `validation_alias` has no other form that can be read back.
+_BY_NAME = ({"by_name": True}
+            if "by_name" in signature_of(pydantic.TypeAdapter.validate_json).parameters else {})
 _UNTYPED = (inspect.Parameter.empty, typing.NoReturn, getattr(typing, "Never", typing.NoReturn))
 
 
@@ -56,6 +65,28 @@ def _models(value: Any, path: str = "") -> Iterator[tuple[str, pydantic.BaseMode
         yield from _models(part, f"{path}{key}.")
 
 
+def _unset_fields(value: Any) -> dict[str, Any]:
+    """The FieldInfo of each, by its path."""
+    return {path + name: field for path, model in _models(value)
+            for name, field in type(model).model_fields.items()
+            if name not in model.model_fields_set}
+
+
+def _has_constant_default(field: Any) -> bool:
+    if field.default_factory is not None:
+        return field.default_factory in _COLLECTIONS
+    return isinstance(field.default, _CONSTANTS) or (
+        type(field.default) in _COLLECTIONS and not field.default)
+
+
+def _is_equal(sent: Any, back: Any) -> bool:
+    if isinstance(sent, datetime.datetime):
+        # Python takes a time in the repeated hour of autumn for unequal to any in another zone.
+        return ((sent.replace(tzinfo=None), sent.utcoffset())
+                == (back.replace(tzinfo=None), back.utcoffset()))
+    return bool(sent == back)
+
+
 def _change(sent: Any, back: Any, path: str) -> str | None:
     """The first difference. It names no value, which may be a secret. `==` alone would not do: it
     ignores some fields, and takes an enum for its number."""
@@ -63,7 +94,7 @@ def _change(sent: Any, back: Any, path: str) -> str | None:
         return f"{path} would arrive as {type(back).__name__} instead of {type(sent).__name__}"
     parts, others = _parts(sent), _parts(back)
     if parts is None or others is None:
-        return None if sent == back else f"{path} would arrive with another value"
+        return None if _is_equal(sent, back) else f"{path} would arrive with another value"
     keys = {key: key for key in others}
     if parts.keys() != keys.keys() or (
             isinstance(sent, collections.OrderedDict) and list(parts) != list(keys)):
@@ -110,7 +141,7 @@ class _Codec:
             stored = stored.get(_VALUE, stored)
         try:
             # The store sorts the keys.
-            value = self._adapter.validate_json(json.dumps(stored, sort_keys=True))
+            value = self._adapter.validate_json(json.dumps(stored, sort_keys=True), **_BY_NAME)
         except pydantic.ValidationError as error:
             raise TypeError(f"{name}: {_explain(error)}") from None
         for path, model in _models(value) if unset else ():
@@ -118,22 +149,25 @@ class _Codec:
                 [field for field in model.model_fields_set if path + field in (unset or ())])
         return value
 
-    def _dump(self, value: Any, by_alias: bool, with_unset: bool) -> Any:
+    def _dump(self, value: Any, by_alias: bool, unset: list[str]) -> Any:
         stored = json.loads(self._adapter.dump_json(
-            value, by_alias=by_alias, exclude_unset=not with_unset, round_trip=True,
-            warnings=False))
-        unset = [path + field for path, model in (_models(value) if with_unset else ())
-                 for field in type(model).model_fields if field not in model.model_fields_set]
+            value, by_alias=by_alias, exclude_unset=not unset, round_trip=True, warnings=False))
         if not unset:
             return stored
         return {**(stored if isinstance(stored, dict) else {_VALUE: stored}), _UNSET: unset}
 
     def encode(self, name: str, value: Any) -> Any:
-        problems = []
-        for with_unset in False, True:
+        try:
+            unset = _unset_fields(value)
+        except RecursionError:
+            raise TypeError(f"{name} contains itself") from None
+        forms: list[list[str]] = [list(unset)] if unset else []
+        if all(map(_has_constant_default, unset.values())):
+            forms.insert(0, [])
+        for paths in forms:
             for by_alias in True, False:
                 try:
-                    stored = self._dump(value, by_alias, with_unset)
+                    stored = self._dump(value, by_alias, paths)
                     problem = _change(value, self.decode(name, stored), name)
                 except TypeError as error:
                     problem = str(error)
@@ -141,9 +175,7 @@ class _Codec:
                     problem = f"{name}: {_explain(error)}"
                 if problem is None:
                     return stored
-                problems.append(problem)
-        # The first form that has every field fails for the real reason.
-        raise TypeError(problems[2])
+        raise TypeError(problem)
 
 
 class Signature:
@@ -207,6 +239,13 @@ class Signature:
                 converted[name] = convert(codec, name, value)
         return converted
 
+    def check(self) -> None:
+        """Raises TypeError for an annotation that every job needs, and that cannot be used."""
+        self.check_result()
+        for name, parameter in self._outer.items():
+            if name in self._inner and parameter.default is parameter.empty:
+                self._codec(name)
+
     def check_result(self) -> None:
         """Raises TypeError for an annotation that would fail a job after its work."""
         self._codec(_RESULT)
@@ -215,8 +254,8 @@ class Signature:
         try:
             return codec.encode(name, value)
         except TypeError as error:
-            raise TypeError(f"{self._task} cannot store a value intact ({error}); use exactly the "
-                            "annotated class, and leave secrets out") from None
+            raise TypeError(f"{self._task} cannot store a value intact ({error}); it must have "
+                            "the annotated class and return unchanged from JSON") from None
 
     def encode_arguments(self, named: Message) -> Message:
         self.check_result()

@@ -52,7 +52,7 @@ class Endurance(Application):
                 done.set()
                 names = sent.result()
         live = [f"--state={state}" for state in ("available", "executing", "retryable")]
-        until(lambda: not self.listed("list", *live))
+        until(lambda: self.notes().keys() >= set(names) and not self.listed("list", *live))
         runs = list(map(self.notes().__getitem__, names))
         print(f"{type(self).__name__}, {label}: {len(names)} jobs, {sum(runs)} runs")
         self.assertGreaterEqual(min(runs), 1)

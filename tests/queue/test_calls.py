@@ -2,6 +2,7 @@
 """The calls that async jobs make in threads, and async jobs in `app.testing()`."""
 import asyncio
 import os
+import time
 import unittest
 
 from application import NOTE, Application
@@ -49,6 +50,10 @@ async def stuck():
     if current_job().attempt == 1:
         await asyncio.to_thread(upload, "never")
     return os.getpid()
+
+@app.task
+async def long(name):
+    await asyncio.to_thread(upload, name)
 
 @app.task
 async def fire_and_forget():
@@ -102,11 +107,21 @@ class Calls(Application):
             handle.cancel()
 
     def test_a_process_is_replaced_to_end_a_call_that_is_past_its_timeout(self):
-        for mode in [], ["--async-jobs=2"]:
-            worker = self.worker("--processes=1", *mode)
+        self.worker("--processes=1")
+        pid = self.shop.healthy.enqueue().result(PATIENCE_S)
+        self.assertNotEqual(self.shop.stuck.enqueue().result(PATIENCE_S), pid)
+
+    def test_a_busy_loop_gets_a_successor_and_finishes_its_other_jobs(self):
+        self.worker("--processes=1", "--async-jobs=5")
+        for turn in "first", "second":  # which needs the first process's seats
             pid = self.shop.healthy.enqueue().result(PATIENCE_S)
-            self.assertNotEqual(self.shop.stuck.enqueue().result(PATIENCE_S), pid)
-            self.stop(worker)
+            busy, stuck = self.shop.long.enqueue(turn), self.shop.stuck.enqueue()
+            until(lambda old=pid: self.shop.healthy.enqueue().result(PATIENCE_S) != old
+                  or time.sleep(0.5))
+            self.assertEqual((busy.state(), stuck.state()), ("executing", "available"))
+            self.write(turn, "")
+            self.assertNotEqual(stuck.result(PATIENCE_S), pid)
+            self.assertEqual((busy.result(PATIENCE_S), self.notes()[turn]), (None, 1))
 
     def test_a_stop_waits_for_a_call_that_a_completed_job_has_started(self):
         worker = self.worker("--async-jobs=1")

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The application of the FastAPI guide, with mock collectors. See `web`."""
-import collections
 import contextlib
 import gzip
 import http.server
@@ -36,6 +35,8 @@ provider.add_span_processor(BatchSpanProcessor(
 WORK = """
 @app.task
 async def work(order: Order) -> Invoice:
+    if "sentry_sdk" in globals():
+        sentry_sdk.set_tag("item", order.item)
     invoice = await bill(order)
     await asyncio.to_thread(note, order.item)
     if order.item.endswith("0"):
@@ -86,8 +87,8 @@ class FastAPI(Web):
                                           SENTRY_DSN=f"http://key@{address}/1"))
         self.shop = pages.block(GUIDE, "A FastAPI application", "python")
         for before, after in (("timeout=10", "timeout=120"), ("timeout=30", "timeout=120"),
-                              ("shop.db", "shop.db?timeout=120"), ("retries=3, ", ""),
-                              ("AsyncClient(", "AsyncClient(timeout=120, ")):
+                              ('shop.db"', 'shop.db?timeout=120", pool_timeout=120'),
+                              ("retries=3, ", ""), ("AsyncClient(", "AsyncClient(timeout=120, ")):
             self.assertIn(before, self.shop)
             self.shop = self.shop.replace(before, after)
         self.shop += NOTE + WORK
@@ -123,6 +124,7 @@ def test_with_a_plain_client(eager):
         for item in "tea", "rice":
             job_id = web.post("/orders", json={"item": item}).json()
             assert web.get(f"/jobs/{job_id}").json() == {"total": "2.50"}
+        assert web.get("/jobs/mistyped").status_code == 404
 """)
         self.assertIn("3 passed", self.script("-m", "pytest", "-p", "no:cacheprovider"))
         self.assertFalse(os.path.exists("jobs"))
@@ -156,9 +158,9 @@ def test_with_a_plain_client(eager):
         self.assertEqual((len(spans), len(set(spans))), (len(names), len(names)))
         events = [json.loads(line) for path, body in self.service.posts if "envelope" in path
                   for line in body.splitlines() if line]
-        self.assertEqual(collections.Counter(event["exception"]["values"][-1]["value"]
-                                             for event in events if "exception" in event),
-                         {f"declined {name}.": 1 for name in declined})
+        self.assertCountEqual([(event["tags"]["item"], event["exception"]["values"][-1]["value"])
+                               for event in events if "exception" in event],
+                              [(name, f"declined {name}.") for name in declined])
         with contextlib.closing(sqlite3.connect("shop.db")) as database:
             self.assertCountEqual([item for item, in database.execute("select item from invoices")],
                                   names - declined)

@@ -52,7 +52,10 @@ async def on_loop():
 
 @app.task(timeout=0.5)
 async def slow():
-    await asyncio.sleep(600)
+    try:
+        await asyncio.sleep(600)
+    finally:
+        await asyncio.sleep(1)
 
 @app.task(timeout=0.5)
 def hang():
@@ -116,9 +119,9 @@ class Lifespan(Application):
         asyncio.run(on_the_loop_of_the_test())
         self.assertEqual(self.notes(), {"began": 1, "ended True": 1, "rolled back": 1})
 
-    def test_an_async_context_sees_a_timeout(self):
-        for count, options in enumerate(["--threads=1", "--async-jobs=1"], 1):
-            worker = self.worker(options)
+    def test_an_async_context_sees_a_timeout_after_the_cleanup(self):
+        for count, options in enumerate([[], ["--async-jobs=1"]], 1):
+            worker = self.worker("--processes=1", *options)
             self.assertIn("timeout", self.failure(self.shop.slow.enqueue()).error.lower())
             until(lambda count=count: self.notes()["rolled back"] == count)
             self.stop(worker)
@@ -141,8 +144,8 @@ class Lifespan(Application):
         pathlib.Path("broken").unlink()
         pid = self.shop.plain.enqueue().result(PATIENCE_S)
         until(lambda: self.status() == "ok")
-        self.shop.hang.enqueue()
-        self.await_log(f"process {pid} was killed, because a job exceeded its timeout")
+        self.await_log(f"process {pid} was killed, because a job exceeded its timeout; it ran "
+                       f"job {self.shop.hang.enqueue().id} (shop.hang)")
 
     def test_the_creation_of_the_queue_is_logged_once(self):
         for _ in range(2):

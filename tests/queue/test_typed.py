@@ -43,6 +43,11 @@ class Aliased(BaseModel):
     user_id: int = Field(0, alias="userId")
 class Renamed(BaseModel):
     user_id: int = Field(0, serialization_alias="userId")
+class Validated(BaseModel):
+    user_id: int = Field(validation_alias="userId")
+tenant = ["first"]
+class Scoped(BaseModel):
+    tenant: str = Field(default_factory=lambda: tenant[0])
 class Cat(BaseModel):
     kind: typing.Literal["cat"] = "cat"
 class Dog(BaseModel):
@@ -76,6 +81,16 @@ def logged(function):
 @logged
 def wrapped(size: Size, colour: Colour, raw) -> str: return repr((size, colour, raw))
 """
+
+
+class Berlin(datetime.tzinfo):
+    """In the hour that autumn repeats."""
+
+    def utcoffset(self, at):
+        return datetime.timedelta(hours=1 if at and at.fold else 2)
+
+    def dst(self, at):
+        return None
 
 
 @needs("pydantic")
@@ -120,13 +135,13 @@ class Typed(Application):
     def test_values_arrive_intact(self):
         shop, changed = self.shop, self.shop.Made()
         changed.tags.append("in place")
-        berlin = datetime.datetime.fromisoformat("2030-01-01T12:00:00+01:00")
         for annotation, value in (
                 (decimal.Decimal, decimal.Decimal("1.10")), (shop.Colour, shop.Colour.RED),
                 (datetime.timedelta, datetime.timedelta(days=1, microseconds=1)),
                 (dict[uuid.UUID, tuple[int, ...]], {uuid.uuid4(): (2**63,)}), (set[int], {1}),
                 (shop.Order | None, None), (shop.Order, shop.Order(price=1, comment=None)),
                 (shop.Aliased, shop.Aliased(userId=3)), (shop.Renamed, shop.Renamed(user_id=3)),
+                (shop.Validated, shop.Validated(userId=3)),
                 (shop.Tree, shop.Tree(children=[shop.Tree()])),
                 (shop.Made, shop.Made()), (dict[str, list[shop.Made]], {"a": [changed]}),
                 (list[shop.Made], [shop.Made(tags=[]), changed]),
@@ -135,11 +150,20 @@ class Typed(Application):
                 (shop.Open, shop.Open(day=datetime.date.max, more=[1]))):
             with self.subTest(value=value):
                 self.assertEqual(repr(self.through(annotation, value)), repr(value))
-        self.assertEqual(self.through(datetime.datetime, berlin).isoformat(), berlin.isoformat())
+        for fold in 0, 1:
+            at = datetime.datetime(2030, 10, 27, 2, 30, tzinfo=Berlin(), fold=fold)
+            self.assertEqual(self.through(datetime.datetime, at).isoformat(), at.isoformat())
         self.assertEqual(repr(self.through(float, 3)), "3.0")
         self.assertEqual(self.through(shop.Box, shop.Box(1, shop.Order(price=2))).order.price, 2)
         made = self.through(list[shop.Made], [shop.Made(tags=[]), changed])
         self.assertEqual([one.model_fields_set for one in made], [{"tags"}, set()])
+
+    def test_a_default_from_a_factory_is_the_one_of_the_producer(self):
+        with self.shop.app.testing():
+            handle = self.echo(self.shop.Scoped).enqueue(self.shop.Scoped())
+            self.shop.tenant[0] = "second"
+            self.assertEqual((handle.result().tenant, handle.result().model_fields_set),
+                             ("first", set()))
 
     def test_a_value_that_would_change_is_refused_without_showing_it(self):
         shop, cached = self.shop, self.shop.Hidden()
@@ -171,6 +195,9 @@ class Typed(Application):
                                     (self.shop.Plugin, int)):
             with self.subTest(annotation=annotation), self.assertRaisesRegex(TypeError, "typed=F"):
                 self.through(annotation, 1, returns)
+        self.write("shop.py", SHOP + "@app.task\ndef late(value: 'Missing'): pass")
+        self.worker()
+        self.await_log("the annotation of value of shop.late cannot be used")
 
     def test_a_decorated_task_is_typed_and_other_values_stay_json(self):
         shop = self.shop

@@ -14,7 +14,7 @@ from ._app import App
 from ._client import Connection, QueueError, frame
 from ._log import log, printable
 from ._loop import BLOCKED_SECONDS, LoopSlot
-from ._slot import GRACE_SECONDS, Slot
+from ._slot import CLEANUP_SECONDS, Slot
 from ._values import Message
 
 _CHECK_SECONDS = 0.5
@@ -31,7 +31,7 @@ def _hangs(slots: Sequence[Slot]) -> Iterator[str]:
     if threads and all(slot.is_overdue() for slot in threads):
         yield ("every thread is past its job's timeout, and takes no job until its function "
                "returns; restart the worker, and use --processes to stop such functions")
-    late = time.monotonic() - GRACE_SECONDS
+    late = time.monotonic() - CLEANUP_SECONDS
     for slot in slots:
         if isinstance(slot, LoopSlot) and slot.is_blocked():
             yield (f"the event loop has been blocked for over {BLOCKED_SECONDS} s, which stalls "
@@ -45,8 +45,8 @@ def _hangs(slots: Sequence[Slot]) -> Iterator[str]:
 def _delays(slots: Sequence[Slot]) -> Iterator[str]:
     """What keeps some jobs waiting, but is no reason for the watchdog to end all others."""
     if any(slot.leftovers.are_hung() for slot in slots):
-        yield ("a call hangs in a thread after its job has ended, and keeps that job from running "
-               "again; the log names both; restart the worker, and give the call a timeout")
+        yield ("a call hangs in a thread after its job has ended, and any retry of that job waits "
+               "for it; the log names both; restart the worker, and give the call a timeout")
     since = time.monotonic() - _WORKER_PATIENCE_SECONDS
     if any(0 < slot.kept_waiting_since[0] < since for slot in slots):
         yield ("a job that keeps crashing its worker must run alone, so the other jobs of its "
@@ -85,8 +85,9 @@ class Health:
         self.notify("READY=1")
 
     def _own_waits(self, unserved: Sequence[Message]) -> list[str]:
+        """Also finds the `_other_waits`."""
         own: list[str] = []
-        others: list[str] = []
+        others = self._other_waits = []
         for wait in unserved if time.monotonic() >= self._patient_until else ():
             task, queue = wait["task"], wait["queue"]
             reason = ("their workers do not answer; restart those if they hang" if wait["frozen"]
@@ -94,10 +95,6 @@ class Health:
             if task not in self._unclaimed_since:  # which has a message of its own
                 (others if self._queues and queue not in self._queues else own).append(
                     f"jobs of the task {task!r} wait in the queue {queue!r}, and {reason}")
-        for text in others:
-            if text not in self._other_waits:
-                log.warning("%s", text)
-        self._other_waits = others
         return own
 
     def _ask_server(self) -> list[str]:
@@ -140,6 +137,7 @@ class Health:
                 staged.replace(self._status_file)
         except OSError as error:
             problems.append(f"the status file cannot be written: {error}")
+        problems += self._other_waits
         for problem in problems:
             if problem not in self._problems:
                 log.warning("%s", problem)

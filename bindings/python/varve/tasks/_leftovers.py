@@ -31,11 +31,12 @@ class _Run(NamedTuple):
 
 
 class Leftovers:
-    """Only `are_hung` may be called while another thread or process runs the slot."""
+    """Other threads and processes may call only `are_hung`, `are_overdue` and bool()."""
 
     def __init__(self) -> None:
         self._runs: list[_Run] = []
-        self._hang_at = shared_numbers(1)  # of the first run; 0 without one
+        # The earliest of all runs; 0 without one.
+        self._hang_at, self._overdue_at = shared_numbers(1), shared_numbers(1)
         self._kept: list[socket.socket] = []
 
     def __bool__(self) -> bool:
@@ -45,9 +46,8 @@ class Leftovers:
         return bool(0 < self._hang_at[0] < time.monotonic())
 
     def are_overdue(self) -> bool:
-        """Whether one is past its timeout, and ending the process would cut no other short."""
-        now = time.monotonic()
-        return any(run.deadline < now for run in self._runs) and not self.are_awaited()
+        """Whether one hangs, and is also past its job's timeout."""
+        return bool(0 < self._overdue_at[0] < time.monotonic())
 
     def are_awaited(self) -> bool:
         """Whether a call that its job started and never cancelled is still within its time."""
@@ -58,16 +58,16 @@ class Leftovers:
     def keep_only(self, runs: list[_Run]) -> None:
         self._runs = runs
         self._hang_at[0] = min((run.hangs_at for run in runs), default=0)
+        self._overdue_at[0] = min((max(run.hangs_at, run.deadline) for run in runs), default=0)
 
     def add(self, order: Message, outcome: Outcome, deadline: float,
             release: bytes | None) -> None:
         if release or any(call.waiter.cancelled() for call in outcome.calls):
             log.warning("job %s (%s) has left %s running in a thread%s", order["job_id"],
                         order["task"], ", ".join(sorted({call.name() for call in outcome.calls})),
-                        "; the job does not run again until that ends" if release else "")
+                        "; any retry of the job waits until that ends" if release else "")
         hangs_at = (time.monotonic() if release else deadline) + HUNG_SECONDS
-        self._runs.append(_Run(list(outcome.calls), release, deadline, hangs_at))
-        self._hang_at[0] = min(self._hang_at[0] or hangs_at, hangs_at)
+        self.keep_only([*self._runs, _Run(list(outcome.calls), release, deadline, hangs_at)])
 
     def releases(self) -> list[bytes]:
         """Forgets the runs whose calls have ended, and returns their reports."""

@@ -14,7 +14,7 @@ import time
 from ._client import RECONNECT_SECONDS, Connection, accepted
 from ._leftovers import shared_numbers
 from ._run import LoopRunner, arun
-from ._slot import BEAT_SECONDS, GRACE_SECONDS, Crew, Slot
+from ._slot import BEAT_SECONDS, CLEANUP_SECONDS, GRACE_SECONDS, Crew, Slot
 from ._values import Message
 
 BLOCKED_SECONDS = 5  # a loop that has not turned for so long is reported
@@ -95,46 +95,31 @@ class _Session:
                 elif message["type"] == "cancel_execution":
                     if revoked := self._revoked.get(message["execution_id"]):
                         revoked.set_result(None)
-                elif (reply := self._replies.popleft()) and not reply.cancelled():
+                elif reply := self._replies.popleft():
                     reply.set_result(message)
         except (OSError, EOFError):
             pass
         finally:
             self._writer.transport.abort()
             for reply in filter(None, self._replies):
-                if not reply.cancelled():
-                    reply.set_exception(ConnectionError("the server closed the connection"))
+                reply.set_exception(ConnectionError("the server closed the connection"))
 
-    async def _tend(self) -> None:
+    async def _tend(self, stop: asyncio.Future[None]) -> None:
         """Sends the heartbeats from the loop, so that a blocked loop gets no jobs."""
         while not self._writer.is_closing():
             self._writer.write(self._connection.heartbeat)
             if self._slot.leftovers and (releases := self._slot.leftovers.releases()):
                 self._send(*releases)
+            if self._slot.retires[0]:
+                stop.cancel()
             await asyncio.sleep(BEAT_SECONDS)
 
-    async def _await_retirement(self) -> None:
-        """Returns once the process should end, which alone stops a call that hangs."""
-        slot = self._slot
-        with contextlib.suppress(ConnectionError):
-            while True:
-                await asyncio.sleep(BEAT_SECONDS)
-                if slot.must_retire() and not slot.jobs:
-                    await self._ask(slot.withdrawal())
-                    if not slot.jobs:
-                        slot.retires = True
-                        return
-                    # A job was on its way, and the others must not wait for it.
-                    self._send(slot.renewal())
-
     async def serve(self, reader: asyncio.StreamReader) -> None:
-        reading = self._loop.create_task(self._read(reader))
-        tending = self._loop.create_task(self._tend())
-        retiring = self._loop.create_task(self._await_retirement())
-        self._loop.add_reader(self._slot.crew.stop_reader, retiring.cancel)
-        await asyncio.wait([reading, retiring], return_when=asyncio.FIRST_COMPLETED)
+        reading, stop = self._loop.create_task(self._read(reader)), self._loop.create_future()
+        tending = self._loop.create_task(self._tend(stop))
+        self._loop.add_reader(self._slot.crew.stop_reader, stop.cancel)
+        await asyncio.wait([reading, stop], return_when=asyncio.FIRST_COMPLETED)
         self._loop.remove_reader(self._slot.crew.stop_reader)
-        retiring.cancel()
         self._leaving = True
         with contextlib.suppress(ConnectionError):
             await self._ask(self._slot.withdrawal())
@@ -158,12 +143,17 @@ class LoopSlot(Slot):
         return bool(0 < self._turned_at[0] < time.monotonic() - BLOCKED_SECONDS)
 
     def is_overdue(self) -> bool:
-        late = time.monotonic() - GRACE_SECONDS
-        return super().is_overdue() or (
+        late = time.monotonic() - CLEANUP_SECONDS
+        return 0 < max(self.deadlines) < late or (
             self.is_blocked() and any(0 < deadline < late for deadline in self.deadlines))
 
-    def restart(self) -> None:
-        super().restart()
+    def has_hung_work(self) -> bool:
+        """Whether it runs something that is past its timeout, and that only its end can stop."""
+        earliest = min(filter(None, self.deadlines), default=float("inf"))
+        return earliest < time.monotonic() - CLEANUP_SECONDS or self.leftovers.are_overdue()
+
+    def restart(self, retired: bool = False) -> None:
+        super().restart(retired)
         self._turned_at[0] = 0
 
     def _note_turn(self) -> None:

@@ -110,12 +110,13 @@ class Child:
         if (code := self._process.exitcode) is None:
             return True
         if not self._was_reported:
-            self._was_reported, pid = True, self._process.pid
+            self._was_reported, pid, jobs = True, self._process.pid, self._slot.describe_jobs()
             if self._was_killed:
-                log.warning("process %d was killed, because a job exceeded its timeout", pid)
+                log.error("process %d was killed, because a job exceeded its timeout; it ran %s",
+                          pid, jobs)
             elif not self._ended[0] or (code and not self._slot.leftovers):
-                log.error("process %d %s", pid, f"exited with code {code}" if code >= 0 else
-                          f"died of signal {-code} ({signal.strsignal(-code)})")
+                log.error("process %d %s; it ran %s", pid, f"exited with code {code}" if code >= 0
+                          else f"died of signal {-code} ({signal.strsignal(-code)})", jobs)
             elif not self._slot.crew.stops_within(0):
                 log.warning("process %d has ended, to stop a call that hung in a thread", pid)
         return False

@@ -147,14 +147,16 @@ class LoopRunner(Runner):
 
 
 async def _fail(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runner,
-                error: BaseException, last: bool) -> Outcome:
+                error: BaseException, last: bool, variables: contextvars.Context) -> Outcome:
     described, advice = _describe(error), ""
     in_test = task._app._memory is not None
     if (in_test or not task._app._async_jobs) and _OTHER_LOOP.search(described["traceback"]):
         advice = f"; {_TEST_LOOP_ADVICE if in_test else _ONE_LOOP_ADVICE}"
         described["message"] += advice
-    log.exception("job %s (%s) failed in attempt %d of %d, %s%s", job.id, task.name, job.attempt,
-                  job.max_attempts, "and will not be retried" if last else "and is retried", advice)
+    # With the attempt's context variables, the record has its trace and its tracker's scope.
+    variables.run(log.exception, "job %s (%s) failed in attempt %d of %d, %s%s", job.id, task.name,
+                  job.attempt, job.max_attempts,
+                  "and will not be retried" if last else "and is retried", advice)
     for hook in task._app._failure_hooks if last else ():
         try:
             await runner.call_hook(functools.partial(hook, job, arguments, error),
@@ -188,7 +190,11 @@ class _Attempt:
         self._task, self._arguments, self._seconds = task, arguments, task._timeout_ms / 1000
         self.began = time.monotonic()
         self.result = None  # it stays so if a context suppresses an exception
+        self.variables: contextvars.Context | None = None  # just before the contexts were left
         self.has_bad_result = False  # the work is done, so that must not repeat it
+
+    def _keep_variables(self) -> None:
+        self.variables = contextvars.copy_context()
 
     async def _run_within(self, manager: Any, rest: Sequence[Callable[[], Manager]]) -> None:
         async with manager:
@@ -207,6 +213,8 @@ class _Attempt:
                 if runner.block and is_async(manager):
                     manager = Bridge(manager, runner.block)
                 entered.enter_context(manager)
+            if task._app._contexts:
+                entered.callback(self._keep_variables)
             called = task._call(dict(self._arguments))
             if inspect.isawaitable(called):
                 called = await runner.complete(called, self._seconds)
@@ -254,6 +262,7 @@ async def _outcome(task: Task[Any, Any], job: CurrentJob, arguments: Message,
                         "ran; it runs again without using an attempt", job.id, task.name)
             return _postpone(_INTERRUPTED_DELAY_MS)
         return await _fail(task, job, arguments, runner, error,
-                           gives_up or job.attempt >= job.max_attempts)
+                           gives_up or job.attempt >= job.max_attempts,
+                           attempt.variables or contextvars.copy_context())
     log.info("job %s (%s) completed in %.3f s", job.id, task.name, time.monotonic() - attempt.began)
     return Outcome("succeeded", {"result": attempt.result})

@@ -31,12 +31,15 @@ from ._log import log
 from ._run import CurrentJob, Outcome, Runner, run
 from ._values import Message
 
-GRACE_SECONDS = 0.5  # in which an async function can handle its cancellation
+GRACE_SECONDS = 0.5  # in which a slot can report a run that has just timed out
+CLEANUP_SECONDS = 5  # in which an async function can handle its cancellation
 BEAT_SECONDS = 0.5  # the server takes a slot for frozen after four times as long
 _LEFTOVER_POLL_MS = 100
 _ANNOUNCE_SECONDS = 60  # the timeout of Framework.announce_end
 _SIGNAL_SECONDS = 2  # by which the main thread may see Ctrl-C later than a task's program does
 _RUN = struct.Struct("32sd")  # a job's id, and milliseconds since 1970 at the start of its run
+_LABEL = struct.Struct("256s")  # a job's id and task, for the log
+_MAX_NAMED_JOBS = 10
 
 
 class Framework(Protocol):
@@ -62,6 +65,7 @@ class Crew:
         # When each seat's run times out, by time.monotonic(); 0 while the seat is free.
         self.deadlines = shared_numbers(seats)
         self.unannounced = mmap.mmap(-1, _RUN.size * seats)
+        self.labels = mmap.mmap(-1, _LABEL.size * seats)
         self.stop_reader, self.stop_writer = os.pipe()  # readable once the worker is to stop
         self.got_ctrl_c = False
         self.missing: set[str] = set()  # the tasks whose failed import was logged
@@ -123,7 +127,7 @@ class Slot:
         self._own_loop: asyncio.AbstractEventLoop | None = None
         self._connection: Connection | None = None  # while it needs start_heartbeats()
         self.leftovers = Leftovers()
-        self.retires = False  # its process ends, to stop a call that hangs
+        self.retires = shared_numbers(1)  # 1 if its process is to end, to stop work that hangs
         # By time.monotonic(), while a job waits because one must run alone; else 0.
         self.kept_waiting_since = shared_numbers(1)
 
@@ -131,15 +135,25 @@ class Slot:
         """Whether a run is past its timeout, and ending the process would interrupt no other."""
         return bool(0 < max(self.deadlines) < time.monotonic() - GRACE_SECONDS)
 
-    def must_retire(self) -> bool:
-        return self.crew.in_processes and self.leftovers.are_overdue()
+    def describe_jobs(self) -> str:
+        """Those that the slot's process runs, or ran when it died."""
+        labels = [_LABEL.unpack_from(self.crew.labels, seat * _LABEL.size)[0]
+                  for seat in self.seats if self.crew.deadlines[seat]]
+        text = b", ".join(label.rstrip(b"\0") for label in labels[:_MAX_NAMED_JOBS])
+        more = len(labels) - _MAX_NAMED_JOBS
+        return (text.decode(errors="replace") or "no job") + f" and {more} more" * (more > 0)
+
+    def owes_announcements(self) -> bool:
+        return any(_RUN.unpack_from(self.crew.unannounced, seat * _RUN.size)[1]
+                   for seat in self.seats)
 
     def _free_seats(self) -> None:
         for seat in self.seats:
             self.crew.deadlines[seat] = 0
 
-    def restart(self) -> None:
-        """Before a new thread or process runs the slot."""
+    def restart(self, retired: bool = False) -> None:
+        """Before a new thread or process runs the slot. A `retired` one takes no job."""
+        self.retires[0] = retired
         self._free_seats()
         self.leftovers.keep_only([])
         self.kept_waiting_since[0] = 0
@@ -157,10 +171,6 @@ class Slot:
 
     def withdrawal(self) -> bytes:
         return frame("unregister_tasks", tasks=self._tasks, all_tasks=False, offers=False)
-
-    def renewal(self) -> bytes:
-        """Undoes the withdrawal."""
-        return frame("register_tasks", tasks=self._tasks, offers=self.crew.framework is not None)
 
     def answer(self, offer: Message) -> bytes:
         assert self.crew.framework is not None
@@ -185,6 +195,9 @@ class Slot:
                                 min(order["max_attempts"], task._retries + 1))
 
     def start_report(self, seat: int, order: Message, task: Task[Any, Any]) -> bytes:
+        if self.crew.in_processes:
+            _LABEL.pack_into(self.crew.labels, seat * _LABEL.size,
+                             f"job {order['job_id']} ({task.name})".encode())
         if self.crew.framework is not None:
             _RUN.pack_into(self.crew.unannounced, seat * _RUN.size, order["job_id"].encode(),
                            time.time() * 1000)
@@ -241,7 +254,8 @@ class Slot:
 
     def _execute(self, connection: Connection, order: Message) -> Outcome:
         task, job = self.job_of(order)
-        for pause in self.crew.turn(self, self.seats[0], order["alone"], task._timeout_ms / 1000):
+        seconds = task._timeout_ms / 1000 + (CLEANUP_SECONDS if task._is_async else 0)
+        for pause in self.crew.turn(self, self.seats[0], order["alone"], seconds):
             time.sleep(pause)
         connection.send([self.start_report(self.seats[0], order, task)])
         return run(task, job, order["args"], Runner(self._complete, self.crew.watch_for_ctrl_c()))
@@ -250,8 +264,8 @@ class Slot:
         """Waits for that, or until there is something to read or in `output`."""
         while self.leftovers:
             output += self.leftovers.releases()
-            self.retires = self.must_retire()
-            if self.retires or self.crew.stops_within(0):
+            self.retires[0] = self.crew.in_processes and self.leftovers.are_overdue()
+            if self.retires[0] or self.crew.stops_within(0):
                 return True
             waiting = select.poll()
             waiting.register(connection.socket, select.POLLIN)
@@ -306,13 +320,16 @@ class Slot:
     def run(self) -> None:
         """Returns once the worker is to stop or the slot retires, and its jobs have ended."""
         app = self.crew.app
-        while not self.retires and not self.crew.stops_within(RECONNECT_SECONDS):
+        while ((not self.retires[0] or self.owes_announcements())
+               and not self.crew.stops_within(RECONNECT_SECONDS)):
             try:
                 connection = Connection(app._address, app._timeout, slots=len(self.seats))
             except (OSError, QueueError):  # the main thread reports that
                 continue
             with contextlib.suppress(OSError), contextlib.closing(connection):
                 self._announce_earlier_runs(connection)
+                if self.retires[0]:
+                    break
                 connection.socket.settimeout(None)
                 accepted(*connection.exchange([self.registration(connection)]))
                 self._serve(connection)

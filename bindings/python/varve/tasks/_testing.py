@@ -101,6 +101,8 @@ class MemoryQueue:
 
     def _complete(self, coroutine: Any) -> Any:
         if self._blocks_loop():
+            log.warning("a blocking call on the jobs' event loop makes a job run on another loop; "
+                        "await `aenqueue`, `aresult` or `arun` instead")
             return _complete_apart(coroutine)
         return asyncio.run_coroutine_threadsafe(coroutine, self._test_loop or _loop.get()).result()
 

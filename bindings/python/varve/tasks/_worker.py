@@ -73,12 +73,13 @@ class Worker:
         plain = self._count if False in kinds or not app._async_jobs else 0
         loops = (options.processes or 1) if True in kinds and app._async_jobs else 0
         size = app._async_jobs or 1
-        self._crew = crew = Crew(app, framework, options.queues, plain + loops * size,
-                                 bool(options.processes))
+        seats = plain + loops * size * (2 if options.processes else 1)  # each loop has a spare
+        self._crew = crew = Crew(app, framework, options.queues, seats, bool(options.processes))
         # Plain tasks get processes of their own, so that their timeouts kill no async job.
         self._slots = [Slot(crew, range(seat, seat + 1)) for seat in range(plain)]
         self._slots += [LoopSlot(crew, range(seat, seat + size))
-                        for seat in range(plain, plain + loops * size, size)]
+                        for seat in range(plain, seats, size)]
+        self._slots, self._spares = self._slots[:plain + loops], self._slots[plain + loops:]
         self._running: dict[Slot, Any] = {}  # the thread or process of each
         self._failing: set[Slot] = set()  # those whose last process did not get past its lifespan
         self._life = Life(crew, [] if options.processes else self._slots)
@@ -93,8 +94,8 @@ class Worker:
                 "--fair-queues", "--isolate-crashes", f"--drain={self._drain_ms}ms",
                 *app._server_options])
 
-    def _start(self, slot: Slot) -> Any:
-        slot.restart()
+    def _start(self, slot: Slot, retired: bool = False) -> Any:
+        slot.restart(retired)
         if self._options.processes:
             return Child(slot)
         thread = threading.Thread(target=slot.run, daemon=True)
@@ -118,7 +119,7 @@ class Worker:
             sys.exit("varve.tasks: the lifespan failed to start")
 
     def _replace_ended(self) -> None:
-        for slot, one in self._running.items():
+        for slot, one in list(self._running.items()):
             if isinstance(one, Child) and one.has_begun():
                 self._failing.discard(slot)
             if one.is_alive() or self._stopping:
@@ -127,7 +128,21 @@ class Worker:
                 self._failing.add(slot)
                 if time.monotonic() < one.started_at + _RETRY_SECONDS:
                     continue
-            self._running[slot] = self._start(slot)
+            has_successor = slot.is_async and bool(slot.retires[0])
+            if has_successor and not slot.owes_announcements():
+                del self._running[slot]
+                self._spares.append(slot)
+            else:
+                self._running[slot] = self._start(slot, retired=has_successor)
+
+    def _retire_hung_loops(self) -> None:
+        """A busy loop never runs out of jobs. So a spare takes over, while it finishes its own."""
+        for slot in list(self._running):
+            if (self._spares and isinstance(slot, LoopSlot) and not slot.retires[0]
+                    and slot.has_hung_work()):
+                slot.retires[0] = 1
+                spare = self._spares.pop()
+                self._running[spare] = self._start(spare)
 
     def _tend_server(self) -> None:
         if self._server is not None:
@@ -198,6 +213,12 @@ class Worker:
             used = {task._options["queue"] for task in self._app._tasks.values()}
             for name in sorted({*self._app._policies, *(self._options.queues or ())} - used):
                 log.info("no task is declared with the queue %s; check its name", name)
+        for task in self._app._tasks.values():
+            try:
+                if task._types is not None:
+                    task._types.check()
+            except TypeError as error:
+                log.error("%s; its jobs will fail", error)
         self._prepare()
         if not self._stopping:
             self._start_all()
@@ -208,8 +229,9 @@ class Worker:
         while not self._crew.stops_within(WATCH_SECONDS):
             self._enforce_timeouts()
             self._replace_ended()
+            self._retire_hung_loops()
             self._tend_server()
-            self._health.check(self._slots, known=[_FAILING] if self._failing else [])
+            self._health.check(list(self._running), known=[_FAILING] if self._failing else [])
         log.info("stopping after the running jobs; Ctrl-C stops at once")
 
     def run(self) -> None:

@@ -2,7 +2,12 @@
 // Pages are reused, and nothing that names a page has its checksum. So a copy's page is taken only
 // if the damaged one still has its checksum, or if all of this holds:
 //
-//   1. Every table page that names it is the same in the copy, so it has been in use ever since.
+//   1. It has not been reused, which one of these shows:
+//      - Every table page that names it is the same in the copy.
+//      - A statement that still decides some bytes refers to it, from such a table page.
+//      - One of the two is true of the older world, and the newer one uses the page too. A flush
+//        writes to no page of the world before it.
+//      - The damaged page still has the copy's epoch, and differs from it in one other sector only.
 //   2. A data page that was written after it is the same in both.
 //   3. No page has the same epoch in both and other contents, as two histories would give it.
 #include <algorithm>
@@ -11,6 +16,7 @@
 #include "kladde/codec/codec.hpp"
 #include "kladde/codec/statement.hpp"
 #include "kladde/commands/append.hpp"
+#include "kladde/read/reader.hpp"
 
 namespace varve::kladde {
 
@@ -50,14 +56,22 @@ struct PageNames {
   std::map<std::uint64_t, std::uint64_t> oldest;  // the epoch of the oldest table page that does
   std::set<std::uint64_t> anew;                   // by a table page that the copy lacks
   bool complete = true;
+
+  bool show_unchanged(std::uint64_t number, const IntactPage& page) const {
+    const auto named = oldest.find(number);
+    return named != oldest.end() && page.epoch <= named->second && !anew.contains(number) &&
+           (complete || page.kind == k_kind_table);
+  }
 };
 
 Result<PageNames> find_page_names(model::FileWindow& store, model::FileWindow& copy,
-                                  Dialect dialect) {
+                                  Dialect dialect, Generation generation) {
   PageNames out;
   VARVE_ASSIGN(const auto even, intact_page(store, 0));
   VARVE_ASSIGN(const auto odd, intact_page(store, 1));
-  std::vector<std::uint64_t> waiting = {odd && (!even || odd->epoch > even->epoch) ? 1U : 0U};
+  const bool is_odd_newer = odd && (!even || odd->epoch > even->epoch);
+  std::vector<std::uint64_t> waiting = {is_odd_newer == (generation == Generation::newer) ? 1U
+                                                                                          : 0U};
   for (std::set<std::uint64_t> seen; !waiting.empty();) {
     const std::uint64_t number = waiting.back();
     waiting.pop_back();
@@ -91,15 +105,107 @@ Result<PageNames> find_page_names(model::FileWindow& store, model::FileWindow& c
   return out;
 }
 
+using Candidates = std::map<std::uint64_t, IntactPage>;  // the copy's, for the damaged pages
+
+// The candidates to which a deciding statement of `world` refers, from a table page of the copy.
+Result<void> add_pinned_pages(model::FileWindow& store, model::FileWindow& copy, const World& world,
+                              const Candidates& candidates, std::set<std::uint64_t>& out) {
+  std::set<std::pair<PageNumber, std::uint64_t>> references;  // table page and data page
+  world.allocations.for_each([&](Id, const Allocation& allocation) {
+    allocation.fragments.for_each([&](const Fragment& fragment) {
+      const std::uint64_t page = fragment.address / k_page_bytes;
+      if (fragment.kind == FragmentKind::ref && candidates.contains(page)) {
+        references.emplace(fragment.table, page);
+      }
+    });
+  });
+  for (const auto& [number, page] : references) {
+    VARVE_ASSIGN(const auto table, intact_page(store, number));
+    VARVE_ASSIGN(const auto copied, intact_page(copy, number));
+    if (table && table == copied && candidates.at(page).epoch <= table->epoch) {
+      out.insert(page);
+    }
+  }
+  return {};
+}
+
+// Whether the first sector, which has the epoch, is the same, and at most one other differs.
+Result<bool> differs_in_one_sector(model::FileWindow& store, model::FileWindow& copy,
+                                   std::uint64_t number) {
+  constexpr std::size_t k_sector_bytes = 512;
+  VARVE_ASSIGN(const base::ByteSpan own, store.at(number * k_page_bytes, k_page_bytes));
+  VARVE_ASSIGN(const base::ByteSpan good, copy.at(number * k_page_bytes, k_page_bytes));
+  std::vector<std::size_t> differing;
+  for (std::size_t at = 0; at < own.size(); at += k_sector_bytes) {
+    if (!std::ranges::equal(own.subspan(at, k_sector_bytes), good.subspan(at, k_sector_bytes))) {
+      differing.push_back(at);
+    }
+  }
+  return differing.size() == 1 && differing.front() != 0;
+}
+
+// The candidates for which rule 1 holds.
+Result<std::set<std::uint64_t>> find_unreused(const model::FillWork& work, model::FileWindow& store,
+                                              model::FileWindow& copy,
+                                              const Candidates& candidates) {
+  std::set<std::uint64_t> out;
+  if (candidates.empty()) {
+    return out;
+  }
+  LoadRequest load;
+  const auto dialect = work.request.options.find("dialect");
+  load.dialect =
+      dialect != work.request.options.end() && dialect->second == "b" ? Dialect::b : Dialect::a;
+  load.check_data = false;
+  load.max_memory_bytes = work.request.max_memory_bytes;
+  VARVE_ASSIGN(const auto file, work.files.open_file(work.store, io::OpenMode::read));
+  Candidates in_use = candidates;
+  for (const Generation generation : {Generation::newer, Generation::older}) {
+    load.generation = generation;
+    FindingList ignored(0);
+    VARVE_ASSIGN(const auto world, load_world(*file, load, Policy::report(ignored)));
+    VARVE_ASSIGN(const PageNames names, find_page_names(store, copy, load.dialect, generation));
+    for (const auto& [number, page] : in_use) {
+      if (names.show_unchanged(number, page)) {
+        out.insert(number);
+      }
+    }
+    // Without a part of the table, nothing shows which statements still decide.
+    const bool is_resolved = world && world->tree.complete;
+    if (is_resolved) {
+      VARVE_TRY(add_pinned_pages(store, copy, *world, in_use, out));
+    }
+    // What only the older world has may since have become a part of the journal.
+    std::erase_if(in_use, [&](const auto& one) {
+      const auto number = static_cast<PageNumber>(one.first);
+      return !world || !(world->tree.page_set.contains(number) ||
+                         (is_resolved && world->data_pages.contains(number)));
+    });
+  }
+  for (const auto& [number, page] : candidates) {
+    VARVE_ASSIGN(const bool has_its_epoch, differs_in_one_sector(store, copy, number));
+    if (has_its_epoch && number >= k_slot_count) {
+      out.insert(number);
+    }
+  }
+  return out;
+}
+
+// It has no checksum of its own, and so looks like a damaged page.
+bool is_kept_journal_page(const model::FillSurvey& survey, std::uint64_t number) {
+  const std::uint64_t offset = number * k_page_bytes;
+  return survey.report && std::ranges::any_of(survey.report->ranges, [&](const SalvageRange& one) {
+           return one.fate == Fate::kept && one.unit == "journal pages" && one.offset <= offset &&
+                  offset < one.offset + one.length;
+         });
+}
+
 Result<void> prove_pages(model::FillWork& work) {
   if (work.survey.faults.empty() && work.survey.report) {
     return {};
   }
   VARVE_ASSIGN(model::FileWindow store, work.in_store(""));
   VARVE_ASSIGN(model::FileWindow copy, work.in_copy(""));
-  const auto dialect = work.request.options.find("dialect");
-  const bool is_b = dialect != work.request.options.end() && dialect->second == "b";
-  VARVE_ASSIGN(const PageNames names, find_page_names(store, copy, is_b ? Dialect::b : Dialect::a));
   // A page that no finding names may be a journal's, which has no checksum of its own.
   std::set<std::uint64_t> faulty = {0, 1};
   for (const Finding& fault : work.survey.faults) {
@@ -107,13 +213,13 @@ Result<void> prove_pages(model::FillWork& work) {
   }
   std::pair<std::uint64_t, std::uint64_t> last_shared;  // the epoch and number of a data page
   bool diverges = false;
-  std::map<std::uint64_t, IntactPage> candidates;
+  Candidates candidates;
   // A shortened file stays short: with its pages back, a lost journal would pass for an empty one.
   const std::uint64_t pages = std::min(copy.file.size, store.file.size) / k_page_bytes;
   for (std::uint64_t number = 0; number < pages; ++number) {
     VARVE_ASSIGN(const auto own, intact_page(store, number));
     VARVE_ASSIGN(auto good, intact_page(copy, number));
-    if (good && !own && faulty.contains(number)) {
+    if (good && !own && faulty.contains(number) && !is_kept_journal_page(work.survey, number)) {
       candidates.emplace(number, *std::move(good));
     } else if (good && own && own->epoch == good->epoch) {
       diverges = diverges || own != good;
@@ -121,16 +227,14 @@ Result<void> prove_pages(model::FillWork& work) {
           own->kind == k_kind_data ? std::max(last_shared, {own->epoch, number}) : last_shared;
     }
   }
+  VARVE_ASSIGN(const auto unreused, find_unreused(work, store, copy, candidates));
   for (const auto& [number, page] : candidates) {
     const std::uint64_t offset = number * k_page_bytes;
     const model::FillUnit unit{model::FillUnit::witness,
                                page.check_offset + k_page_crc_bytes - offset, 0, page.check_offset,
                                k_page_crc_bytes};
     VARVE_ASSIGN(const bool identified, model::is_same_unit(store, copy, offset, unit));
-    const auto named = names.oldest.find(number);
-    const bool in_use = named != names.oldest.end() && page.epoch <= named->second &&
-                        !names.anew.contains(number) &&
-                        (names.complete || page.kind == k_kind_table);
+    const bool in_use = unreused.contains(number);
     // A flush writes its table pages after its data pages.
     const auto written = std::pair(page.epoch, page.kind == k_kind_table ? 0 : number);
     if (identified || (in_use && !diverges && written < last_shared)) {

@@ -10,9 +10,9 @@
 #include "engine/salvage_output.hpp"
 #include "engine/tree_copy.hpp"
 #include "tay/commands/repair_impact.hpp"
+#include "tay/commands/salvage_from_backup.hpp"
 #include "tay/commands/shared_segments.hpp"
 #include "tay/payload/v2_records.hpp"
-#include "tay/read/job_values.hpp"
 #include "tay/read/log_collector.hpp"
 #include "tay/state/replay.hpp"
 #include "tay/write/epoch_writer.hpp"
@@ -30,6 +30,8 @@ struct EpochSurvey {
   std::map<std::pair<std::string, std::uint64_t>, std::string> faults;  // by file and offset
   bool rebuild = false;
   bool has_unknown = false;  // in the files' contents
+  BackupJobs recovered;      // they are in `found`
+  BackupJobs recoverable;    // they would be, with the option `hold`
 
   // The word for the first fault in [begin, end) of a file.
   std::string fault_in(const std::string& file, std::uint64_t begin, std::uint64_t end,
@@ -52,8 +54,9 @@ bool is_below_tail(const Snapshot& snapshot, const Refusal& refusal) {
   return id && *id <= snapshot.v2->base_segments().size();
 }
 
-Result<EpochSurvey> survey_epoch(const Snapshot& snapshot, const SalvageRequest& request,
-                                 const LogWriterOptions& options, FindingSink& findings) {
+Result<EpochSurvey> survey_epoch(io::FileSystem& files, const Snapshot& snapshot,
+                                 const SalvageRequest& request, const LogWriterOptions& options,
+                                 FindingSink& findings) {
   EpochSurvey out;
   out.rebuild = request.options.contains("renumber") || !snapshot.v2->manifest;
   std::optional<Refusal> newer;
@@ -92,6 +95,15 @@ Result<EpochSurvey> survey_epoch(const Snapshot& snapshot, const SalvageRequest&
     return fail(ErrorCode::damaged, "missing_epoch",
                 "the current epoch cannot be found; restore CURRENT and its epoch from a backup",
                 snapshot.path);
+  }
+  if (out.rebuild) {
+    VARVE_ASSIGN(out.recoverable,
+                 find_jobs_in_backups(files, snapshot, out.found, request, options.budgets));
+  }
+  if (request.options.contains("hold")) {
+    std::swap(out.recovered, out.recoverable);
+    add_backup_jobs(out.recovered, out.found);
+    std::ranges::copy(out.recovered.replayed, std::back_inserter(out.applied));
   }
   std::ranges::sort(out.applied);
   return out;
@@ -142,6 +154,8 @@ class EpochSalvage {
         .set("epoch", survey_.rebuild ? "rebuilt" : "copied");
     VARVE_ASSIGN(const Examination prefix, replay_kept_prefix());
     const JobTable& jobs = has_shorter_state() ? prefix.jobs : found_.jobs;
+    impact_.count_backup(request_.options.contains("hold") ? survey_.recovered
+                                                           : survey_.recoverable);
     VARVE_ASSIGN(const Holds holds, impact_.finish(jobs, survey_.rebuild, report_));
     if (output_ != nullptr) {
       VARVE_TRY(end_store(files, holds));
@@ -266,17 +280,16 @@ class EpochSalvage {
     }
     std::ranges::sort(available);
     const auto from_disk = [&](std::span<const std::uint32_t> order, const TakeBaseJob& take) {
-      const auto renumber = [&](std::uint32_t index, const JobValues& values) -> Result<bool> {
+      const auto renumber = [&](std::uint32_t index, ByteSpan definition, ByteSpan result) {
         Job job = jobs[index];
         if (job.available_sequence != 0) {
           const auto rank =
               std::ranges::upper_bound(available, std::pair(job.available_sequence, index));
           job.available_sequence = static_cast<std::uint64_t>(rank - available.begin());
         }
-        VARVE_TRY(take(index, job, values.definition.bytes, values.result));
-        return true;
+        return take(index, job, definition, result);
       };
-      return for_each_job(snapshot_, found_, order, renumber);
+      return for_each_salvaged_job(snapshot_, found_, survey_.recovered, order, renumber);
     };
     return write_base(*series_, found_.epoch, found_.jobs.sorted(), from_disk, manifest_);
   }
@@ -475,7 +488,7 @@ bool lacks_segment_bytes(const Snapshot& snapshot, const Examination& found) {
 Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snapshot,
                                     const SalvageRequest& request, const LogWriterOptions& options,
                                     Verdict side_files, FindingSink& findings) {
-  VARVE_ASSIGN(const EpochSurvey survey, survey_epoch(snapshot, request, options, findings));
+  VARVE_ASSIGN(const EpochSurvey survey, survey_epoch(files, snapshot, request, options, findings));
   const auto rule = [&](const model::TreeEntry& entry) { return epoch_treatment(snapshot, entry); };
   VARVE_ASSIGN(const auto others, model::OtherFiles::find(*snapshot.root, rule));
   return model::salvage_with(

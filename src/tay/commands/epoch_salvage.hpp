@@ -5,7 +5,8 @@
 //             tail keeps its longest prefix that replays, as in version 1.
 //   rebuilt   One of them is damaged, or the option `renumber` is given. Every record that fits the
 //             state of its own job or schedule is applied, and the result becomes the base of a new
-//             epoch without an index.
+//             epoch without an index. With the option `hold`, it also gets the lost jobs that a
+//             backup has (salvage_from_backup.hpp).
 #pragma once
 
 #include "engine/tree_walk.hpp"

@@ -12,6 +12,7 @@
 #include "model/beyond_salvage.hpp"
 #include "model/consequences.hpp"
 #include "model/make_finding.hpp"
+#include "tay/commands/salvage_from_backup.hpp"
 #include "tay/payload/v2_records.hpp"
 #include "tay/queue/error_log.hpp"
 #include "tay/queue/policy_file.hpp"
@@ -86,6 +87,41 @@ void tell_affected_jobs(AffectedJobs jobs, Json& detail) {
                             count_of(jobs.schedules, "schedule") +
                                 " may go back to an earlier state, and repeat a due time "
                                 "whose job has vanished; check `varve job schedules`"});
+  }
+}
+
+// Names the lost jobs that a backup has, as recovered or as vanishing, and no longer counts their
+// records among those that nothing is known of.
+void tell_backup_jobs(const BackupJobs& backup, bool are_taken, AffectedJobs& affected,
+                      Json& detail) {
+  Json::Array recovered;
+  std::uint64_t results = 0;
+  for (const auto& [id, saved] : backup.jobs) {
+    Json item = affected_job(id, saved.job.state, saved.worker_key);
+    if (!saved.is_lost) {
+      ++results;
+    } else if (are_taken) {
+      recovered.push_back(std::move(item));
+    } else {
+      affected.add_vanishing(std::move(item), saved.job.state);
+    }
+  }
+  if (affected.lost_records) {
+    *affected.lost_records -= std::min(*affected.lost_records, backup.lost_records);
+  }
+  if (const std::uint64_t count = recovered.size(); count != 0) {
+    model::add_consequence(
+        detail,
+        {"jobs_recovered", Harm::none, Bound::exact, count,
+         count_of(count, "lost job") + " will be taken from " + backup.from, std::move(recovered)});
+  }
+  if (results != 0 && are_taken) {
+    model::add_consequence(
+        detail, {"results_recovered", Harm::none, Bound::exact, results,
+                 count_of(results, "lost result") + " will be taken from " + backup.from});
+  } else if (results != 0) {
+    model::add_consequence(detail, {"results_vanish", Harm::lost, Bound::exact, results,
+                                    count_of(results, "completed job") + " will have no result"});
   }
 }
 
@@ -229,6 +265,10 @@ void SalvageImpact::see(const RecordHeader& header, ByteSpan payload, bool kept,
   }
 }
 
+bool SalvageImpact::is_from_backup(const Id& id) const {
+  return backup_ != nullptr && backup_->jobs.contains(id);
+}
+
 Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
                                     SalvageReport& report) const {
   const auto stored = read_holds(*snapshot_.root);
@@ -258,7 +298,7 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
       if (trace.left_out) {  // such as its cancellation
         held.push_back(item());
       }
-    } else if (doubts_all || trace.left_out || trace.is_bridged ||
+    } else if (doubts_all || trace.left_out || trace.is_bridged || is_from_backup(job.id) ||
                (after_last_hole_ != 0 && !trace.is_current)) {
       (trace.has_run ? affected.again : affected.perhaps_again).push_back(item());
       if (holds_jobs_) {
@@ -267,11 +307,15 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
     }
   }
   for (const auto& [id, trace] : traces_) {
-    if (trace.left_out && jobs.find(id) == nullptr) {
+    if (trace.left_out && jobs.find(id) == nullptr && !is_from_backup(id)) {
       affected.add_vanishing(affected_job(id, *trace.left_out, trace.worker), *trace.left_out);
     }
   }
   affected.lost_records = is_end_lost_ ? std::nullopt : std::optional(lost_records_);
+  const bool has_backup_jobs = backup_ != nullptr && !backup_->jobs.empty();
+  if (has_backup_jobs) {
+    tell_backup_jobs(*backup_, holds_jobs_, affected, report.detail);
+  }
   if (is_end_lost_ || after_last_hole_ != 0 || has_left_out_schedules_) {
     affected.schedules = std::max<std::uint64_t>(active_schedules(found_), has_left_out_schedules_);
   }
@@ -304,7 +348,7 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
   if (may_keep_more) {
     model::offer_way(report.detail, {{"renumber", "1"}});
   }
-  if (!holds_jobs_ && !is_harmless) {
+  if (!holds_jobs_ && (!is_harmless || has_backup_jobs)) {
     model::offer_way(report.detail, {{"hold", "1"}});
   }
   if (!holds_jobs_ && may_keep_more) {

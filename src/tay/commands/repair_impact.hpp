@@ -22,6 +22,8 @@
 
 namespace varve::tay {
 
+struct BackupJobs;  // salvage_from_backup.hpp
+
 // Follows one pass of a salvage. The arguments of the constructor outlive the object.
 class SalvageImpact {
  public:
@@ -31,6 +33,9 @@ class SalvageImpact {
   // Takes the intact records of the store's current log, in order. `bridged`: the record is kept
   // although an earlier one of its job is not.
   void see(const RecordHeader& header, ByteSpan payload, bool kept, bool bridged = false);
+  // Takes the lost jobs that a backup has, which outlive the object. With the option `hold` the new
+  // store has them; otherwise they vanish.
+  void count_backup(const BackupJobs& jobs) { backup_ = &jobs; }
   // Adds the consequences and the other ways to a report that has all its ranges, and returns the
   // holds of the new store. `jobs` are those of the new store.
   Result<Holds> finish(const JobTable& jobs, bool is_renumbered, SalvageReport& report) const;
@@ -47,6 +52,7 @@ class SalvageImpact {
     bool is_bridged = false;
   };
   void find_holes();
+  bool is_from_backup(const Id& id) const;
 
   const Snapshot& snapshot_;
   const Examination& found_;
@@ -60,6 +66,7 @@ class SalvageImpact {
   bool has_left_out_schedules_ = false;
   SequenceSet seen_;
   std::map<Id, Trace> traces_;
+  const BackupJobs* backup_ = nullptr;
 };
 
 // Reports the files of policies and holds that cannot be read. Returns whether one is damaged,

@@ -11,6 +11,7 @@
 #include "engine/tree_copy.hpp"
 #include "tay/commands/repair_impact.hpp"
 #include "tay/commands/salvage_from_backup.hpp"
+#include "tay/commands/salvage_retention.hpp"
 #include "tay/commands/shared_segments.hpp"
 #include "tay/payload/v2_records.hpp"
 #include "tay/read/log_collector.hpp"
@@ -141,7 +142,7 @@ class EpochSalvage {
     report_.absent_unknown = lacks_segment_bytes(snapshot_, found_);
     report_.unknown_records = found_.totals.unknown;
     if (survey_.rebuild) {
-      begin_new_manifest();
+      begin_new_manifest(files);
     }
     next_sequence_ = manifest_.tail_first_sequence;
     if (output_ != nullptr) {
@@ -176,7 +177,7 @@ class EpochSalvage {
                           {.threads = options_.threads, .budgets = options_.budgets});
   }
 
-  void begin_new_manifest() {
+  void begin_new_manifest(io::FileSystem& files) {
     io::Environment& environment = *options_.environment;
     const Manifest old = std::exchange(manifest_, Manifest());
     manifest_.store_id = is_zero(old.store_id) ? snapshot_.store_id.value_or(Id{}) : old.store_id;
@@ -191,10 +192,11 @@ class EpochSalvage {
       }
     }
     manifest_.captured_at = wall_clock_ms(environment);
-    manifest_.retention_hours = old.retention_hours;
-    manifest_.retention_minutes = old.retention_minutes;
+    const Manifest setting = manifest_with_retention(files, snapshot_, request_, report_.detail);
+    manifest_.retention_hours = setting.retention_hours;
+    manifest_.retention_minutes = setting.retention_minutes;
     // The engine obeys a manifest's retention only if the epoch has a source.
-    if (old.source_frontier != 0 || old.source_segments != 0) {
+    if (setting.source_frontier != 0 || setting.source_segments != 0) {
       manifest_.source_frontier = std::max<std::uint64_t>(found_.totals.records, 1);
     }
     manifest_.tail_segment_id = manifest_.tail_first_sequence = 1;

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The retention of a rebuilt epoch. Only the manifest stores it, and that may be the damaged file.
+#pragma once
+
+#include "tay/read/v2_root.hpp"
+#include "varve/salvage.hpp"
+
+namespace varve::tay {
+
+// The manifest whose retention the new epoch gets: the store's own, with one flipped bit corrected,
+// or else a copy's, or else one that keeps ended jobs forever. In the last two cases it adds a
+// consequence to `detail`.
+Manifest manifest_with_retention(io::FileSystem& files, const Snapshot& snapshot,
+                                 const SalvageRequest& request, Json& detail);
+
+}  // namespace varve::tay

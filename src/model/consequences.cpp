@@ -8,6 +8,7 @@
 
 #include "model/descriptor.hpp"
 #include "model/job_queue_format.hpp"
+#include "model/repair_plan.hpp"
 
 namespace varve::model {
 
@@ -66,18 +67,6 @@ Way way_of(WayOptions added, const Json& detail) {
     way.consequences.push_back(consequence_without_items(entry));
   }
   return way;
-}
-
-// The amount of each harm, the worst first. An amount that may be larger counts one more.
-std::array<std::uint64_t, k_harm_names.size()> harm_of_way(const Way& way) {
-  std::array<std::uint64_t, k_harm_names.size()> amounts{};
-  for (const Consequence& consequence : way.consequences) {
-    if (consequence.harm != Harm::none) {
-      amounts[amounts.size() - 1 - std::to_underlying(consequence.harm)] +=
-          consequence.count + (consequence.bound == Bound::at_least ? 1 : 0);
-    }
-  }
-  return amounts;
 }
 
 }  // namespace
@@ -146,7 +135,8 @@ std::vector<Way> compare_ways(const Json& detail, const TryWay& try_way) {
   if (ways.size() == 1) {
     return {};
   }
-  std::ranges::min_element(ways, {}, harm_of_way)->recommended = true;
+  const RepairChoice choice = choose_repair(ways);
+  ways[choice.index].recommended = choice.is_recommended;
   return ways;
 }
 

@@ -4,7 +4,7 @@
 //   1. A format adds each consequence to the `detail` of its SalvageReport or WriteReport, the same
 //      in a dry run as in the repair.
 //   2. If other options would give another outcome, it offers them as other ways.
-//   3. compare_ways() makes a dry run of each way, and recommends the least harmful.
+//   3. compare_ways() makes a dry run of each way, and asks the planner (repair_plan.hpp).
 #pragma once
 
 #include <cstdint>
@@ -72,8 +72,8 @@ struct Way {
 using TryWay = std::function<Result<Json>(const WayOptions& added)>;
 
 // Returns the requested way followed by the offered ones, without their items. A way that fails, or
-// that has the same consequences as an earlier one, is omitted. The first of the least harmful ways
-// is recommended. The result is empty if there is no choice.
+// that has the same consequences as an earlier one, is omitted. The planner's choice is marked, if
+// it recommends one. The result is empty if there is no choice.
 std::vector<Way> compare_ways(const Json& detail, const TryWay& try_way);
 // Replaces the offers in `detail` with their comparison.
 void set_ways(Json& detail, const std::vector<Way>& ways);

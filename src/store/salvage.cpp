@@ -11,6 +11,7 @@
 #include "engine/other_reading.hpp"
 #include "engine/salvage_in_place.hpp"
 #include "engine/staging_directory.hpp"
+#include "store/repair_ways.hpp"
 
 namespace varve::store {
 
@@ -41,35 +42,43 @@ Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std:
                          const SalvageRequest& request, bool replace, FindingSink& findings,
                          const AnnounceSalvage& announce) {
   Salvaged out;
-  const auto try_way = [&](model::SalvageSource* source,
-                           const model::WayOptions& added) -> Result<Json> {
-    SalvageRequest other = request;
-    other.target.clear();
-    other.max_loss = {};
-    other.options.insert(added.begin(), added.end());
-    FindingList ignored(0);
-    VARVE_ASSIGN(SalvageReport report, source->salvage(other, ignored));
-    return std::move(report.detail);
+  const auto rank = [&](const SalvageReport& requested, model::SalvageSource& source) {
+    const auto dry_run = [&](const model::WayOptions& added) -> Result<SalvageReport> {
+      SalvageRequest other = request;
+      other.target.clear();
+      other.max_loss = {};
+      other.options.insert(added.begin(), added.end());
+      FindingList ignored(0);
+      if (!added.contains(model::k_fill_unproven_option)) {
+        return source.salvage(other, ignored);
+      }
+      VARVE_ASSIGN(const auto filled, model::SalvageSource::open(format, files, path, other));
+      return filled->salvage(other, ignored);
+    };
+    return rank_repairs(format, files, request, requested, dry_run);
   };
+  RankedRepairs ranked;
   if (replace) {
     const auto before_acting = [&](const SalvageReport& dry_run,
                                    model::SalvageSource& source) -> Result<void> {
       if (announce) {
         announce(dry_run);
       }
-      out.ways = model::compare_ways(dry_run.detail, std::bind_front(try_way, &source));
+      ranked = rank(dry_run, source);
       return {};
     };
     VARVE_ASSIGN(out.report,
                  model::salvage_in_place(format, files, path, request, findings, before_acting));
-    model::set_ways(out.report.detail, out.ways);
+    add_ranking(ranked, out.report.detail);
+    out.ways = std::move(ranked.ways);
     return out;
   }
   model::ReadingJudge given(&findings);
   VARVE_ASSIGN(out.source, model::SalvageSource::open(format, files, path, request));
   VARVE_ASSIGN(out.report, out.source->salvage(request, given));
-  out.ways = model::compare_ways(out.report.detail, std::bind_front(try_way, out.source.get()));
-  model::set_ways(out.report.detail, out.ways);
+  ranked = rank(out.report, *out.source);
+  add_ranking(ranked, out.report.detail);
+  out.ways = std::move(ranked.ways);
   if (const auto* const required =
           model::required_reading(format, files, path, request, given).value_or(nullptr)) {
     out.warning = path + ": " + model::advice_to_use(*required);

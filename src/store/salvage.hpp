@@ -35,7 +35,7 @@ struct Salvaged {
 using AnnounceSalvage = std::function<void(const SalvageReport&)>;
 
 // Runs model::salvage_in_place() if `replace` is set, otherwise a SalvageSource, and fails as
-// they do. Compares the other ways that the format offers.
+// they do. Ranks the other ways to repair the store (repair_ways.hpp).
 VARVE_NODISCARD Result<Salvaged> salvage(const Format& format, io::FileSystem& files,
                                          const std::string& path, const SalvageRequest& request,
                                          bool replace, FindingSink& findings,

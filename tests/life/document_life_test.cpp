@@ -300,7 +300,16 @@ class DocumentLife final : public DocumentUsers {
         }
       }
     }
-    if (json_at(plan, "verdict").is_null() || said.contains("document_unusable")) {
+    if (json_at(plan, "detail.fill.restore.recommended").text() == "true") {
+      note("advised restore");
+      return false;
+    }
+    const bool may_invent = said.contains("document_unusable") ||
+                            said.contains("values_may_be_wrong") ||
+                            said.contains("damaged_values_kept");
+    VARVE_RULE(repair_works, !may_invent || !dry_run.says(R"("recommended":true)"),
+               "a way with wrong values is recommended: " + dry_run.text());
+    if (json_at(plan, "verdict").is_null() || may_invent) {
       VARVE_RULE(repair_works,
                  damages_.size() > 1 || damages_[0].kind != DamageKind::flipped_bit || journal_hit_,
                  "one flipped bit ends the document: " + dry_run.text());
@@ -328,6 +337,14 @@ class DocumentLife final : public DocumentUsers {
     VARVE_RULE(told_beforehand,
                !said.contains("entries_kept") || said["entries_kept"] == value.entries(),
                "the document has " + std::to_string(value.entries()) + " entries: " + done.text());
+    for (const auto& entry : value.stock) {
+      const auto had_it = [&](const Shop& earlier) {
+        const auto found = earlier.stock.find(entry.first);
+        return found != earlier.stock.end() && found->second == entry.second;
+      };
+      VARVE_RULE(one_meaning, std::ranges::any_of(past_, had_it),
+                 entry.first + " has a value that it never had: " + done.text());
+    }
     if (is_among(value, hidden_) && is_among(shown_instead_, undurable_)) {
       return note("salvaged what the writer had passed over");
     }
@@ -337,8 +354,7 @@ class DocumentLife final : public DocumentUsers {
     note("salvaged with a loss");
     VARVE_RULE(repair_works, damages_[0].kind != DamageKind::flipped_bit,
                "one flipped bit has cost something: " + done.text());
-    if (said.contains("changes_undone") || said.contains("values_outdated") ||
-        possible_.size() > 1) {
+    if (said.contains("changes_undone") || possible_.size() > 1) {
       return;
     }
     const Shop& before = possible_.back();
@@ -379,7 +395,7 @@ LifePlan document_plan() {
           .impossible = {},
           .also = {"went back", "created", "restored", "salvaged with a loss", "backup held",
                    "advised --drop-damaged", "advised --world", "advised --skip-unreadable",
-                   "filled", "repair during full disk"}};
+                   "advised restore", "filled", "repair during full disk"}};
 }
 
 TEST(LifeOfADocument, KeepsTheFiveRules) { run_lives(document_plan()); }

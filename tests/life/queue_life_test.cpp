@@ -229,10 +229,15 @@ class QueueLife final : public FaultyQueue {
                  !keeps_untouched ||
                      compared.count["jobs_run_again"] + compared.count["jobs_may_run_again"] == 0,
                  "the recommended way repeats jobs: " + compared.text);
+      // The copy's end may be of a history that a restore has abandoned.
+      keeps_untouched = keeps_untouched && json_at(way, "options.fill-unproven").is_null();
       plan = varve(command);
     }
     command.emplace_back("--replace");
     note("salvage");
+    if (json_at(plan.json(), "detail.consequences").text().contains("jobs_recovered")) {
+      note("jobs recovered");
+    }
     return run_repair(command, plan);
   }
 
@@ -270,8 +275,13 @@ class QueueLife final : public FaultyQueue {
       const auto why = [&](const char* what) {
         return fmt::format("job {} {} ({}); the repair said {}", id, what, how, told.text);
       };
-      VARVE_RULE(repair_works, !keeps_untouched || job.is_touched || (how.empty() && !runs_again),
-                 why("changed although its records are intact"));
+      // A backup does not show which of its jobs have expired since, but they must not run.
+      const bool returns_harmlessly = is_regained && told.count.contains("jobs_recovered") &&
+                                      (is_held || tay::is_terminal(stored->state));
+      VARVE_RULE(
+          repair_works,
+          !keeps_untouched || job.is_touched || returns_harmlessly || (how.empty() && !runs_again),
+          why("changed although its records are intact"));
       VARVE_RULE(told_beforehand,
                  is_held == (code == "jobs_held") || (is_held && (job.is_held || is_restored)),
                  why("is held, or is not"));
@@ -305,18 +315,18 @@ class QueueLife final : public FaultyQueue {
 };
 
 LifePlan queue_plan() {
-  return {
-      .make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed); },
-      .seeds = 64,
-      .steps = 200,
-      .situations = {"damage", "full disk", "a hold"},
-      .events = {"first run", "later run", "RetryLater", "cancellation", "restart", "kill",
-                 "power failure", "backup", "compact", "salvage"},
-      .impossible = {},
-      .also = {"at_most_once refusal", "timeout", "manual retry", "release", "pruning", "restore",
-               "salvage --hold", "salvage --renumber", "interrupted repair",
-               "repair on a full disk", "job repeated by a repair", "job lost in a repair",
-               "policies deleted", "complete fill", "salvage --skip-unreadable", "last copy kept"}};
+  return {.make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed); },
+          .seeds = 64,
+          .steps = 200,
+          .situations = {"damage", "full disk", "a hold"},
+          .events = {"first run", "later run", "RetryLater", "cancellation", "restart", "kill",
+                     "power failure", "backup", "compact", "salvage"},
+          .impossible = {},
+          .also = {"at_most_once refusal", "timeout", "manual retry", "release", "pruning",
+                   "restore", "salvage --hold", "salvage --renumber", "interrupted repair",
+                   "repair on a full disk", "job repeated by a repair", "job lost in a repair",
+                   "policies deleted", "complete fill", "salvage --skip-unreadable",
+                   "last copy kept", "jobs recovered", "salvage --fill-unproven"}};
 }
 
 TEST(QueueLives, KeepTheRules) { run_lives(queue_plan()); }

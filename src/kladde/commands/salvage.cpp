@@ -8,11 +8,13 @@
 #include "kladde/commands/append.hpp"
 #include "kladde/commands/salvage_consequences.hpp"
 #include "kladde/commands/salvage_pages.hpp"
+#include "kladde/commands/salvage_restore.hpp"
 #include "kladde/commands/salvage_value.hpp"
 #include "kladde/format.hpp"
 #include "kladde/read/contents.hpp"
 #include "kladde/read/lost_header.hpp"
 #include "kladde/write/store_core.hpp"
+#include "model/repair_plan.hpp"
 
 namespace varve::kladde {
 
@@ -228,9 +230,16 @@ class Salvage {
     if (typed) {
       VARVE_TRY(examine_value(state, journal, unnamed_loss(unproven), cut, sink));
     }
-    return state_consequences(
-        source_, request_, {hurt, unproven || cut, damage_ ? &*damage_ : nullptr}, report_.detail);
+    state_consequences(source_, request_, {hurt, unproven || cut, damage_ ? &*damage_ : nullptr},
+                       report_.detail);
+    if (damage_ && is_compared()) {
+      compare_with_restore(files_, request_.options.at(model::k_compare_restore_option), source_,
+                           *damage_, report_.detail);
+    }
+    return {};
   }
+
+  bool is_compared() const { return request_.options.contains(model::k_compare_restore_option); }
 
   // Why the value may differ from the last committed one in places that cannot be named, or
   // nullptr.
@@ -253,7 +262,8 @@ class Salvage {
     CheckedPages pages(*source_.file, world_, journal.sums);
     pages.add_repairs(journal.repairs);
     const bool drops = request_.options.contains("drop-damaged");
-    auto damage = find_value_damage(pages, world_, state, request_.max_memory_bytes);
+    auto damage = find_value_damage(pages, world_, state, request_.max_memory_bytes,
+                                    is_compared() ? Digests::yes : Digests::no);
     if (!damage) {
       if (drops || damage.error().code != ErrorCode::limit) {
         return std::unexpected(damage.error());

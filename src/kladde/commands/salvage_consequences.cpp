@@ -14,27 +14,20 @@ using model::Harm;
 std::string entries_text(std::uint64_t count) { return count_of(count, "entry", "entries"); }
 
 // The entries that the world which was not taken shows, damaged ones included; 0 if it shows none.
-Result<std::uint64_t> entries_of_other(const SalvageSource& source) {
+std::uint64_t entries_of_other(const SalvageSource& source) {
   if (!source.other) {
     return 0;
   }
-  const World& world = source.other->world;
-  LoadRequest load = source.load;
-  load.sum_journal_pages = true;
-  State state(world.allocations, pieces_within(load.max_memory_bytes));
-  FindingList ignored(0);
-  VARVE_ASSIGN(const Journal journal,
-               replay_journal(*source.file, world, load, Policy::report(ignored), state));
-  CheckedPages pages(*source.file, world, journal.sums);
-  pages.add_repairs(journal.repairs);
-  const auto damage = find_value_damage(pages, world, state, load.max_memory_bytes);
+  const auto damage =
+      examine_world_value(*source.file, source.other->world, source.load, Digests::no);
   return damage ? damage->entries : 0;
 }
 
-Result<void> state_lost_entries(const SalvageSource& source, const ValueDamage& damage, bool drops,
-                                Json& detail) {
+void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, bool drops,
+                        Json& detail) {
   Json::Array named;
   Json::Array reset;
+  Json::Array invented;
   std::uint64_t nameless = 0;
   for (const DamagedValue& value : damage.values) {
     if (value.part == DamagedValue::Part::unknown_keys) {
@@ -42,12 +35,15 @@ Result<void> state_lost_entries(const SalvageSource& source, const ValueDamage& 
     } else {
       (value.is_entry ? named : reset).emplace_back(value.path);
     }
+    if (value.is_invented) {
+      invented.emplace_back(value.path);
+    }
   }
   const std::uint64_t kept = damage.entries - named.size() - nameless;
   const bool is_uncounted =
       !damage.examined || !reset.empty() || !source.taken.table_whole ||
       (source.load.generation == Generation::older && !source.older_is_complete);
-  VARVE_ASSIGN(const std::uint64_t other, is_uncounted ? entries_of_other(source) : 0);
+  const std::uint64_t other = is_uncounted ? entries_of_other(source) : 0;
   const auto add = [&](const char* code, Harm harm, Bound bound, std::uint64_t count,
                        std::string message, Json::Array items = {}) {
     if (count != 0) {
@@ -63,6 +59,11 @@ Result<void> state_lost_entries(const SalvageSource& source, const ValueDamage& 
     add("damaged_values_kept", Harm::wrong, Bound::exact, damage.values.size(),
         "the copy keeps the damage in " + count_of(damage.values.size(), "place") +
             ", so it has wrong values or does not open");
+  } else {
+    add("values_reset", Harm::wrong, Bound::exact, invented.size(),
+        "the copy has wrong values in " + count_of(invented.size(), "field") +
+            ", which cannot be dropped and so become zero or empty",
+        invented);
   }
   add("entries_lost", Harm::lost, Bound::exact, named.size(),
       "the document loses " + entries_text(named.size()), named);
@@ -79,7 +80,6 @@ Result<void> state_lost_entries(const SalvageSource& source, const ValueDamage& 
     model::add_consequence(detail, {"entries_kept", Harm::none, Bound::exact, kept,
                                     "the document keeps " + entries_text(kept)});
   }
-  return {};
 }
 
 void offer_other_ways(const SalvageSource& source, const SalvageRequest& request, bool typed,
@@ -102,14 +102,13 @@ void offer_other_ways(const SalvageSource& source, const SalvageRequest& request
 
 }  // namespace
 
-Result<void> state_consequences(const SalvageSource& source, const SalvageRequest& request,
-                                const SalvageFindings& found, Json& detail) {
+void state_consequences(const SalvageSource& source, const SalvageRequest& request,
+                        const SalvageFindings& found, Json& detail) {
   const auto add_unknown = [&](const char* code, const char* message) {
     model::add_consequence(detail, {code, Harm::lost, Bound::at_least, 0, message});
   };
   if (found.damage != nullptr) {
-    VARVE_TRY(state_lost_entries(source, *found.damage, request.options.contains("drop-damaged"),
-                                 detail));
+    state_lost_entries(source, *found.damage, request.options.contains("drop-damaged"), detail);
   } else if (const std::uint64_t count = found.zeroed_allocations; count != 0) {
     model::add_consequence(detail, {"allocations_zeroed", Harm::lost, Bound::exact, count,
                                     "the copy has zeros in " + count_of(count, "allocation")});
@@ -117,6 +116,14 @@ Result<void> state_consequences(const SalvageSource& source, const SalvageReques
   if (!source.taken.table_whole) {
     add_unknown("values_outdated",
                 "a part of the address table is lost, so any value may be missing or out of date");
+    // The statements that the lost ones had overridden count again, and ids are reused. Nothing
+    // shows which those are, so parts of several states can meet in one entry.
+    if (source.taken.world.header.schema_table != 0) {
+      model::add_consequence(
+          detail, {"values_may_be_wrong", Harm::wrong, Bound::at_least, 0,
+                   "the copy may have wrong values, even those of another key, and nothing shows "
+                   "which; restore a backup if you have one"});
+    }
   }
   if (source.load.generation == Generation::older && !source.older_is_complete) {
     if (const std::uint64_t count = source.undone_records; count != 0) {
@@ -132,7 +139,6 @@ Result<void> state_consequences(const SalvageSource& source, const SalvageReques
   if (!model::consequences_in(detail).empty()) {
     offer_other_ways(source, request, found.damage != nullptr, detail);
   }
-  return {};
 }
 
 }  // namespace varve::kladde

@@ -2,7 +2,7 @@
 // What a salvage means for a document or a store of allocations, and the other ways to salvage it.
 //
 // Everything that goes counts as lost, whether an entry is dropped or a change is undone, so that
-// the ways can be compared by size. Only a copy that keeps damaged values is worse than any loss.
+// the ways can be compared by size. Only a copy that may have wrong values is worse than any loss.
 #pragma once
 
 #include "kladde/commands/salvage_source.hpp"
@@ -16,7 +16,7 @@ struct SalvageFindings {
   const ValueDamage* damage = nullptr;  // of a typed file whose value was examined
 };
 
-Result<void> state_consequences(const SalvageSource& source, const SalvageRequest& request,
-                                const SalvageFindings& found, Json& detail);
+void state_consequences(const SalvageSource& source, const SalvageRequest& request,
+                        const SalvageFindings& found, Json& detail);
 
 }  // namespace varve::kladde

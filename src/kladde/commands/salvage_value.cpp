@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "base/checksum.hpp"
 #include "base/text_coding.hpp"
 #include "kladde/payload/resolved_value.hpp"
 #include "kladde/payload/value.hpp"
@@ -25,6 +26,11 @@ std::string path_below(std::string path, std::string_view step) {
   return path;
 }
 
+std::uint64_t chain_digest(std::uint64_t before, base::ByteSpan bytes) {
+  const std::array both{before, base::xxh3_64(bytes)};
+  return base::xxh3_64(std::as_bytes(std::span(both)));
+}
+
 // An allocation with zeros for its lost bytes.
 struct HoledBytes {
   base::Bytes bytes;
@@ -37,8 +43,13 @@ struct HoledBytes {
 
 class DamageWalk {
  public:
-  DamageWalk(CheckedPages& pages, const World& world, const State& state, std::uint64_t max_bytes)
-      : pages_(pages), world_(world), state_(state), max_bytes_(max_bytes) {}
+  DamageWalk(CheckedPages& pages, const World& world, const State& state, std::uint64_t max_bytes,
+             Digests digests)
+      : pages_(pages),
+        world_(world),
+        state_(state),
+        max_bytes_(max_bytes),
+        wants_digests_(digests == Digests::yes) {}
 
   Result<ValueDamage> run() {
     const Header& header = world_.header;
@@ -62,6 +73,7 @@ class DamageWalk {
       visit(waiting_.front());
     }
     VARVE_TRY(outcome_);
+    std::ranges::sort(out_.digests);
     return std::move(out_);
   }
 
@@ -71,6 +83,7 @@ class DamageWalk {
     std::uint32_t type;
     Encoding encoding;
     std::string path;
+    bool is_in_entry = false;
   };
   // From good to bad. After `unreadable`, the end of a packed value is unknown.
   enum class Health : std::uint8_t { intact, points_to_damage, unreadable };
@@ -112,8 +125,12 @@ class DamageWalk {
     const bool packed = table_[type].kind == TypeKind::packed;
     const std::uint32_t content = packed ? table_[type].references.front() : type;
     if (!is_string(content)) {
-      waiting_.push_back({id, content, packed ? Encoding::packed : Encoding::slotted, path});
+      waiting_.push_back(
+          {id, content, packed ? Encoding::packed : Encoding::slotted, path, is_in_entry_});
       return true;
+    }
+    if (wants_digests_) {
+      digest_ = chain_digest(digest_, read(id).bytes);
     }
     return is_whole(world_, state_, id) &&
            (!reader_->is_packed_text(type) || base::is_utf8(base::as_text(read(id).bytes)));
@@ -123,6 +140,9 @@ class DamageWalk {
   bool skip(std::uint64_t length) {
     const std::size_t from = at_;
     at_ += std::min<std::uint64_t>(length, held_.bytes.size() - at_);
+    if (wants_digests_) {
+      digest_ = chain_digest(digest_, base::ByteSpan(held_.bytes).subspan(from, at_ - from));
+    }
     return at_ - from == length && held_.is_intact(from, at_);
   }
   base::ByteCursor rest() const {
@@ -190,7 +210,9 @@ class DamageWalk {
       case TypeKind::opaque:
         return skip(type.inline_size) ? Health::intact : Health::unreadable;
       case TypeKind::pointer: {
+        const std::uint64_t before = digest_;
         const auto id = number(sizeof(Id), encoding);
+        digest_ = before;  // ids change, as in a purge, while the value stays
         if (!id || *id > k_max_u32) {
           return Health::unreadable;
         }
@@ -287,6 +309,23 @@ class DamageWalk {
     }
   }
 
+  // Of the value that was checked last.
+  void keep_digest(const std::string& path, bool is_element) {
+    if (wants_digests_ && has_room(sizeof(ValueDigest))) {
+      out_.digests.push_back(
+          {chain_digest(is_element ? digest_ : 0, base::as_bytes(path)), digest_});
+    }
+  }
+
+  // Whether its default is an empty string or container, which claims no value.
+  bool is_container(std::uint32_t index) const {
+    const Type& type = table_[index];
+    if (type.kind == TypeKind::slotted) {
+      return is_container(type.references.front());
+    }
+    return type.kind == TypeKind::pointer || type.kind == TypeKind::small;
+  }
+
   void visit_field(std::uint32_t type, Encoding encoding, const std::string& path) {
     if (reader_->fixed_size(type) == 0 || !outcome_) {
       return;
@@ -299,8 +338,11 @@ class DamageWalk {
     }
     const std::size_t from = at_;
     const std::size_t queued = waiting_.size();
-    if (!keep_if_intact(check(type, encoding, path), type, encoding, from, queued)) {
-      name({path});
+    digest_ = 0;
+    if (keep_if_intact(check(type, encoding, path), type, encoding, from, queued)) {
+      keep_digest(path, false);
+    } else {
+      name({path, DamagedValue::Part::value, 1, false, is_in_entry_ || !is_container(type)});
       put_default(type, encoding);
     }
   }
@@ -310,10 +352,13 @@ class DamageWalk {
       const std::size_t from = at_;
       const std::size_t queued = waiting_.size();
       const std::string path = path_below(vector.path, std::to_string(index));
+      digest_ = 0;
       const Health health = check(element, vector.encoding, path);
       const bool ends = health == Health::unreadable && vector.encoding == Encoding::packed;
       out_.entries += ends ? 0 : 1;
-      if (!keep_if_intact(health, element, vector.encoding, from, queued)) {
+      if (keep_if_intact(health, element, vector.encoding, from, queued)) {
+        keep_digest(vector.path, true);
+      } else {
         name({path, ends ? DamagedValue::Part::rest : DamagedValue::Part::value, 1, !ends});
       }
     }
@@ -339,12 +384,15 @@ class DamageWalk {
         continue;
       }
       const base::ByteCursor key = rest();
+      digest_ = 0;
       const bool named =
           live == 1 && check(fields[1].type, Encoding::slotted, map.path) == Health::intact;
       const std::string path = named ? path_below(map.path, key_text(fields[1].type, key)) : "";
       const Health health =
           named ? check(fields[2].type, Encoding::slotted, path) : Health::unreadable;
-      if (!keep_if_intact(health, slot, Encoding::slotted, from, queued) && named) {
+      if (keep_if_intact(health, slot, Encoding::slotted, from, queued)) {
+        keep_digest(path, false);
+      } else if (named) {
         name({path, DamagedValue::Part::value, 1, true});
       }
       ++out_.entries;
@@ -359,6 +407,7 @@ class DamageWalk {
     held_ = read(target.id);
     at_ = 0;
     kept_.clear();
+    is_in_entry_ = target.is_in_entry || table_[target.type].kind == TypeKind::sequence;
     const std::size_t named = out_.values.size();
     if (table_[target.type].kind != TypeKind::sequence) {
       visit_field(target.type, target.encoding, target.path);
@@ -380,6 +429,7 @@ class DamageWalk {
   const World& world_;
   const State& state_;
   std::uint64_t max_bytes_;
+  bool wants_digests_;
   std::uint64_t spent_bytes_ = 0;
   TypeTable table_;
   std::optional<ValueReader> reader_;
@@ -387,7 +437,9 @@ class DamageWalk {
   std::deque<Target> waiting_;
   HoledBytes held_;  // the allocation at hand
   std::size_t at_ = 0;
-  base::Bytes kept_;  // its bytes without the damage
+  base::Bytes kept_;          // its bytes without the damage
+  bool is_in_entry_ = false;  // its values are entries or elements, or parts of one
+  std::uint64_t digest_ = 0;  // of the value at hand, so far
   Result<void> outcome_;
   ValueDamage out_;
 };
@@ -395,8 +447,20 @@ class DamageWalk {
 }  // namespace
 
 Result<ValueDamage> find_value_damage(CheckedPages& pages, const World& world, const State& state,
-                                      std::uint64_t max_memory_bytes) {
-  return DamageWalk(pages, world, state, max_memory_bytes).run();
+                                      std::uint64_t max_memory_bytes, Digests digests) {
+  return DamageWalk(pages, world, state, max_memory_bytes, digests).run();
+}
+
+Result<ValueDamage> examine_world_value(const io::File& file, const World& world, LoadRequest load,
+                                        Digests digests) {
+  load.sum_journal_pages = true;
+  State state(world.allocations, pieces_within(load.max_memory_bytes));
+  FindingList ignored(0);
+  VARVE_ASSIGN(const Journal journal,
+               replay_journal(file, world, load, Policy::report(ignored), state));
+  CheckedPages pages(file, world, journal.sums);
+  pages.add_repairs(journal.repairs);
+  return find_value_damage(pages, world, state, load.max_memory_bytes, digests);
 }
 
 }  // namespace varve::kladde

@@ -26,11 +26,23 @@ struct DamagedValue {
   Part part = Part::value;
   std::uint64_t count = 1;
   bool is_entry = false;  // exactly one entry or element, as opposed to a field or several
+  // A field whose replacement passes for a value: it is no container, or lies within an entry.
+  bool is_invented = false;
 };
+
+// Hashes of an intact entry, element or field, without the containers that it points to. The place
+// of an element is its vector and its content, because indexes shift.
+struct ValueDigest {
+  std::uint64_t place = 0;
+  std::uint64_t content = 0;
+  friend auto operator<=>(const ValueDigest&, const ValueDigest&) = default;
+};
+enum class Digests : std::uint8_t { no, yes };
 
 struct ValueDamage {
   std::vector<DamagedValue> values;
   std::uint64_t entries = 0;  // of all maps and vectors that were reached, damaged ones included
+  std::vector<ValueDigest> digests;  // sorted; only on request
   Transaction repair;
   bool lost_types = false;
   bool examined = false;               // the types are intact and understood
@@ -40,6 +52,9 @@ struct ValueDamage {
 // Finds nothing in a file whose types are intact but not understood. Errors are those of reading,
 // and ErrorCode::limit for a container above `max_memory_bytes`.
 Result<ValueDamage> find_value_damage(CheckedPages& pages, const World& world, const State& state,
-                                      std::uint64_t max_memory_bytes);
+                                      std::uint64_t max_memory_bytes, Digests digests);
+// The same for a world of `file`, after its journal.
+Result<ValueDamage> examine_world_value(const io::File& file, const World& world, LoadRequest load,
+                                        Digests digests);
 
 }  // namespace varve::kladde

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "store/backup_directory.hpp"
+#include "store/repair_ways.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
 #include "verbs/inspect/verify_text.hpp"
@@ -59,19 +60,19 @@ std::string offers_text(const Session& session, const char* heading, const Json&
   return out.empty() ? out : session.style().bold(heading) + '\n' + out;
 }
 
-// Nobody can count what is newer than the copy, so a restore is not ranked among the ways.
 std::string restore_text(const Session& session, const SalvageReport& report) {
   const Json& restore = *report.detail.find("fill")->find("restore");
   if (restore.is_null()) {
     return fmt::format(
         "A restore would bring back nothing more than {} can, and lose all that is newer.\n",
-        untaken_records(report) != 0 ? "--fill-unproven" : "a fill");
+        store::untaken_records(report) != 0 ? "--fill-unproven" : "a fill");
   }
   const std::string& copy = *restore.find("from")->as_text();
   const bool is_backup =
       store::store_in_backup(session.context().files, io::split_path(copy).parent).has_value();
   return "A restore may keep what cannot be filled, but loses all that is newer than the copy:\n" +
-         ways_text(session, {{{}, model::consequences_in(restore)}},
+         ways_text(session,
+                   {{{}, model::consequences_in(restore), store::recommends_restore(report)}},
                    (is_backup ? "varve restore --replace " : "cp -a ") + shell_word(copy),
                    is_backup ? "-o " + shell_word(report.path) : "NEW");
 }
@@ -119,30 +120,22 @@ void omit_announced(const Session& session, Json& detail) {
 }
 
 std::string ways_text(const Session& session, const std::vector<model::Way>& ways,
-                      const std::string& command, const std::string& operands) {
+                      const std::string& command, const std::string& operands,
+                      const model::Way* last_resort) {
   std::string out;
   for (const model::Way& way : ways) {
     out += "  " + command;
     for (const auto& [name, value] : way.added) {
       out += " --" + name + (value == "1" ? "" : ' ' + shell_word(value));
     }
-    out += fmt::format(" {}{}\n", operands, way.recommended ? "  # recommended" : "");
+    const char* const mark = &way == last_resort ? "  # repair it here if you have no backup" : "";
+    out += fmt::format(" {}{}\n", operands, way.recommended ? "  # recommended" : mark);
     for (const model::Consequence& consequence : way.consequences) {
       out += consequence_line(session, consequence, 4);
     }
     out += way.consequences.empty() ? "    nothing is lost\n" : "";
   }
   return out;
-}
-
-std::uint64_t untaken_records(const SalvageReport& report) {
-  std::uint64_t count = 0;
-  if (const Json* const fill = report.detail.find("fill")) {
-    for (const Json& one : *fill->find("unfilled")->as_array()) {
-      count += *one.find("offered")->as_bool() ? *one.find("records")->as_uint64() : 0;
-    }
-  }
-  return count;
 }
 
 std::string fill_text(const Session& session, const SalvageReport& report) {
@@ -157,7 +150,7 @@ std::string fill_text(const Session& session, const SalvageReport& report) {
     out += offers_text(session, "filled", *fill->find("filled"), report.path) +
            offers_text(session, "not filled", *fill->find("unfilled"), report.path);
     if (*fill->find("complete")->as_bool()) {
-      out += untaken_records(report) != 0
+      out += store::untaken_records(report) != 0
                  ? "The damage is filled, but the store lacks the records under `not filled`.\n"
                  : "Nothing is lost, and every record keeps its number.\n";
     } else if (fill->find("filled")->as_array()->empty()) {

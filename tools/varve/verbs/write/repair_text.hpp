@@ -21,12 +21,11 @@ void announce_consequences(Session& session, const Json& detail);
 // Keeps the text of a report from repeating what was announced.
 void omit_announced(const Session& session, Json& detail);
 
-// Each way as `command`, its options and `operands`, with its consequences.
+// Each way as `command`, its options and `operands`, with its consequences. `last_resort` may point
+// to the one to take if none is recommended.
 std::string ways_text(const Session& session, const std::vector<model::Way>& ways,
-                      const std::string& command, const std::string& operands);
-
-// How many records only --fill-unproven would take from the copies.
-std::uint64_t untaken_records(const SalvageReport& report);
+                      const std::string& command, const std::string& operands,
+                      const model::Way* last_resort = nullptr);
 
 // Empty without --fill-from and without an unreadable sector.
 std::string fill_text(const Session& session, const SalvageReport& report);

@@ -8,8 +8,10 @@
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "engine/fill.hpp"
+#include "model/repair_plan.hpp"
 #include "model/table_options.hpp"
 #include "store/backup_directory.hpp"
+#include "store/repair_ways.hpp"
 #include "store/salvage.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
@@ -128,7 +130,7 @@ std::string damaged_values_text(const Session& session, const SalvageReport& rep
 std::string doubt_hints(const Session& session, const Format& format, const SalvageReport& report,
                         const std::string& command, const std::string& operands) {
   const bool may_hold = format.descriptor().job_queue != nullptr && !session.has("hold");
-  if (const std::uint64_t count = untaken_records(report); count != 0) {
+  if (const std::uint64_t count = store::untaken_records(report); count != 0) {
     return fmt::format(
         "{} --fill-unproven{} {}\n    takes {} more from the copy; choose it unless the store was "
         "restored or truncated since\n",
@@ -141,6 +143,26 @@ std::string doubt_hints(const Session& session, const Format& format, const Salv
         command, operands);
   }
   return {};
+}
+
+bool takes_unproven(const model::Way& way) {
+  return way.added.contains(model::k_fill_unproven_option);
+}
+
+// Marks one way, unless the restore that the report has printed is better.
+std::string marked_ways_text(const Session& session, const store::Salvaged& salvaged,
+                             const std::string& command) {
+  std::vector<model::Way> ways = salvaged.ways;
+  const std::string operand = shell_word(salvaged.report.path);
+  if (store::recommends_restore(salvaged.report)) {
+    for (model::Way& way : ways) {
+      way.recommended = false;
+    }
+  } else if (std::ranges::none_of(ways, &model::Way::recommended)) {
+    return ways_text(session, ways, command, operand, &ways[model::choose_repair(ways).index]) +
+           "  No way is recommended, because each may give wrong values or keeps nothing.\n";
+  }
+  return ways_text(session, ways, command, operand);
 }
 
 // The commands that lead to a working store at the same path. If intact data is left out, the
@@ -159,14 +181,22 @@ std::string replace_hints(const Session& session, const Format& format, SalvageR
     return {};
   }
   const std::string command = "  varve salvage --replace" + repeated_options(session);
-  std::string doubts = doubt_hints(session, format, report, command, shell_word(report.path));
-  if (const Json* const fill = report.detail.find("fill");
-      fill != nullptr && !fill->find("restore")->is_null() && zeroed_allocations(report) != 0 &&
-      report.verdict == Verdict::damaged) {
+  std::string doubts;
+  if (std::ranges::none_of(salvaged.ways, takes_unproven)) {
+    doubts = doubt_hints(session, format, report, command, shell_word(report.path));
+  } else {
+    doubts = "  Omit --fill-unproven if the store was restored or truncated since the copy.\n";
+  }
+  // The restore of a document is ranked instead.
+  const Json* const fill = report.detail.find("fill");
+  const bool is_unranked = fill != nullptr && !fill->find("restore")->is_null() &&
+                           zeroed_allocations(report) != 0 && report.verdict == Verdict::damaged &&
+                           report.detail.find("damaged_values") == nullptr;
+  if (is_unranked || store::recommends_restore(report)) {
     doubts += "  Prefer the restore above, unless you need what is newer than the copy.\n";
   }
   if (!salvaged.ways.empty()) {
-    return ways_text(session, salvaged.ways, command.substr(2), shell_word(report.path)) + doubts;
+    return marked_ways_text(session, salvaged, command.substr(2)) + doubts;
   }
   // Records that kept ones follow are not the leftovers of a crash.
   const auto has_fate = [](Fate fate) {
@@ -206,6 +236,9 @@ std::string better_way_hint(const Session& session, const Format& format,
   const Json* const original = salvaged.report.detail.find("original");
   if (original == nullptr) {
     return {};
+  }
+  if (store::recommends_restore(salvaged.report)) {
+    return "The restore above does less harm. To take it, run it before you start the writer.\n";
   }
   const std::string command = "varve salvage" + repeated_options(session);
   const std::string operands = shell_word(*original->as_text()) + " -o NEW";

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Counts what the restore of a backup would change in a document, compared with its salvage. Both
+// values are walked, and their entries and fields are compared by path and content.
+#pragma once
+
+#include "kladde/commands/salvage_source.hpp"
+#include "kladde/commands/salvage_value.hpp"
+
+namespace varve::kladde {
+
+// See model::k_compare_restore_option. `salvaged` was found with digests. Adds nothing to `detail`
+// unless the file at `backup` is an intact document.
+void compare_with_restore(io::FileSystem& files, const std::string& backup,
+                          const SalvageSource& source, const ValueDamage& salvaged, Json& detail);
+
+}  // namespace varve::kladde

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Chooses among the ways to repair a store. The caller gathers the facts of each way, and
+// choose_repair() decides from them alone. It takes the least harmful way of the first class that
+// has one:
+//
+//   class                                                              recommended
+//   1. counted, invents no value, and keeps something                  yes
+//   2. not counted, invents and repeats nothing, and keeps something   yes
+//   3. may invent a value, and keeps something                         no
+//   4. counted, and invents no value                                   yes
+//   5. any other salvage                                               no
+//
+// Classes 2 and 3 are tried only if the least harmful counted way that invents no value keeps
+// nothing, or if there is none.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+
+#include "model/consequences.hpp"
+
+namespace varve::model {
+
+// In the store's unit: jobs, entries or records.
+struct HarmAmount {
+  std::uint64_t count = 0;
+  std::uint64_t unknown_parts = 0;  // each may be of any size, and so never counts as nothing
+};
+
+struct RepairFacts {
+  // Any amount of one outweighs any amount of those after it. See Harm.
+  HarmAmount wrong = {};
+  HarmAmount lost = {};
+  HarmAmount changed = {};
+  HarmAmount delayed = {};
+  bool may_invent = false;     // a value that the store never had, or a document that does not open
+  bool keeps_nothing = false;  // of the user's data
+  // False if the amounts leave out what the way discards, or takes from an unproven history.
+  bool is_counted = true;
+};
+
+// The facts that the consequences of a dry run state.
+RepairFacts facts_of(std::span<const Consequence> consequences);
+
+struct RepairChoice {
+  std::size_t index = 0;
+  bool is_recommended = true;  // otherwise it is only the last resort
+
+  friend bool operator==(const RepairChoice&, const RepairChoice&) = default;
+};
+
+// Of equally harmful ways it takes the first. `ways` has at least one that is counted.
+RepairChoice choose_repair(std::span<const RepairFacts> ways);
+// The same for ways of which only the consequences are known.
+RepairChoice choose_repair(std::span<const Way> ways);
+
+// An option for a format's salvage, with the path of a copy. A format that can count what a restore
+// of that copy would change, compared with this salvage, adds the consequences "changes_undone" and
+// "entries_regained" to the member k_restore_comparison_key of its detail.
+inline constexpr const char* k_compare_restore_option = "compare-restore";
+inline constexpr const char* k_restore_comparison_key = "restore_comparison";
+
+}  // namespace varve::model

@@ -1,0 +1,249 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""What a backup has of a queue is not lost: after a compaction, at a lost end, or while it runs."""
+import datetime
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+import varve
+
+VARVE = os.path.abspath(os.environ["VARVE"])
+
+
+def job_id(number):
+    return f"{number:032x}"
+
+
+def zero(path, begin, end):
+    with path.open("r+b") as file:
+        os.pwrite(file.fileno(), bytes(end - begin), begin)
+
+
+def segments():
+    return sorted(Path("jobs").rglob("*.tay"))
+
+
+def zero_snapshots(first, last):
+    """Destroys the snapshots of these jobs, and of no others."""
+    stored = segments()[0].read_bytes()
+    begin, end = (stored.index(f"<{number}>".encode()) for number in (first, last))
+    zero(segments()[0], begin, end + 3)
+
+
+class QueueTest(unittest.TestCase):
+    def setUp(self):
+        scratch = tempfile.TemporaryDirectory()
+        self.addCleanup(scratch.cleanup)
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(scratch.name)
+
+    def varve(self, *words, code=0):
+        done = subprocess.run([VARVE, *map(str, words)], capture_output=True, text=True,
+                              check=False)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout
+
+    def open(self, **options):
+        return varve.JobStore.open_or_create("jobs", sync=False, **options)
+
+    def insert(self, queue, numbers):
+        """Each job has a queue of its own, so that the test chooses which one runs."""
+        for number in numbers:
+            queue.insert("mail", {"to": f"<{number}>"}, job_id=job_id(number), queue=f"q{number}",
+                         max_attempts=1)
+
+    def run_job(self, queue, number, *outcome, **result):
+        queue.finish(queue.start_next(f"q{number}"), *outcome, **result)
+
+    def back_up(self, code=0):
+        self.varve("backup", "jobs", "--into", "b", code=code)
+
+    def states(self, *more):
+        listed = map(json.loads, self.varve("job", "list", "jobs", "--json", *more).splitlines())
+        return {int(job["job_id"], 16): job["state"] for job in listed}
+
+    def consequences(self, *more):
+        report = json.loads(self.varve("salvage", "jobs", "--json", *more, code=2))
+        return {one["code"]: one["count"] for one in report["detail"].get("consequences", [])}
+
+    def repair_as_recommended(self):
+        plan = self.varve("salvage", "jobs", "--fill-from", "b", code=2)
+        (way,) = re.findall(r"^ *varve (.*?) +# recommended", plan, re.M)
+        self.varve(*shlex.split(way), code=2)
+        self.varve("verify", "jobs")
+        return way
+
+
+class CompactedQueue(QueueTest):
+    def test_lost_jobs_come_back_with_their_surviving_events(self):
+        with self.open() as queue:
+            self.insert(queue, range(1, 16))
+            self.run_job(queue, 3, result="three")
+            self.run_job(queue, 10, "failure")
+            self.run_job(queue, 11, "failure")
+        self.back_up()
+        with self.open() as queue:
+            self.run_job(queue, 4)  # nothing that survives shows this
+            self.run_job(queue, 5, result="five")  # its result does
+            running = [queue.start_next(f"q{number}") for number in (6, 7)]
+            queue.retry(job_id(10))
+            queue.compact()
+            queue.finish(running[0], result="six")
+            queue.finish(running[1], "failure")
+            self.run_job(queue, 8)
+            queue.cancel(job_id(9))
+            queue.start_next("q10")
+            self.insert(queue, [16])
+        zero_snapshots(3, 12)
+
+        unheld = self.consequences("--fill-from", "b")
+        self.assertEqual((unheld["jobs_vanish"], unheld["ended_jobs_vanish"]), (3, 7))
+        self.assertNotIn("jobs_recovered", unheld)
+        held = self.consequences("--fill-from", "b", "--hold")
+        self.assertEqual((held["jobs_recovered"], held["jobs_held"]), (10, 3))
+        self.assertEqual(held["jobs_may_vanish"], 1)  # job 11 may have been retried
+        self.assertIn("--hold", self.repair_as_recommended())
+        self.assertEqual(set(self.states("--held")), {4, 10, 12})
+        with self.open() as queue:
+            states = {int(job.id, 16): job.state for job in queue.jobs()}
+            ended = {3: "completed", 5: "completed", 6: "completed", 7: "discarded",
+                     8: "completed", 9: "cancelled", 11: "discarded"}
+            self.assertEqual(states, dict.fromkeys(range(1, 17), "available") | ended)
+            self.assertEqual([queue.result(job_id(n)) for n in (3, 5, 6)], ["three", "five", "six"])
+            self.assertEqual(queue.find(job_id(12)).args, {"to": "<12>"})
+            self.assertIsNone(queue.start_next("q4"))
+
+    def test_without_a_hold_no_job_comes_back(self):
+        with self.open() as queue:
+            self.insert(queue, range(1, 8))
+            self.back_up()
+            queue.compact()
+        zero_snapshots(3, 5)
+        self.varve("salvage", "jobs", "--fill-from", "b", "--replace", code=2)
+        self.assertEqual(set(self.states()), {1, 2, 6, 7})
+
+    def test_the_whole_base_comes_back_after_several_compactions(self):
+        with self.open() as queue:
+            self.insert(queue, range(1, 8))
+            self.back_up()
+            for number in (8, 9):
+                queue.compact()
+                self.insert(queue, [number])
+        segments()[0].unlink()
+        self.assertEqual(self.consequences("--fill-from", "b", "--hold")["jobs_may_vanish"], 8)
+        self.repair_as_recommended()
+        self.assertEqual(set(self.states()), {*range(1, 8), 9})
+
+    def test_a_lost_result_comes_back(self):
+        with self.open() as queue:
+            self.insert(queue, [1, 2])
+            self.run_job(queue, 1, result="<77>")
+            self.back_up()
+            queue.compact()
+        zero_snapshots(77, 77)
+        self.repair_as_recommended()
+        with self.open() as queue:
+            self.assertEqual(queue.result(job_id(1)), "<77>")
+        self.assertEqual(self.states("--held"), {})
+
+    def test_a_backup_of_an_abandoned_history_is_passed_over(self):
+        with self.open() as queue:
+            self.insert(queue, [1, 3, 5, 7])
+        self.back_up()
+        (first,) = Path("b").glob("jobs-*")
+        with self.open() as queue:
+            self.insert(queue, [4, 8])
+        self.back_up()
+        self.varve("restore", first, "-o", "jobs", "--replace")
+        with self.open() as queue:
+            queue.compact()
+        zero_snapshots(3, 5)
+        self.repair_as_recommended()
+        self.assertEqual(set(self.states()), {1, 3, 5, 7})
+
+
+class LostEnd(QueueTest):
+    def test_the_recommended_way_takes_and_holds_the_jobs_of_a_lost_segment(self):
+        for version in (1, 2):
+            with self.open(format_version=version) as queue:
+                self.insert(queue, range(1, 6))
+                self.run_job(queue, 2)
+            self.back_up()
+            segments()[0].write_bytes(b"")
+            self.assertIn("--fill-unproven --hold", self.repair_as_recommended())
+            self.assertEqual(set(self.states("--held")), {1, 3, 4, 5})
+            shutil.rmtree("jobs")
+            shutil.rmtree("b")
+
+    def test_a_queue_that_was_restored_on_purpose_is_left_alone(self):
+        with self.open() as queue:
+            self.insert(queue, [1])
+            self.back_up()
+            (first,) = Path("b").glob("jobs-*")
+            self.insert(queue, [2])
+        self.back_up()
+        self.varve("restore", first, "-o", "jobs", "--replace")
+        self.assertNotIn("# recommended", self.varve("salvage", "jobs", "--fill-from", "b"))
+
+
+class RunningQueue(QueueTest):
+    def test_it_gets_an_unverified_backup_with_its_damage_and_its_new_jobs(self):
+        harms = {"middle": lambda: zero(segments()[0], 512, 1024),
+                 "header": lambda: zero(segments()[0], 0, 512),
+                 "manifest": lambda: next(Path("jobs").rglob("MANIFEST")).unlink(),
+                 "pointer": lambda: zero(Path("jobs/CURRENT"), 0, 20)}
+        for name, harm in harms.items():
+            with self.subTest(name):
+                with self.open() as queue:
+                    self.insert(queue, range(1, 11))
+                    self.back_up()
+                    harm()
+                    self.back_up(code=2)
+                    stored = segments()[0].read_bytes()
+                (copy,) = Path("b").glob("*.unverified")
+                self.assertEqual(next(copy.rglob("*.tay")).read_bytes(), stored)
+                shutil.rmtree("jobs")
+                self.varve("salvage", copy, "--fill-from", min(Path("b").glob("jobs-*")),
+                           "-o", "jobs", code=2)
+                self.assertEqual(set(self.states()), set(range(1, 11)))
+            for made in ("jobs", "jobs.lost+found", "b"):
+                shutil.rmtree(made, ignore_errors=True)
+
+
+class Retention(QueueTest):
+    def setUp(self):
+        super().setUp()
+        with self.open(retention=datetime.timedelta(days=7)) as queue:
+            self.insert(queue, [1])
+            self.back_up()
+            queue.compact()
+        (self.manifest,) = Path("jobs").rglob("MANIFEST")
+
+    def retention_after(self, *options):
+        said = self.varve("salvage", "jobs", "--replace", *options, code=2)
+        kept = re.search(r'"terminal_retention":[^,]*', self.varve("info", "jobs", "--json"))
+        return "168" in kept[0], "retention" in said
+
+    def test_one_flipped_bit_does_not_change_it(self):
+        stored = bytearray(self.manifest.read_bytes())
+        stored[len(stored) // 2] ^= 16
+        self.manifest.write_bytes(stored)
+        self.assertEqual(self.retention_after(), (True, False))
+
+    def test_its_loss_is_reported(self):
+        self.manifest.unlink()
+        self.assertEqual(self.retention_after(), (False, True))
+
+    def test_it_is_taken_from_a_backup_of_an_earlier_epoch(self):
+        zero(self.manifest, 0, 100)
+        self.assertEqual(self.retention_after("--fill-from", "b"), (True, True))
+
+
+if __name__ == "__main__":
+    unittest.main()

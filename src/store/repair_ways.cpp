@@ -100,9 +100,9 @@ class RepairRanking {
   void try_unproven_fill() {
     const std::uint64_t untaken = untaken_records(requested_);
     const bool is_queue = format_.descriptor().job_queue != nullptr;
+    const bool is_empty = facts_[choice_.index].keeps_nothing && requested_.set_aside.records == 0;
     // A clean store that is shorter than its copy may have been restored on purpose.
-    if (untaken == 0 || requested_.verdict == Verdict::clean ||
-        !(is_queue || facts_[choice_.index].keeps_nothing)) {
+    if (untaken == 0 || requested_.verdict == Verdict::clean || !(is_queue || is_empty)) {
       return;
     }
     WayOptions added = ways_[choice_.index].added;
@@ -139,19 +139,18 @@ class RepairRanking {
 
   bool is_restore_better(std::vector<Consequence>& counts) const {
     const Json* const offer = offered_restore(requested_.detail);
-    if (offer == nullptr || requested_.verdict != Verdict::damaged ||
+    // Other stores may keep newer data outside their records, such as a checkpoint.
+    const bool is_document = requested_.detail.find("damaged_values") != nullptr;
+    if (offer == nullptr || !is_document || requested_.verdict != Verdict::damaged ||
         !is_verified_backup(*offer->find("from")->as_text())) {
       return false;
     }
-    // Only a document can count; the others need not be read again to say so.
-    if (requested_.detail.find("damaged_values") != nullptr) {
-      WayOptions added = ways_[choice_.index].added;
-      added.emplace(model::k_compare_restore_option, *offer->find("from")->as_text());
-      const auto report = dry_run_(added);
-      if (const Json* const counted =
-              report ? report->detail.find(model::k_restore_comparison_key) : nullptr) {
-        counts = model::consequences_in(*counted);
-      }
+    WayOptions added = ways_[choice_.index].added;
+    added.emplace(model::k_compare_restore_option, *offer->find("from")->as_text());
+    const auto report = dry_run_(added);
+    if (const Json* const counted =
+            report ? report->detail.find(model::k_restore_comparison_key) : nullptr) {
+      counts = model::consequences_in(*counted);
     }
     RepairFacts salvage = facts_[choice_.index];
     RepairFacts restore = model::facts_of(model::consequences_in(*offer));

@@ -3,7 +3,8 @@
 //
 //   1. Make a dry run of each way to salvage that the format offers.
 //   2. If a copy has records that only `--fill-unproven` takes, make a dry run of that too.
-//   3. If a backup may have what no fill can take, count what its restore would undo and regain.
+//   3. If a document's backup may have what no fill can take, count what its restore would undo and
+//   regain.
 #pragma once
 
 #include <functional>

@@ -24,11 +24,11 @@ enum class EntryKind : std::uint8_t {
 
 // What a side file means to the store, which decides how each command treats it.
 //
-//   role         a fill                       `restore --replace`        pruning
-//   intent       takes it, and says so        names what it changes      spares the last intact
-//   copy evidence     takes it within one history  reverts it                 likewise progress
-//   leaves it                    reverts it                 likewise disposable   leaves it reverts
-//   or renews it       ignores it
+//   role         a fill                       `restore --replace`     pruning
+//   intent       takes it, and says so        names what it changes   spares its last intact copy
+//   evidence     takes it within one history  reverts it              likewise
+//   progress     leaves it                    reverts it              likewise
+//   disposable   leaves it                    reverts or renews it    ignores it
 enum class SideRole : std::uint8_t {
   none,        // not a side file
   intent,      // what an operator or a program has asked for

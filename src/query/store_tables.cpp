@@ -160,7 +160,7 @@ void push_range(const TableColumn& column, std::int64_t first, std::int64_t last
   first = std::max<std::int64_t>(first, 0);
   // The highest signed value stands for no bound, and a scan takes no empty range.
   const std::string end = last == INT64_MAX ? "" : std::to_string(std::max(first, last));
-  push_values(column, {std::to_string(first) + ".." + end}, predicate);
+  push_values(column, {(first == 0 ? "" : std::to_string(first)) + ".." + end}, predicate);
 }
 
 std::size_t declared_column(const TableShape& shape, std::size_t place) {

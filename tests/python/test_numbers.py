@@ -50,6 +50,12 @@ class Program(unittest.TestCase):
         self.assertEqual(by_frame.stdout, text_of(240))
         self.assertIn("--number 120", by_frame.stderr)
 
+    def test_a_range_warns_if_its_start_was_dropped(self):
+        self.assertIn("number-dropped", run("cat", OUTBOX, "--number", "119..").stderr)
+        for numbers in ("120..", "..121"):
+            self.assertEqual(run("cat", OUTBOX, "--number", numbers).stderr, "")
+        self.assertEqual(run("sql", OUTBOX, "select 1 from log where number < 122").stderr, "")
+
     def test_text_can_be_appended_again(self):
         lines = run("cat", OUTBOX, "--number", "300..", "--payload", "text").stdout
         self.assertEqual(shown(map(json.loads, lines.splitlines())), expected(range(300, END)))
@@ -162,8 +168,8 @@ class Python(unittest.TestCase):
         store = varve.open(OUTBOX)
         for selection, numbers in (
             (130, [130]),
-            (0, []),
-            (range(118, 122), [120, 121]),
+            (range(120, 122), [120, 121]),
+            ((None, 121), [120, 121]),
             (range(130, 130), []),
             (range(130, 160, 20), [130, 150]),
             ((301, None), [301, 302]),
@@ -173,6 +179,8 @@ class Python(unittest.TestCase):
                 scan = store.log(number=selection, payload="text")
                 self.assertEqual(shown(scan), expected(numbers))
                 self.assertEqual(scan.count(), len(numbers))
+        with self.assertWarnsRegex(UserWarning, "first record is now 120"):
+            self.assertEqual(list(store.log(number=0)), [])
         self.assertEqual(list(store.log(columns=["number"], limit=1)), [{"number": FIRST}])
         with self.assertRaisesRegex(varve.Error, "only to the log"):
             list(store.state(number=1))

@@ -71,8 +71,9 @@ def number_terms(number: Any) -> Any:
     if not is_span and not (isinstance(number, tuple) and len(number) == 2):
         return number
     first, last = seq_bounds(number)
-    first = max(first or 0, 0)
-    return [] if last is not None and last < first else f"{first}..{'' if last is None else last}"
+    if last is not None and last < max(first or 0, 0):
+        return []
+    return "..".join("" if bound is None else str(max(bound, 0)) for bound in (first, last))
 
 
 def seq_bounds(seq: Any) -> tuple[int | None, int | None]:

@@ -54,7 +54,7 @@ def _warn_caller(text: str, category: type[Warning]) -> None:
 def advise(findings: list[dict[str, Any]]) -> None:
     """Warns of an option that had no effect, and of a lookup that was slow or may be mistaken."""
     for finding in findings:
-        if finding["code"] in ("unused-option", "no-index", "key-is-frame"):
+        if finding["code"] in ("unused-option", "no-index", "key-is-frame", "number-dropped"):
             _warn_caller(finding["message"], UserWarning)
 
 

@@ -101,7 +101,7 @@ def _with_numbers(scan: Scan, conditions: list[tuple[str, Any]]) -> Scan:
         if values and all(type(one) is int for one in values):
             first = first if operator in ("Lt", "LtEq") else max(first, min(values))
             last = last if operator in ("Gt", "GtEq") else min(last, max(values))
-    return _with_filter(scan, "number", [f"{first}..{last}"]) if conditions else scan
+    return _with_filter(scan, "number", [f"{first or ''}..{last}"]) if conditions else scan
 
 
 def narrowed(scan: Scan, predicate: polars.Expr) -> Scan:

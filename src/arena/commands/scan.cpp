@@ -19,6 +19,7 @@
 #include "engine/state_order.hpp"
 #include "model/extra_columns.hpp"
 #include "model/log_extent.hpp"
+#include "model/make_finding.hpp"
 
 namespace varve::arena {
 
@@ -189,6 +190,13 @@ Result<ScanSummary> ArenaView::scan(const ScanRequest& request, BatchSink& sink,
   }
   if (unreadable || request.limit == 0) {
     return ScanSummary{0, unreadable ? structure : Verdict::clean};
+  }
+  if (names_number_below(request.predicate, map_.first_number())) {
+    findings.add(model::warning_finding(
+        "number-dropped", "",
+        "some of the wanted records were dropped, or a compaction or salvage renumbered the log; "
+        "its first record is now " +
+            std::to_string(map_.first_number())));
   }
   Result<ScanSummary> summary = request.face == Face::state ? scan_state(request, sink, findings)
                                 : request.reverse ? scan_log_reverse(request, sink, findings)

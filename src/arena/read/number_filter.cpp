@@ -57,4 +57,12 @@ std::optional<std::uint64_t> NumberFilter::highest_up_to(std::uint64_t number) c
                                   : std::optional(std::min(number, std::prev(after)->last));
 }
 
+bool names_number_below(const Predicate& predicate, std::uint64_t first) {
+  return std::ranges::any_of(
+      model::filter_values(predicate, model::k_number_column), [first](std::string_view term) {
+        const auto begin = base::whole_number<std::uint64_t>(term.substr(0, term.find("..")));
+        return begin && *begin < first;
+      });
+}
+
 }  // namespace varve::arena

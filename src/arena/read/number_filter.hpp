@@ -32,4 +32,7 @@ class NumberFilter {
   std::vector<Range> ranges_;  // ascending and disjoint
 };
 
+// Whether a term of the filter begins with a number below `first`. One like ..B names no beginning.
+bool names_number_below(const Predicate& predicate, std::uint64_t first);
+
 }  // namespace varve::arena

@@ -170,6 +170,17 @@ class Mapper {
     return {};
   }
 
+  // Other formats have a file named CURRENT too. Advice to edit it would destroy their stores.
+  bool has_only_pointer() const {
+    return map_.store_is_arena && map_.generations.empty() && !map_.arena_has_segments &&
+           !map_.schema_present && !map_.arena->identity_of(k_manifest_name);
+  }
+
+  Result<void> no_arena() const {
+    return fail(ErrorCode::not_a_store, "segments-missing",
+                "there is neither a segment nor a manifest here", map_.path);
+  }
+
   Result<void> find_live() {
     VARVE_ASSIGN(const auto pointer, read_small_file(*map_.arena, k_pointer_name));
     map_.pointer_present = pointer.has_value();
@@ -185,6 +196,9 @@ class Mapper {
     }
     const std::string file = map_.arena_prefix + std::string(k_pointer_name);
     if (!valid_generation_name(*pointer)) {
+      if (has_only_pointer()) {
+        return no_arena();
+      }
       damaged(
           "bad-pointer", file,
           "CURRENT does not contain just the name of a generation" + editing_trace(*pointer, true));
@@ -345,8 +359,7 @@ class Mapper {
   Result<void> refuse_other_directory() const {
     if (map_.store_is_arena && map_.fresh() && !map_.manifest && !map_.schema_present &&
         !map_.refusal) {
-      return fail(ErrorCode::not_a_store, "segments-missing",
-                  "there is neither a segment nor a manifest here", map_.path);
+      return no_arena();
     }
     return {};
   }

@@ -43,8 +43,9 @@ std::expected<Ownership, Refusal> Ownership::take(io::FileSystem& files, const s
   auto lock = (*root)->open_file(k_lock_name, io::OpenMode::read_write);
   if (!lock) {
     Refusal refusal = missing(lock.error());
+    // CURRENT would not show that this is a queue, because other formats have that name too.
     if (lock.error().system_errno == ENOENT &&
-        ((*root)->identity_of(k_store_name) || (*root)->identity_of(k_current_name))) {
+        ((*root)->identity_of(k_store_name) || (*root)->identity_of(k_epochs_name))) {
       refusal.message =
           "the lock file is missing; stop every process that uses the store, then create an empty "
           "file of this name";

@@ -14,6 +14,11 @@ std::optional<Error> refusal_to_compact(const StoreMap& map) {
   const auto refuse = [&](const char* word, const char* message) {
     return fail(ErrorCode::unsupported, word, message, map.path).error();
   };
+  if (!map.schema && map.standalone) {
+    return refuse("no-schema",
+                  "a log has no state to compact; its writer frees space with drop_consumed or "
+                  "drop_before_number");
+  }
   if (!map.schema) {
     return refuse("no-schema",
                   "payloads cannot be interpreted without store.json; restore that file, or "

@@ -61,6 +61,22 @@ Result<void> check_path(const std::string& path) {
   return fail(ErrorCode::invalid_argument, "path", "the path contains a NUL byte", path);
 }
 
+constexpr std::string_view k_address_reason = "address";
+
+// To the system, "s3://bucket/log" is a relative path, and a writer would create it below the
+// working directory. It is a path here only if such a directory exists already.
+Result<void> refuse_address(const std::string& anchor, const std::string& path) {
+  const std::string first = path.substr(0, path.find('/'));
+  struct stat info{};
+  if ((first != "s3:" && first != "http:" && first != "https:") ||
+      ::stat((anchor + first).c_str(), &info) == 0) {
+    return {};
+  }
+  Error error = fail_errno(ENOENT, std::string(k_address_reason), path).error();
+  error.message = "a local path is needed here, not an address";
+  return std::unexpected(std::move(error));
+}
+
 class PosixDirectory final : public SystemDirectory, public HardLinks {
  public:
   PosixDirectory(Descriptor descriptor, std::string path, std::string origin)
@@ -254,7 +270,8 @@ class PosixFileSystem final : public FileSystem {
   }
   Result<std::unique_ptr<Directory>> make_directories(const std::string& path) override {
     auto existing = open_directory(path);
-    if (existing || existing.error().system_errno != ENOENT) {
+    if (existing || existing.error().system_errno != ENOENT ||
+        existing.error().reason == k_address_reason) {
       return existing;
     }
     const SplitPath split = split_path(path);
@@ -307,6 +324,7 @@ class PosixFileSystem final : public FileSystem {
   template <class Call>
   auto resolved(const std::string& path, Call call) const -> decltype(call("")) {
     VARVE_TRY(check_path(path));
+    VARVE_TRY(refuse_address(anchor_, path));
     if (anchor_.empty() || path.empty() || path.starts_with('/')) {
       return call(path.c_str());
     }

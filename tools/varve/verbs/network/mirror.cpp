@@ -19,6 +19,7 @@
 #include "terminal/log_relay.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
+#include "verbs/network/archive_place.hpp"
 
 namespace varve::cli {
 
@@ -139,7 +140,7 @@ Result<void> check_place(const Session& session, const std::string& directory) {
     error.message = fmt::format("this is a {} store; nothing was changed", there->format->name());
     return std::unexpected(std::move(error));
   }
-  return keep_out_of_stores(session, directory);
+  return keep_segments_apart(session, directory, there);
 }
 
 Result<int> mirror(Session& session, const std::string& url) {

@@ -18,6 +18,7 @@
 #include "store/open.hpp"
 #include "terminal/log_relay.hpp"
 #include "terminal/numbers.hpp"
+#include "verbs/network/archive_place.hpp"
 #include "verbs/network/listen_address.hpp"
 #include "verbs/network/record_service.hpp"
 #include "verbs/network/record_status.hpp"
@@ -125,7 +126,7 @@ Result<void> check_archive_place(const Session& session, const std::string& path
     error.message = fmt::format("this is a {} store, not an archive", found->format->name());
     return std::unexpected(std::move(error));
   }
-  return keep_out_of_stores(session, path);
+  return keep_segments_apart(session, path, found);
 }
 
 Result<int> record(Session& session) {

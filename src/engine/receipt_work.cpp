@@ -76,7 +76,9 @@ ReceiptWork::ReceiptWork(const VerifyRequest& request, std::string store,
     } else if (since_->options != options) {
       refuse("the receipt was created with different format options");
     } else if (since_->parts.empty()) {
-      refuse("the receipt covers no data because every part of the store had a finding");
+      refuse(
+          "the receipt covers no data, because each part of the store had a finding or is of a "
+          "kind that is always read");
     }
   }
   if (request.make_receipt) {

@@ -235,9 +235,9 @@ void tell_surroundings(const Snapshot& snapshot, bool before_errors, FindingSink
       finding.kind = to_text(RefusalKind::ownership_unavailable);
       findings.add(std::move(finding));
     }
-    if (snapshot.lock_held) {
+    if (snapshot.lock_held) {  // the normal state of a deployed queue
       Finding finding = surrounding(
-          Severity::warning, "store_busy", std::string(k_lock_name),
+          Severity::note, "store_busy", std::string(k_lock_name),
           "another process holds the lock: records that it appends from now on are not read");
       finding.kind = to_text(RefusalKind::ownership_busy);
       findings.add(std::move(finding));

@@ -3,6 +3,7 @@
 // `detail` is not a stable interface.
 #pragma once
 
+#include <algorithm>
 #include <concepts>
 #include <cstddef>
 #include <cstdlib>
@@ -20,7 +21,7 @@
 // Compilers hide warnings in system headers, which installed headers usually are. The line marker
 // makes the rest of this file an ordinary header, and the pragma allows that under -Wpedantic.
 #pragma GCC system_header
-# 24 __FILE__
+# 25 __FILE__
 
 // Turns off the warnings about one type, comparator or equality. Write it outside any namespace:
 //
@@ -84,6 +85,27 @@ void bind_members([[maybe_unused]] const T& value, [[maybe_unused]] Bind bind) {
     bind(value);
   }
 }
+
+// Whether T is larger than its listed members can be in any order, with their padding.
+template <class T, class... F>
+constexpr bool outgrows(const std::tuple<const F&...>*) {
+  constexpr std::size_t k_least = std::min({alignof(T), alignof(F)...});
+  constexpr std::size_t k_most_bytes =
+      ((sizeof(F) + alignof(F) - k_least) + ... + 0) + (std::is_polymorphic_v<T> ? alignof(T) : 0);
+  return sizeof(T) - alignof(T) >= std::max<std::size_t>(k_most_bytes, 1);
+}
+template <class T>
+inline constexpr bool is_template = false;
+template <template <class...> class Template, class... A>
+inline constexpr bool is_template<Template<A...>> = true;
+
+// Only the members of an aggregate can be counted without an error. Otherwise the size must show
+// it.
+template <class T>
+concept OmitsMember =
+    HasMembers<T, listed_count<T> + 1> ||
+    (!std::is_aggregate_v<T> && is_template<T> &&
+     outgrows<T>(std::add_pointer_t<decltype(std::declval<const T&>().kladde_fields())>()));
 
 // The class that declares a member function; of an overloaded one, the overload that is not const.
 template <class Owner, class Returned>
@@ -162,7 +184,7 @@ template <class T>
 void own_key_comparison() {}
 template <class T>
 [[deprecated(
-    "a kladde document keeps one value per key, and loses the others of this multimap. Write a "
+    "a kladde document reaches one value per key, and put() replaces it, in this multimap. Write a "
     "std::map of std::vector; or, if no key repeats, VARVE_KLADDE_ALLOW(type)")]]
 void repeated_keys() {}
 
@@ -177,7 +199,7 @@ void check_struct() {
     undeclared_derived_struct<T>();
   } else if constexpr (requires {
                          { owner_of(&T::kladde_is_checked) } -> std::same_as<T*>;
-                         requires HasMembers<T, listed_count<T> + 1>;
+                         requires OmitsMember<T>;
                        }) {
     // The macro's own check does not run in a template, nor if it is given another struct's name.
     unlisted_member<T>();

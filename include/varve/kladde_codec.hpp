@@ -172,9 +172,11 @@ struct Descriptors {
                       std::uint32_t count);
   static Type enum_of(std::string_view name, std::size_t width, std::string_view names,
                       std::span<const std::uint64_t> values);
-  // A struct with the field "0", for a variant that is no struct. Without a name, it is named after
-  // the primitive, struct or enum at `type`.
-  Type alternative_of(std::string_view name, std::uint32_t type) const;
+  // A struct with the field "0", for a variant that is no struct. Without a `kind`, it is named
+  // after the primitive, struct or enum at `type`. Otherwise its name includes those of the `held`
+  // types, as in "Vec<Credit>", so that the fingerprint tells it from a "Vec<Debit>".
+  Type alternative_of(std::string_view kind, std::span<const std::string_view> held,
+                      std::uint32_t type) const;
   // An enum with one variant per struct, numbered from 0.
   static Type union_of(std::string_view name, std::size_t width, std::span<const Type> structs);
 };
@@ -456,11 +458,20 @@ struct Codec<M> {
       K key{};
       if (content[at] != std::byte{0} &&
           (in.depth == k_max_decoded_depth || !Codec<K>::decode(inner, key) ||
-           !Codec<V>::decode(inner, value[key]))) {
+           !Codec<V>::decode(inner, entry_for(value, key)))) {
         return false;
       }
     }
     return true;
+  }
+
+ private:
+  static V& entry_for(M& map, K& key) {
+    if constexpr (requires { map[key]; }) {
+      return map[key];
+    } else {
+      return map.emplace(key, V{})->second;  // a multimap
+    }
   }
 };
 

@@ -174,6 +174,31 @@ constexpr std::string_view alternative_name() {
   }
 }
 
+// Collects the structs and enums that a standard type holds, and not those inside the structs.
+struct DeclaredNames {
+  template <class T>
+  void add() {
+    if constexpr (Struct<T>) {
+      names.emplace_back(T::kladde_name);
+    } else if constexpr (Enum<T>) {
+      names.push_back(std::get<0>(Codec<T>::listed));
+    } else if constexpr (is_instance<T, std::tuple> || is_instance<T, std::pair> ||
+                         is_instance<T, std::variant>) {
+      add_each(std::type_identity<T>());
+    } else if constexpr (Map<T>) {
+      add_each(std::type_identity<std::pair<typename T::key_type, typename T::mapped_type>>());
+    } else if constexpr (requires { typename T::value_type; }) {
+      add<typename T::value_type>();
+    }
+  }
+  template <template <class...> class List, class... Part>
+  void add_each(std::type_identity<List<Part...>>) {
+    (add<Part>(), ...);
+  }
+
+  std::vector<std::string_view> names;
+};
+
 template <class... A>
 struct Codec<std::variant<A...>> : UnionCodec<4, A...> {
   static Type describe(Descriptors& all) {
@@ -196,7 +221,9 @@ struct Codec<std::variant<A...>> : UnionCodec<4, A...> {
     if constexpr (OwnVariant<T>) {
       return Codec<T>::describe(all);
     } else {
-      return all.alternative_of(alternative_name<T>(), all.index_of<T>());
+      DeclaredNames held;
+      held.add<T>();
+      return all.alternative_of(alternative_name<T>(), held.names, all.index_of<T>());
     }
   }
   template <std::size_t... I>

@@ -13,7 +13,7 @@ using UseFields = std::function<Result<void>(std::span<const Encoder> fields)>;
 // Passes the stored members of a struct to `use`. Without a value, it constructs one.
 using WithFields = Result<void> (*)(const void* value, const UseFields& use);
 
-// Of the struct at `type` in the descriptor table, or of one variant of the enum there.
+// Of the struct or tuple at `type` in the descriptor table, or of one variant of the enum there.
 struct StructDefaults {
   std::uint32_t type = 0;
   std::optional<std::size_t> variant;
@@ -25,6 +25,11 @@ struct DeclaredType {
   TypeTable table;
   std::vector<StructDefaults> defaults;
 };
+
+template <class T>
+inline constexpr bool is_array = false;
+template <class T, std::size_t N>
+inline constexpr bool is_array<std::array<T, N>> = true;
 
 std::unexpected<Error> no_default_constructor(const char* name);
 
@@ -43,6 +48,23 @@ VARVE_NODISCARD Result<void> with_fields_of(const void* value, const UseFields& 
   } else {
     return no_default_constructor(T::kladde_name);
   }
+}
+
+// The same for a tuple, a pair or an array. These get no new fields, and only pass on the defaults
+// that an enclosing struct gives their elements.
+template <class T>
+VARVE_NODISCARD Result<void> with_elements_of(const void* value, const UseFields& use) {
+  std::vector<Encoder> elements;
+  if (const T* const all = static_cast<const T*>(value)) {
+    if constexpr (is_array<T>) {
+      for (const auto& element : *all) {
+        elements.push_back(encoder_of(element));
+      }
+    } else {
+      std::apply([&](const auto&... each) { (elements.push_back(encoder_of(each)), ...); }, *all);
+    }
+  }
+  return use(elements);
 }
 
 // Finds the structs in a type, which may contain itself.
@@ -72,7 +94,11 @@ class DefaultsCollector {
     } else if constexpr (is_instance<T, std::variant>) {
       visit_alternatives(index, std::type_identity<T>());
     } else if constexpr (is_instance<T, std::tuple> || is_instance<T, std::pair>) {
+      found_.push_back({index, std::nullopt, with_elements_of<T>});
       visit_each(std::type_identity<T>());
+    } else if constexpr (is_array<T>) {
+      found_.push_back({index, std::nullopt, with_elements_of<T>});
+      visit<typename T::value_type>();
     } else if constexpr (Map<T>) {
       visit<typename T::mapped_type>();
     } else if constexpr (!Text<T> && requires { typename T::value_type; }) {

@@ -33,6 +33,8 @@ struct Counted : std::map<int, int> { int hits = 0; };
 struct Pasted { string name; int credit = 0; VARVE_KLADDE_CHECKED_STRUCT(User, name) };
 template <class T>
 struct Leaky { T kept; std::optional<string> lost; VARVE_KLADDE_CHECKED_STRUCT(Leaky, kept) };
+template <class T>
+struct Built { Built() {} T kept; string lost; VARVE_KLADDE_CHECKED_STRUCT(Built, kept) };
 struct NoCase {
   bool operator()(const string& a, const string& b) const {
     return strcasecmp(a.c_str(), b.c_str()) < 0;
@@ -44,7 +46,7 @@ struct SameSign { bool operator()(int a, int b) const { return (a < 0) == (b < 0
 struct Hash { template <class K> std::size_t operator()(const K&) const { return 0; } };
 using Lossy = std::tuple<
     std::vector<Customer>, InPadding, OnNothing, TwoBases, std::optional<Constructed>,
-    std::variant<int, Alternative>, Coloured, Counted, Pasted, Leaky<int>,
+    std::variant<int, Alternative>, Coloured, Counted, Pasted, Leaky<int>, Built<int>,
     std::map<string, int, NoCase>, std::set<int, ByTens>,
     std::unordered_map<int, int, Hash, SameTens>, std::unordered_set<int, Hash, SameSign>,
     std::map<std::int64_t, int, std::less<short>>, std::multimap<int, int>,
@@ -81,6 +83,12 @@ class Private {
 struct Later : Padded { Uuid id{}; VARVE_KLADDE_CHECKED_STRUCT(Later, id, name, open) };
 template <class T>
 struct Box { T value; bool full; VARVE_KLADDE_CHECKED_STRUCT(Box, value, full) };
+template <class T>
+struct Roomy {
+  virtual ~Roomy() = default;
+  bool a; T b; bool c; T d; bool e;
+  VARVE_KLADDE_CHECKED_STRUCT(Roomy, b, d, a, c, e)
+};
 struct Path : std::vector<int> { using vector::vector; };
 struct Index : std::unordered_map<int, int> {};
 struct Shortest {
@@ -98,10 +106,12 @@ using Complete = std::tuple<
     std::map<string, int, std::less<>>, std::set<int, std::greater<int>>,
     std::set<string, std::ranges::less>, std::unordered_map<Uuid, int, Hash>,
     std::unordered_set<string, Hash, std::equal_to<>>, varve::kladde::PackedVector<int>,
-    std::deque<bool>>;
+    std::deque<bool>, Roomy<string>, Roomy<bool>, Roomy<short>>;
 
 int main() {
   const auto complete = varve::kladde::Migrations<Complete>();
+  using Multimap = varve::kladde::Ref<std::multimap<int, bool>>;
+  [[maybe_unused]] const auto read = [](const Multimap& map) { return map.get(); };
   return varve::kladde::Document<Lossy>::types().empty();
 }
 """
@@ -114,7 +124,7 @@ EXPECTED = {
         "OnNothing",
         "TwoBases",
     ],
-    "unlisted_member": ["Leaky", "Pasted"],
+    "unlisted_member": ["Built", "Leaky", "Pasted"],
     "container_with_members": ["Coloured", "Counted"],
     "own_key_comparison": ["ByTens", "NoCase", "SameSign", "SameTens", "std::less"],
     "repeated_keys": ["std::multimap", "std::unordered_multimap"],

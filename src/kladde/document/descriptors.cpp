@@ -2,7 +2,7 @@
 // The descriptors of C++ types, with upstream's layouts for containers.
 #include <algorithm>
 
-#include "kladde/document/type_match.hpp"
+#include "kladde/document/type_shape.hpp"
 #include "varve/kladde_codec.hpp"
 
 namespace varve::kladde::detail {
@@ -95,11 +95,17 @@ Type Descriptors::enum_of(std::string_view name, std::size_t width, std::string_
   return type;
 }
 
-Type Descriptors::alternative_of(std::string_view name, std::uint32_t type) const {
-  if (name.empty()) {
-    const Type& named = table[type];
+Type Descriptors::alternative_of(std::string_view kind, std::span<const std::string_view> held,
+                                 std::uint32_t type) const {
+  std::string name(kind);
+  if (const Type& named = table[type]; kind.empty()) {
     name = named.kind == TypeKind::primitive ? primitive_name(named.primitive)
                                              : std::string_view(named.name);
+  } else if (!held.empty()) {
+    for (std::size_t i = 0; i < held.size(); ++i) {
+      name.append(1, i == 0 ? '<' : ',').append(held[i]);
+    }
+    name.push_back('>');
   }
   return tuple_of(name, {&type, 1});
 }

@@ -52,28 +52,35 @@ bool is_certain(const History& history, const TypeTable& stored, std::size_t old
 // Of a file without a version. If it fits none, the result is the one to name in the refusal.
 Result<std::size_t> position_by_types(const History& history, const TypeTable& stored,
                                       const std::string& path) {
-  std::size_t stated = 0;
-  if (history.unversioned) {
-    VARVE_ASSIGN(stated, position_of_version(history, *history.unversioned, path));
-    if (fits(stored, history.types[stated])) {
-      return stated;
+  const std::size_t oldest =
+      std::ranges::find_if(history.types,
+                           [&](const DeclaredType& type) { return fits(stored, type); }) -
+      history.types.begin();
+  const bool fits_any = oldest < history.types.size();
+  const bool certain = fits_any && is_certain(history, stored, oldest);
+  if (!history.unversioned) {
+    if (fits_any && !certain) {
+      return fail(ErrorCode::unsupported, "ambiguous-version",
+                  "the file has no version, and its types do not show which one it has; state that "
+                  "with Migrations::unversioned_is",
+                  path);
     }
+    return certain ? oldest : 0;
   }
-  const auto oldest = std::ranges::find_if(
-      history.types, [&](const DeclaredType& type) { return fits(stored, type); });
-  if (oldest == history.types.end()) {
+  VARVE_ASSIGN(const std::size_t stated, position_of_version(history, *history.unversioned, path));
+  if (!certain || oldest == stated) {
     return stated;
   }
-  if (const std::size_t position = oldest - history.types.begin();
-      is_certain(history, stored, position)) {
-    return position;
+  if (!fits(stored, history.types[stated])) {
+    return oldest;
   }
-  if (history.unversioned) {
-    return stated;
-  }
+  // Either the statement is meant for other files, or the stated type was edited since it wrote
+  // this one. One reading would skip a step, and the other would repeat it.
   return fail(ErrorCode::unsupported, "ambiguous-version",
-              "the file has no version, and its types do not show which one it has; state that "
-              "with Migrations::unversioned_is",
+              fmt::format("the file has no version; its types show version {0}, but unversioned_is "
+                          "states {1}; state {0} for this file, or declare version {1} with the "
+                          "types that the file has",
+                          history.first + oldest, history.first + stated),
               path);
 }
 
@@ -141,6 +148,17 @@ Result<void> convert_to_newest(Heap& source, const History& history, const Evolu
   return due.back()(root_of(between ? *between : source), store);
 }
 
+Result<void> replace_value(Heap& heap, const History& history, Encoder value) {
+  auto done = heap.migrate(versioned_schema(history, history.steps.size()), value);
+  // The user has only opened the file, and may not expect that to write beside it.
+  if (!done && (done.error().code == ErrorCode::io || done.error().reason == "path")) {
+    done.error().message +=
+        "; converting the document to the program's type replaces its file, which needs a "
+        "writable directory and space for a copy";
+  }
+  return done;
+}
+
 // A full disk must not keep the program from erasing something. The next opening tries again.
 Result<void> store_version(Heap& heap, const History& history) {
   auto stored = heap.store_schema(versioned_schema(history, history.steps.size()));
@@ -177,7 +195,7 @@ Result<HeapPointer> open_at_newest(io::FileSystem& files, const std::string& pat
     HeapPointer converted;
     auto done = convert_to_newest(*source, history, plan, [&](Encoder value) -> Result<void> {
       if (!options.read_only) {
-        return source->migrate(versioned_schema(history, newest), value);
+        return replace_value(*source, history, value);
       }
       VARVE_ASSIGN(converted, source->in_memory(history.types[newest].table, value));
       return {};

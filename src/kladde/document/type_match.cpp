@@ -10,156 +10,60 @@
 #include <map>
 #include <optional>
 
-#include "kladde/payload/type_rules.hpp"
-
 namespace varve::kladde::detail {
 
 namespace {
 
-struct NumberRange {
-  std::string_view name;
-  unsigned digits;  // binary, without the sign; 0 if it is not a number
-  bool is_signed;
-  bool is_float;
+// The positions of one name among the stored and the declared fields or variants.
+struct Namesakes {
+  std::vector<std::size_t> stored;
+  std::vector<std::size_t> declared;
 };
-// In the order of Primitive. The names are part of the fingerprints of variants.
-constexpr std::array<NumberRange, 12> k_number_ranges{{{"u8", 8, false, false},
-                                                       {"u16", 16, false, false},
-                                                       {"u32", 32, false, false},
-                                                       {"u64", 64, false, false},
-                                                       {"i8", 7, true, false},
-                                                       {"i16", 15, true, false},
-                                                       {"i32", 31, true, false},
-                                                       {"i64", 63, true, false},
-                                                       {"f32", 24, true, true},
-                                                       {"f64", 53, true, true},
-                                                       {"bool", 0, false, false},
-                                                       {"char", 0, false, false}}};
+// For each stored field or variant, the position of the declared one.
+using Counterparts = std::vector<std::optional<std::size_t>>;
 
-const NumberRange& range_of(Primitive primitive) {
-  return k_number_ranges[static_cast<std::size_t>(primitive)];
-}
-
-// Whether `to` has every value of `from`.
-bool widens(Primitive from, Primitive to) {
-  const NumberRange& narrow = range_of(from);
-  const NumberRange& wide = range_of(to);
-  return from == to ||
-         (narrow.digits != 0 && narrow.digits <= wide.digits &&
-          (wide.is_signed || !narrow.is_signed) && (wide.is_float || !narrow.is_float));
-}
-
-// A type as a document uses it. Descriptors that no C++ type has get no kind.
-struct TypeShape {
-  std::optional<TypePair::Kind> kind;
-  Layout layout = Layout::slotted;
-  std::uint32_t element = 0;
-};
-
-// Follows one reference of a type of this kind.
-std::optional<std::uint32_t> target_of(const TypeTable& table, std::optional<std::uint32_t> index,
-                                       TypeKind kind, std::size_t reference = 0) {
-  if (!index || table[*index].kind != kind) {
-    return std::nullopt;
-  }
-  return table[*index].references[reference];
-}
-
-TypeShape container_shape(const TypeTable& table, std::uint32_t index) {
-  const bool small = table[index].kind == TypeKind::small;
-  const auto target =
-      target_of(table, small ? table[index].references[1] : index, TypeKind::pointer);
-  const auto packed = target_of(table, target, TypeKind::packed);
-  const auto element = target_of(table, packed ? packed : target, TypeKind::sequence);
-  if (!element || (small && (!packed || target_of(table, table[index].references[0],
-                                                  TypeKind::sequence) != element))) {
-    return {};
-  }
-  const Layout layout = small ? Layout::small : packed ? Layout::packed : Layout::slotted;
-  if (const Type& type = table[*element];
-      type.kind == TypeKind::primitive && type.primitive == Primitive::character) {
-    return packed ? TypeShape{TypePair::Kind::text, layout, *element} : TypeShape();
-  }
-  const bool is_map = !packed && is_map_slot(table, *element);
-  return {is_map ? TypePair::Kind::map : TypePair::Kind::vector, layout, *element};
-}
-
-TypeShape shape_in(const TypeTable& table, std::uint32_t index) {
-  switch (table[index].kind) {
-    case TypeKind::primitive:
-      return {TypePair::Kind::number};
-    case TypeKind::structure:
-      return {TypePair::Kind::record};
-    case TypeKind::enumeration:
-      return {TypePair::Kind::choice};
-    default:
-      return container_shape(table, index);
-  }
-}
-
-bool is_optional(const Type& type) {
-  return type.variants.size() == 2 && type.variants[0].name == "None" &&
-         type.variants[0].fields.empty() && type.variants[1].name == "Some" &&
-         type.variants[1].fields.size() == 1 && type.variants[1].fields[0].name == "0";
-}
-
-// Whether its fields are known by position: a tuple, a pair or an array.
-bool is_positional(const Type& type) {
-  return type.fields.empty() ? type.name == "Tuple" || type.name == "Array"
-                             : type.fields.front().name == "0";
-}
-
-// Its field names the unit: see Descriptors::time_of().
-bool is_time(const Type& type) {
-  return type.fields.size() == 1 && (type.name == "Time" || type.name == "Duration");
-}
-
-std::string in_words(const TypeTable& table, std::uint32_t index) {
-  const Type& type = table[index];
-  const auto kind = shape_in(table, index).kind;
-  if (!kind) {
-    return "a type that no document declares";
-  }
-  switch (*kind) {
-    case TypePair::Kind::number:
-      return std::string(primitive_name(type.primitive));
-    case TypePair::Kind::record:
-      if (is_positional(type)) {
-        return fmt::format("{} of length {}", type.name == "Array" ? "an array" : "a tuple",
-                           type.fields.size());
-      }
-      return is_time(type) ? "a time in " + type.fields.front().name : "the struct " + type.name;
-    case TypePair::Kind::choice:
-      if (is_optional(type)) {
-        return "an optional";
-      }
-      return type.name == "Variant" ? "a variant" : "the enum " + type.name;
-    case TypePair::Kind::text:
-      return "a string";
-    default:
-      return *kind == TypePair::Kind::map ? "a map or set" : "a vector";
-  }
-}
-
-// For each of `stored`, the position of the one in `declared` with its name. A name that repeats is
-// matched in order, and only if both have it equally often.
 template <class Named>
-std::vector<std::optional<std::size_t>> namesakes(const std::vector<Named>& stored,
-                                                  const std::vector<Named>& declared) {
-  std::map<std::string_view, std::array<std::vector<std::size_t>, 2>> positions;
+std::map<std::string_view, Namesakes> group_by_name(const std::vector<Named>& stored,
+                                                    const std::vector<Named>& declared) {
+  std::map<std::string_view, Namesakes> groups;
   for (std::size_t i = 0; i < stored.size(); ++i) {
-    positions[stored[i].name][0].push_back(i);
+    groups[stored[i].name].stored.push_back(i);
   }
   for (std::size_t i = 0; i < declared.size(); ++i) {
-    positions[declared[i].name][1].push_back(i);
+    groups[declared[i].name].declared.push_back(i);
   }
-  std::vector<std::optional<std::size_t>> found(stored.size());
-  for (const auto& [name, both] : positions) {
-    for (std::size_t i = 0; both[0].size() == both[1].size() && i < both[0].size(); ++i) {
-      found[both[0][i]] = both[1][i];
+  return groups;
+}
+
+// Does nothing unless both sides have the name equally often.
+void pair_in_order(const Namesakes& group, Counterparts& found) {
+  for (std::size_t i = 0; group.stored.size() == group.declared.size() && i < group.stored.size();
+       ++i) {
+    found[group.stored[i]] = group.declared[i];
+  }
+}
+
+// The rules for values do not cover what the root cannot reach, but a heap examines every entry.
+// Variants are kept, so that with_variant_structs() gives the same indices.
+TypeTable without_unreached(TypeTable table, const TypeTable& extended) {
+  std::vector<bool> reached(extended.size());
+  for (std::vector<std::uint32_t> waiting{0}; !waiting.empty();) {
+    const std::uint32_t next = waiting.back();
+    waiting.pop_back();
+    if (!reached[next]) {
+      reached[next] = true;
+      std::ranges::copy(extended[next].references, std::back_inserter(waiting));
+      std::ranges::transform(extended[next].fields, std::back_inserter(waiting), &TypeField::type);
     }
   }
-  return found;
+  for (std::size_t i = 0; i < table.size(); ++i) {
+    if (!reached[i]) {
+      Type blank;
+      blank.variants.resize(table[i].variants.size());
+      table[i] = std::move(blank);
+    }
+  }
+  return table;
 }
 
 // The type of an alternative that is a number, and so is named after it.
@@ -176,20 +80,20 @@ std::optional<Primitive> number_of_alternative(const TypeTable& table, const Typ
 
 class TypeMatcher {
  public:
-  TypeMatcher(const TypeTable& stored, const TypeTable& declared)
-      : stored_(with_variant_structs(stored)), declared_(with_variant_structs(declared)) {
-    match_.stored = stored;
-  }
+  // The tables are from with_variant_structs(). A trial only finds out which of several
+  // alternatives of one name is meant.
+  enum class Purpose : std::uint8_t { conversion, trial };
+  TypeMatcher(const TypeTable& stored, const TypeTable& declared, Purpose purpose)
+      : stored_(stored), declared_(declared), purpose_(purpose) {}
 
-  Result<TypeMatch> run() && {
-    pair_of(0, 0, "");
+  Result<TypeMatch> run(std::uint32_t stored_root, std::uint32_t declared_root) && {
+    pair_of(stored_root, declared_root, "");
     for (; current_ < match_.pairs.size(); ++current_) {
       // A copy, because matching it appends to the pairs.
       TypePair pair = match_.pairs[current_];
       VARVE_TRY(match(pair));
       match_.pairs[current_] = std::move(pair);
     }
-    blank_unreached();
     return std::move(match_);
   }
 
@@ -231,7 +135,7 @@ class TypeMatcher {
                                           const std::vector<Named>& declared) const {
     if (std::ranges::count(declared, name, &Named::name) != 0) {
       return refuse(name, fmt::format("is the name of more than one {}, so it is ambiguous", noun),
-                    "keep as many of that name");
+                    "wrap the new one in a struct");
     }
     return refuse(name, fmt::format("is in the file, but the program has no such {}", noun),
                   "keep it under that name");
@@ -243,7 +147,7 @@ class TypeMatcher {
     if (const Type& type = declared_[pair.declared];
         from.kind && is_optional(type) && !is_optional(stored_[pair.stored])) {
       note_change("", both_types(pair));
-      pair.kind = TypePair::Kind::now_optional;
+      pair.kind = ValueKind::now_optional;
       pair.parts = {{0, pair_of(pair.stored, type.variants[1].fields[0].type, "")}};
       return {};
     }
@@ -252,11 +156,11 @@ class TypeMatcher {
     }
     pair.kind = *from.kind;
     switch (pair.kind) {
-      case TypePair::Kind::number:
+      case ValueKind::number:
         return match_numbers(pair);
-      case TypePair::Kind::record:
+      case ValueKind::record:
         return match_fields(pair);
-      case TypePair::Kind::choice:
+      case ValueKind::choice:
         return match_variants(pair);
       default:
         break;
@@ -266,7 +170,7 @@ class TypeMatcher {
     if (from.layout != to.layout) {
       note_change("", "is stored as another kind of container than the program declares");
     }
-    if (pair.kind != TypePair::Kind::text) {
+    if (pair.kind != ValueKind::text) {
       pair.parts = {{0, pair_of(from.element, to.element, "*")}};
     }
     return {};
@@ -276,7 +180,7 @@ class TypeMatcher {
     const Primitive from = stored_[pair.stored].primitive;
     const Primitive to = declared_[pair.declared].primitive;
     if (!widens(from, to)) {
-      const bool numbers = range_of(from).digits != 0 && range_of(to).digits != 0;
+      const bool numbers = is_number(from) && is_number(to);
       return refuse_type(pair, numbers ? ", which cannot represent every such value" : "");
     }
     if (from != to) {
@@ -287,8 +191,9 @@ class TypeMatcher {
 
   // The step to a field. Those that only the encoding has are left out of paths.
   std::string step_to(const TypePair& pair, const std::string& field) const {
-    const bool is_payload = pair.stored >= match_.stored.size();
-    const bool is_slot = current_ != 0 && match_.pairs[pair.parent].kind == TypePair::Kind::map;
+    const ValueKind outer = match_.pairs[pair.parent].kind;
+    const bool is_payload = outer == ValueKind::choice;
+    const bool is_slot = outer == ValueKind::map;
     return (is_payload && field == "0") || (is_slot && field == "value") ? "" : field;
   }
 
@@ -301,7 +206,10 @@ class TypeMatcher {
       return refuse_type(pair);
     }
     pair.parts.assign(to.fields.size(), {TypePair::k_new, 0});
-    const auto found = namesakes(from.fields, to.fields);
+    Counterparts found(from.fields.size());
+    for (const auto& [name, group] : group_by_name(from.fields, to.fields)) {
+      pair_in_order(group, found);
+    }
     for (std::size_t i = 0; i < found.size(); ++i) {
       const TypeField& field = from.fields[i];
       if (!found[i]) {
@@ -329,11 +237,57 @@ class TypeMatcher {
     for (std::size_t i = 0; from && i < to.variants.size(); ++i) {
       if (const auto wide = number_of_alternative(declared_, to.variants[i]);
           wide && widens(*from, *wide)) {
-        fitting[range_of(*wide).is_float ? 1 : 0].push_back(i);
+        fitting[is_float(*wide) ? 1 : 0].push_back(i);
       }
     }
     const std::vector<std::size_t>& best = fitting[fitting[0].empty() ? 1 : 0];
     return best.size() == 1 ? std::optional(best.front()) : std::nullopt;
+  }
+
+  std::unexpected<Error> refuse_variant(const Type& from, const TypeVariant& variant,
+                                        const Type& to) const {
+    if (number_of_alternative(stored_, variant)) {
+      return refuse(variant.name,
+                    "is in the file, but the program has no such alternative, nor a single wider "
+                    "one that is new",
+                    "keep it");
+    }
+    return refuse_unmatched(from.name == "Variant" ? "alternative" : "enumerator", variant.name,
+                            to.variants);
+  }
+
+  // For alternatives that share a name, such as two vectors of numbers. Each takes the only one of
+  // its very type, or else the only one that it fits. If a type has changed, they rather keep their
+  // order, provided that this fits.
+  void pair_by_type(const Type& from, const Type& to, const Namesakes& group,
+                    Counterparts& found) const {
+    bool fit_in_order = group.stored.size() == group.declared.size();
+    bool unchanged = true;
+    std::vector<std::size_t> chosen;
+    for (std::size_t i = 0; i < group.stored.size(); ++i) {
+      std::vector<std::size_t> same;
+      std::vector<std::size_t> fitting;
+      for (const std::size_t candidate : group.declared) {
+        const auto trial = TypeMatcher(stored_, declared_, Purpose::trial)
+                               .run(from.references[group.stored[i]], to.references[candidate]);
+        if (trial) {
+          (trial->first_change.empty() ? same : fitting).push_back(candidate);
+        } else if (candidate == group.declared[i]) {
+          fit_in_order = false;
+        }
+      }
+      unchanged = unchanged && !same.empty();
+      const std::vector<std::size_t>& best = same.empty() ? fitting : same;
+      if (best.size() == 1 && std::ranges::count(chosen, best.front()) == 0) {
+        chosen.push_back(best.front());
+      }
+    }
+    if ((fit_in_order && !unchanged) || chosen.size() != group.stored.size()) {
+      return pair_in_order(group, found);  // if they do not fit, matching them says why
+    }
+    for (std::size_t i = 0; i < chosen.size(); ++i) {
+      found[group.stored[i]] = chosen[i];
+    }
   }
 
   Result<void> match_variants(TypePair& pair) {
@@ -342,15 +296,23 @@ class TypeMatcher {
     if (is_optional(from) && !is_optional(to)) {
       return refuse_type(pair);
     }
-    auto found = namesakes(from.variants, to.variants);
+    Counterparts found(from.variants.size());
+    for (const auto& [name, group] : group_by_name(from.variants, to.variants)) {
+      if (group.stored.empty() || group.declared.size() < 2) {
+        pair_in_order(group, found);
+      } else if (purpose_ == Purpose::trial) {
+        return {};  // a trial within a trial would not end on a recursive type
+      } else if (group.stored.size() <= group.declared.size()) {
+        pair_by_type(from, to, group, found);
+      }
+    }
     for (std::size_t i = 0; i < found.size(); ++i) {
       const TypeVariant& variant = from.variants[i];
       if (!found[i]) {
         const auto wide = widened(variant, to);
         // Two alternatives must not become one.
         if (!wide || std::ranges::count(found, wide) != 0) {
-          return refuse_unmatched(from.name == "Variant" ? "alternative" : "enumerator",
-                                  variant.name, to.variants);
+          return refuse_variant(from, variant, to);
         }
         found[i] = wide;
       }
@@ -379,51 +341,15 @@ class TypeMatcher {
     }
   }
 
-  // The rules for values do not cover what the root cannot reach, but a heap examines every entry.
-  // Variants are kept, so that with_variant_structs() gives the same indices.
-  void blank_unreached() {
-    std::vector<bool> reached(stored_.size());
-    for (std::vector<std::uint32_t> waiting{0}; !waiting.empty();) {
-      const std::uint32_t next = waiting.back();
-      waiting.pop_back();
-      if (!reached[next]) {
-        reached[next] = true;
-        std::ranges::copy(stored_[next].references, std::back_inserter(waiting));
-        std::ranges::transform(stored_[next].fields, std::back_inserter(waiting), &TypeField::type);
-      }
-    }
-    for (std::size_t i = 0; i < match_.stored.size(); ++i) {
-      if (Type& type = match_.stored[i]; !reached[i]) {
-        Type blank;
-        blank.variants.resize(type.variants.size());
-        type = std::move(blank);
-      }
-    }
-  }
-
-  TypeTable stored_;
-  TypeTable declared_;
+  const TypeTable& stored_;
+  const TypeTable& declared_;
+  Purpose purpose_;
   TypeMatch match_;
   std::map<std::pair<std::uint32_t, std::uint32_t>, std::size_t> known_;
   std::size_t current_ = 0;  // the pair that is being matched
 };
 
 }  // namespace
-
-TypeTable with_variant_structs(TypeTable table) {
-  for (std::size_t type = table.size(); type-- > 0;) {
-    for (std::size_t variant = 0; variant < table[type].variants.size(); ++variant) {
-      Type fields;
-      fields.kind = TypeKind::structure;
-      fields.fields = table[type].variants[variant].fields;
-      table[type].references.push_back(static_cast<std::uint32_t>(table.size()));
-      table.push_back(std::move(fields));
-    }
-  }
-  return table;
-}
-
-std::string_view primitive_name(Primitive primitive) { return range_of(primitive).name; }
 
 std::string TypeMatch::path_of(std::size_t pair) const {
   std::vector<std::string_view> steps;
@@ -440,7 +366,11 @@ std::string TypeMatch::path_of(std::size_t pair) const {
 }
 
 Result<TypeMatch> match_types(const TypeTable& stored, const TypeTable& declared) {
-  return TypeMatcher(stored, declared).run();
+  const TypeTable from = with_variant_structs(stored);
+  const TypeTable to = with_variant_structs(declared);
+  VARVE_ASSIGN(TypeMatch match, TypeMatcher(from, to, TypeMatcher::Purpose::conversion).run(0, 0));
+  match.stored = without_unreached(stored, from);
+  return match;
 }
 
 }  // namespace varve::kladde::detail

@@ -5,21 +5,14 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "varve/kladde_codec.hpp"
+#include "kladde/document/type_shape.hpp"
 
 namespace varve::kladde::detail {
 
-// Appends one struct per variant of each enum, and lists these as the enum's references.
-TypeTable with_variant_structs(TypeTable table);
-// "u8", "f64", "bool" and so on.
-std::string_view primitive_name(Primitive primitive);
-
 // How values of one stored type become values of one declared type.
 struct TypePair {
-  enum class Kind : std::uint8_t { number, record, choice, text, vector, map, now_optional };
   static constexpr std::size_t k_new = SIZE_MAX;
   struct Part {
     std::size_t position = 0;
@@ -29,7 +22,7 @@ struct TypePair {
   // Both are indices into with_variant_structs().
   std::uint32_t stored = 0;
   std::uint32_t declared = 0;
-  Kind kind = Kind::number;
+  ValueKind kind = ValueKind::number;
   // record: for each declared field, the position of the stored one, or k_new.
   // choice: for each stored variant, the position of the declared one.
   // vector, map, now_optional: one part, for the element, the slot or the value.

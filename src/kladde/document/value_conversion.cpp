@@ -94,7 +94,7 @@ class ValueConverter {
 
   // Whether a struct has a new field, or a member that is a struct with one.
   bool takes_defaults(const TypePair& pair) const {
-    return pair.kind == TypePair::Kind::record &&
+    return pair.kind == ValueKind::record &&
            std::ranges::any_of(pair.parts, [&](const TypePair::Part& part) {
              return part.position == TypePair::k_new || takes_defaults(match_.pairs[part.pair]);
            });
@@ -106,23 +106,24 @@ class ValueConverter {
     return {&source_, value.bytes.data(), value.packed, 0};
   }
 
-  // `defaults` is the member that this value is in the enclosing struct's defaults, if any.
+  // `defaults` is the member that this value is in the defaults of the enclosing struct or tuple,
+  // if any.
   Result<void> convert(std::size_t index, const StoredValue& value, Output& out,
                        const void* defaults = nullptr) {
     const TypePair& pair = match_.pairs[index];
     switch (pair.kind) {
-      case TypePair::Kind::number:
+      case ValueKind::number:
         return convert_number(pair, value, out);
-      case TypePair::Kind::record:
+      case ValueKind::record:
         if (const WithFields with = with_fields_[pair.declared]; with && takes_defaults_[index]) {
           return with(defaults, [&](std::span<const Encoder> members) {
             return convert_fields(index, value, members, out);
           });
         }
         return convert_fields(index, value, {}, out);
-      case TypePair::Kind::choice:
+      case ValueKind::choice:
         return convert_choice(pair, value, out);
-      case TypePair::Kind::now_optional:
+      case ValueKind::now_optional:
         return put_variant(pair, {1, pair.parts.front().pair}, value, out);
       default:
         return convert_container(pair, value, out);
@@ -200,11 +201,11 @@ class ValueConverter {
 
   // Whether the elements have the same bytes in both types: text, and byte strings.
   bool keeps_content(const TypePair& pair) const {
-    if (pair.kind == TypePair::Kind::text) {
+    if (pair.kind == ValueKind::text) {
       return true;
     }
     const TypePair& element = match_.pairs[pair.parts.front().pair];
-    return element.kind == TypePair::Kind::number && target_.size_of(element.declared) == 1;
+    return element.kind == ValueKind::number && target_.size_of(element.declared) == 1;
   }
 
   Result<void> convert_container(const TypePair& pair, const StoredValue& value, Output& out) {
@@ -231,7 +232,7 @@ class ValueConverter {
     Output out{target_, converted, pair.declared_layout != Layout::slotted};
     for (StoredValue rest{content, pair.stored_layout != Layout::slotted}; !rest.bytes.empty();) {
       // A dead slot keeps the bytes of its erased entry, with pointers to freed allocations.
-      if (pair.kind != TypePair::Kind::map || rest.bytes.front() != std::byte{0}) {
+      if (pair.kind != ValueKind::map || rest.bytes.front() != std::byte{0}) {
         VARVE_TRY(convert(element, rest, out));
         VARVE_TRY(target_.check_charge(converted.size()));
       }
@@ -247,7 +248,7 @@ class ValueConverter {
   Heap& target_;
   // In the target's table, a version mark may shift the indices of the variants' structs.
   TypeTable declared_;
-  std::vector<WithFields> with_fields_;  // by declared type; null unless it is a program's struct
+  std::vector<WithFields> with_fields_;  // by declared type; null unless it is a struct or a tuple
   std::vector<bool> takes_defaults_;     // by pair
   std::vector<StoredValue> fields_;      // of the structs that are being converted, outermost first
   std::vector<Waiting> waiting_;

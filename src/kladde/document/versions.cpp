@@ -36,10 +36,14 @@ std::optional<std::uint64_t> version_in(const TypeTable& stored) {
 Result<std::size_t> position_of_version(const History& history, std::uint64_t version,
                                         const std::string& path) {
   if (version < history.first || version - history.first >= history.types.size()) {
+    const std::string known =
+        history.steps.empty()
+            ? fmt::format("only version {}", history.first)
+            : fmt::format("versions {} to {}", history.first, history.first + history.steps.size());
     return fail(ErrorCode::unsupported, "unknown-version",
-                fmt::format("the file has version {}, but this program knows versions {} to {}; "
-                            "use a release that knows it",
-                            version, history.first, history.first + history.steps.size()),
+                fmt::format("the file has version {}, but this program knows {}; use a release "
+                            "that knows it",
+                            version, known),
                 path);
   }
   return version - history.first;

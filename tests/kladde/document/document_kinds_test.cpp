@@ -49,11 +49,12 @@ TEST_F(DocumentKinds, AVariantHasAlternativesOfAnyType) {
   settings[7].value = Setting::List{{}, {"ab"}};
   settings.erase(settings.begin() + 4);
   EXPECT_TRUE(reopened<PackedVector<Setting>>() == settings);
-  EXPECT_EQ(as_json(),
-            R"([{"value":"monostate"},{"value":{"bool":{"0":true}}},{"value":{"i64":{"0":-300}}},)"
-            R"({"value":{"f64":{"0":0.5}}},{"value":{"Bytes":{"0":[]}}},)"
-            R"({"value":{"Unit":{"0":"metres"}}},{"value":{"Vec":{"0":[{"value":"monostate"},)"
-            R"({"value":{"String":{"0":"ab"}}}]}}}])");
+  EXPECT_EQ(
+      as_json(),
+      R"([{"value":"monostate"},{"value":{"bool":{"0":true}}},{"value":{"i64":{"0":-300}}},)"
+      R"({"value":{"f64":{"0":0.5}}},{"value":{"Bytes":{"0":[]}}},)"
+      R"({"value":{"Unit":{"0":"metres"}}},{"value":{"Vec<Setting>":{"0":[{"value":"monostate"},)"
+      R"({"value":{"String":{"0":"ab"}}}]}}}])");
 }
 
 // They are part of the fingerprint, so no release may change them.
@@ -62,7 +63,7 @@ TEST_F(DocumentKinds, TheNamesOfAlternativesAreFixed) {
                            std::int16_t, std::int32_t, float, SmallString, std::deque<int>,
                            std::map<int, int>, std::set<int>, std::optional<int>, std::variant<int>,
                            std::pair<int, int>, std::array<int, 1>, std::chrono::seconds,
-                           std::chrono::sys_days>;
+                           std::chrono::sys_days, std::map<Unit, std::optional<Setting>>>;
   const TypeTable table = Document<All>::types();
   std::string names;
   for (const TypeVariant& variant : table.front().variants) {
@@ -70,7 +71,7 @@ TEST_F(DocumentKinds, TheNamesOfAlternativesAreFixed) {
   }
   EXPECT_EQ(names,
             "u8 u16 u32 u64 i8 i16 i32 f32 String Vec Map Set Option Variant Tuple Array Duration "
-            "Time ");
+            "Time Map<Unit,Setting> ");
 }
 
 struct Person {

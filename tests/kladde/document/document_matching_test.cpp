@@ -112,7 +112,7 @@ TEST_F(DocumentMatching, EachDifferenceIsNamedWithItsPath) {
        "/Tagged is in the file, but the program has no such alternative"},
       {outcome<variant<int, int64_t>, variant<int64_t>>(), "/i32 is in the file"},
       {outcome<variant<short, int>, variant<int, int64_t>>(), "/i16 is in the file"},
-      {outcome<variant<Priced<int>>, variant<Priced<int64_t>, Priced<int>>>(),
+      {outcome<variant<Priced<int>>, variant<Priced<int64_t>, Priced<double>>>(),
        "/Priced is the name of more than one alternative"},
       {outcome<variant<int, double>, variant<double, int64_t>>(), "accepted: /i32 has another"},
       {outcome<Two, Three>(), "accepted: /broken is in the program, but not in the file"},
@@ -180,6 +180,35 @@ TEST_F(DocumentMatching, ValuesSurviveEveryChangeOfEncoding) {
   EXPECT_EQ(converted<std::set<Three>>(std::set{Two::on}), std::set{Three::on});
 }
 
+template <class... Leaf>
+struct Nest {
+  std::variant<std::monostate, std::vector<std::pair<Leaf, Nest>>...> price;
+  VARVE_KLADDE_CHECKED_STRUCT(Nest, price)
+};
+struct Debit {
+  int price = 0;
+  VARVE_KLADDE_CHECKED_STRUCT(Debit, price)
+};
+
+TEST_F(DocumentMatching, AlternativesOfOneKindAreMatchedByTheirTypes) {
+  Nest<int, std::string> nest;
+  nest.price.emplace<1>(1).front().second.price.emplace<2>();
+  const auto moved = converted<Nest<bool, std::string, std::int64_t>>(nest);
+  EXPECT_EQ(std::get<3>(moved.price).at(0).second.price.index(), 2U);
+  using Credits = std::vector<Priced<int>>;
+  using Debits = std::vector<Debit>;
+  EXPECT_EQ((converted<std::variant<Debits, Credits>>(std::variant<Credits, Debits>()).index()),
+            1U);
+  using std::chrono::minutes, std::chrono::seconds;
+  EXPECT_EQ((converted<std::variant<minutes, seconds>>(std::variant<seconds>()).index()), 1U);
+  using Ints = std::vector<int>;
+  using Longs = std::vector<std::int64_t>;
+  EXPECT_EQ((converted<std::variant<Longs, Ints>>(std::variant<Ints, Longs>()).index()), 1U);
+  EXPECT_EQ((converted<std::variant<Ints, Longs>>(std::variant<std::vector<short>, Ints>(Ints()))
+                 .index()),
+            1U);
+}
+
 struct Limits {
   int price = 0;
   int burst = 1;
@@ -188,6 +217,10 @@ struct Limits {
 struct Plans {
   Limits price{0, 100};
   VARVE_KLADDE_CHECKED_STRUCT(Plans, price)
+};
+struct Tiers {
+  std::array<std::pair<int, Limits>, 2> price{{{0, {0, 10}}, {0, {0, 20}}}};
+  VARVE_KLADDE_CHECKED_STRUCT(Tiers, price)
 };
 struct Numbered {
   static inline int last = 0;
@@ -206,6 +239,9 @@ struct Unlisted {
 TEST_F(DocumentMatching, ANewFieldHasTheValueThatItHasInANewStruct) {
   const Limits nested = converted<Plans>(Priced<Priced<int>>{{7}}).price;
   EXPECT_EQ(std::pair(nested.price, nested.burst), std::pair(7, 100));
+  using OldTiers = std::array<std::pair<int, Priced<int>>, 2>;
+  EXPECT_EQ(converted<Tiers>(Priced<OldTiers>()).price[1].second.burst, 20);
+  EXPECT_EQ(converted<decltype(Tiers::price)>(OldTiers())[1].second.burst, 1);
   const auto numbered = converted<std::vector<Numbered>>(std::vector<Priced<int>>(2));
   EXPECT_EQ(numbered.at(0).serial + 1, numbered.at(1).serial);
 
@@ -296,6 +332,17 @@ TEST_F(DocumentMatching, AnAmbiguousVersionIsRefusedUntilItIsStated) {
   EXPECT_THAT(refusal(misdeclared.unversioned_is(1)).message,
               StartsWith("in version 1, /price is i32"));
   EXPECT_EQ(refusal(Migrations<Priced<int>>(2)).reason, "ambiguous-version");
+}
+
+TEST_F(DocumentMatching, AStatedVersionDoesNotMakeAnOlderFileSkipAStep) {
+  using Cents = Priced<std::int64_t>;
+  const auto versions = times_100<Priced<int>, Cents>().then<Cents>(std::identity());
+  must(Document<Priced<int>>::create(files_, k_path, {42}));
+  EXPECT_EQ(refusal(versions.unversioned_is(2)).reason, "ambiguous-version");
+  EXPECT_EQ(price_as_read(versions.unversioned_is(1)), 4200);
+  must(files_.erase(k_path));
+  must(Document<Cents>::create(files_, k_path, {4200}));
+  EXPECT_EQ(price_as_read(versions.unversioned_is(2)), 4200);
 }
 
 TEST_F(DocumentMatching, TheStoredVersionDecidesBeforeAnyName) {

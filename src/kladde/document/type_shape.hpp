@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What stored descriptors mean to a document: the reverse of descriptors.cpp. The tables must break
+// no rule.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "varve/kladde_codec.hpp"
+
+namespace varve::kladde::detail {
+
+// Appends one struct per variant of each enum, and lists these as the enum's references.
+TypeTable with_variant_structs(TypeTable table);
+
+// "u8", "f64", "bool" and so on.
+std::string_view primitive_name(Primitive primitive);
+bool is_number(Primitive primitive);
+bool is_float(Primitive primitive);
+// Whether `to` has every value of `from`.
+bool widens(Primitive from, Primitive to);
+
+// `now_optional` is no shape: it is for a value that only the program declares as optional.
+enum class ValueKind : std::uint8_t { number, record, choice, text, vector, map, now_optional };
+
+struct TypeShape {
+  std::optional<ValueKind> kind;    // none for descriptors that no C++ type has
+  Layout layout = Layout::slotted;  // of a container
+  std::uint32_t element = 0;        // of a container
+};
+TypeShape shape_in(const TypeTable& table, std::uint32_t index);
+
+bool is_optional(const Type& type);
+// Whether its fields are known by position: a tuple, a pair or an array.
+bool is_positional(const Type& type);
+// Its one field names the unit: see Descriptors::time_of().
+bool is_time(const Type& type);
+// For a message: "i32", "a tuple of length 2", "the struct Shop".
+std::string in_words(const TypeTable& table, std::uint32_t index);
+
+}  // namespace varve::kladde::detail

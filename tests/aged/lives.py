@@ -189,7 +189,7 @@ class Recording:
         """An event that may edit, delete or answer one of the `older` records."""
         chance = random.Random(seq)
         did = chance.choice(self.accounts)
-        rev = "3mptb" + f"{seq:08}".translate(str.maketrans("0189", "abcd"))
+        rev = "3mptb" + f"{seq:08}".translate(str.maketrans("0123456789", "234567abcd"))  # sorted
         body = {"did": did, "seq": seq, "time": "2026-07-02T10:00:00Z"}
         marker = {"did": did, "collection": "", "rkey": "", "rev": ""}
         if seq % 83 == 0:

@@ -48,7 +48,8 @@ class Refusal:
 OF_STORES = [
     ("init init.as", "*", LOCAL, (73,), "exists", "init never replaces a store"),
     ("state", "log", "*", (3,), "the log has no state", "a log's records are opaque bytes"),
-    ("compact *.compact", "log", LOCAL, (3,), "drop_consumed", "only its writer knows what a log can drop"),
+    ("compact *.compact", "log", LOCAL, (3,), "drop_consumed",
+     "only its writer knows what a log can drop"),
     ("cat.seq", "log document", "*", (64,), "no sequence numbers", "the format has no seq"),
     ("seal *.seal", "log document", LOCAL, (64,), "does not support `seal`",
      "the format has no footers"),

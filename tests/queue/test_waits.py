@@ -54,6 +54,7 @@ class Waits(Application):
         self.shop.complain.using(queue="later", delay=3600).enqueue("")
         self.worker("--processes=1", "--queue=default", "--status-file=status")
         self.worker("--threads=1", "--queue=busy", "--status-file=other")
+        until(lambda: self.log.read_text().count("running the jobs") == 2)
         busy = self.shop.wait.using(queue="busy").enqueue_many([("busy",)] * 2)
         running = self.shop.wait.enqueue("frozen")
         self.addCleanup(self.write, "go", "")

@@ -6,6 +6,7 @@ import atexit
 import contextlib
 import logging
 import multiprocessing
+import multiprocessing.util
 import os
 import signal
 import sys
@@ -139,6 +140,8 @@ class Child:
             signal.signal(number, lambda *_: None)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
         atexit._clear()  # they are the worker's; those that this process registers will run
+        # It ends the processes that tasks have started. Python 3.13 leaves that to atexit.
+        atexit.register(vars(multiprocessing.util)["_exit_function"])
         threading.Thread(target=self._watch, daemon=True).start()
         life = Life(self._slot.crew, [self._slot])
         try:

@@ -19,8 +19,8 @@ REMOTE_OPTIONS = ("--api-key-file", "--ca-file")
 PLAIN_STORE = ("file or directory", "store to serve", "a tay store", "an existing store")
 # These mean the same in every command, although the wording of the help differs.
 ALIKE = (*REMOTE_OPTIONS, "--bom", "--json", "--partial", "--spreadsheet")
-HEAD = """This page lists every command and option. `varve COMMAND --help-all` and the man pages also
-describe each command at length, with examples. `STORE` is the file or directory of a store.
+HEAD = """This page lists every command and option. `varve COMMAND --help-all` and the man pages
+also describe each command at length, with examples. `STORE` is the file or directory of a store.
 An option that several commands share is [described once](#shared-options), after the commands,
 and a command's help says which of a format's options it takes. See also
 [exit codes](options.md#exit-codes), and the forms of [durations, sizes and times](options.md)."""

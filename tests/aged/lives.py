@@ -37,6 +37,7 @@ HOURS_AGO = (198, 156, 132, 108, 84, 60, 36, 12, 0)
 TODAY = len(HOURS_AGO) - 1
 RETENTION_HOURS = 7 * 24
 WORDS = ("tea", "crème brûlée", "緑茶", 'a "quoted", word', "two\nlines", "🍋", "rye")
+TID_DIGITS = "234567abcdefghijklmnopqrstuvwxyz"
 
 
 def has_expired(day, today):
@@ -185,11 +186,11 @@ class Recording:
                     records[uri_of(event)] = event
         return records
 
-    def invent(self, seq, older):
+    def invent(self, seq, time_us, older):
         """An event that may edit, delete or answer one of the `older` records."""
         chance = random.Random(seq)
         did = chance.choice(self.accounts)
-        rev = "3mptb" + f"{seq:08}".translate(str.maketrans("0123456789", "234567abcd"))  # sorted
+        rev = "".join(TID_DIGITS[time_us << 10 >> shift & 31] for shift in range(60, -1, -5))
         body = {"did": did, "seq": seq, "time": "2026-07-02T10:00:00Z"}
         marker = {"did": did, "collection": "", "rkey": "", "rev": ""}
         if seq % 83 == 0:
@@ -220,7 +221,7 @@ class Recording:
         start_us = time.time_ns() // 1000 - hours_ago * 3600 * 10**6 - count
         events = []
         for n in range(count):
-            event = self.invent(self.end + n, older)
+            event = self.invent(self.end + n, start_us + n, older)
             events.append(event | {"seq": self.end + n, "witnessed_at": start_us + n})
             if event["kind"] == "delete":
                 older = [old for old in older if old["rkey"] != event["rkey"]]

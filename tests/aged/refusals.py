@@ -89,7 +89,7 @@ OF_ADDRESSES = [
     ("job.* python.client c.jobs python.jobs", "*", REMOTE, (64, 66, 73),
      "local|for job stores|No such file|data directory", "a queue's own calls need a directory"),
     (f"{CHANGES} {COPIES} {LOG_CALLS} init init.as", "*", REMOTE, (64, 66, 73),
-     "can only be read|local|created at a URL|only to: arena|this is an? \\w+ store",
+     "can only be read|local|at a URL|only a part|only to: arena|this is an? \\w+ store",
      "an address can only be read, and only by the calls that take every format"),
     ("*", "not-recording", "served", (64, 66), NO_ARCHIVE, "a server offers only archives"),
     ("*", "log queue", "web", (64, 66), NO_ARCHIVE, "a web server cannot list a directory"),

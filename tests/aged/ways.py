@@ -98,8 +98,8 @@ def new_line(model):
         line = {"payload": {"$bytes": "aGk"}}
         return line, lambda: model.records.update({model.end: as_bytes(line["payload"])})
     if model.kind == "recording":
-        line = model.invent(model.end, []) | {
-            "seq": model.end, "witnessed_at": model.events[-1]["witnessed_at"] + 1}
+        time_us = model.events[-1]["witnessed_at"] + 1
+        line = model.invent(model.end, time_us, []) | {"seq": model.end, "witnessed_at": time_us}
         return line, lambda: model.events.append(line)
     if model.kind == "document":  # overwrites a string in place
         old = model.value["shopping"][0].encode()

@@ -83,13 +83,12 @@ def record_into(at):
     """Continues the recording from the server that it came from."""
     source = aged_stores.original("recording")
     upstream = shutil.copytree(source.home / "upstream", "upstream")
-    model = at.store.model if at.kind == "recording" else source.model
-    before = model.end
+    model, before = source.model, source.model.end
     model.publish(pathlib.Path(upstream), len(aged_stores.HOURS_AGO), 0)
     with serving(upstream) as url:
         varve("record", "--switch-source", "--limit", model.end - before, "--idle-exit", "60s", url,
               at.path, says="^varve: (?!warning)")
-    check(at.path, at.model)
+    check(at.path, model)
 
 
 @way("mirror", writes=True)

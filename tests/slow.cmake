@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # The tests that take seconds each. A full run starts them first; `scripts/test --quick` omits them.
 string(JOIN "|" varve_slow_tests
-  "^engines" "^life.*(EveryReader|Rules)" "^oracle" "^remote" "^exports" "\\.on_nfs$"
+  "^aged" "^engines" "^life.*(EveryReader|Rules)" "^oracle" "^remote" "^exports" "\\.on_nfs$"
   "^docs.(cookbook|examples)" "^python.(options|queries|tables)" "^repair.(drill|service)"
   "^queue.(calls|lifespan|server|tasks|waits)"
   "^record.(endurance|history|refetch|unattended)" "^cli.Repair" "KilledExport"

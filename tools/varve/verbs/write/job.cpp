@@ -11,6 +11,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/text_input.hpp"
 #include "io/text_file.hpp"
+#include "remote/remote_http.hpp"
 #include "terminal/log_relay.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/read/scan_verb.hpp"
@@ -241,6 +242,10 @@ Result<model::JobChange> job_change(const Session& session) {
 // There is no format to detect if a server is to create the store, or if the store is another
 // user's, whose server may still admit this one.
 Result<Target> job_target(Session& session, const std::string& path) {
+  if (serve::is_remote(path)) {
+    return usage_error("`job` needs a local queue; `varve state` lists the jobs at an address",
+                       serve::shown_address(path));
+  }
   const auto root = session.context().files.open_directory(path);
   const bool is_unseen = session.has("temporary") || session.has("create") ||
                          (!root && root.error().system_errno == EACCES);

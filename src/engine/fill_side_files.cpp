@@ -17,8 +17,13 @@ namespace {
 // How many of the copy's last numbers are compared with the store's.
 constexpr std::uint64_t k_compared_numbers = 4096;
 
-// Whether the store has the history up to the copy's end, so that it once had the copy's notes.
-Result<bool> continues_copy(const Format& format, StoreView& copy, const FillWork& work) {
+enum class CopyKinship : std::uint8_t {
+  continued,  // the store has the history up to the copy's end, so it once had the copy's notes
+  unknown,
+  refuted,  // the copy is of another store or history
+};
+
+Result<CopyKinship> kinship_of_copy(const Format& format, StoreView& copy, const FillWork& work) {
   const OpenOptions options{work.request.threads, work.request.max_memory_bytes,
                             work.request.options};
   VARVE_ASSIGN(const auto store, format.open(work.files, work.store, options));
@@ -26,17 +31,24 @@ Result<bool> continues_copy(const Format& format, StoreView& copy, const FillWor
   VARVE_ASSIGN(const LogExtent now, read_extent(*store));
   VARVE_ASSIGN(const auto copy_end, cursor_up_to(UINT64_MAX, then, format, copy));
   VARVE_ASSIGN(const auto store_end, cursor_up_to(UINT64_MAX, now, format, *store));
-  if (!copy_end || !store_end || store_end->last < copy_end->last) {
-    return false;
+  if (then.store != 0 && now.store != 0 && then.store != now.store) {
+    return CopyKinship::refuted;
   }
-  const std::uint64_t last = copy_end->last.value_or(0);
+  if (!copy_end || !store_end) {
+    return CopyKinship::unknown;
+  }
+  const std::uint64_t last = std::min(copy_end->last, store_end->last).value_or(0);
   VARVE_ASSIGN(const auto shared,
                shared_history(format, copy, *store,
                               {.first = last - std::min(last, k_compared_numbers),
                                .last = last,
                                .threads = options.threads,
                                .max_memory_bytes = options.max_memory_bytes}));
-  return shared && !shared->parted_at && shared->proven_to;
+  if (shared && shared->parted_at) {
+    return CopyKinship::refuted;
+  }
+  const bool is_continued = shared && shared->proven_to && store_end->last >= copy_end->last;
+  return is_continued ? CopyKinship::continued : CopyKinship::unknown;
 }
 
 }  // namespace
@@ -84,7 +96,10 @@ Result<std::vector<Offer>> SalvageSource::offer_side_files(const FillWork& work)
   if (wanted.empty()) {
     return offers;
   }
-  VARVE_ASSIGN(const bool is_continued, continues_copy(format_, *copy, work));
+  VARVE_ASSIGN(const CopyKinship kinship, kinship_of_copy(format_, *copy, work));
+  if (kinship == CopyKinship::refuted) {
+    return offers;
+  }
   const FillRules& rules = *format_.descriptor().fill;
   for (const std::string& file : wanted) {
     VARVE_ASSIGN(const FileWindow good, work.in_copy(file));
@@ -93,7 +108,7 @@ Result<std::vector<Offer>> SalvageSource::offer_side_files(const FillWork& work)
     if (rules.fit_side_file != nullptr) {
       VARVE_TRY(rules.fit_side_file(work, offer));
     }
-    if (!is_continued) {
+    if (kinship != CopyKinship::continued) {
       offer.doubt = "the store is not known to continue the copy, which may be of another history";
     }
     if (offer.patch.read) {

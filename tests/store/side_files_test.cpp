@@ -171,6 +171,9 @@ TEST(SideFiles, AFillTakesNoNoteOfAnotherHistory) {
     EXPECT_THAT(fill_list(feed.fill(abandoned), "filled"), ::testing::IsEmpty());
     feed.append(4);
   }
+  // The histories are now known to differ, which no option overrides.
+  done(feed.fill(feed.disk, {{"fill-from", abandoned}, {"fill-unproven", "1"}}));
+  EXPECT_FALSE(feed.exists(feed.path_of("varve-gaps.jsonl")));
 }
 
 // An archive whose backup has the first of its two gaps.
@@ -198,6 +201,14 @@ TEST_F(FillOfGaps, DoesNotHideDamageToThem) {
   EXPECT_FALSE(is_filled_completely(feed.fill(copy)));
   EXPECT_THAT(feed.content(list), ::testing::StartsWith(k_first_gap + '\0'));
   EXPECT_THAT(fill_list(feed.fill(copy), "filled"), ::testing::IsEmpty());
+}
+
+TEST_F(FillOfGaps, DoesNotPutAClosedGapOverADamagedNewOne) {
+  ASSERT_GE(k_second_gap.size(), k_first_gap.size());
+  const std::string damaged = '!' + k_second_gap.substr(1);
+  feed.put("varve-gaps.jsonl", damaged);
+  EXPECT_THAT(fill_list(feed.fill(copy), "filled"), ::testing::IsEmpty());
+  EXPECT_EQ(feed.content(list), damaged);
 }
 
 TEST_F(FillOfGaps, LeavesAListThatWasCutOrEdited) {

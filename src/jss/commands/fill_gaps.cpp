@@ -11,11 +11,25 @@ namespace varve::jss {
 
 namespace {
 
-// Whether each intact line of `own` that begins within `copied` is at the same place there.
-bool keeps_intact_lines(std::string_view own, std::string_view copied) {
+// Whether zeros and one run of other bytes turn `copied` into `line`. Gaps are closed and removed,
+// so a line that differs in more places may be another gap in the same place.
+bool is_damaged_form_of(std::string_view line, std::string_view copied) {
+  std::size_t runs = 0;
+  bool in_run = false;
+  for (std::size_t at = 0; at < std::min(line.size(), copied.size()); ++at) {
+    const bool differs = line[at] != '\0' && line[at] != copied[at];
+    runs += differs && !in_run ? 1 : 0;
+    in_run = differs;
+  }
+  return runs <= 1;
+}
+
+// Whether each line of `own` that begins within `copied` is, or once was, at the same place there.
+bool keeps_its_lines(std::string_view own, std::string_view copied) {
   for (std::size_t at = 0; at < std::min(own.size(), copied.size());) {
     const std::string_view line = own.substr(at, own.find('\n', at) - at);
-    if (copied.substr(at, line.size()) != line && NoteJson().parse(line)) {
+    const std::string_view theirs = copied.substr(at, line.size());
+    if (theirs != line && (NoteJson().parse(line) || !is_damaged_form_of(line, theirs))) {
       return false;
     }
     at += line.size() + 1;
@@ -41,7 +55,7 @@ Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) 
     return {};
   }
   if (ours.size() < copy.file.size ||
-      !keeps_intact_lines(base::as_text(ours), base::as_text(theirs))) {
+      !keeps_its_lines(base::as_text(ours), base::as_text(theirs))) {
     offer.doubt = "the list may have had other gaps than the copy's";
     return {};
   }

@@ -9,6 +9,7 @@
 #include "base/assert.hpp"
 #include "engine/function_sink.hpp"
 #include "model/cursor.hpp"
+#include "model/extra_columns.hpp"
 
 namespace varve::model {
 
@@ -26,6 +27,8 @@ struct NumberedCopy {
     if (maker.has_sequence()) {
       scan.predicate.seq_first = first;
       scan.predicate.seq_last = last;
+    } else if (first > extent.first && seeks) {
+      scan.predicate.terms = {{std::string(k_number_column), std::to_string(first) + ".."}};
     } else if (first > extent.first) {
       scan.options["from"] = std::to_string(first);
     }
@@ -51,6 +54,9 @@ struct NumberedCopy {
   const HistoryRequest& request;
   CursorMaker maker;
   LogExtent extent;
+  // A read that seeks leaves out the records whose numbers damage hides. That is safe only in the
+  // later copy, where they then count as lacking.
+  bool seeks = false;
 };
 
 class HistoryComparison {
@@ -148,7 +154,7 @@ Result<std::optional<SharedHistory>> shared_history(const Format& format, StoreV
                                                     const HistoryRequest& request) {
   VARVE_ASSERT(request.window_records != 0);
   NumberedCopy then{earlier, request, {format, earlier.schema(Face::log)}, {}};
-  NumberedCopy now{later, request, {format, later.schema(Face::log)}, {}};
+  NumberedCopy now{later, request, {format, later.schema(Face::log)}, {}, true};
   VARVE_ASSIGN(then.extent, read_extent(earlier));
   VARVE_ASSIGN(now.extent, read_extent(later));
   // A damaged store may have lost its identity.

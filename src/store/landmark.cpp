@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "engine/function_sink.hpp"
+#include "model/extra_columns.hpp"
 
 namespace varve::store {
 
@@ -25,13 +26,12 @@ Result<void> visit_records(StoreView& view, const model::CursorMaker& maker,
                            const std::function<void(const model::Cursor&)>& take) {
   ScanRequest request;
   request.threads = 1;
-  request.options["from"] = std::to_string(first);
-  request.limit = last - first + 1;
+  // Unlike the option `from`, this filter seeks, and leaves out rows whose numbers damage hides.
+  request.predicate.terms = {
+      {std::string(model::k_number_column), std::to_string(first) + ".." + std::to_string(last)}};
   model::FunctionSink sink([&](const Batch& batch) {
     for (std::size_t row = 0; row < batch.rows; ++row) {
-      if (const std::uint64_t number = maker.number(batch, row, 0, extent); number <= last) {
-        take(maker.after(batch, row, number, extent));
-      }
+      take(maker.after(batch, row, maker.number(batch, row, 0, extent), extent));
     }
     return true;
   });

@@ -205,6 +205,7 @@ class RunningQueue(QueueTest):
                     self.back_up()
                     harm()
                     self.back_up(code=2)
+                    self.assertIn("is damaged", self.varve("backup", "jobs", "-o", name))
                     stored = segments()[0].read_bytes()
                 (copy,) = Path("b").glob("*.unverified")
                 self.assertEqual(next(copy.rglob("*.tay")).read_bytes(), stored)

@@ -63,12 +63,17 @@ Result<void> add_tree(io::FileSystem& files, const std::string& path, bool busy,
   return {};
 }
 
+void warn_of_copied_damage(model::CopyRequest& out) {
+  out.detail.set("warning", "the store is damaged, and was copied as it is; run `varve verify`");
+}
+
 // While its owner goes on writing: the units that are whole now, and a damaged segment as it is.
 // Adds nothing and returns false if the damage leaves in doubt which files are the history.
 Result<bool> add_what_is_whole(io::FileSystem& files, const std::string& path, unsigned threads,
                                model::CopyRequest& out) {
   VARVE_ASSIGN(Snapshot snapshot, take_pinned_snapshot(files, path, k_entry_limit));
   if (!snapshot.store_id || !snapshot.problems.empty()) {
+    warn_of_copied_damage(out);
     return false;
   }
   LogPassOptions options = reading_options(snapshot, {}, threads);
@@ -78,6 +83,9 @@ Result<bool> add_what_is_whole(io::FileSystem& files, const std::string& path, u
   const bool is_damaged = std::ranges::any_of(pass.refusals, [](const Refusal& refusal) {
     return refusal.kind != RefusalKind::incomplete_tail;
   });
+  if (is_damaged) {
+    warn_of_copied_damage(out);
+  }
   if (snapshot.v2) {
     for (const auto& [file, identity] : snapshot.v2->index_files) {
       out.members.push_back({file, identity.size_bytes, std::nullopt, identity});
@@ -136,7 +144,11 @@ Result<WriteReport> backup_once(io::FileSystem& files, const std::string& path,
   if (!busy) {
     copy.confirm = model::confirm_idle(files, copy);
   }
-  return model::copy_with_catalogue(files, copy, request);
+  VARVE_ASSIGN(WriteReport report, model::copy_with_catalogue(files, copy, request));
+  if (const Json* const warning = copy.detail.find("warning")) {
+    report.detail.set("warning", *warning);
+  }
+  return report;
 }
 
 struct CopiedJobs {

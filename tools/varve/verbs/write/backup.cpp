@@ -12,6 +12,14 @@ namespace varve::cli {
 
 namespace {
 
+// A cron job's report is often discarded.
+void repeat_warning(const Session& session, const WriteReport& report) {
+  if (const Json* const warning = report.detail.find("warning");
+      warning != nullptr && session.width() == terminal::k_pipe_width) {
+    session.warn_once(*warning->as_text());
+  }
+}
+
 // A new series where one was expected may mean that the backup volume is not mounted.
 bool starts_series(const WriteReport& report) {
   const Json* const target = report.detail.find("target");
@@ -39,10 +47,7 @@ Result<WriteReport> add_to_series(Session& session, const Target& target,
   if (starts_series(report)) {
     report.detail.set("series", "new: this is the store's first backup in " + series.directory);
   }
-  if (const Json* const warning = report.detail.find("warning");
-      warning != nullptr && session.width() == terminal::k_pipe_width) {
-    session.warn_once(*warning->as_text());  // a cron job's report is often discarded
-  }
+  repeat_warning(session, report);
   return report;
 }
 
@@ -63,7 +68,11 @@ Result<int> run_backup(Session& session, const std::string& path) {
     if (session.has("since")) {
       request.options[model::k_since_option] = session.arguments().value("since");
     }
-    return target.format->backup(session.context().files, target.path, directory, request);
+    auto made = target.format->backup(session.context().files, target.path, directory, request);
+    if (made) {
+      repeat_warning(session, *made);
+    }
+    return made;
   });
 }
 

@@ -69,6 +69,19 @@ async def parent():
     await healthy()
     healthy.enqueue()
     await healthy.aenqueue()
+
+@app.task(retries=1, backoff=0)
+async def half_fails(name):
+    def fail():
+        while name not in notes():
+            time.sleep(0.02)
+        raise OSError("refused")
+    if current_job().attempt == 1:
+        await asyncio.gather(asyncio.to_thread(fail), asyncio.to_thread(upload, name))
+
+@app.task
+def wait(name):
+    upload(name)
 """
 MODES = "--threads=1", "--async-jobs=1"
 
@@ -130,6 +143,22 @@ class Calls(Application):
         self.await_log("stopping")
         self.write("forgotten", "")
         self.assertEqual((worker.wait(PATIENCE_S), self.notes()["forgotten done"]), (0, 1))
+
+    def test_a_stop_ends_with_the_call_that_a_failed_job_has_left(self):
+        # The call ends only after the slot has left its connection.
+        self.write("shop.py", SHOP + """
+from varve.tasks._leftovers import Leftovers
+def keep_open(*arguments, original=Leftovers.keep_open):
+    original(*arguments)
+    pathlib.Path("other half").touch()
+Leftovers.keep_open = keep_open
+""")
+        worker = self.worker("--threads=1")
+        self.await_log("running the jobs")  # so that the server is the worker's
+        handle = self.shop.half_fails.enqueue("other half")
+        self.await_log("has left upload running")
+        self.stop(worker)
+        self.assertEqual((handle.state(), self.notes()["other half done"]), ("available", 1))
 
     def test_the_jobs_of_all_tests_share_a_loop(self):
         async def inside_an_async_test():

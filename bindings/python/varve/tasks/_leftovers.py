@@ -5,6 +5,7 @@ Such a run frees its seat. If it failed, it is reported with `lingers`, so the s
 until a second report says that the calls have ended."""
 from __future__ import annotations
 
+import contextlib
 import mmap
 import socket
 import time
@@ -78,10 +79,14 @@ class Leftovers:
             elif run.release:
                 reports.append(run.release)
         self.keep_only(rest)
+        # A server that is to stop would wait for the runs of these connections.
+        while self._kept and not any(run.release for run in rest):
+            with self._kept.pop() as kept, contextlib.suppress(OSError):
+                kept.shutdown(socket.SHUT_RDWR)  # a task's process may have inherited it
         return reports
 
     def keep_open(self, connection: socket.socket) -> None:
-        """For a slot that leaves: the server holds the jobs until their calls end with the
-        process."""
+        """For a slot that leaves: the server holds the jobs until `releases` finds that their
+        calls have ended, or the process ends."""
         if any(run.release for run in self._runs):
             self._kept.append(connection.dup())

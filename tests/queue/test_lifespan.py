@@ -78,6 +78,20 @@ listener = logging.handlers.QueueListener(records, logging.FileHandler("notes"))
 listener.start()
 audit.warning("imported")
 """
+POOL = """
+import concurrent.futures, multiprocessing
+@app.task
+def compute():
+    app.state.pool = concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork"))
+    return app.state.pool.submit(os.getpid).result()
+"""
+
+
+def has_ended(pid):
+    try:
+        return ") Z " in pathlib.Path(f"/proc/{pid}/stat").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return True
 
 
 class Lifespan(Application):
@@ -146,6 +160,12 @@ class Lifespan(Application):
         until(lambda: self.status() == "ok")
         self.await_log(f"process {pid} was killed, because a job exceeded its timeout; it ran "
                        f"job {self.shop.hang.enqueue().id} (shop.hang)")
+
+    def test_a_stop_ends_the_process_pool_that_a_task_keeps(self):
+        shop, worker = self.load(SHOP + POOL), self.worker("--processes=1")
+        pid = shop.compute.enqueue().result(PATIENCE_S)
+        self.stop(worker)
+        self.assertTrue(has_ended(pid))
 
     def test_the_creation_of_the_queue_is_logged_once(self):
         for _ in range(2):

@@ -24,6 +24,7 @@ from ._slot import Crew, Slot, start_heartbeats
 WATCH_SECONDS = 0.1
 SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _LEAVE_SECONDS = 10  # for a lifespan, which may be waiting for what a hung function holds
+_end_children = vars(multiprocessing.util)["_exit_function"]  # it joins those that are no daemons
 
 
 class Life:
@@ -141,7 +142,7 @@ class Child:
         signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
         atexit._clear()  # they are the worker's; those that this process registers will run
         # It ends the processes that tasks have started. Python 3.13 leaves that to atexit.
-        atexit.register(vars(multiprocessing.util)["_exit_function"])
+        atexit.register(_end_children)
         threading.Thread(target=self._watch, daemon=True).start()
         life = Life(self._slot.crew, [self._slot])
         try:
@@ -154,4 +155,6 @@ class Child:
             life.end()
             if life.has_hung_work():
                 life.exit()
+            # In Python's own order: this tells process pools to end, and a handler joins them.
+            vars(threading)["_shutdown"]()
             life.run_exit_handlers()

@@ -79,11 +79,19 @@ listener.start()
 audit.warning("imported")
 """
 POOL = """
-import concurrent.futures, multiprocessing
+import concurrent.futures, multiprocessing, threading
 @app.task
 def compute():
     app.state.pool = concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork"))
     return app.state.pool.submit(os.getpid).result()
+
+@app.task
+async def abandon():
+    started = threading.Event()
+    call = asyncio.get_running_loop().run_in_executor(
+        None, lambda: started.set() or time.sleep(600))
+    started.wait()
+    call.cancel()
 """
 
 
@@ -166,6 +174,15 @@ class Lifespan(Application):
         pid = shop.compute.enqueue().result(PATIENCE_S)
         self.stop(worker)
         self.assertTrue(has_ended(pid))
+
+    def test_a_process_pool_does_not_block_the_exit_from_a_call_that_hangs(self):
+        shop = self.load(SHOP + POOL)
+        for option in "--threads=1", "--processes=1":
+            worker = self.worker(option)
+            pid = shop.compute.enqueue().result(PATIENCE_S)
+            shop.abandon.enqueue().result(PATIENCE_S)
+            self.stop(worker)
+            until(lambda pid=pid: has_ended(pid))
 
     def test_the_creation_of_the_queue_is_logged_once(self):
         for _ in range(2):

@@ -24,6 +24,7 @@ from ._slot import Crew, Slot, start_heartbeats
 WATCH_SECONDS = 0.1
 SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _LEAVE_SECONDS = 10  # for a lifespan, which may be waiting for what a hung function holds
+_CHILDREN_SECONDS = 1  # in which multiprocessing can close its pools and remove its files
 _end_children = vars(multiprocessing.util)["_exit_function"]  # it joins those that are no daemons
 
 
@@ -74,8 +75,14 @@ class Life:
                 stream.flush()
 
     def exit(self) -> NoReturn:
-        """Without waiting for any thread."""
+        """Without waiting for any thread, or for a process that only a thread would end."""
+        atexit.unregister(_end_children)
         self.run_exit_handlers()
+        ending = threading.Thread(target=_end_children, daemon=True)
+        ending.start()
+        ending.join(_CHILDREN_SECONDS)
+        for child in multiprocessing.active_children():
+            child.kill()
         if self._crew.in_processes:
             os.killpg(0, signal.SIGKILL)  # with the programs that a hung call has started
         os._exit(0)

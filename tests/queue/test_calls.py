@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The calls that async jobs make in threads, and async jobs in `app.testing()`."""
 import asyncio
+import faulthandler
 import os
 import time
 import unittest
@@ -82,6 +83,14 @@ async def half_fails(name):
 @app.task
 def wait(name):
     upload(name)
+
+@app.task
+async def nest(depth):
+    return depth and 1 + nest.enqueue(depth - 1).result()
+
+@app.task
+def plain_parent():
+    parent.enqueue()
 """
 MODES = "--threads=1", "--async-jobs=1"
 
@@ -187,6 +196,22 @@ Leftovers.keep_open = keep_open
                 self.assertTrue(await result)
 
         asyncio.run(test())
+
+    def test_jobs_that_block_their_loop_can_be_nested(self):
+        async def eagerly(task):
+            async with self.shop.app.testing(eager=True) as queue:
+                task.enqueue()
+                return [job.state for job in queue.jobs]
+
+        faulthandler.dump_traceback_later(PATIENCE_S, exit=True)  # at a deadlock
+        self.addCleanup(faulthandler.cancel_dump_traceback_later)
+        for async_jobs in None, 5:
+            self.shop.app._async_jobs = async_jobs
+            for eager in False, True:
+                with self.shop.app.testing(eager=eager):
+                    self.assertEqual(self.shop.nest.enqueue(3).result(), 3)
+            self.assertEqual(asyncio.run(eagerly(self.shop.parent)), ["completed"] * 3)
+            self.assertEqual(asyncio.run(eagerly(self.shop.plain_parent)), ["completed"] * 4)
 
 
 if __name__ == "__main__":

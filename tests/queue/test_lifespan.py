@@ -141,6 +141,15 @@ class Lifespan(Application):
         asyncio.run(on_the_loop_of_the_test())
         self.assertEqual(self.notes(), {"began": 1, "ended True": 1, "rolled back": 1})
 
+    def test_an_async_context_spans_a_job_whose_caller_blocks_the_loop(self):
+        async def test():
+            async with self.shop.app.testing():
+                return self.shop.app.task(lambda: self.shop.place.get().is_running()
+                                          ).enqueue().result()
+
+        self.assertTrue(asyncio.run(test()))
+        self.assertNotIn("rolled back", self.notes())
+
     def test_an_async_context_sees_a_timeout_after_the_cleanup(self):
         for count, options in enumerate([[], ["--async-jobs=1"]], 1):
             worker = self.worker("--processes=1", *options)

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import collections
 import concurrent.futures
 import contextlib
 import contextvars
 import dataclasses
+import functools
+import itertools
 import json
 import threading
 import time
@@ -27,17 +30,19 @@ if TYPE_CHECKING:
 _CALL_SECONDS = 10
 # For all tests, because the connections that a module keeps outlive each of them.
 _loop = SharedLoop()
+# For the jobs whose callers block that one; each level of nesting needs another.
+_spare_loops: dict[int, SharedLoop] = collections.defaultdict(SharedLoop)
 
 
 def _stored(value: Any) -> Any:
     return json.loads(json.dumps(value, sort_keys=True))
 
 
-def _complete_apart(coroutine: Any) -> Any:
-    """On a loop of its own, for a caller that blocks the one on which the jobs should run."""
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        context = contextvars.copy_context()
-        return pool.submit(lambda: context.run(asyncio.run, coroutine)).result()
+def _running_loop() -> asyncio.AbstractEventLoop | None:
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
 
 
 async def _run_on_loop(task: Task[Any, Any], job: CurrentJob, arguments: Message) -> Outcome:
@@ -80,6 +85,7 @@ class MemoryQueue:
         self._test_loop: asyncio.AbstractEventLoop | None = None  # within `async with`
         self._calls: dict[str, Sequence[Call]] = {}  # that each job's last run has left running
         self._deferred: list[MemoryJob] = []  # eager ones, which an async job has enqueued
+        self._blocked: list[asyncio.AbstractEventLoop | None] = []  # by the callers of running jobs
 
     def run(self) -> None:
         """Runs the waiting jobs with their retries, and the jobs that they enqueue, without any
@@ -91,28 +97,39 @@ class MemoryQueue:
         """As `run`, without blocking the event loop."""
         await asyncio.to_thread(self.run)
 
-    def _blocks_loop(self) -> bool:
-        """Whether the calling thread is that of the jobs' loop."""
-        try:
-            running = asyncio.get_running_loop()
-        except RuntimeError:
-            return False
-        return running is (self._test_loop or (_loop.exists() and _loop.get()))
+    def _is_jobs_loop(self, loop: asyncio.AbstractEventLoop | None) -> bool:
+        return loop is (self._test_loop or (_loop.exists() and _loop.get()))
 
-    def _complete(self, coroutine: Any) -> Any:
-        if self._blocks_loop():
-            log.warning("a blocking call on the jobs' event loop makes a job run on another loop; "
-                        "await `aenqueue`, `aresult` or `arun` instead")
-            return _complete_apart(coroutine)
-        return asyncio.run_coroutine_threadsafe(coroutine, self._test_loop or _loop.get()).result()
+    def _defers(self) -> bool:
+        """Whether the caller is a job that blocks the jobs' loop."""
+        return current_job() is not None and self._is_jobs_loop(_running_loop())
+
+    def _free_loop(self) -> asyncio.AbstractEventLoop:
+        blocked = [_running_loop(), *self._blocked]
+        if (loop := self._test_loop or _loop.get()) not in blocked:
+            return loop
+        log.warning("a blocking call on the jobs' event loop makes a job run on another loop; "
+                    "await `aenqueue`, `aresult` or `arun` instead")
+        spares = (_spare_loops[level].get() for level in itertools.count())
+        return next(spare for spare in spares if spare not in blocked)
+
+    def _completer(self) -> Callable[[Any], Any]:
+        """What runs coroutines to their end, all on one loop, as a context manager needs."""
+        loop = functools.cache(self._free_loop)
+        return lambda coroutine: asyncio.run_coroutine_threadsafe(coroutine, loop()).result()
 
     def _attempt(self, task: Task[Any, Any], job: MemoryJob) -> Outcome:
         current = CurrentJob(job.id, job.queue, job.attempt, job.inserted_at, False, task.name,
                              task._retries + 1)
-        if task._is_async and task._app._async_jobs:
-            outcome: Outcome = self._complete(_run_on_loop(task, current, _stored(job.args)))
-            return outcome
-        return run(task, current, _stored(job.args), Runner(self._complete))
+        complete = self._completer()
+        self._blocked.append(caller := _running_loop())
+        try:
+            if task._is_async and task._app._async_jobs:
+                outcome: Outcome = complete(_run_on_loop(task, current, _stored(job.args)))
+                return outcome
+            return run(task, current, _stored(job.args), Runner(complete))
+        finally:
+            self._blocked.remove(caller)
 
     def _awaits_call(self, job: MemoryJob) -> bool:
         """A retry waits for the calls of the previous run, but a test must not hang with them."""
@@ -125,7 +142,8 @@ class MemoryQueue:
 
     def _run(self, job: MemoryJob) -> None:
         self._run_attempts(job)
-        while self._deferred and not self._blocks_loop():
+        while self._deferred and not self._defers() and not any(
+                map(self._is_jobs_loop, self._blocked)):
             self._run_attempts(self._deferred.pop(0))
 
     def _run_attempts(self, job: MemoryJob) -> None:
@@ -161,7 +179,7 @@ class MemoryQueue:
         job = MemoryJob(options["id"], task, request["args"], options["queue"], key, now, due,
                         "scheduled" if (due or 0) > now else "available")
         self.jobs.append(job)
-        if self._eager and current_job() and self._blocks_loop():
+        if self._eager and self._defers():
             self._deferred.append(job)
         elif self._eager:
             self._run(job)
@@ -206,7 +224,7 @@ class Testing(contextlib.ContextDecorator):
     def __enter__(self) -> MemoryQueue:
         with contextlib.ExitStack() as stack:
             queue = stack.enter_context(self._collecting(None))
-            stack.enter_context(enter_lifespans(self._app, queue._complete))
+            stack.enter_context(enter_lifespans(self._app, queue._completer()))
             self._entered = stack.pop_all()
         return queue
 

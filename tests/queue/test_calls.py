@@ -169,6 +169,19 @@ Leftovers.keep_open = keep_open
         self.stop(worker)
         self.assertEqual((handle.state(), self.notes()["other half done"]), ("available", 1))
 
+    def test_a_retry_does_not_wait_for_the_next_job_of_its_slot(self):
+        first = self.worker("--threads=1")
+        handle, busy = self.shop.half_fails.enqueue("call"), self.shop.wait.enqueue("busy")
+        self.addCleanup(self.write, "busy", "")
+        until(lambda: self.notes()["busy"])
+        self.write("call", "")
+        second = self.worker("--threads=1")
+        handle.result(PATIENCE_S)
+        self.stop(second)
+        first.terminate()
+        self.write("busy", "")
+        self.assertEqual((first.wait(PATIENCE_S), busy.state()), (0, "completed"))
+
     def test_the_jobs_of_all_tests_share_a_loop(self):
         async def inside_an_async_test():
             with self.shop.app.testing() as queue:

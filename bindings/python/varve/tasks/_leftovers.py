@@ -32,7 +32,8 @@ class _Run(NamedTuple):
 
 
 class Leftovers:
-    """Other threads and processes may call only `are_hung`, `are_overdue` and bool()."""
+    """For one thread at a time. Other threads and processes may call only `are_hung`,
+    `are_overdue` and bool()."""
 
     def __init__(self) -> None:
         self._runs: list[_Run] = []

@@ -127,6 +127,9 @@ class Slot:
         self._own_loop: asyncio.AbstractEventLoop | None = None
         self._connection: Connection | None = None  # while it needs start_heartbeats()
         self.leftovers = Leftovers()
+        self._lending = threading.Lock()  # guards the next two
+        self._lends_leftovers = False  # to the heartbeat thread, while this one is inside a job
+        self._released = 0  # the reports which that thread has sent meanwhile
         self.retires = shared_numbers(1)  # 1 if its process is to end, to stop work that hangs
         # By time.monotonic(), while a job waits because one must run alone; else 0.
         self.kept_waiting_since = shared_numbers(1)
@@ -260,6 +263,30 @@ class Slot:
         connection.send([self.start_report(self.seats[0], order, task)])
         return run(task, job, order["args"], Runner(self._complete, self.crew.watch_for_ctrl_c()))
 
+    def _execute_and_release(self, connection: Connection, order: Message) -> tuple[Outcome, int]:
+        """Lets `beat` release earlier runs meanwhile, and also returns how many reports it sent.
+        None can overtake its run's first report, which was sent before `order` was read."""
+        if not self.leftovers:
+            return self._execute(connection, order), 0
+        with self._lending:
+            self._lends_leftovers, self._released = True, 0
+        try:
+            outcome = self._execute(connection, order)
+        finally:
+            with self._lending:
+                self._lends_leftovers = False
+        return outcome, self._released
+
+    def beat(self) -> None:
+        """For the heartbeat thread."""
+        with self._lending:
+            if connection := self._connection:
+                connection.beat()
+                if self._lends_leftovers and (reports := self.leftovers.releases()):
+                    self._released += len(reports)
+                    with contextlib.suppress(OSError):  # the slot's thread finds that too
+                        connection.send(reports)
+
     def _must_leave(self, connection: Connection, output: list[bytes]) -> bool:
         """Waits for that, or until there is something to read or in `output`."""
         while self.leftovers:
@@ -290,9 +317,9 @@ class Slot:
                 output = []
             message = accepted(connection.receive())
             if message["type"] == "execute":
-                outcome = self._execute(connection, message)
+                outcome, released = self._execute_and_release(connection, message)
                 output, error = self.end_reports(self.seats[0], message, outcome), outcome.error
-                unanswered += 1  # for `started`
+                unanswered += 1 + released  # the one is for `started`
             elif message["type"] == "offer_tasks":
                 if not leaving:
                     connection.send([self.answer(message)])
@@ -346,8 +373,7 @@ def start_heartbeats(slots: Sequence[Slot]) -> None:
         while True:
             time.sleep(BEAT_SECONDS)
             for slot in slots:
-                if connection := slot._connection:
-                    connection.beat()
+                slot.beat()
 
     threading.Thread(target=beat, daemon=True).start()
 

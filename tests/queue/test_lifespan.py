@@ -193,6 +193,31 @@ class Lifespan(Application):
             self.stop(worker)
             until(lambda pid=pid: has_ended(pid))
 
+    def test_a_stop_ends_a_worker_whose_lifespan_is_still_starting(self):
+        handle = self.shop.plain.enqueue()
+        self.write("shop.py", SHOP + """
+import ctypes
+@app.lifespan
+@contextlib.contextmanager
+def database():
+    note("waiting")
+    if os.environ["WAIT"] == "in C":  # where no signal handler runs: a mutex that is taken twice
+        mutex = ctypes.create_string_buffer(128)
+        for _ in range(2):
+            ctypes.CDLL(None).pthread_mutex_lock(mutex)
+    asyncio.run_coroutine_threadsafe(asyncio.sleep(600), app.state.loop).result()
+    yield
+""")
+        workers = [self.worker(option, env={**os.environ, "WAIT": wait}) for option, wait in (
+            ("--threads=1", "in C"), ("--threads=1", "on the loop"), ("--processes=1", "in C"))]
+        until(lambda: self.notes()["waiting"] == 3)
+        for worker in workers:
+            worker.terminate()
+        self.assertEqual([worker.wait(PATIENCE_S) for worker in workers], [0] * 3)
+        self.assertEqual(self.log.read_text().count("the lifespan is still starting"), 3)
+        self.assertNotIn("ERROR", self.log.read_text())
+        self.assertEqual(handle.state(), "available")
+
     def test_the_creation_of_the_queue_is_logged_once(self):
         for _ in range(2):
             worker = self.worker()

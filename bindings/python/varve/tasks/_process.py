@@ -12,7 +12,7 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import NoReturn
 
 from ._contexts import enter_lifespans
@@ -24,6 +24,7 @@ from ._slot import Crew, Slot, start_heartbeats
 WATCH_SECONDS = 0.1
 SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _LEAVE_SECONDS = 10  # for a lifespan, which may be waiting for what a hung function holds
+_START_SECONDS = 5  # in which a lifespan can finish its start after a stop
 _CHILDREN_SECONDS = 1  # in which multiprocessing can close its pools and remove its files
 _end_children = vars(multiprocessing.util)["_exit_function"]  # it joins those that are no daemons
 
@@ -35,10 +36,40 @@ class Life:
         self._crew, self._slots = crew, slots
         self._lifespans = contextlib.ExitStack()
 
-    def begin(self) -> bool:
-        """Returns False if a lifespan has failed, which is logged."""
+    def _watch_start(self, began: threading.Event, signals: int) -> None:
+        while not self._crew.stops_within(0):
+            if began.wait(WATCH_SECONDS):
+                return
+            with contextlib.suppress(BlockingIOError):
+                if set(os.read(signals, 256)) & set(SIGNALS) and not self._crew.in_processes:
+                    break
+        if not began.wait(_START_SECONDS):
+            log.warning("the lifespan is still starting %d s after the stop; exiting",
+                        _START_SECONDS)
+            flush_reports()
+            self.exit()
+
+    @contextlib.contextmanager
+    def _stoppable(self) -> Iterator[None]:
+        """While a database driver waits in C, Python runs no signal handler, but it still writes
+        to the wakeup descriptor. That is never closed, since a lifespan may restore it later."""
+        began, (reader, writer) = threading.Event(), os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        previous = signal.set_wakeup_fd(writer, warn_on_full_buffer=False)
+        threading.Thread(target=self._watch_start, args=[began, reader], daemon=True).start()
         try:
-            self._lifespans = enter_lifespans(self._crew.app, self._crew.loop.complete)
+            yield
+        finally:
+            began.set()
+            if (current := signal.set_wakeup_fd(previous)) != writer:  # the lifespan's own
+                signal.set_wakeup_fd(current)
+
+    def begin(self) -> bool:
+        """Returns False if a lifespan has failed, which is logged. Exits the process if the worker
+        is to stop, and a lifespan does not finish its start."""
+        try:
+            if self._crew.app._lifespans:
+                with self._stoppable():
+                    self._lifespans = enter_lifespans(self._crew.app, self._crew.loop.complete)
         except Exception:
             log.exception("the lifespan failed to start")
             return False
@@ -120,13 +151,16 @@ class Child:
             return True
         if not self._was_reported:
             self._was_reported, pid, jobs = True, self._process.pid, self._slot.describe_jobs()
+            is_stopping = self._slot.crew.stops_within(0)
             if self._was_killed:
                 log.error("process %d was killed, because a job exceeded its timeout; it ran %s",
                           pid, jobs)
+            elif code == -signal.SIGKILL and not self.has_begun() and is_stopping:
+                pass  # it gave up on its lifespan, and has logged that
             elif not self._ended[0] or (code and not self._slot.leftovers):
                 log.error("process %d %s; it ran %s", pid, f"exited with code {code}" if code >= 0
                           else f"died of signal {-code} ({signal.strsignal(-code)})", jobs)
-            elif not self._slot.crew.stops_within(0):
+            elif not is_stopping:
                 log.warning("process %d has ended, to stop a call that hung in a thread", pid)
         return False
 

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The calls that async jobs make in threads, and async jobs in `app.testing()`."""
 import asyncio
+import concurrent.futures
 import faulthandler
+import importlib
 import os
 import time
 import unittest
@@ -181,6 +183,14 @@ Leftovers.keep_open = keep_open
         first.terminate()
         self.write("busy", "")
         self.assertEqual((first.wait(PATIENCE_S), busy.state()), (0, "completed"))
+
+    def test_a_call_has_ended_as_soon_as_its_waiter_can_wake(self):
+        module, seen = importlib.import_module("varve.tasks._calls"), []
+        calls, future = module.Calls(), concurrent.futures.Future()
+        future.add_done_callback(lambda _: seen.append(calls.unfinished()))
+        calls.track(call := module.Call(int, future, concurrent.futures.Future()))
+        call.run()
+        self.assertEqual(seen, [[]])
 
     def test_the_jobs_of_all_tests_share_a_loop(self):
         async def inside_an_async_test():

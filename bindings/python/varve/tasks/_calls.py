@@ -110,9 +110,11 @@ class Calls:
                     call.future.set_exception(error)
 
     def unfinished(self) -> list[Call]:
-        """Without the calls that were cancelled before they began, which now never will."""
+        """Without the calls that were cancelled before they began, which now never will. A
+        call's waiter can wake before the callback in `track` has run."""
         return [call for call in list(self._unfinished.values())
-                if not (call.waiter.cancelled() and call.future.cancel())]
+                if not call.future.done()
+                and not (call.waiter.cancelled() and call.future.cancel())]
 
 
 current_calls: contextvars.ContextVar[Calls] = contextvars.ContextVar("calls")

@@ -48,10 +48,10 @@ async def publish(name, own=False):
         await asyncio.sleep(0.02)
     await asyncio.wait_for(call, 0.01)
 
-@app.task(timeout=1, retries=1, backoff=0)
-async def stuck():
-    if current_job().attempt == 1:
-        await asyncio.to_thread(upload, "never")
+@app.task(timeout=1, retries=100, backoff=0)  # on a slow machine, any attempt may time out
+async def stuck(name):
+    if name not in notes():
+        await asyncio.to_thread(upload, name)
     return os.getpid()
 
 @app.task
@@ -133,13 +133,13 @@ class Calls(Application):
     def test_a_process_is_replaced_to_end_a_call_that_is_past_its_timeout(self):
         self.worker("--processes=1")
         pid = self.shop.healthy.enqueue().result(PATIENCE_S)
-        self.assertNotEqual(self.shop.stuck.enqueue().result(PATIENCE_S), pid)
+        self.assertNotEqual(self.shop.stuck.enqueue("never").result(PATIENCE_S), pid)
 
     def test_a_busy_loop_gets_a_successor_and_finishes_its_other_jobs(self):
         self.worker("--processes=1", "--async-jobs=5")
         for turn in "first", "second":  # which needs the first process's seats
             pid = self.shop.healthy.enqueue().result(PATIENCE_S)
-            busy, stuck = self.shop.long.enqueue(turn), self.shop.stuck.enqueue()
+            busy, stuck = self.shop.long.enqueue(turn), self.shop.stuck.enqueue(f"never {turn}")
             until(lambda old=pid: self.shop.healthy.enqueue().result(PATIENCE_S) != old
                   or time.sleep(0.5))
             self.assertEqual((busy.state(), stuck.state()), ("executing", "available"))

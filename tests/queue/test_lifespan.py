@@ -183,6 +183,7 @@ class Lifespan(Application):
         pid = shop.compute.enqueue().result(PATIENCE_S)
         self.stop(worker)
         self.assertTrue(has_ended(pid))
+        self.assertIn(" in 1 process;", self.log.read_text())
 
     def test_a_process_pool_does_not_block_the_exit_from_a_call_that_hangs(self):
         shop = self.load(SHOP + POOL)

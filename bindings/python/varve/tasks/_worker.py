@@ -203,8 +203,9 @@ class Worker:
     def _describe_slots(self) -> str:
         loops = sum(slot.is_async for slot in self._slots)
         plain = len(self._slots) - loops
+        one, many = ("process", "processes") if self._options.processes else ("thread", "threads")
         return " and ".join(
-            [f"in {plain} {'processes' if self._options.processes else 'threads'}"] * bool(plain)
+            [f"in {plain} {one if plain == 1 else many}"] * bool(plain)
             + [f"on {'an event loop' if loops == 1 else f'each of {loops} event loops'} "
                f"({self._app._async_jobs} at once)"] * bool(loops))
 

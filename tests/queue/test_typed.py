@@ -9,7 +9,7 @@ import unittest
 import uuid
 
 from application import NOTE, Application, needs
-from served import PATIENCE_S
+from served import PATIENCE_S, until
 
 # isort: split
 import pages
@@ -81,6 +81,30 @@ def logged(function):
 @logged
 def wrapped(size: Size, colour: Colour, raw) -> str: return repr((size, colour, raw))
 """
+EARLIER_SHOP = """
+from varve.tasks import App
+app = App("jobs", timeout=120, typed=TYPED)
+@app.task
+def plain(number: int, price: float, tags: list[str], note: str = "none"):
+    return repr((number, price, tags, note))
+@app.task
+async def awaited(text: str, /, *rest: int): return repr((text, rest))
+@app.task
+def keywords(*, flag: bool, **more: dict): return repr((flag, more))
+@app.task
+def payload(raw, data: dict): return repr((raw, data))
+"""
+LOOKALIKE = {"varve:unset": ["a"], "varve:value": {"a": 1}}
+# The arguments as release 0.5 stored them, and what the function must receive.
+EARLIER_JOBS = (
+    ("plain", '{"number":9223372036854775808,"price":1.5,"tags":["é"]}',
+     (2**63, 1.5, ["é"], "none")),
+    ("awaited", '{"rest":[1,2],"text":"2030-01-31"}', ("2030-01-31", (1, 2))),
+    ("keywords", '{"extra":{"a":null},"flag":true}', (True, {"extra": {"a": None}})),
+    ("payload", '{"data":{"varve:unset":["a"],"varve:value":{"a":1}},'
+                '"raw":{"varve:unset":["a"],"varve:value":{"a":1}}}', (LOOKALIKE, LOOKALIKE)),
+    ("payload", '{"data":{"b":2,"varve:unset":[]},"raw":null}',
+     (None, {"b": 2, "varve:unset": []})))
 
 
 class Berlin(datetime.tzinfo):
@@ -132,6 +156,16 @@ class Typed(Application):
         self.assertRegex(self.failure(shop.app.job(stale.strip())).error,
                          "do not fit shop.ship .order: price: Field required.*varve job retry")
 
+    def test_the_jobs_of_an_earlier_release_run_unchanged(self):
+        for typed in False, True:
+            app = self.load(f"TYPED = {typed}" + EARLIER_SHOP).app
+            worker = self.worker()
+            until(lambda typed=typed: self.log.read_text().count("running the jobs") > typed)
+            for task, stored, received in EARLIER_JOBS:
+                added = self.job("add", "--worker", f"shop.{task}", "--args", stored)
+                self.assertEqual(app.job(added.strip()).result(PATIENCE_S), repr(received))
+            self.stop(worker)
+
     def test_values_arrive_intact(self):
         shop, changed = self.shop, self.shop.Made()
         changed.tags.append("in place")
@@ -146,7 +180,7 @@ class Typed(Application):
                 (shop.Made, shop.Made()), (dict[str, list[shop.Made]], {"a": [changed]}),
                 (list[shop.Made], [shop.Made(tags=[]), changed]),
                 (shop.Cat | shop.Dog, shop.Dog()),
-                (shop.Order | shop.Rush | int, 3),
+                (shop.Order | shop.Rush | int, 3), (dict[str, list[str]], {"varve:unset": []}),
                 (shop.Open, shop.Open(day=datetime.date.max, more=[1]))):
             with self.subTest(value=value):
                 self.assertEqual(repr(self.through(annotation, value)), repr(value))
@@ -177,8 +211,8 @@ class Typed(Application):
                 (list[int], (1,)), (int, True),
                 (dict[str | shop.Colour, int], {shop.Colour.RED: 1}),
                 (collections.OrderedDict[str, int], collections.OrderedDict(b=1, a=2)),
-                (float, float("nan")), (float, 2**63 - 1), (bytes, b"\xff"), (typing.Any, object()),
-                (dict[str, list[str]], {"varve:unset": []})):
+                (float, float("nan")), (float, 2**63 - 1), (bytes, b"\xff"),
+                (typing.Any, object())):
             with self.subTest(value=value), self.assertRaisesRegex(TypeError, "intact") as raised:
                 self.through(annotation, value)
             self.assertNotIn("hunter2", str(raised.exception))

@@ -11,6 +11,7 @@ trip can silently change a value, so each value is stored in the first form that
 from __future__ import annotations
 
 import collections
+import contextlib
 import dataclasses
 import datetime
 import decimal
@@ -133,21 +134,33 @@ class _Codec:
         if _imports_by_name(self._adapter.core_schema):
             raise TypeError("ImportString would let a stored job choose what is imported")
 
-    def decode(self, name: str, stored: Any) -> Any:
-        unset = None
-        if isinstance(stored, dict) and isinstance(stored.get(_UNSET), list):
-            stored = dict(stored)
-            unset = set(map(str, stored.pop(_UNSET)))
-            stored = stored.get(_VALUE, stored)
+    def _validate(self, name: str, stored: Any) -> Any:
         try:
             # The store sorts the keys.
-            value = self._adapter.validate_json(json.dumps(stored, sort_keys=True), **_BY_NAME)
+            return self._adapter.validate_json(json.dumps(stored, sort_keys=True), **_BY_NAME)
         except pydantic.ValidationError as error:
             raise TypeError(f"{name}: {_explain(error)}") from None
-        for path, model in _models(value) if unset else ():
+
+    def _unwrap(self, name: str, stored: Message) -> Any:
+        stored = dict(stored)
+        unset = set(map(str, stored.pop(_UNSET)))
+        value = self._validate(name, stored.get(_VALUE, stored))
+        for path, model in _models(value):
             model.model_fields_set.difference_update(
-                [field for field in model.model_fields_set if path + field in (unset or ())])
+                [field for field in model.model_fields_set if path + field in unset])
         return value
+
+    def decode(self, name: str, stored: Any) -> Any:
+        if not isinstance(stored, dict) or not isinstance(stored.get(_UNSET), list):
+            return self._validate(name, stored)
+        # The second form is only for values with models. In any other, its keys are the caller's.
+        with contextlib.suppress(TypeError):
+            if any(_models(value := self._unwrap(name, stored))):
+                return value
+        with contextlib.suppress(TypeError):
+            if not any(_models(value := self._validate(name, stored))):
+                return value
+        return self._unwrap(name, stored)  # the annotation has changed; this may explain how
 
     def _dump(self, value: Any, by_alias: bool, unset: list[str]) -> Any:
         stored = json.loads(self._adapter.dump_json(

@@ -219,6 +219,12 @@ def database():
         self.assertNotIn("ERROR", self.log.read_text())
         self.assertEqual(handle.state(), "available")
 
+    def test_a_worker_without_its_queue_says_so_and_never_claims_to_run(self):
+        worker = self.worker("--no-server")
+        self.await_log(f"the directory {self.store} does not exist")
+        self.stop(worker)
+        self.assertNotIn("running the jobs", self.log.read_text())
+
     def test_the_creation_of_the_queue_is_logged_once(self):
         for _ in range(2):
             worker = self.worker()

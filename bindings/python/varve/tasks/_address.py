@@ -88,7 +88,8 @@ class Address:
         except PermissionError:
             is_private = True
         except FileNotFoundError:
-            pass
+            if root is None:
+                problem = ConnectionError(f"the directory {self.path} does not exist")
         inner = f"/proc/self/fd/{root.descriptor}/{_INNER_SOCKET}" if root else ""
         named = len(paths)
         paths += [self.adjacent(), inner] if listens else [self.adjacent()] * is_private

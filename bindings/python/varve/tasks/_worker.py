@@ -223,9 +223,10 @@ class Worker:
         self._prepare()
         if not self._stopping:
             self._start_all()
-        log.info("running the jobs of %s %s; queues: %s; tasks: %s", self._app._path,
-                 self._describe_slots(), ", ".join(self._options.queues or ["all"]),
-                 "all" if self._takes_all else ", ".join(self._app._tasks))
+        if not self._stopping:
+            log.info("running the jobs of %s %s; queues: %s; tasks: %s", self._app._path,
+                     self._describe_slots(), ", ".join(self._options.queues or ["all"]),
+                     "all" if self._takes_all else ", ".join(self._app._tasks))
         self._health.started()
         while not self._crew.stops_within(WATCH_SECONDS):
             self._enforce_timeouts()

@@ -129,7 +129,7 @@ class Services(unittest.TestCase):
                 # The service itself must refuse. systemd has made the directory above the store.
                 self.assertRegex(command, "^varve job serve ")
                 self.assertRegex(command, "--fair-queues --isolate-crashes")
-                self.shell(command.replace(store, "jobs"), code=66)
+                self.assertIn("mounted", self.shell(command.replace(store, "jobs"), code=66))
                 self.assertEqual(list(self.home.iterdir()), [])
 
     @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd is not installed")

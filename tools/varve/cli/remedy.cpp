@@ -119,9 +119,10 @@ std::string next_step(const Session& session, const Error& error, const std::str
     return command_on(session, "verify", store) + " names the repair";
   }
   if (error.system_errno == ENOENT && error.path == store && lists_word("append job", verb.name)) {
-    return fmt::format("`varve init --format {} {}` creates a store",
-                       verb.name == "job" ? "tay --format-version 2 --retention 7d" : "FORMAT",
-                       shell_word(store));
+    return fmt::format(
+        "if the store should exist, check that its volume is mounted; otherwise `varve init {} {}` "
+        "creates it",
+        verb.name == "job" ? "--as queue" : "--format FORMAT", shell_word(store));
   }
   if (error.system_errno == ENOENT && verb.name == "sql" && store.contains(' ')) {
     return "the store comes first: `varve sql STORE QUERY`";

@@ -3,6 +3,7 @@
 #include "base/reasons.hpp"
 #include "engine/staging_directory.hpp"
 #include "model/job_queue_format.hpp"
+#include "remote/remote_http.hpp"
 #include "terminal/style.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/write/write_report.hpp"
@@ -46,6 +47,9 @@ Result<WriteReport> convert_target(Session& session, const Target& target,
 }
 
 Result<int> run_convert(Session& session, const std::string& path) {
+  if (serve::is_remote(path)) {
+    return session.conclude(usage_error("convert needs a local store", serve::shown_address(path)));
+  }
   const std::string output = session.arguments().value("output");
   if (output.empty()) {
     const auto source = session.context().files.identity_of(path);

@@ -55,7 +55,7 @@ std::vector<Example> first_steps() {
           {"init --as queue jobs", "create a job queue, or with `--as log` a log"},
           {"job add jobs --worker mail.send", "add a job to it"},
           {"job list jobs --state discarded", "see which jobs failed, and why"},
-          {"cat payments", "print the records of a log"},
+          {"cat payments --payload text", "print the records of a log"},
           {"verify payments", "check any store"}};
 }
 

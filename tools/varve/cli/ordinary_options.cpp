@@ -25,7 +25,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"convert", "output dry-run retention json"},
     {"diff", "only brief content payload did collection json passphrase-file"},
     {"export",
-     "output table follow columns since until containing lexicon active-only metrics idle-exit "
+     "output table follow columns since until number numbers containing lexicon metrics "
      "partition-by resume face to url create force"},
     {"follow",
      "from cursor-file table columns numbers payload did collection kind active-only limit "

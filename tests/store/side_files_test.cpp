@@ -171,7 +171,9 @@ TEST(SideFiles, AFillTakesNoNoteOfAnotherHistory) {
     EXPECT_THAT(fill_list(feed.fill(abandoned), "filled"), ::testing::IsEmpty());
     feed.append(4);
   }
-  // The histories are now known to differ, which no option overrides.
+  // Where the histories are known to differ, no option overrides that.
+  feed.restore(common);
+  feed.append(4);
   done(feed.fill(feed.disk, {{"fill-from", abandoned}, {"fill-unproven", "1"}}));
   EXPECT_FALSE(feed.exists(feed.path_of("varve-gaps.jsonl")));
 }

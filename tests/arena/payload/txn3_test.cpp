@@ -148,7 +148,7 @@ TEST(Txn3, LinesOfCatAppendToTheSameBytesAndRevealAnEdit) {
 TEST(Txn3, TheComputedColumnHasTheSameMutationsForBothForms) {
   struct Sink final : BatchSink {
     Result<bool> consume(Batch batch) override {
-      const Column& column = batch.columns.back();
+      const Column& column = batch.columns[batch.schema->find("mutations")];
       for (std::size_t row = 0; row < batch.rows; ++row) {
         values.emplace_back(column.is_null(row) ? "null" : column.bytes(row));
       }

@@ -99,7 +99,7 @@ class Routine(unittest.TestCase):
         self.assertIn("salvage --hold jobs.before", said)
         max(Path("jobs").rglob("segments/*.tay")).write_bytes(b"")
         said = self.varve("salvage", "jobs", "--fill-from", "b", code=2)
-        self.assertIn("--fill-from b --fill-unproven --hold jobs\n", said)
+        self.assertIn("--fill-from b --fill-unproven --hold jobs  # recommended\n", said)
         self.assertNotIn("more than a fill can", said)
 
     def test_corrupt_policies_are_put_back(self):

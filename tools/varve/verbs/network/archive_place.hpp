@@ -7,6 +7,7 @@
 
 #include "cli/open.hpp"
 #include "store/backup_directory.hpp"
+#include "store/open.hpp"
 
 namespace varve::cli {
 

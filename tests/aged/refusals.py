@@ -103,8 +103,8 @@ OF_LOCAL_PLACES = [
     (CHANGES, "*", "read-only", (77,), "Read-only file system", "nothing can be written"),
     (f"{OWNERS} record", "*", "running", (75,), "another process", "a store has one writer"),
     ("record mirror", "*", "backup", (73,), "this is a backup", "they would hide the backup"),
-    ("restore.replace", "document", "backup", (73,), "not a store like the one in the backup",
-     "a document is a file, and cannot take the place of a backup's directory"),
+    ("restore.replace", "*", "backup", (73,), "not a store like the one in the backup",
+     "a restore replaces only a store, not a backup's directory"),
     (f"*.consumer {QUEUE_OWNERS}", "*", "backup", (66, 73), "neither a segment|not empty|data dir",
      "a service must not use up a backup"),
 ]

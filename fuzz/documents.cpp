@@ -8,7 +8,7 @@
 #include "base/text_coding.hpp"
 #include "fuzz/store_fuzz.hpp"
 #include "jss/write/compaction_note.hpp"
-#include "store/backup_directory.hpp"
+#include "store/backup/backup_directory.hpp"
 #include "varve/verify_receipt.hpp"
 
 namespace {

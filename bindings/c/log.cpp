@@ -5,7 +5,7 @@
 
 #include "handles.hpp"
 #include "io/fork.hpp"
-#include "store/backup_directory.hpp"
+#include "store/backup/backup_directory.hpp"
 #include "varve/arena_consumer.hpp"
 
 using namespace varve;

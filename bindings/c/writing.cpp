@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "encoders/report_json.hpp"
-#include "engine/copy_catalogue.hpp"
+#include "engine/backup/copy_catalogue.hpp"
 #include "handles.hpp"
 #include "io/fork.hpp"
 #include "store/output_place.hpp"

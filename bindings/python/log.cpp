@@ -7,7 +7,7 @@
 #include "base/bytes.hpp"
 #include "io/per_process.hpp"
 #include "requests.hpp"
-#include "store/backup_directory.hpp"
+#include "store/backup/backup_directory.hpp"
 #include "varve/arena_consumer.hpp"
 
 namespace varve::python {

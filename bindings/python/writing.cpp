@@ -5,12 +5,12 @@
 #include <memory>
 
 #include "encoders/report_json.hpp"
-#include "engine/copy_catalogue.hpp"
+#include "engine/backup/copy_catalogue.hpp"
 #include "io/writer_guard.hpp"
 #include "requests.hpp"
+#include "store/backup/restore.hpp"
 #include "store/output_place.hpp"
-#include "store/restore.hpp"
-#include "store/salvage.hpp"
+#include "store/repair/salvage.hpp"
 
 namespace varve::python {
 

@@ -13,7 +13,7 @@
 #include "arena/commands/view.hpp"
 #include "arena/log/disk_space.hpp"
 #include "arena/read/engine_files.hpp"
-#include "engine/succession.hpp"
+#include "engine/backup/succession.hpp"
 #include "engine/writable_format.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"

@@ -18,7 +18,7 @@
 #include <span>
 #include <string>
 
-#include "engine/staging_directory.hpp"
+#include "engine/replace/staging_directory.hpp"
 #include "engine/tree_walk.hpp"
 #include "varve/file_system.hpp"
 #include "varve/json.hpp"

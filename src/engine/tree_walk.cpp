@@ -7,7 +7,7 @@
 #include <tuple>
 #include <utility>
 
-#include "engine/inner_swap.hpp"
+#include "engine/replace/inner_swap.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/file_pins.hpp"
 #include "io/join.hpp"

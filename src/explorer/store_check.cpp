@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "explorer/store_check.hpp"
 #include "base/start_thread.hpp"
-#include "store/backup_directory.hpp"
+#include "store/backup/backup_directory.hpp"
 
 #include <chrono>
 #include <exception>

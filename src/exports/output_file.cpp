@@ -7,7 +7,7 @@
 
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
-#include "engine/replace_file.hpp"
+#include "engine/replace/replace_file.hpp"
 #include "io/disk_reserve.hpp"
 
 namespace varve::output {

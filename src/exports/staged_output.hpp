@@ -7,7 +7,7 @@
 #include <string>
 
 #include "encoders/byte_sink.hpp"
-#include "engine/replace_file.hpp"
+#include "engine/replace/replace_file.hpp"
 #include "exports/export_mark.hpp"
 #include "exports/output_file.hpp"
 

@@ -18,13 +18,13 @@
 
 namespace varve::model {
 
-struct ChangedBackup;  // engine/catalogue_check.hpp
-struct CopyPair;       // engine/succession.hpp
+struct ChangedBackup;  // engine/backup/catalogue_check.hpp
+struct CopyPair;       // engine/backup/succession.hpp
 enum class Succession : std::uint8_t;
 class JobQueueFormat;  // model/job_queue_format.hpp
 class StateCensus;     // model/state_census.hpp
-struct FillRules;      // engine/fill_rules.hpp
-struct IntentRules;    // engine/intent.hpp
+struct FillRules;      // engine/fill/fill_rules.hpp
+struct IntentRules;    // engine/backup/intent.hpp
 
 // Sets `by_writer` where writing to the store explains a difference from its backup catalogue.
 using ExplainDifferences = Result<void> (*)(ChangedBackup& backup);

@@ -10,7 +10,7 @@
 
 #include "engine/function_sink.hpp"
 #include "model/typed_tables.hpp"
-#include "store/backup_directory.hpp"
+#include "store/backup/backup_directory.hpp"
 
 namespace varve::store {
 

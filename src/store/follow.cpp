@@ -16,7 +16,7 @@
 #include "model/make_finding.hpp"
 #include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
-#include "store/backup_directory.hpp"
+#include "store/backup/backup_directory.hpp"
 #include "store/change_watch.hpp"
 #include "store/continued_scan.hpp"
 #include "store/landmark.hpp"

@@ -4,9 +4,9 @@
 #include <cerrno>
 #include <utility>
 
-#include "engine/inner_swap.hpp"
+#include "engine/replace/inner_swap.hpp"
 #include "remote/remote_http.hpp"
-#include "store/backup_directory.hpp"
+#include "store/backup/backup_directory.hpp"
 #include "store/remote_store.hpp"
 
 namespace varve::store {

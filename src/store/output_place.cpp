@@ -4,7 +4,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "engine/store_guard.hpp"
+#include "engine/replace/store_guard.hpp"
 #include "model/descriptor.hpp"
 #include "store/open.hpp"
 

@@ -13,7 +13,7 @@
 #include "remote/remote_files.hpp"
 #include "remote/remote_objects.hpp"
 #include "remote/remote_view.hpp"
-#include "store/backup_directory.hpp"
+#include "store/backup/backup_directory.hpp"
 
 namespace varve::store {
 

@@ -6,7 +6,7 @@
 
 #include "base/interrupt.hpp"
 #include "remote/remote_http.hpp"
-#include "store/backup_directory.hpp"
+#include "store/backup/backup_directory.hpp"
 
 namespace varve::store {
 

@@ -12,7 +12,7 @@
 #include "base/bytes.hpp"
 #include "base/json_writer.hpp"
 #include "cli/session.hpp"
-#include "engine/copy_catalogue.hpp"
+#include "engine/backup/copy_catalogue.hpp"
 #include "engine/tally.hpp"
 
 namespace varve::test {

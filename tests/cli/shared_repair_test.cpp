@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A repair in place that shares segments with the original, against every crash.
 #include "base/bytes.hpp"
-#include "engine/salvage_in_place.hpp"
+#include "engine/replace/salvage_in_place.hpp"
 #include "tests/cli/fake_format.hpp"
 #include "tests/exhaustive/every_call.hpp"
 #include "tests/sim/fixed_environment.hpp"

@@ -5,7 +5,7 @@
 
 #include "cli/session.hpp"
 #include "io/posix_calls.hpp"
-#include "tests/damage/fill_stores.hpp"
+#include "tests/repair/fill_stores.hpp"
 #include "tests/support.hpp"
 
 namespace varve::test {

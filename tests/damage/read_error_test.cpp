@@ -4,8 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "base/bytes.hpp"
-#include "engine/salvage_in_place.hpp"
-#include "store/restore.hpp"
+#include "engine/replace/salvage_in_place.hpp"
+#include "store/backup/restore.hpp"
 #include "tests/damage/sample_stores.hpp"
 #include "tests/exhaustive/sight.hpp"
 #include "tests/support.hpp"

@@ -10,9 +10,9 @@
 #include "jss/codec/names.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "model/consequences.hpp"
-#include "store/backup_series.hpp"
-#include "store/restore.hpp"
-#include "tests/damage/fill_stores.hpp"
+#include "store/backup/backup_series.hpp"
+#include "store/backup/restore.hpp"
+#include "tests/repair/fill_stores.hpp"
 #include "varve/jss.hpp"
 #include "varve/jss_compact.hpp"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "engine/copy_catalogue.hpp"
+#include "engine/backup/copy_catalogue.hpp"
 
 #include <gmock/gmock.h>
 

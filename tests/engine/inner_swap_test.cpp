@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "engine/inner_swap.hpp"
+#include "engine/replace/inner_swap.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "engine/replace_whole.hpp"
+#include "engine/replace/replace_whole.hpp"
 
 #include <gmock/gmock.h>
 
 #include "base/bytes.hpp"
-#include "engine/staging_directory.hpp"
-#include "engine/store_guard.hpp"
+#include "engine/replace/staging_directory.hpp"
+#include "engine/replace/store_guard.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/publish.hpp"
 #include "tests/sim/crash.hpp"

@@ -12,7 +12,7 @@
 #include <gtest/gtest.h>
 
 #include "base/bytes.hpp"
-#include "engine/fill_rules.hpp"
+#include "engine/fill/fill_rules.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/write/record_note.hpp"
 #include "tests/life/archive_index.hpp"

@@ -11,7 +11,7 @@
 #include <algorithm>
 
 #include "base/bytes.hpp"
-#include "store/backup_series.hpp"
+#include "store/backup/backup_series.hpp"
 #include "tests/life/document_users.hpp"
 
 namespace varve::test {

@@ -17,8 +17,8 @@
 #include "arena/read/pinned_log.hpp"
 #include "arena/write/write_back.hpp"
 #include "base/reasons.hpp"
-#include "engine/catalogue_check.hpp"
-#include "engine/copy_catalogue.hpp"
+#include "engine/backup/catalogue_check.hpp"
+#include "engine/backup/copy_catalogue.hpp"
 #include "io/join.hpp"
 #include "io/read_meter.hpp"
 

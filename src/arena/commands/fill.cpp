@@ -9,7 +9,7 @@
 #include "arena/commands/append.hpp"
 #include "arena/log/record_index.hpp"
 #include "arena/read/store_map.hpp"
-#include "engine/fill_rules.hpp"
+#include "engine/fill/fill_rules.hpp"
 #include "io/join.hpp"
 
 namespace varve::arena {

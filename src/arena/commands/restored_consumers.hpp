@@ -3,7 +3,7 @@
 // records that they have not taken, and each would then begin again without an error.
 #pragma once
 
-#include "engine/intent.hpp"
+#include "engine/backup/intent.hpp"
 
 namespace varve::arena {
 

@@ -11,7 +11,7 @@
 
 #include "base/in_quotes.hpp"
 #include "base/text_coding.hpp"
-#include "engine/replace_file.hpp"
+#include "engine/replace/replace_file.hpp"
 #include "model/column_types.hpp"
 
 namespace varve::output {

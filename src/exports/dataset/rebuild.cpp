@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-#include "engine/replace_whole.hpp"
+#include "engine/replace/replace_whole.hpp"
 #include "exports/dataset/hidden.hpp"
 
 namespace varve::exports {

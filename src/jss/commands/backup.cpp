@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/reasons.hpp"
-#include "engine/copy_catalogue.hpp"
+#include "engine/backup/copy_catalogue.hpp"
 #include "io/join.hpp"
 #include "jss/codec/encode.hpp"
 #include "jss/codec/names.hpp"

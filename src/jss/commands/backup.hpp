@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #pragma once
 
-#include "engine/catalogue_check.hpp"
+#include "engine/backup/catalogue_check.hpp"
 
 namespace varve::jss {
 

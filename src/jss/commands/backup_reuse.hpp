@@ -11,7 +11,7 @@
 // count because a salvage would not fill the archive from such a copy (fill.cpp).
 #pragma once
 
-#include "engine/earlier_backup.hpp"
+#include "engine/backup/earlier_backup.hpp"
 #include "jss/read/archive.hpp"
 
 namespace varve::jss {

@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "base/checksum.hpp"
-#include "engine/fill_rules.hpp"
+#include "engine/fill/fill_rules.hpp"
 #include "engine/piece.hpp"
 #include "io/join.hpp"
 #include "jss/codec/block.hpp"

@@ -2,7 +2,7 @@
 // How a fill takes the list of gaps from a copy.
 #pragma once
 
-#include "engine/fill_rules.hpp"
+#include "engine/fill/fill_rules.hpp"
 
 namespace varve::jss {
 

@@ -7,8 +7,8 @@
 #include <unordered_map>
 
 #include "base/checksum.hpp"
+#include "engine/backup/shared_history.hpp"
 #include "engine/function_sink.hpp"
-#include "engine/shared_history.hpp"
 #include "jss/commands/deletions.hpp"
 #include "jss/format.hpp"
 #include "jss/read/gap_notes.hpp"

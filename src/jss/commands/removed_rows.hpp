@@ -2,7 +2,7 @@
 // Whether the rows that a later copy of an archive lacks were removed on purpose.
 #pragma once
 
-#include "engine/succession.hpp"
+#include "engine/backup/succession.hpp"
 
 namespace varve::jss {
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/fill.hpp"
+#include "engine/fill/fill.hpp"
 #include "io/join.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"

@@ -15,7 +15,7 @@
 #include "base/checksum.hpp"
 #include "base/whole_number.hpp"
 #include "engine/line_fields.hpp"
-#include "engine/replace_file.hpp"
+#include "engine/replace/replace_file.hpp"
 #include "io/take_after.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/identifiers.hpp"

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
-#include "engine/overlay.hpp"
+#include "engine/fill/overlay.hpp"
 #include "engine/receipt_work.hpp"
 #include "engine/verdict_sink.hpp"
 #include "engine/verify_progress.hpp"

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "base/whole_number.hpp"
-#include "engine/catalogue_check.hpp"
-#include "engine/copy_catalogue.hpp"
-#include "engine/succession.hpp"
+#include "engine/backup/catalogue_check.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/succession.hpp"
 #include "io/range_lock.hpp"
 #include "io/read_meter.hpp"
 #include "kladde/codec/record_count.hpp"

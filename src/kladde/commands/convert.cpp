@@ -16,7 +16,7 @@
 
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
-#include "engine/replace_whole.hpp"
+#include "engine/replace/replace_whole.hpp"
 #include "io/read_meter.hpp"
 #include "kladde/commands/append.hpp"
 #include "kladde/commands/view.hpp"

@@ -12,7 +12,7 @@
 //   3. No page has the same epoch in both and other contents, as two histories would give it.
 #include <algorithm>
 
-#include "engine/fill_rules.hpp"
+#include "engine/fill/fill_rules.hpp"
 #include "kladde/codec/codec.hpp"
 #include "kladde/codec/statement.hpp"
 #include "kladde/commands/append.hpp"

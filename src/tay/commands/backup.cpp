@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/catalogue_check.hpp"
-#include "engine/copy_catalogue.hpp"
-#include "engine/succession.hpp"
+#include "engine/backup/catalogue_check.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/succession.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/format_options.hpp"
 #include "tay/read/examine.hpp"

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
-#include "engine/replace_whole.hpp"
+#include "engine/replace/replace_whole.hpp"
 #include "io/read_meter.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/write_steps.hpp"

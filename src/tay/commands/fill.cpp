@@ -3,7 +3,7 @@
 // epoch of another name. So only files of the same path are compared.
 #include <algorithm>
 
-#include "engine/fill_rules.hpp"
+#include "engine/fill/fill_rules.hpp"
 #include "io/join.hpp"
 #include "tay/codec/objects.hpp"
 #include "tay/codec/record.hpp"

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/text_coding.hpp"
-#include "engine/fill.hpp"
+#include "engine/fill/fill.hpp"
 #include "model/beyond_salvage.hpp"
 #include "model/consequences.hpp"
 #include "model/make_finding.hpp"

@@ -2,7 +2,7 @@
 // A restore brings back the policies of its backup, and names each setting that this changes.
 #pragma once
 
-#include "engine/intent.hpp"
+#include "engine/backup/intent.hpp"
 
 namespace varve::tay {
 

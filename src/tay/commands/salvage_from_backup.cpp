@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "base/assert.hpp"
-#include "engine/fill.hpp"
-#include "engine/fill_copies.hpp"
+#include "engine/fill/fill.hpp"
+#include "engine/fill/fill_copies.hpp"
 #include "model/table_options.hpp"
 #include "tay/format.hpp"
 #include "tay/payload/v2_records.hpp"

@@ -8,7 +8,7 @@
 #include <tuple>
 #include <utility>
 
-#include "engine/safe_change.hpp"
+#include "engine/replace/safe_change.hpp"
 #include "engine/tree_walk.hpp"
 #include "tay/queue/tail_copy.hpp"
 #include "tay/state/other_epochs.hpp"

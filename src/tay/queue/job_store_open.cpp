@@ -3,8 +3,8 @@
 #include <cerrno>
 #include <utility>
 
-#include "engine/inner_swap.hpp"
-#include "engine/salvage_in_place.hpp"
+#include "engine/replace/inner_swap.hpp"
+#include "engine/replace/salvage_in_place.hpp"
 #include "tay/format.hpp"
 #include "tay/queue/job_store_impl.hpp"
 #include "tay/queue/torn_tail.hpp"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A server's data directory as several stores.
-#include "store/backup_directory.hpp"
+#include "store/backup/backup_directory.hpp"
 #include "tests/arena/compaction_support.hpp"
 
 namespace varve::arena::test {

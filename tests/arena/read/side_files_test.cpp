@@ -2,7 +2,7 @@
 // Sidecars, keys, committed_end, and files that a store should not contain.
 #include <gmock/gmock.h>
 
-#include "engine/salvage_in_place.hpp"
+#include "engine/replace/salvage_in_place.hpp"
 #include "tests/arena/compaction_support.hpp"
 #include "varve/salvage.hpp"
 

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <sys/stat.h>
 
-#include "engine/salvage_in_place.hpp"
+#include "engine/replace/salvage_in_place.hpp"
 #include "tests/acting_as.hpp"
 #include "tests/arena/outbox_support.hpp"
 

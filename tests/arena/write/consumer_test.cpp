@@ -5,7 +5,7 @@
 #include <random>
 
 #include "arena/log/consumer_file.hpp"
-#include "engine/salvage_in_place.hpp"
+#include "engine/replace/salvage_in_place.hpp"
 #include "tests/arena/outbox_support.hpp"
 #include "tests/damage/counting_files.hpp"
 

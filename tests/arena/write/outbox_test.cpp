@@ -4,7 +4,7 @@
 #include <random>
 
 #include "arena/codec/generation_name.hpp"
-#include "engine/salvage_in_place.hpp"
+#include "engine/replace/salvage_in_place.hpp"
 #include "tests/arena/outbox_support.hpp"
 #include "tests/damage/counting_files.hpp"
 

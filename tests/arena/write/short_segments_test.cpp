@@ -4,9 +4,9 @@
 #include <thread>
 
 #include "arena/format.hpp"
-#include "engine/salvage_in_place.hpp"
+#include "engine/replace/salvage_in_place.hpp"
 #include "io/read_meter.hpp"
-#include "store/restore.hpp"
+#include "store/backup/restore.hpp"
 #include "tests/arena/short_log.hpp"
 #include "tests/arena/transactions.hpp"
 #include "varve/arena_reader.hpp"

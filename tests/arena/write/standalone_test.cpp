@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The stored choice of a standalone log, and outboxes that drain on a full disk.
-#include "engine/salvage_in_place.hpp"
+#include "engine/replace/salvage_in_place.hpp"
 #include "io/disk_reserve.hpp"
 #include "tests/arena/outbox_support.hpp"
 #include "tests/small_disk.hpp"

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // An aged document that loses each of its pages in turn, with and without a backup.
 #include "model/repair_plan.hpp"
-#include "store/repair_ways.hpp"
-#include "store/salvage.hpp"
+#include "store/repair/repair_ways.hpp"
+#include "store/repair/salvage.hpp"
 #include "tests/kladde/salvaging.hpp"
 #include "varve/kladde_document.hpp"
 

@@ -4,7 +4,7 @@
 
 #include "io/disk_reserve.hpp"
 #include "model/lost_records.hpp"
-#include "store/salvage.hpp"
+#include "store/repair/salvage.hpp"
 #include "tests/kladde/salvaging.hpp"
 #include "varve/kladde_document.hpp"
 

@@ -5,7 +5,7 @@
 
 #include <fstream>
 
-#include "engine/salvage_in_place.hpp"
+#include "engine/replace/salvage_in_place.hpp"
 #include "tests/kladde/foreign.hpp"
 #include "tests/kladde/load.hpp"
 #include "varve/salvage.hpp"

@@ -3,7 +3,7 @@
 #include "tay/commands/repair_impact.hpp"
 
 #include "model/consequences.hpp"
-#include "store/salvage.hpp"
+#include "store/repair/salvage.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/format.hpp"

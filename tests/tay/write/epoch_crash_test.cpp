@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Every crash and every failing call of the writers of a Store v2.
-#include "engine/salvage_in_place.hpp"
+#include "engine/replace/salvage_in_place.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/view.hpp"
 #include "tay/read/examine.hpp"

@@ -13,7 +13,7 @@
 #include "cli/remote_session.hpp"
 #include "model/table_options.hpp"
 #include "remote/remote_view.hpp"
-#include "store/backup_directory.hpp"
+#include "store/backup/backup_directory.hpp"
 #include "store/open.hpp"
 #include "store/output_place.hpp"
 #include "store/remote_store.hpp"

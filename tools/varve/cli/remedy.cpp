@@ -5,8 +5,8 @@
 
 #include <cerrno>
 
+#include "engine/fill/overlay.hpp"
 #include "engine/other_reading.hpp"
-#include "engine/overlay.hpp"
 #include "io/disk_reserve.hpp"
 #include "model/cursor.hpp"
 #include "model/descriptor.hpp"

@@ -8,7 +8,7 @@
 
 #include "cli/store_entries.hpp"
 #include "encoders/report_json.hpp"
-#include "engine/fill.hpp"
+#include "engine/fill/fill.hpp"
 #include "io/join.hpp"
 #include "model/beyond_salvage.hpp"
 #include "remote/remote_view.hpp"

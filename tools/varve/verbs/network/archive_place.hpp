@@ -6,7 +6,7 @@
 #include <string>
 
 #include "cli/open.hpp"
-#include "store/backup_directory.hpp"
+#include "store/backup/backup_directory.hpp"
 #include "store/open.hpp"
 
 namespace varve::cli {

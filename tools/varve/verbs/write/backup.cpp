@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve backup`: a consistent copy with a catalogue of hashes.
 #include "cli/exit_codes.hpp"
-#include "engine/backup_name.hpp"
-#include "engine/copy_catalogue.hpp"
-#include "store/backup_series.hpp"
+#include "engine/backup/backup_name.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "store/backup/backup_series.hpp"
 #include "store/output_place.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/write/write_report.hpp"

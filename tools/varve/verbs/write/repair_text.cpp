@@ -3,8 +3,8 @@
 
 #include <fmt/format.h>
 
-#include "store/backup_directory.hpp"
-#include "store/repair_ways.hpp"
+#include "store/backup/backup_directory.hpp"
+#include "store/repair/repair_ways.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
 #include "verbs/inspect/verify_text.hpp"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve restore`: a store from a backup, checked against its catalogue.
-#include "store/restore.hpp"
+#include "store/backup/restore.hpp"
 
 #include "cli/exit_codes.hpp"
 #include "verbs/write/repair_text.hpp"

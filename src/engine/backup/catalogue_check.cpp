@@ -1,0 +1,289 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "engine/backup/catalogue_check.hpp"
+
+#include <simdjson.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "base/bytes.hpp"
+#include "base/json_parsed.hpp"
+#include "base/reasons.hpp"
+#include "base/text_coding.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/tree_copy.hpp"
+#include "io/join.hpp"
+
+namespace varve::model {
+
+namespace {
+
+using CatalogueValue = simdjson::simdjson_result<simdjson::ondemand::value>;
+
+constexpr const char* k_catalogue_missing = "catalogue-missing";
+constexpr const char* k_catalogue_invalid = "catalogue-invalid";
+constexpr std::uint64_t k_max_catalogue_bytes = std::uint64_t{256} << 20;
+
+std::optional<simdjson::padded_string> catalogue_bytes(io::FileSystem& files,
+                                                       const std::string& directory) {
+  const auto file =
+      files.open_file(io::join(directory, k_backup_catalogue_name), io::OpenMode::read);
+  if (!file) {
+    return std::nullopt;
+  }
+  const auto identity = (*file)->identity();
+  if (!identity || identity->size_bytes > k_max_catalogue_bytes) {
+    return std::nullopt;
+  }
+  simdjson::padded_string text(static_cast<std::size_t>(identity->size_bytes));
+  const auto got = (*file)->read_at({reinterpret_cast<std::byte*>(text.data()), text.size()}, 0);
+  if (!got || *got != text.size()) {
+    return std::nullopt;
+  }
+  return text;
+}
+
+// A string, or {"$bytes": BASE64} for a name that is not UTF-8. Empty for anything else.
+std::string catalogue_string(CatalogueValue value) {
+  std::string_view text;
+  simdjson::ondemand::json_type type{};
+  if (value.type().get(type) != simdjson::SUCCESS) {
+    return {};
+  }
+  if (type == simdjson::ondemand::json_type::string) {
+    return value.get_string().get(text) == simdjson::SUCCESS ? std::string(text) : std::string();
+  }
+  if (value["$bytes"].get_string().get(text) != simdjson::SUCCESS) {
+    return {};
+  }
+  return std::string(base::as_text(base::from_base64(text).value_or(base::Bytes())));
+}
+
+// Whether no component is empty, "." or "..".
+bool leads_downwards(const std::string& path) {
+  const std::string framed = '/' + path + '/';
+  return !framed.contains("//") && !framed.contains("/./") && !framed.contains("/../") &&
+         !framed.contains('\0');
+}
+
+bool read_listed_files(CatalogueValue list, Catalogue& out) {
+  simdjson::ondemand::array entries;
+  if (list.get_array().get(entries) != simdjson::SUCCESS) {
+    return false;
+  }
+  for (CatalogueValue element : entries) {
+    simdjson::ondemand::object entry;
+    if (element.get_object().get(entry) != simdjson::SUCCESS) {
+      return false;
+    }
+    ListedFile file;
+    const std::string path = catalogue_string(entry["path"]);
+    if (!leads_downwards(path) || !(path + '/').starts_with(out.store + '/') ||
+        entry["bytes"].get_uint64().get(file.bytes) != simdjson::SUCCESS) {
+      return false;
+    }
+    file.path = path.substr(std::min(path.size(), out.store.size() + 1));
+    file.sha256 = catalogue_string(entry["sha256"]);
+    if (file.sha256.size() != 64) {
+      return false;
+    }
+    file.mark = catalogue_string(entry["mark"]);
+    file.stamp = catalogue_string(entry["stamp"]);
+    const auto read_optional = [&entry](const char* key, auto& to) {
+      const auto outcome = entry[key].get(to);
+      return outcome == simdjson::SUCCESS || outcome == simdjson::NO_SUCH_FIELD;
+    };
+    file.copied_us = out.created_us;
+    if (!read_optional("hole_bytes", file.hole_bytes) || file.hole_bytes > UINT32_MAX ||
+        !read_optional("copied_us", file.copied_us) ||
+        !read_optional("before_compaction", file.before_compaction)) {
+      return false;
+    }
+    out.files.push_back(std::move(file));
+  }
+  return true;
+}
+
+void read_access(CatalogueValue list, Catalogue& out) {
+  simdjson::ondemand::array entries;
+  if (list.get_array().get(entries) != simdjson::SUCCESS) {
+    return;
+  }
+  for (CatalogueValue element : entries) {
+    simdjson::ondemand::object entry;
+    if (element.get_object().get(entry) != simdjson::SUCCESS) {
+      return;
+    }
+    const auto read = [&entry](const char* key, std::uint32_t& to) {
+      std::uint64_t value = 0;
+      const bool valid =
+          entry[key].get_uint64().get(value) == simdjson::SUCCESS && value < UINT32_MAX;
+      to = static_cast<std::uint32_t>(value);
+      return valid;
+    };
+    const std::string path = catalogue_string(entry["entry"]);
+    io::Access access;
+    if (!read("user", access.user) || !read("group", access.group) || !read("mode", access.mode)) {
+      return;
+    }
+    out.access.emplace(path, access);
+  }
+}
+
+Result<std::unique_ptr<io::File>> open_listed(io::FileSystem& files, const std::string& store,
+                                              const ListedFile& listed) {
+  if (listed.path.empty()) {
+    return files.open_file(store, io::OpenMode::read);
+  }
+  VARVE_ASSIGN(const auto root, files.open_directory(store));
+  return open_file_below(*root, listed.path, io::OpenMode::read);
+}
+
+Result<std::optional<Difference>> compare_listed(io::FileSystem& files, const std::string& store,
+                                                 const ListedFile& listed, bool quick) {
+  const auto file = open_listed(files, store, listed);
+  if (!file) {
+    const int number = file.error().system_errno;
+    if (number == ENOENT || number == ENOTDIR || number == ELOOP ||
+        file.error().reason == reasons::k_file_type) {
+      return Difference{listed, Difference::missing};
+    }
+    return std::unexpected(file.error());
+  }
+  VARVE_ASSIGN(const io::FileIdentity identity, (*file)->identity());
+  const std::uint64_t bytes = identity.size_bytes;
+  if (bytes < listed.bytes) {
+    return Difference{listed, Difference::shorter, bytes};
+  }
+  if (!quick) {
+    VARVE_ASSIGN(const std::string sha256, sha256_of_prefix(**file, listed.bytes));
+    if (sha256 != listed.sha256) {
+      return Difference{listed, Difference::rewritten, bytes};
+    }
+  }
+  if (bytes > listed.bytes) {
+    return Difference{listed, Difference::extended, bytes};
+  }
+  return std::nullopt;
+}
+
+Finding difference_finding(const Difference& difference) {
+  Finding finding;
+  finding.file = difference.listed.path;
+  finding.unit = "file";
+  const bool missing = difference.kind == Difference::missing;
+  if (difference.by_writer) {
+    finding.severity = Severity::note;
+    finding.verdict = Verdict::clean;
+    finding.code = "catalogue-outdated";
+    finding.message =
+        std::string("the store appears to have been written to since the backup, which ") +
+        (missing ? "removed" : "changed") + " this file";
+    return finding;
+  }
+  finding.code = missing ? k_catalogue_missing : "catalogue-mismatch";
+  if (!missing && difference.bytes != difference.listed.bytes) {
+    finding.expected = Number::decimal(difference.listed.bytes);
+    finding.actual = Number::decimal(difference.bytes);
+  }
+  finding.message = catalogue_fault(finding) +
+                    "; use another backup, or remove backup.json if the change was intended";
+  return finding;
+}
+
+}  // namespace
+
+std::string catalogue_fault(const Finding& finding) {
+  if (finding.code == k_catalogue_invalid) {
+    return "the list of files in backup.json is malformed";
+  }
+  if (finding.code == k_catalogue_missing) {
+    return "backup.json lists this file, but it is missing";
+  }
+  return finding.expected.present() ? "the file's length does not match backup.json"
+                                    : "the file's SHA-256 does not match backup.json";
+}
+
+std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string& directory) {
+  const auto text = catalogue_bytes(files, directory);
+  simdjson::ondemand::parser parser;
+  simdjson::ondemand::document document;
+  // Not rewind(): a syntax error abandons the document, and rewinding it then crashes.
+  const auto restart = [&] {
+    return base::parsed(parser.iterate(*text).get(document)) == simdjson::SUCCESS;
+  };
+  if (!text || !restart() || catalogue_string(document["schema"]) != "varve.backup/1") {
+    return std::nullopt;
+  }
+  Catalogue out;
+  out.store = catalogue_string(document["store"]);
+  if (!leads_downwards(out.store) || out.store.contains('/')) {
+    return std::nullopt;
+  }
+  if (restart()) {
+    out.format = catalogue_string(document["format"]);
+  }
+  if (restart() && document["created_us"].get_uint64().get(out.created_us) != simdjson::SUCCESS) {
+    out.created_us = 0;
+  }
+  out.valid = restart() && read_listed_files(document["files"], out);
+  if (std::uint64_t epoch = 0;
+      out.valid && document["detail"]["epoch"].get_uint64().get(epoch) == simdjson::SUCCESS) {
+    out.epoch = epoch;
+  }
+  if (out.valid && restart()) {
+    out.origin = catalogue_string(document["origin"]);
+  }
+  if (out.valid && restart()) {
+    read_access(document["access"], out);
+  }
+  return out;
+}
+
+std::optional<Placement> read_placement(io::FileSystem& files, const std::string& directory) {
+  const auto text = catalogue_bytes(files, directory);
+  simdjson::ondemand::parser parser;
+  simdjson::ondemand::document document;
+  std::uint64_t created_us = 0;
+  if (!text || base::parsed(parser.iterate(*text).get(document)) != simdjson::SUCCESS ||
+      document["created_us"].get_uint64().get(created_us) != simdjson::SUCCESS) {
+    return std::nullopt;
+  }
+  Placement out;
+  if (document["origin_birth"].get_uint64().get(out.birth) != simdjson::SUCCESS) {
+    return Placement{.created_us = created_us};
+  }
+  out.last_repair = catalogue_string(document["origin_last_repair"]);
+  return out;
+}
+
+Result<std::vector<Finding>> check_catalogue(io::FileSystem& files, const std::string& path,
+                                             const Catalogue& catalogue, bool quick,
+                                             ExplainDifferences explain) {
+  std::vector<Finding> findings;
+  if (!catalogue.valid) {
+    Finding& finding = findings.emplace_back();
+    finding.code = k_catalogue_invalid;
+    finding.unit = "file";
+    finding.message =
+        catalogue_fault(finding) + "; check the backup with `sha256sum -c SHA256SUMS`";
+    return findings;
+  }
+  ChangedBackup backup{files, path, catalogue, {}};
+  for (const ListedFile& listed : catalogue.files) {
+    VARVE_ASSIGN(auto difference, compare_listed(files, path, listed, quick));
+    if (difference) {
+      backup.differences.push_back(*std::move(difference));
+    }
+  }
+  if (!backup.differences.empty() && explain != nullptr) {
+    VARVE_TRY(explain(backup));
+  }
+  for (const Difference& difference : backup.differences) {
+    findings.push_back(difference_finding(difference));
+  }
+  return findings;
+}
+
+}  // namespace varve::model

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "engine/backup/intent.hpp"
+
+#include <fmt/format.h>
+
+#include "model/consequences.hpp"
+#include "model/descriptor.hpp"
+
+namespace varve::model {
+
+namespace {
+
+std::string policy_change_text(const IntentChange& change) {
+  if (const bool* const pauses = change.restored.as_bool(); pauses != nullptr) {
+    return *pauses ? fmt::format("queue {} is paused again", change.name)
+                   : fmt::format(
+                         "the pause of queue {} ends; to keep it, run `varve job pause` "
+                         "before you start a worker",
+                         change.name);
+  }
+  return fmt::format("the policy of queue {} changes: {} goes back from {} to {}", change.name,
+                     change.setting, change.now.text(), change.restored.text());
+}
+
+Consequence consequence_of_intent(const IntentChange& change) {
+  switch (change.kind) {
+    case IntentChange::Kind::consumer_kept:
+      return {"consumer_kept", Harm::changed, Bound::exact, 1,
+              fmt::format("consumer {} is newer than the backup; it stays registered, and "
+                          "continues at the first record",
+                          change.name)};
+    case IntentChange::Kind::consumer_returns:
+      return {"consumer_returns", Harm::none, Bound::exact, 1,
+              fmt::format("consumer {} is registered again, so records wait for it", change.name)};
+    case IntentChange::Kind::consumers_unknown:
+      return {"consumers_unknown", Harm::lost, Bound::at_least, 0,
+              "the log's consumers cannot be listed; open any that is newer than the backup before "
+              "you drop records, or it skips them"};
+    case IntentChange::Kind::policies_unknown:
+      return {"policy_changes", Harm::changed, Bound::at_least, 0,
+              "the policies cannot be compared, so a later pause or limit may end; check them with "
+              "`varve job policy` before you start a worker"};
+    case IntentChange::Kind::policy:
+      break;
+  }
+  return {"policy_changes", Harm::changed, Bound::exact, 1, policy_change_text(change)};
+}
+
+}  // namespace
+
+std::vector<IntentChange> intent_changes(const Format& format, io::FileSystem& files,
+                                         const std::string& backup, const std::string& store) {
+  const IntentRules* const rules = format.descriptor().intent;
+  if (rules == nullptr) {
+    return {};
+  }
+  const auto saved = files.open_directory(backup);
+  const auto old = files.open_directory(store);
+  return saved && old ? rules->compare(**saved, **old) : std::vector<IntentChange>();
+}
+
+void tell_intent_changes(std::span<const IntentChange> changes, Json& detail) {
+  for (const IntentChange& change : changes) {
+    add_consequence(detail, consequence_of_intent(change));
+  }
+}
+
+}  // namespace varve::model

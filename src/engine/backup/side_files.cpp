@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "engine/backup/side_files.hpp"
+
+#include <algorithm>
+#include <cerrno>
+
+#include "engine/function_sink.hpp"
+#include "io/join.hpp"
+#include "model/cursor.hpp"
+#include "model/descriptor.hpp"
+
+namespace varve::model {
+
+namespace {
+
+bool has_side_files_below(EntryRules rules, const std::string& folder) {
+  return std::ranges::any_of(rules, [&](const EntryRule& rule) {
+    return rule.role != SideRole::none && std::string_view(rule.pattern).starts_with(folder + '/');
+  });
+}
+
+}  // namespace
+
+Result<std::map<std::string, FoundSideFile>> list_side_files(const Format& format,
+                                                             io::FileSystem& files,
+                                                             const std::string& path) {
+  const EntryRules rules = format.descriptor().entries;
+  std::map<std::string, FoundSideFile> out;
+  VARVE_ASSIGN(const io::FileIdentity store, files.identity_of(path));
+  if (store.type != io::FileType::directory) {
+    return out;
+  }
+  VARVE_ASSIGN(const auto root, files.open_directory(path));
+  VARVE_ASSIGN(const auto entries, list_store_entries(*root, rules));
+  std::vector<std::string> candidates;
+  for (const StoreEntry& entry : entries) {
+    if (!entry.is_directory) {
+      candidates.push_back(entry.path);
+    } else if (has_side_files_below(rules, entry.path)) {
+      VARVE_ASSIGN(const auto folder, root->open_directory(entry.path));
+      VARVE_ASSIGN(const auto below, folder->list());
+      for (const io::DirectoryEntry& one : below) {
+        candidates.push_back(io::join(entry.path, one.name));
+      }
+    }
+  }
+  for (const std::string& file : candidates) {
+    if (const EntryRule* const rule = rule_for(rules, file);
+        rule != nullptr && rule->role != SideRole::none) {
+      const auto found = files.identity_of(io::join(path, file));
+      if (!found && found.error().system_errno == ENOENT) {
+        continue;  // a writer has removed it meanwhile
+      }
+      VARVE_TRY(found);
+      out[file] = {rule, found->size_bytes};
+    }
+  }
+  return out;
+}
+
+bool shows_damaged_side_file(EntryRules rules, const Finding& finding) {
+  const EntryRule* const rule = rule_for(rules, finding.file);
+  // A recorded gap is what an intact list says.
+  return rule != nullptr && is_worth_keeping(rule->role) && finding.severity != Severity::note &&
+         finding.code != k_recorded_gap;
+}
+
+Result<std::set<std::string>> damaged_side_files(const Format& format, StoreView& view) {
+  std::set<std::string> damaged;
+  FindingTap findings(nullptr, [&](const Finding& finding) {
+    if (shows_damaged_side_file(format.descriptor().entries, finding)) {
+      damaged.insert(finding.file);
+    }
+  });
+  VerifyRequest quick;
+  quick.quick = true;
+  quick.threads = 1;
+  VARVE_TRY(view.verify(quick, findings));
+  return damaged;
+}
+
+}  // namespace varve::model

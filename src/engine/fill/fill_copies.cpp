@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "engine/fill/fill_copies.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <functional>
+#include <iterator>
+#include <map>
+
+#include "base/reasons.hpp"
+#include "engine/backup/backup_name.hpp"
+#include "engine/backup/catalogue_check.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/fill/fill_rules.hpp"
+#include "engine/piece.hpp"
+#include "engine/replace/inner_swap.hpp"
+#include "io/disk_reserve.hpp"
+#include "io/hard_link.hpp"
+#include "io/join.hpp"
+
+namespace varve::model {
+
+namespace {
+
+// TreeCopy would hash the holes, which are most of a young log.
+Result<void> copy_sparsely(io::FileSystem& files, const std::string& source,
+                           const std::string& target) {
+  VARVE_ASSIGN(const auto from, files.open_file(source, io::OpenMode::read));
+  VARVE_ASSIGN(const auto to, files.open_file(target, io::OpenMode::create_exclusive));
+  VARVE_ASSIGN(const io::FileIdentity identity, from->identity());
+  base::Bytes piece;
+  for (std::uint64_t at = 0; at < identity.size_bytes; at += piece.size()) {
+    VARVE_ASSIGN(const auto data, from->next_data(at));
+    at = std::min(data.value_or(UINT64_MAX), identity.size_bytes);
+    VARVE_ASSIGN(const std::uint64_t hole, at < identity.size_bytes ? from->next_hole(at) : at);
+    const std::uint64_t end = std::min(hole > at ? hole : UINT64_MAX, identity.size_bytes);
+    piece.resize(std::min<std::uint64_t>(end - at, k_piece_bytes));
+    VARVE_TRY(reader_of(*from)(piece, at));
+    VARVE_TRY(piece.empty() ? Result<void>() : to->write_at(piece, at));
+  }
+  VARVE_TRY(to->truncate(identity.size_bytes));
+  return to->sync();
+}
+
+// Copies or shares the files that have ranges in the report.
+Result<void> copy_log_files(const Format& format, io::FileSystem& files, const std::string& path,
+                            const SalvageRequest& request, const SalvageReport& report,
+                            const std::string& target) {
+  std::map<std::string, std::vector<std::string>> folders = {{"", {}}};  // files in log order
+  std::map<std::string, std::uint64_t> lengths;
+  for (const SalvageRange& range : report.ranges) {
+    if (!lengths.contains(range.file)) {
+      folders[range.file.substr(0, range.file.rfind('/') + 1)].push_back(range.file);
+    }
+    lengths[range.file] += range.length;
+  }
+  for (const auto& [folder, members] : folders) {
+    VARVE_ASSIGN(const auto from, files.open_directory(path_in(path, folder)));
+    VARVE_ASSIGN(const auto to, files.make_directories(path_in(target, folder)));
+    for (const std::string& file : members) {
+      const std::string name = file.substr(folder.size());
+      if (from->identity_of(name).value_or(io::FileIdentity()).size_bytes != lengths[file]) {
+        return fail(ErrorCode::locked, reasons::k_changed,
+                    "the store changed while it was being filled; stop its writer and try again",
+                    path);
+      }
+      const bool is_final = file != members.back() && !format.descriptor().owns_directory;
+      if (!is_final || !may_share(request, file) || !io::hard_link(*from, name, *to, name)) {
+        VARVE_TRY(copy_sparsely(files, io::join(path, file), io::join(target, file)));
+      }
+    }
+    VARVE_TRY(to->sync());
+  }
+  return {};
+}
+
+struct FoundBackup {
+  FillCopy copy;
+  std::optional<BackupName> name;
+  std::uint64_t created_us = 0;
+};
+
+bool is_unverified(const std::string& backup) {
+  return io::split_path(backup).name.ends_with(k_unverified_suffix);
+}
+
+// The numbers of a series count, whatever the clock did. Other names say nothing about age.
+std::vector<FillCopy> newest_first(std::vector<FoundBackup> backups) {
+  const bool is_series =
+      std::ranges::all_of(backups, [](const FoundBackup& one) { return one.name.has_value(); });
+  std::ranges::stable_sort(backups, std::greater(), [is_series](const FoundBackup& one) {
+    return is_series ? one.name->number : one.created_us;
+  });
+  std::vector<FillCopy> out;
+  std::ranges::transform(backups, std::back_inserter(out), &FoundBackup::copy);
+  return out;
+}
+
+// An original that a repair has kept beside the store has that store's backups.
+std::string backed_up_path(const std::string& origin) {
+  const io::SplitPath place = io::split_path(origin);
+  const std::size_t at =
+      std::min(place.name.find(".before-salvage-"), place.name.find(".before-restore-"));
+  return at == std::string::npos || is_inner_original(place.name)
+             ? origin
+             : io::join(place.parent, place.name.substr(0, at));
+}
+
+// A store of the same name is taken for this one if it has gone, and its backups ended before
+// those of `origin` began.
+void add_backups_before_move(io::FileSystem& files, const std::string& origin,
+                             std::map<std::string, std::vector<FoundBackup>>& by_origin) {
+  const auto own = by_origin.find(origin);
+  if (own == by_origin.end()) {
+    return;
+  }
+  const std::uint64_t first_us =
+      std::ranges::min_element(own->second, {}, &FoundBackup::created_us)->created_us;
+  const auto is_earlier = [&](const FoundBackup& one) {
+    return one.created_us < first_us && io::split_path(one.copy.store).name == copy_name(origin);
+  };
+  for (const auto& [former, backups] : by_origin) {
+    const auto there = files.identity_of(former);
+    if (former != origin && std::ranges::all_of(backups, is_earlier) &&
+        (there ? absolute_origin(files, former) == origin : there.error().system_errno == ENOENT)) {
+      own->second.insert(own->second.end(), backups.begin(), backups.end());
+    }
+  }
+}
+
+}  // namespace
+
+Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& files,
+                                          const std::string& store, const std::string& copy) {
+  VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(copy));
+  VARVE_ASSIGN(const io::FileIdentity own, files.identity_of(store));
+  if (identity.same_object(own)) {
+    return fail(ErrorCode::invalid_argument, "fill-from", "this is the store itself, not a copy",
+                copy);
+  }
+  const bool is_plain =
+      !read_catalogue(files, copy) && format.detect(files, copy) != Confidence::none;
+  if (is_plain && identity.type == own.type) {
+    return std::vector<FillCopy>{{copy, is_unverified(io::split_path(copy).parent)}};
+  }
+  std::vector<std::string> places = {copy};
+  if (identity.type == io::FileType::directory && !read_catalogue(files, copy)) {
+    VARVE_ASSIGN(const auto directory, files.open_directory(copy));
+    VARVE_ASSIGN(auto entries, directory->list());
+    std::ranges::sort(entries, std::greater(), &io::DirectoryEntry::name);
+    for (const io::DirectoryEntry& entry : entries) {
+      places.push_back(io::join(copy, entry.name));
+    }
+  }
+  std::string origin = absolute_origin(files, store);
+  const auto is_own = [&](const std::string& place) {
+    const auto catalogue = read_catalogue(files, place);
+    return catalogue && catalogue->origin == origin;
+  };
+  if (backed_up_path(origin) != origin && std::ranges::none_of(places, is_own)) {
+    origin = backed_up_path(origin);
+  }
+  std::map<std::string, std::vector<FoundBackup>> by_origin;
+  for (const std::string& place : places) {
+    const auto catalogue = read_catalogue(files, place);
+    if (!catalogue || (catalogue->valid && catalogue->format != format.name())) {
+      continue;
+    }
+    // A tenant is salvaged by itself, but backed up with its data directory.
+    const bool is_inside =
+        !catalogue->origin.empty() && origin.starts_with(catalogue->origin + '/');
+    const std::string saved = io::join(place, catalogue->store) +
+                              (is_inside ? origin.substr(catalogue->origin.size()) : "");
+    if (const auto found = files.identity_of(saved); found && found->type == own.type) {
+      by_origin[is_inside ? origin : catalogue->origin].push_back(
+          {{saved, is_unverified(place)},
+           parse_backup_name(io::split_path(place).name),
+           catalogue->created_us});
+    }
+  }
+  add_backups_before_move(files, origin, by_origin);
+  if (by_origin.size() > 1 && !by_origin.contains(origin)) {  // the store may have moved
+    std::erase_if(by_origin, [&](const auto& one) {
+      return io::split_path(one.second.front().copy.store).name != copy_name(origin);
+    });
+  }
+  if (by_origin.size() == 1 || by_origin.contains(origin)) {
+    return newest_first(by_origin.size() == 1 ? by_origin.begin()->second : by_origin[origin]);
+  }
+  return fail(ErrorCode::not_a_store, "fill-from",
+              "this is not a copy of the " + std::string(format.name()) +
+                  " store; name one backup, a directory of this store's backups, a mirror or a "
+                  "plain copy",
+              copy);
+}
+
+Result<SalvageReport> salvage_by_copying(const Format& format, io::FileSystem& files,
+                                         const std::string& path, const SalvageRequest& request,
+                                         const SalvageReport& report) {
+  const auto rule = [&](const TreeEntry& entry) -> Treatment {
+    if (entry.name == io::k_reserve_name) {
+      return {Treatment::handled};  // a copy would have its length, but not its space
+    }
+    return kind_of(format.descriptor().entries, entry.path) == EntryKind::temporary
+               ? Treatment{Treatment::leave, "temporary"}
+               : Treatment{};
+  };
+  VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
+  std::unique_ptr<io::Directory> root;
+  OtherFiles others;
+  if (identity.type == io::FileType::directory) {
+    VARVE_ASSIGN(root, files.open_directory(path));
+    VARVE_ASSIGN(others, OtherFiles::find(*root, rule));
+  }
+  const auto pass = [&](SalvageOutput* output, FindingSink&) -> Result<SalvageReport> {
+    if (output != nullptr) {
+      const std::string target = output->store_path();
+      VARVE_TRY(root ? copy_log_files(format, files, path, request, report, target)
+                     : copy_sparsely(files, path, target));
+    }
+    return report;
+  };
+  FindingList none(0);
+  const bool inside = root && !format.descriptor().owns_directory;
+  auto copied = salvage_with(files, request, inside ? LostAndFound::inside : LostAndFound::beside,
+                             others, none, pass);
+  if (copied && !request.target.empty() && format.descriptor().make_reserve != nullptr) {
+    format.descriptor().make_reserve(files, request.target);
+  }
+  return copied;
+}
+
+}  // namespace varve::model

@@ -1,0 +1,392 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Compares a log with its copy, unit by unit. Two histories of a log share a beginning and then
+// differ, so a record that is the same in both, a witness, proves all that comes before it. A
+// record that the log repeats, such as a commit marker, is no witness.
+//
+//   the copy's unit   the store's bytes there   what follows
+//   intact            the same                  a witness proves the pending units
+//   intact            damaged or missing        it is pending; its own checksum may be the witness
+//   intact            another unit's checksum   nothing from here on in this file is proven
+//   intact            another intact unit       another history: nothing in this file is proven
+//   damaged           anything                  the walk continues at the store's next intact unit
+#include "engine/fill/fill_rules.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "engine/fill/fill_witness.hpp"
+#include "engine/piece.hpp"
+#include "io/join.hpp"
+
+namespace varve::model {
+
+std::string path_in(const std::string& store, const std::string& file) {
+  return file.empty() ? store : io::join(store, file);
+}
+
+Result<FileBytes> FileBytes::open(io::FileSystem& files, const std::string& path) {
+  auto opened = files.open_file(path, io::OpenMode::read);
+  if (!opened && opened.error().system_errno == ENOENT) {
+    return FileBytes();
+  }
+  VARVE_ASSIGN(const std::shared_ptr<const io::File> file, std::move(opened));
+  VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
+  return FileBytes{identity.size_bytes, [file](std::span<std::byte> out, std::uint64_t offset) {
+                     return reader_of(*file)(out, offset);
+                   }};
+}
+
+Result<base::ByteSpan> FileWindow::at(std::uint64_t offset, std::uint64_t length) {
+  const std::uint64_t left = file.size - std::min(offset, file.size);
+  length = std::min(length, left);
+  if (length == 0 || length > max_bytes) {
+    return base::ByteSpan();
+  }
+  if (offset < held_offset_ || offset + length > held_offset_ + held_.size()) {
+    // Pieces grow with the offset, so that a look at a file's start stays cheap.
+    const auto piece = std::clamp<std::uint64_t>(offset, 4096, k_piece_bytes);
+    held_.resize(std::min(std::max(length, piece), left));
+    held_offset_ = offset;
+    VARVE_TRY(file.read(held_, offset));
+  }
+  return base::ByteSpan(held_).subspan(offset - held_offset_, length);
+}
+
+Result<FileWindow> FillWork::in_store(const std::string& file) const {
+  VARVE_ASSIGN(FileBytes bytes, FileBytes::open(files, path_in(store, file)));
+  return FileWindow(std::move(bytes), request.max_memory_bytes);
+}
+
+Result<FileWindow> FillWork::in_copy(const std::string& file) const {
+  VARVE_ASSIGN(FileBytes bytes, FileBytes::open(copy_files, path_in(copy, file)));
+  return FileWindow(std::move(bytes), request.max_memory_bytes);
+}
+
+Result<std::vector<LogFile>> FillWork::pair_by_name(const std::string& folder,
+                                                    const std::string& copy_folder,
+                                                    bool (*is_segment)(std::string_view)) const {
+  std::map<std::pair<std::size_t, std::string>, bool> copied;  // a longer number is a higher one
+  for (const bool of_copy : {false, true}) {
+    const auto directory = of_copy ? copy_files.open_directory(path_in(copy, copy_folder))
+                                   : files.open_directory(path_in(store, folder));
+    if (!directory && directory.error().system_errno == ENOENT) {
+      break;
+    }
+    VARVE_TRY(directory);
+    VARVE_ASSIGN(const auto entries, (*directory)->list());
+    for (const auto& [name, identity] : entries) {
+      if (is_segment(name) && identity.type == io::FileType::regular) {
+        copied[{name.size(), name}] = of_copy;
+      }
+    }
+  }
+  std::vector<LogFile> out;
+  for (const auto& [key, has_copy] : copied) {
+    if (has_copy && !out.empty()) {
+      out.back().closed = true;
+    }
+    out.push_back({folder + key.second, has_copy ? copy_folder + key.second : ""});
+  }
+  return out;
+}
+
+namespace {
+
+Result<bool> are_equal(FileWindow& one, FileWindow& other, std::uint64_t begin, std::uint64_t end) {
+  if (begin >= end) {
+    return true;
+  }
+  VARVE_ASSIGN(const base::ByteSpan a, one.at(begin, end - begin));
+  VARVE_ASSIGN(const base::ByteSpan b, other.at(begin, end - begin));
+  return a.size() == end - begin && base::as_text(a) == base::as_text(b);
+}
+
+// Zeros may be what the damage left.
+Result<bool> has_survived(FileWindow& store, FileWindow& good, std::uint64_t begin,
+                          std::uint64_t end) {
+  VARVE_ASSIGN(const base::ByteSpan bytes, good.at(begin, end - begin));
+  return base::as_text(bytes).find_first_not_of('\0') == std::string_view::npos
+             ? false
+             : are_equal(store, good, begin, end);
+}
+
+class LogComparison {
+ public:
+  // How the walk of a file ended.
+  enum class Outcome : std::uint8_t {
+    agrees,     // at the end of the copy's closed file, where the store has no more either
+    witnessed,  // at the first witness, which was all that it looked for
+    parted,     // where one of the two has no more to compare
+    conflict,
+  };
+
+  LogComparison(const FillRules& rules, FillWork& work) : rules_(rules), work_(work) {}
+
+  Result<Outcome> compare(const LogFile& log, bool only_to_witness) {
+    VARVE_ASSIGN(FileWindow store, work_.in_store(log.file));
+    const std::string from = path_in(work_.copy, log.from);
+    VARVE_ASSIGN(FileBytes bytes,
+                 log.rebuild ? log.rebuild() : FileBytes::open(work_.copy_files, from));
+    bytes.size = std::min(bytes.size, log.shared_bytes);
+    blank_ = {log.file, from, {0, 0, bytes.read, log.full_bytes}};
+    FileWindow copy(std::move(bytes), store.max_bytes);
+    find_intact(log.file);
+    seal_.reset();
+    is_counted_ = is_contradicted_ = false;
+    const std::size_t proven_before = work_.offers.size();
+    VARVE_ASSIGN(const Outcome outcome, walk(log, store, copy, only_to_witness));
+    if (outcome == Outcome::conflict) {
+      for (Offer& offer : std::span(work_.offers).subspan(proven_before)) {
+        offer.doubt = "later in this file, the copy has other records than the store";
+      }
+      settle(k_other_records, false);
+    } else if (outcome == Outcome::parted || !rules_.later_files_prove || is_contradicted_) {
+      settle(k_no_witness);
+    }
+    return outcome;
+  }
+
+  bool has_pending() const { return !pending_.empty(); }
+
+  // Turns the pending units into offers, which are proven if there is no doubt.
+  void settle(const std::string& doubt, bool can_be_taken = true) {
+    witnesses_.forget_pending();
+    for (Offer& offer : std::exchange(pending_, {})) {
+      offer.doubt = is_contradicted_ && can_be_taken ? k_other_checksum : doubt;
+      offer.patch.read = can_be_taken ? offer.patch.read : nullptr;
+      append(work_.offers, std::move(offer));
+    }
+  }
+
+ private:
+  Result<Outcome> walk(const LogFile& log, FileWindow& store, FileWindow& copy,
+                       bool only_to_witness) {
+    std::uint64_t at = 0;
+    while (at < copy.file.size) {
+      VARVE_ASSIGN(const auto good, rules_.unit_at(copy, at));
+      VARVE_ASSIGN(bool same, good ? are_equal(store, copy, at, at + good->length) : false);
+      VARVE_ASSIGN(const auto own, same ? good : rules_.unit_at(store, at));
+      const bool ends = good && good->kind == FillUnit::end;
+      if ((ends && !log.closed) || (!ends && own && own->kind == FillUnit::end)) {
+        return Outcome::parted;
+      }
+      if (!good) {
+        const auto next = intact_.upper_bound(at);
+        if (!own && next == intact_.end()) {
+          // A part of a closed file would pass for all of it.
+          settle(log.closed ? k_copy_is_damaged : k_no_witness, !log.closed);
+          return Outcome::parted;
+        }
+        at = own ? at + own->length : next->first;
+        continue;
+      }
+      if (!same && own && own->kind != FillUnit::open_header &&
+          good->kind != FillUnit::open_header) {
+        // Bytes that no checksum covers may differ, and nothing shows which are right.
+        VARVE_ASSIGN(same,
+                     own->length == good->length ? is_same_unit(store, copy, at, *good) : false);
+        if (!same) {
+          return Outcome::conflict;
+        }
+      }
+      if (seal_ && good->kind == FillUnit::witness && good->records == 0) {
+        pending_.push_back(*std::exchange(seal_, std::nullopt));
+      }
+      if (!same) {
+        VARVE_ASSIGN(const bool fits, take(store, copy, at, *good));
+        if (!fits) {
+          return Outcome::conflict;
+        }
+      } else if (good->kind == FillUnit::witness) {
+        VARVE_TRY(meet_witness(store, copy, *good));
+        if (only_to_witness) {
+          return Outcome::witnessed;
+        }
+      }
+      if (ends) {
+        return Outcome::agrees;
+      }
+      at += good->length;
+    }
+    return log.closed && at >= store.file.size && at < log.shared_bytes ? Outcome::agrees
+                                                                        : Outcome::parted;
+  }
+
+  // Offers the copy's unit for the store's damaged bytes. False if some of those are intact.
+  Result<bool> take(FileWindow& store, FileWindow& copy, std::uint64_t at, const FillUnit& unit) {
+    const std::uint64_t end = at + unit.length;
+    if (unit.kind == FillUnit::open_header && store.file.size >= end &&
+        (intact_.empty() || intact_.rbegin()->second < store.file.size)) {
+      return true;  // the store's file may have been sealed since
+    }
+    VARVE_ASSIGN(const bool identified, is_same_unit(store, copy, at, unit));
+    auto range = intact_.upper_bound(at);
+    for (range = range == intact_.begin() ? range : std::prev(range);
+         !identified && range != intact_.end() && range->first < end; ++range) {
+      VARVE_ASSIGN(const bool equal, are_equal(store, copy, std::max(at, range->first),
+                                               std::min(end, range->second)));
+      if (!equal) {
+        return false;
+      }
+    }
+    const bool is_alone = pending_.empty();
+    if (!identified) {
+      VARVE_ASSIGN(const bool is_another, has_another_checksum(store, copy, at, unit));
+      is_contradicted_ = is_contradicted_ || is_another;
+    }
+    if (rules_.records_repeat) {
+      VARVE_TRY(witnesses_.add_pending(copy, unit));
+    }
+    Offer offer = blank_;
+    offer.patch.offset = at;
+    offer.patch.length = unit.length;
+    offer.patch.min_file_bytes = end > store.file.size ? blank_.patch.min_file_bytes : 0;
+    offer.records = unit.records;
+    // A header that is cut short is the only sign that the records after it are lost.
+    if (identified && unit.kind != FillUnit::witness && end <= store.file.size) {
+      append(work_.offers, std::move(offer));
+    } else if (unit.kind == FillUnit::seal) {
+      seal_ = std::move(offer);
+    } else {
+      append(pending_, std::move(offer));
+    }
+    if (identified && unit.kind == FillUnit::witness) {
+      // If the damage goes on, this unit may be the only sign that later ones are lost.
+      VARVE_ASSIGN(const bool last_byte, has_survived(store, copy, end - 1, end));
+      VARVE_ASSIGN(const auto next, rules_.unit_at(store, end));
+      const bool damage_ends = last_byte || next || end == store.file.size || unit.records == 0;
+      if (damage_ends && is_alone) {
+        settle("");
+      } else if (damage_ends) {
+        VARVE_TRY(meet_witness(store, copy, unit));
+      }
+    }
+    return true;
+  }
+
+  // Both logs have `unit`, which proves the pending ones unless it is a repeated record.
+  Result<void> meet_witness(FileWindow& store, FileWindow& copy, const FillUnit& unit) {
+    bool proves = true;
+    if (rules_.records_repeat && !pending_.empty()) {
+      if (!std::exchange(is_counted_, true)) {
+        VARVE_TRY(witnesses_.count_records(rules_, store, copy, intact_));
+      }
+      VARVE_ASSIGN(proves, witnesses_.proves_pending(copy, unit));
+    }
+    if (proves) {
+      settle("");
+    }
+    return {};
+  }
+
+  static void append(std::vector<Offer>& offers, Offer offer) {
+    Offer* const last = offers.empty() ? nullptr : &offers.back();
+    if (last != nullptr && last->file == offer.file && last->doubt == offer.doubt &&
+        last->patch.offset + last->patch.length == offer.patch.offset) {
+      last->patch.length += offer.patch.length;
+      last->patch.min_file_bytes = offer.patch.min_file_bytes;
+      last->records += offer.records;
+    } else {
+      offers.push_back(std::move(offer));
+    }
+  }
+
+  void find_intact(const std::string& file) {
+    intact_.clear();
+    if (work_.survey.report) {
+      for (const SalvageRange& range : work_.survey.report->ranges) {
+        if (range.file == file && range.fate != Fate::lost && range.records != 0) {
+          intact_[range.offset] = range.offset + range.length;
+        }
+      }
+    }
+  }
+
+  const FillRules& rules_;
+  FillWork& work_;
+  std::vector<Offer> pending_;  // of this file and those before it, waiting for a witness
+  Offer blank_;
+  std::optional<Offer> seal_;
+  WitnessJudge witnesses_;
+  bool is_counted_ = false;       // whether `witnesses_` knows the records of this file
+  bool is_contradicted_ = false;  // a damaged record of this file has another checksum
+  std::map<std::uint64_t, std::uint64_t> intact_;  // the store's records: ends by beginnings
+};
+
+}  // namespace
+
+Result<bool> is_same_unit(FileWindow& store, FileWindow& good, std::uint64_t offset,
+                          const FillUnit& unit) {
+  const std::uint64_t check_end = unit.check_offset + unit.check_bytes;
+  VARVE_ASSIGN(const bool by_check, has_survived(store, good, unit.check_offset, check_end));
+  if (by_check || unit.check_bytes == 0 || unit.check_offset < offset) {
+    return by_check;
+  }
+  VARVE_ASSIGN(const bool before, are_equal(store, good, offset, unit.check_offset));
+  return before ? are_equal(store, good, check_end, offset + unit.length) : false;
+}
+
+Result<void> compare_logs(const FillRules& rules, std::span<const LogFile> logs, FillWork& work) {
+  using Outcome = LogComparison::Outcome;
+  const auto in_store = [&](const LogFile& log) {
+    return work.files.identity_of(path_in(work.store, log.file));
+  };
+  const auto is_suspect = [&](const LogFile& log) {
+    return work.survey.damaged.contains(log.file) || !in_store(log) ||
+           std::ranges::count(work.survey.faults, log.file, &Finding::file) != 0;
+  };
+  std::size_t present = logs.size();  // the later files are only in the copy
+  while (present != 0 && !in_store(logs[present - 1])) {
+    --present;
+  }
+  // A log can lose its end without a trace, so that is the suspect if there is no other.
+  const auto is_longer_in_copy = [&](const LogFile& log) {
+    const auto copied = work.copy_files.identity_of(path_in(work.copy, log.from));
+    return copied && copied->size_bytes > in_store(log).value_or(*copied).size_bytes;
+  };
+  const bool end_is_suspect = present != logs.size() || std::ranges::none_of(logs, is_suspect) ||
+                              (!logs.back().from.empty() && is_longer_in_copy(logs.back()));
+  LogComparison comparison(rules, work);
+  Outcome outcome = Outcome::agrees;
+  for (std::size_t i = 0; i < logs.size() && (i < present || outcome == Outcome::agrees); ++i) {
+    const LogFile& log = logs[i];
+    const bool suspect = is_suspect(log) || (i + 1 == present && end_is_suspect);
+    if (!suspect && !comparison.has_pending()) {
+      continue;
+    }
+    const std::size_t offers = work.offers.size();
+    outcome = Outcome::parted;
+    if (log.from.empty() && !log.file.empty()) {
+      comparison.settle(k_no_witness);
+    } else {
+      // All of an intact file is compared, since two histories can have one record in common.
+      VARVE_ASSIGN(outcome, comparison.compare(log, false));
+    }
+    if (work.survey.damaged.contains(log.file) && work.offers.size() == offers &&
+        !comparison.has_pending()) {
+      const bool lacks_it = outcome != Outcome::conflict;
+      const char* const why =
+          lacks_it ? "the copy lacks the damaged part, or is damaged there too" : k_other_records;
+      work.offers.push_back(
+          {.file = log.file, .from = work.copy, .doubt = why, .is_useless = lacks_it});
+    }
+  }
+  comparison.settle(k_no_witness);
+  return {};
+}
+
+Result<bool> share_a_record(const FillRules& rules, std::span<const LogFile> logs, FillWork work) {
+  using Outcome = LogComparison::Outcome;
+  LogComparison comparison(rules, work);
+  for (const LogFile& log : logs) {
+    VARVE_ASSIGN(const Outcome outcome,
+                 log.from.empty() ? Outcome::parted : comparison.compare(log, true));
+    if (outcome == Outcome::witnessed || outcome == Outcome::conflict) {
+      return outcome == Outcome::witnessed;
+    }
+  }
+  return false;
+}
+
+}  // namespace varve::model

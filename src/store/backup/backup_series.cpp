@@ -1,0 +1,405 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/backup/backup_series.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <ranges>
+
+#include "base/bytes.hpp"
+#include "base/ensure.hpp"
+#include "engine/backup/backup_name.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/replace/staging_directory.hpp"
+#include "io/disk_reserve.hpp"
+#include "io/read_meter.hpp"
+#include "model/consequences.hpp"
+#include "model/lost_records.hpp"
+#include "store/backup/backup_directory.hpp"
+#include "store/backup/compare_copies.hpp"
+#include "store/backup/prune_plan.hpp"
+#include "store/backup/spared_parts.hpp"
+
+namespace varve::store {
+
+namespace {
+
+constexpr std::string_view k_hold_text =
+    "This backup may be the last copy of records that the store has lost.\n"
+    "`varve backup --keep-last` does not remove it while this file exists.\n";
+
+void add_sentence(std::string& text, const std::string& sentence) {
+  text += (text.empty() ? "" : "; ") + sentence;
+}
+
+class SeriesBackup {
+ public:
+  SeriesBackup(const Format& format, io::FileSystem& files, const std::string& path,
+               const BackupSeries& series, const WriteRequest& request)
+      : format_(format),
+        files_(files),
+        path_(path),
+        series_(series),
+        request_(request),
+        environment_(request.environment != nullptr ? *request.environment
+                                                    : io::system_environment()),
+        origin_(model::absolute_origin(files, path)),
+        stem_(model::copy_name(origin_)) {}
+
+  Result<WriteReport> run() {
+    VARVE_ENSURE(series_.keep_last != 0U);
+    // A missing parent may be a disk that is not mounted.
+    VARVE_TRY(files_.open_directory(io::split_path(series_.directory).parent));
+    if (request_.dry_run && !files_.identity_of(series_.directory)) {
+      return format_.backup(files_, path_, series_.directory, request_);
+    }
+    VARVE_ASSIGN(home_, files_.make_directories(series_.directory));
+    VARVE_TRY(list());
+    const std::string above = io::split_path(origin_).parent;
+    const bool is_inner = names_log() && format_.detect(files_, above) != Confidence::none;
+    placement_ = placement_of(format_, files_, is_inner ? above : origin_);
+    const std::string name = fmt::format("{}-{:06}-{}", stem_, last_number_ + 1,
+                                         model::time_in_name(environment_.now_us()));
+    const std::string unverified = name + std::string(model::k_unverified_suffix);
+    VARVE_ASSIGN(WriteReport report, copy(unverified));
+    if (!request_.dry_run) {
+      VARVE_TRY(verify(unverified));
+      VARVE_TRY(home_->rename_no_replace(unverified, *home_, name));
+      VARVE_TRY(home_->sync());
+    }
+    model::remove_member(report.detail, "target");
+    report.detail.set("target", place_of(name)).set("verified", !request_.dry_run);
+    VARVE_TRY(prune(request_.dry_run ? path_ : place_of(name), report));
+    return report;
+  }
+
+ private:
+  // What the plan needs to know about the backups in `earlier_`, and the first error of each.
+  struct Survey {
+    std::vector<BackupFacts> facts;
+    std::vector<std::string> errors;
+  };
+
+  std::string place_of(const std::string& name) const { return io::join(series_.directory, name); }
+  OpenOptions open_options() const {
+    return {request_.threads, request_.max_memory_bytes, request_.options};
+  }
+  Result<std::unique_ptr<StoreView>> view_of(const std::string& place) const {
+    return open_view(format_, files_, store_path(files_, place), open_options());
+  }
+
+  // The path may name the log's directory inside the store that is copied.
+  bool names_log() const {
+    return model::kind_of(format_.descriptor().entries, io::split_path(origin_).name) ==
+           model::EntryKind::log;
+  }
+
+  Result<void> list() {
+    VARVE_ASSIGN(auto entries, list_series(files_, series_.directory));
+    std::erase_if(entries, [&](const SeriesEntry& entry) { return entry.stem != stem_; });
+    last_number_ = entries.empty() ? 0 : entries.front().number;
+    for (SeriesEntry& entry : entries) {
+      if (entry.format != format_.name()) {
+        continue;
+      }
+      if (entry.origin == origin_ ||
+          (entry.origin == io::split_path(origin_).parent && names_log())) {
+        earlier_.push_back(std::move(entry));
+      } else if (!files_.identity_of(entry.origin) ||
+                 model::absolute_origin(files_, entry.origin) == origin_) {
+        former_origin_ = entry.origin;
+      }
+    }
+    return {};
+  }
+
+  Result<WriteReport> copy(const std::string& name) const {
+    WriteRequest copying = request_;
+    if (placement_) {
+      copying.options[model::k_birth_option] = std::to_string(placement_->birth);
+      copying.options[model::k_last_repair_option] = placement_->last_repair;
+    }
+    if (!earlier_.empty()) {
+      copying.options[model::k_since_option] = place_of(earlier_.front().name);
+    }
+    copying.options[model::k_check_earlier_option] = "1";
+    io::read_meter().expect_passes(2);  // the copy's records, and its hashes
+    auto report = format_.backup(files_, path_, place_of(name), copying);
+    if (!report && io::is_out_of_space(report.error()) && series_.keep_last) {
+      // The newest verified backup stays, since there is no new one to take its place.
+      const std::uint64_t keep = std::max<std::uint64_t>(*series_.keep_last, 2);
+      const auto plan = plan_pruning(survey(path_, keep).facts, keep);
+      std::vector<std::string> spare;
+      for (std::size_t i = 0; i < plan.size(); ++i) {
+        if (plan[i] == BackupFate::remove) {
+          spare.push_back(place_of(earlier_[i].name));
+        }
+      }
+      report.error().message += "; no backup is removed before a new one verifies";
+      if (!spare.empty()) {
+        report.error().message += fmt::format(", but you can delete {}", fmt::join(spare, ", "));
+      }
+    }
+    return report;
+  }
+
+  // A torn end is what a crash leaves of a store, and no fault of its backup, unless durable
+  // records are known to be missing there.
+  Result<void> verify(const std::string& name) const {
+    VARVE_ASSIGN(const auto view, view_of(place_of(name)));
+    VerifyRequest whole;
+    whole.threads = request_.threads;
+    FindingList findings;
+    VARVE_ASSIGN(const VerifyReport report, view->verify(whole, findings));
+    const bool lost = std::ranges::any_of(findings.findings(), [](const Finding& finding) {
+      return model::shows_lost_records(finding) || finding.code == "incomplete_segment_header";
+    });
+    if (!lost && (report.verdict == Verdict::clean || report.verdict == Verdict::torn)) {
+      return {};
+    }
+    VARVE_TRY(home_->sync());  // or a crash could leave it under its staging name too
+    std::string message =
+        "the new backup does not verify, so no earlier one was removed; run `varve verify` on it "
+        "and on the store";
+    if (const auto run =
+            std::ranges::find(earlier_, true, &SeriesEntry::verified) - earlier_.begin();
+        run > 0) {
+      message += fmt::format(
+          "; {} unverified backups have piled up, and --keep-last removes none of them until the "
+          "store is repaired",
+          run + 1);
+    }
+    return fail(report.verdict == Verdict::unknown ? ErrorCode::unsupported : ErrorCode::damaged,
+                "backup-unverified", std::move(message), place_of(name));
+  }
+
+  Result<BackupFacts::Use> use_of(const std::string& name) const {
+    using enum BackupFacts::Use;
+    const auto catalogue = model::read_catalogue(files_, place_of(name));
+    if (!catalogue) {
+      return fail(ErrorCode::damaged, "catalogue-invalid", "its catalogue cannot be read");
+    }
+    VARVE_ASSIGN(const auto top, home_->open_directory(name));
+    VARVE_ASSIGN(const auto entries, top->list());
+    if (std::ranges::any_of(entries, [&](const io::DirectoryEntry& entry) {
+          return entry.name != catalogue->store && entry.name != model::k_backup_catalogue_name &&
+                 entry.name != "SHA256SUMS" && entry.name != k_hold_name;
+        })) {
+      return has_other_files;
+    }
+    const std::string copy = io::join(place_of(name), catalogue->store);
+    if (const std::string id = store_id_of(format_, files_, copy);
+        !id.empty() && id != store_id_of(format_, files_, path_)) {
+      return of_another_store;
+    }
+    VARVE_ASSIGN(const auto differences,
+                 model::check_catalogue(files_, copy, *catalogue, false,
+                                        format_.descriptor().explain_backup_differences));
+    return std::ranges::count(differences, Severity::note, &Finding::severity) != 0 ? written_to
+                                                                                    : unused;
+  }
+
+  // Compares `earlier_[index]` with the copy or store at `later`, which has the placement `now`.
+  Result<void> compare(std::size_t index, const std::string& later,
+                       const std::optional<model::Placement>& now, bool is_due,
+                       BackupFacts& facts) const {
+    const std::string place = place_of(earlier_[index].name);
+    auto then = model::read_placement(files_, place);
+    if (!then || !now) {
+      return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
+    }
+    if (then->created_us) {
+      then->last_repair =
+          model::time_in_name(static_cast<std::int64_t>(*then->created_us) - 1'000'000);
+    }
+    facts.reborn = then->created_us
+                       ? now->birth > *then->created_us
+                       : now->birth != 0 && then->birth != 0 && now->birth != then->birth;
+    facts.repaired = now->last_repair > then->last_repair ||
+                     (facts.verified && index > 0 && !earlier_[index - 1].verified);
+    VARVE_ASSIGN(
+        facts.succession,
+        compare_copies(format_, files_, store_path(files_, place), store_path(files_, later),
+                       open_options(), {facts.reborn || facts.repaired || facts.held, is_due}));
+    return {};
+  }
+
+  // `newest` is the new backup, or the store if there is none. Each backup is compared with the
+  // next verified one when that is new, and again before its removal.
+  Survey survey(const std::string& newest, std::optional<std::uint64_t> keep_last) const {
+    Survey out{{}, std::vector<std::string>(earlier_.size())};
+    for (const SeriesEntry& entry : earlier_) {
+      out.facts.push_back({.verified = entry.verified, .held = entry.held});
+    }
+    const std::size_t due = first_due(out.facts, keep_last);
+    std::vector<std::string> verified;  // of the earlier ones that are newer than the one at hand
+    for (std::size_t i = 0; i < earlier_.size(); ++i) {
+      BackupFacts& facts = out.facts[i];
+      const auto check = [&]() -> Result<void> {
+        if (i >= due) {
+          VARVE_ASSIGN(facts.use, use_of(earlier_[i].name));
+        } else if (!facts.held && !verified.empty()) {
+          return {};
+        }
+        // A backup that has rotted since its verification cannot answer for the one before it.
+        for (const std::string& next : verified | std::views::reverse) {
+          if (!facts.held &&
+              compare(i, next, model::read_placement(files_, next), i >= due, facts)) {
+            return {};
+          }
+        }
+        VARVE_TRY(placement_);
+        return compare(i, newest, *placement_, i >= due, facts);
+      };
+      if (const auto checked = check(); !checked) {
+        out.errors[i] = checked.error().text();
+      }
+      if (facts.verified) {
+        verified.push_back(place_of(earlier_[i].name));
+      }
+    }
+    SparedParts parts(format_, files_, open_options(), store_path(files_, newest));
+    for (std::size_t i = 0; i < earlier_.size(); ++i) {
+      const std::string copy = store_path(files_, place_of(earlier_[i].name));
+      if (const auto found = parts.add_older(copy, out.facts[i]); !found) {
+        out.facts[i].use = BackupFacts::Use::unknown;
+        out.errors[i] = found.error().text();
+      }
+    }
+    return out;
+  }
+
+  Result<void> set_hold(const std::string& name, bool held) {
+    VARVE_ASSIGN(const auto top, home_->open_directory(name));
+    if (held) {
+      VARVE_ASSIGN(const auto file, top->open_file(k_hold_name, io::OpenMode::create));
+      VARVE_TRY(file->write_at(base::as_bytes(k_hold_text), 0));
+      VARVE_TRY(file->sync());
+    } else {
+      VARVE_TRY(top->remove_file(k_hold_name));
+    }
+    return top->sync();
+  }
+
+  Result<void> remove(const std::string& name) {
+    VARVE_ASSIGN(const auto staging,
+                 model::StagingDirectory::create(files_, environment_, place_of(name)));
+    VARVE_TRY(home_->rename(name, staging->directory(), model::k_staged_backup));
+    VARVE_TRY(staging->directory().sync());
+    return home_->sync();
+  }
+
+  // Empty if nothing needs saying.
+  static std::string why_kept(BackupFate fate, const BackupFacts& facts, const std::string& error) {
+    // A damaged backup may number its records wrongly, so it proves no loss.
+    switch (fate == BackupFate::last_copy && !facts.verified ? BackupFate::before_replacement
+                                                             : fate) {
+      case BackupFate::in_use:
+        return facts.use == BackupFacts::Use::has_other_files ? "files were added to it"
+               : facts.use == BackupFacts::Use::written_to    ? "it was written to"
+                                                              : "it is of another store";
+      case BackupFate::unchecked:
+        return "it could not be checked (" + error + ")";
+      case BackupFate::last_intact:
+        return "it has the last intact " + facts.intact_part +
+               (facts.part_is_missing
+                    ? ", which the store has lost; `varve salvage --fill-from` puts that back, or "
+                      "delete this backup"
+                    : "; see `varve verify`");
+      case BackupFate::last_copy:
+        return "it has records that the store has lost since; rename it to keep it for good, or "
+               "delete it";
+      case BackupFate::before_replacement:
+        return "it may have records that the store has lost, because the store was damaged, "
+               "repaired or replaced since; rename it to keep it for good, or delete it";
+      default:
+        return {};
+    }
+  }
+
+  Result<void> prune(const std::string& newest, WriteReport& report) {
+    const Survey found = survey(newest, series_.keep_last);
+    const std::vector<BackupFate> plan = plan_pruning(found.facts, series_.keep_last);
+    std::string warning;
+    bool may_remove = true;
+    // Every hold is durable before a backup goes that was the evidence for it.
+    for (std::size_t i = 0; i < plan.size(); ++i) {
+      const std::string& name = earlier_[i].name;
+      if (const bool held = is_held(plan[i], found.facts[i]);
+          held != earlier_[i].held && !request_.dry_run) {
+        if (const auto marked = set_hold(name, held); !marked && std::exchange(may_remove, false)) {
+          add_sentence(warning, "no backup was removed, because " + name + " cannot be marked (" +
+                                    marked.error().text() + ")");
+        }
+      }
+      if (const std::string why = why_kept(plan[i], found.facts[i], found.errors[i]);
+          !why.empty()) {
+        add_sentence(warning, name + " is kept: " + why);
+      }
+    }
+    // Oldest first, so that after a crash each backup that is left still has its successor.
+    for (std::size_t i = plan.size(); i-- > 0;) {
+      if (plan[i] == BackupFate::remove && may_remove) {
+        VARVE_TRY(request_.dry_run ? Result<void>() : remove(earlier_[i].name));
+        report.actions.push_back({place_of(earlier_[i].name), "remove", 0, 0});
+      }
+    }
+    if (series_.keep_last && !former_origin_.empty()) {
+      add_sentence(warning, "the backups that were made from " + former_origin_ +
+                                " are never removed, because the store has another path now");
+    }
+    if (!warning.empty()) {
+      report.detail.set("warning", warning);
+    }
+    return {};
+  }
+
+  const Format& format_;
+  io::FileSystem& files_;
+  const std::string& path_;
+  const BackupSeries& series_;
+  const WriteRequest& request_;
+  io::Environment& environment_;
+  std::string origin_;
+  std::string stem_;
+  std::unique_ptr<io::Directory> home_;
+  std::vector<SeriesEntry> earlier_;  // newest first
+  std::uint64_t last_number_ = 0;
+  Result<model::Placement> placement_;  // of the store
+  std::string former_origin_;           // of backups of this name whose store is no longer there
+};
+
+}  // namespace
+
+Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::string& directory) {
+  VARVE_ASSIGN(const auto home, files.open_directory(directory));
+  VARVE_ASSIGN(const auto entries, home->list());
+  std::vector<SeriesEntry> out;
+  for (const io::DirectoryEntry& found : entries) {
+    const auto name = model::parse_backup_name(found.name);
+    if (!name || found.identity.type != io::FileType::directory) {
+      continue;
+    }
+    SeriesEntry entry{found.name, name->verified, false, name->stem, name->number};
+    const std::string place = io::join(directory, found.name);
+    if (const auto catalogue = model::read_catalogue(files, place); catalogue && catalogue->valid) {
+      entry.format = catalogue->format;
+      entry.origin = catalogue->origin;
+    }
+    const auto hold = files.identity_of(io::join(place, k_hold_name));
+    entry.held = hold || hold.error().system_errno != ENOENT;
+    out.push_back(std::move(entry));
+  }
+  std::ranges::sort(out, std::greater(), &SeriesEntry::number);
+  return out;
+}
+
+Result<WriteReport> backup_into(const Format& format, io::FileSystem& files,
+                                const std::string& path, const BackupSeries& series,
+                                const WriteRequest& request) {
+  return SeriesBackup(format, files, path, series, request).run();
+}
+
+}  // namespace varve::store

@@ -1,0 +1,263 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/backup/compare_copies.hpp"
+
+#include <algorithm>
+#include <cerrno>
+
+#include "engine/backup/shared_history.hpp"
+#include "engine/function_sink.hpp"
+#include "engine/replace/swap_note.hpp"
+#include "io/access.hpp"
+#include "io/join.hpp"
+#include "model/gap_list.hpp"
+
+namespace varve::store {
+
+namespace {
+
+using model::Succession;
+
+// A log that was truncated more often than this may have forgotten its lowest cut.
+constexpr std::uint64_t k_max_known_truncations = 4;
+
+class CopyComparison {
+ public:
+  CopyComparison(const Format& format, model::CopyPair pair, StoreView& before, StoreView& after,
+                 bool before_removal)
+      : format_(format),
+        pair_(std::move(pair)),
+        before_(before),
+        after_(after),
+        before_removal_(before_removal) {}
+
+  Result<Succession> run() {
+    VARVE_ASSIGN(pair_.then, model::read_extent(before_));
+    VARVE_ASSIGN(pair_.now, model::read_extent(after_));
+    if (pair_.then.store != 0 && pair_.now.store != 0 && pair_.then.store != pair_.now.store) {
+      return Succession::lost;
+    }
+    if (pair_.now.epoch != pair_.then.epoch ||
+        model::CursorMaker(format_, before_.schema(Face::log)).counts_rows()) {
+      return by_format();
+    }
+    const std::uint64_t cut = pair_.now.truncations.lowest_since(pair_.then.truncations.count());
+    if (cut <= pair_.then.first) {
+      return Succession::plausible;
+    }
+    const bool was_cut = cut != UINT64_MAX;
+    VARVE_ASSIGN(const auto end,
+                 model::cursor_up_to(was_cut ? cut - 1 : cut, pair_.then, format_, before_));
+    if (!end) {
+      VARVE_TRY(require_readable(before_));
+      return Succession::contained;
+    }
+    VARVE_ASSIGN(const Succession found, by_record(*end));
+    return was_cut ? std::max(found, Succession::plausible) : found;
+  }
+
+ private:
+  Result<Succession> by_format(const model::SharedHistory* shared = nullptr) const {
+    const auto compare = format_.descriptor().compare_copies;
+    model::CopyPair pair = pair_;
+    pair.shared = shared;
+    return compare != nullptr ? compare(pair) : Succession::plausible;
+  }
+
+  // The answer if the later log has another record under a number of the earlier one.
+  Succession after_parting() const {
+    const bool may_be_cut =
+        pair_.now.truncations.count() > pair_.then.truncations.count() + k_max_known_truncations;
+    return may_be_cut ? Succession::plausible : Succession::lost;
+  }
+
+  Result<Succession> by_record(const model::Cursor& end) const {
+    using Kind = model::Continuity::Kind;
+    const model::LogExtent& now = pair_.now;
+    const std::uint64_t last = end.last.value_or(0);
+    VARVE_ASSIGN(const auto how, model::check_cursor(end, now, format_, after_));
+    VARVE_ASSIGN(const auto same_place, last < now.first
+                                            ? std::optional<model::Cursor>()
+                                            : model::cursor_up_to(last, now, format_, after_));
+    const bool has_number = same_place && same_place->last == last;
+    if (how.kind == Kind::went_back || how.kind == Kind::another_store) {
+      return has_number ? after_parting() : Succession::lost;
+    }
+    VARVE_ASSIGN(const bool has_gap, has_new_gap(last));
+    if (has_gap) {
+      return Succession::lost;
+    }
+    if (last < now.first) {
+      // A compaction states how many records it replaced.
+      return now.predecessor && now.predecessor->end <= last ? Succession::lost : by_format();
+    }
+    const bool is_sparse = format_.descriptor().log.sparse;
+    if (!is_sparse && !has_number) {
+      return unreadable();
+    }
+    // A record with a time vouches for those before it, unless a repair has kept its number.
+    if (pair_.replaced || (before_removal_ && !end.time_us)) {
+      return by_every_record(last);
+    }
+    if (!is_sparse) {
+      return Succession::contained;
+    }
+    VARVE_ASSIGN(const bool fewer, has_fewer({last, last}));
+    return fewer ? Succession::plausible : Succession::contained;
+  }
+
+  Result<Succession> by_every_record(std::uint64_t last) const {
+    VARVE_ASSIGN(const auto shared,
+                 model::shared_history(format_, before_, after_,
+                                       {.last = last,
+                                        .threads = pair_.options.threads,
+                                        .max_memory_bytes = pair_.options.max_memory_bytes}));
+    if (!shared ||
+        (shared->later_is_damaged && (shared->parted_at || shared->lacking_count != 0))) {
+      return unreadable();
+    }
+    if (shared->parted_at) {
+      return after_parting();
+    }
+    if (shared->lacking_count == 0 && !shared->removed_to) {
+      return Succession::contained;
+    }
+    if (format_.descriptor().log.sparse) {
+      return by_format(&*shared);
+    }
+    if (shared->lacking_count != 0) {
+      return Succession::lost;
+    }
+    // A drop has removed the start, and the rest may be repeated records of another history.
+    return shared->proven_to ? Succession::contained : Succession::plausible;
+  }
+
+  // Whether the later copy has a gap in place of records up to this number.
+  Result<bool> has_new_gap(std::uint64_t last) const {
+    VARVE_ASSIGN(const auto known, model::list_gaps(before_));
+    VARVE_ASSIGN(const auto gaps, model::list_gaps(after_));
+    for (const model::LogGap& gap : gaps) {
+      // A recorder lists what it could not fetch again, but under its source's numbers.
+      const model::Gap range =
+          gap.origin == model::GapOrigin::source
+              ? model::Gap{0, last, std::min(gap.since_us.value_or(INT64_MAX), INT64_MAX - 1) + 1,
+                           gap.until_us}
+              : model::Gap{gap.first, std::min(gap.last.value_or(last), last)};
+      const bool is_new = range.first <= last && std::ranges::count(known, gap) == 0 &&
+                          (!range.since_us || range.since_us < range.until_us);
+      if (const Result<bool> fewer = is_new ? has_fewer(range) : false; fewer.value_or(true)) {
+        return fewer;
+      }
+    }
+    return false;
+  }
+
+  // Whether the later copy has fewer records in this range, whose `until_us` is exclusive.
+  Result<bool> has_fewer(const model::Gap& range) const {
+    ScanRequest request;
+    request.predicate = {range.first, range.last, range.since_us, range.until_us, {}};
+    VARVE_ASSIGN(const ScanSummary then, count(before_, request));
+    VARVE_ASSIGN(const ScanSummary now, count(after_, request));
+    if (now.verdict > Verdict::torn) {
+      return unreadable();
+    }
+    return now.rows < then.rows;
+  }
+
+  // A log that shows no record may be too damaged to show one.
+  Result<void> require_readable(StoreView& view) const {
+    ScanRequest request;
+    request.limit = 1;
+    VARVE_ASSIGN(const ScanSummary read, count(view, request));
+    return read.verdict > Verdict::torn ? unreadable() : Result<void>();
+  }
+
+  Result<ScanSummary> count(StoreView& view, ScanRequest request) const {
+    request.threads = pair_.options.threads;
+    request.max_memory_bytes = pair_.options.max_memory_bytes;
+    request.columns = {view.schema(Face::log).fields.front().name};
+    model::FunctionSink sink([](const Batch&) { return true; });
+    FindingList findings(0);
+    return view.scan(request, sink, findings);
+  }
+
+  std::unexpected<Error> unreadable() const {
+    return fail(ErrorCode::damaged, "backup-damaged", "this backup or a later one is damaged",
+                pair_.earlier);
+  }
+
+  const Format& format_;
+  model::CopyPair pair_;
+  StoreView& before_;
+  StoreView& after_;
+  bool before_removal_;
+};
+
+}  // namespace
+
+Result<model::Placement> placement_of(const Format& format, io::FileSystem& files,
+                                      const std::string& origin) {
+  constexpr std::string_view k_kept = ".before-";
+  model::Placement out;
+  // An original is kept as NAME.before-VERB-TIME.
+  const auto find_originals = [&](const std::string& path,
+                                  const std::string& prefix) -> Result<void> {
+    const auto directory = files.open_directory(path);
+    const auto entries = directory ? (*directory)->list() : std::unexpected(directory.error());
+    if (!entries) {
+      const int number = entries.error().system_errno;
+      return number == ENOENT || number == ENOTDIR ? Result<void>()
+                                                   : std::unexpected(entries.error());
+    }
+    for (const io::DirectoryEntry& entry : *entries) {
+      if (const std::size_t at = entry.name.find(k_kept);
+          at != std::string::npos && entry.name.starts_with(prefix)) {
+        const std::size_t time = entry.name.find_first_of("0123456789", at);
+        if (time != std::string::npos && !entry.name.ends_with(model::k_lost_and_found_suffix)) {
+          out.last_repair = std::max(out.last_repair, entry.name.substr(time));
+        }
+      }
+    }
+    return {};
+  };
+  const io::SplitPath split = io::split_path(origin);
+  VARVE_TRY(find_originals(split.parent, split.name + std::string(k_kept)));
+  for (const model::EntryRule& rule : format.descriptor().entries) {
+    if (rule.scope == model::EntryRule::folder) {
+      VARVE_TRY(find_originals(io::join(origin, rule.pattern), ""));
+    } else if (std::string_view(rule.pattern).contains(k_kept)) {
+      VARVE_TRY(find_originals(io::join(origin, io::split_path(rule.pattern).parent), ""));
+    }
+  }
+  if (const auto parent = files.open_directory(split.parent)) {
+    out.birth = io::birth_of(**parent, split.name);
+  }
+  return out;
+}
+
+Result<Succession> compare_copies(const Format& format, io::FileSystem& files,
+                                  const std::string& earlier, const std::string& later,
+                                  const OpenOptions& options, CopyOccasion occasion) {
+  VARVE_ASSIGN(const auto before, format.open(files, earlier, options));
+  VARVE_ASSIGN(const StoreInfo info, before->info());
+  const Json* const tenants = info.detail.find("tenants");
+  if (tenants == nullptr || tenants->as_array() == nullptr) {
+    VARVE_ASSIGN(const auto after, format.open(files, later, options));
+    return CopyComparison(format, {files, options, earlier, later, {}, {}, occasion.replaced},
+                          *before, *after, occasion.before_removal)
+        .run();
+  }
+  Succession worst = Succession::contained;
+  for (const Json& tenant : *tenants->as_array()) {
+    const std::string& path = *tenant.find("path")->as_text();
+    if (const auto found = files.identity_of(io::join(later, path));
+        !found && found.error().system_errno == ENOENT) {
+      return Succession::lost;
+    }
+    VARVE_ASSIGN(const Succession one, compare_copies(format, files, io::join(earlier, path),
+                                                      io::join(later, path), options, occasion));
+    worst = std::max(worst, one);
+  }
+  return worst;
+}
+
+}  // namespace varve::store

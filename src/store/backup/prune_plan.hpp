@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Which backups of a series may be removed. The plan is a function of facts alone, and a fact that
+// nobody has established keeps the backup.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "engine/backup/succession.hpp"
+
+namespace varve::store {
+
+// What is known about a backup that is older than the one just made.
+struct BackupFacts {
+  bool verified = false;
+  bool held = false;  // an earlier run has noted that it may be the last copy of some records
+
+  // Whether it is still just a backup. Only one that is due for removal needs this check.
+  enum class Use : std::uint8_t { unknown, unused, has_other_files, written_to, of_another_store };
+  Use use = Use::unknown;
+
+  // How the next verified backup follows it; for a held one, how the newest does.
+  std::optional<model::Succession> succession = {};
+  bool repaired = false;  // between the two, a backup was damaged or a repair kept an original
+  bool reborn = false;    // the store's file or directory is another one
+
+  // A part of the store that it is the last to have intact, such as a consumer's place.
+  std::string intact_part = {};
+  bool part_is_missing = false;  // from the store, which `verify` cannot show
+};
+
+enum class BackupFate : std::uint8_t {
+  recent,              // one of the newest, and nothing is wrong
+  remove,              // due, and later backups have all that was not removed on purpose
+  in_use,              // due, but see BackupFacts::use
+  unchecked,           // a check has failed, or was not made
+  last_intact,         // see BackupFacts::intact_part
+  last_copy,           // it has records that the store has lost
+  before_replacement,  // it may have such records
+};
+
+// Whether later runs must keep the backup, even if they cannot see the loss any more.
+constexpr bool is_held(BackupFate fate, const BackupFacts& facts) {
+  return fate == BackupFate::last_copy || fate == BackupFate::before_replacement ||
+         (facts.held && (fate == BackupFate::in_use || fate == BackupFate::unchecked));
+}
+
+// The index of the first backup that is due for removal. `backups` are newest first, and the new
+// one counts towards `keep_last`.
+std::size_t first_due(std::span<const BackupFacts> backups, std::optional<std::uint64_t> keep_last);
+
+std::vector<BackupFate> plan_pruning(std::span<const BackupFacts> backups,
+                                     std::optional<std::uint64_t> keep_last);
+
+}  // namespace varve::store

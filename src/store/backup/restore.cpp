@@ -1,0 +1,506 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/backup/restore.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "engine/backup/backup_name.hpp"
+#include "engine/backup/catalogue_check.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/intent.hpp"
+#include "engine/function_sink.hpp"
+#include "engine/other_reading.hpp"
+#include "engine/replace/inner_swap.hpp"
+#include "engine/replace/replace_whole.hpp"
+#include "engine/replace/staging_directory.hpp"
+#include "engine/replace/store_guard.hpp"
+#include "engine/tree_copy.hpp"
+#include "io/disk_reserve.hpp"
+#include "io/join.hpp"
+#include "model/consequences.hpp"
+#include "model/descriptor.hpp"
+#include "store/backup/backup_directory.hpp"
+#include "store/backup/restored_access.hpp"
+#include "store/open.hpp"
+#include "store/output_place.hpp"
+#include "varve/salvage.hpp"
+
+namespace varve::store {
+
+namespace {
+
+constexpr int k_max_levels_in_backup = 3;  // STORE/tenants/TENANT
+
+enum class Health : std::uint8_t { sound, not_understood, damaged };
+
+// A torn tail and a reader's limit do not count, nor does a key, which may be kept elsewhere.
+Health health_shown_by(const Finding& finding, std::string_view key_file) {
+  if (finding.severity != Severity::error || finding.verdict == Verdict::torn ||
+      finding.code.ends_with("limit") || (!key_file.empty() && finding.file.ends_with(key_file))) {
+    return Health::sound;
+  }
+  return finding.verdict == Verdict::unknown ? Health::not_understood : Health::damaged;
+}
+
+class Restorer {
+ public:
+  Restorer(std::span<const Format* const> formats, io::FileSystem& files,
+           const RestoreRequest& request)
+      : formats_(formats), files_(files), request_(request) {
+    request_.target = io::resolve_last_component(files, request.target);
+  }
+
+  Result<Restored> run() {
+    VARVE_TRY(find_backup());
+    VARVE_TRY(check_target());
+    // A dry run has no copy to read back, so it hashes the backup.
+    VARVE_TRY(compare_with_catalogue(source_, !request_.write.dry_run));
+    VARVE_TRY(survey());
+    VARVE_TRY(check_records());
+    find_consequences();
+    model::Replacement replacement{
+        .target = request_.target,
+        .old = guard_ ? model::OldTarget::keep : model::OldTarget::refuse,
+        .verb = "restore",
+        .dry_run = request_.write.dry_run,
+        .format = &format_->descriptor()};
+    replacement.build = [this](const std::string& staged) { return copy_to(staged); };
+    replacement.verify = [this](const std::string& staged) -> Result<void> {
+      VARVE_TRY(compare_with_catalogue(staged, false));
+      return add_holes(staged);
+    };
+    replacement.confirm = [this](const std::string& staged, const std::string&) -> Result<void> {
+      if (!guard_) {
+        VARVE_ASSIGN(const auto owner,
+                     restore_access(files_, catalogue_, survey_, staged, request_.target));
+        if (owner == 0U) {
+          warning_ =
+              "the backup records no owner, so the store is root's; give it to its service with "
+              "chown -R";
+        } else if (owner) {
+          warning_ = "the store's owner was user " + std::to_string(*owner) +
+                     ", but this copy is yours; restore as root to keep the owner";
+        }
+        return {};
+      }
+      VARVE_TRY(keep_intent(staged));
+      renew_reserve(staged);
+      VARVE_TRY(guard_->share_access(staged, {}));
+      return guard_->confirm_unchanged();
+    };
+    io::Environment* const environment = request_.write.environment;
+    auto replaced = model::replace_whole(
+        files_, environment != nullptr ? *environment : io::system_environment(), replacement);
+    if (!replaced) {
+      const auto volume = files_.open_directory(request_.target);
+      return std::unexpected(
+          io::explain_full_disk(std::move(replaced).error(), volume ? **volume : *parent_, bytes_));
+    }
+    if (!request_.write.dry_run && format_->descriptor().make_reserve != nullptr) {
+      format_->descriptor().make_reserve(files_, request_.target);
+    }
+    return Restored{format_, report(replaced->kept)};
+  }
+
+ private:
+  // No backup has the reserve. Only the old store shows whether a queue is one that keeps it.
+  void renew_reserve(const std::string& staged) const {
+    constexpr std::uint64_t k_most_bytes = 256 << 10;  // the next writer grows it
+    const auto old = files_.identity_of(io::join(request_.target, io::k_reserve_name));
+    const auto home = files_.open_directory(staged);
+    if (old && old->size_bytes != 0 && home) {
+      std::ignore = io::hold_reserve(**home, std::min(old->size_bytes, k_most_bytes));
+    }
+  }
+
+  Result<void> keep_intent(const std::string& staged) const {
+    const model::IntentRules* const rules = format_->descriptor().intent;
+    if (intent_.empty() || rules->keep == nullptr) {
+      return {};
+    }
+    VARVE_ASSIGN(const auto root, files_.open_directory(staged));
+    return rules->keep(*root, intent_);
+  }
+
+  Result<void> find_backup() {
+    VARVE_TRY(files_.identity_of(request_.backup));
+    directory_ = request_.backup;
+    auto catalogue = model::read_catalogue(files_, directory_);
+    std::string below;  // from the catalogue to what was named, with a final slash
+    for (int level = 0; !catalogue && level < k_max_levels_in_backup; ++level) {
+      const auto file = files_.open_file(io::join(directory_, model::k_backup_catalogue_name),
+                                         io::OpenMode::read);
+      if (!file && file.error().system_errno == EACCES) {
+        Error denied = file.error();
+        denied.message += "; restore as root or as the user who made the backup";
+        return std::unexpected(std::move(denied));
+      }
+      const io::SplitPath split = io::split_path(directory_);
+      below.insert(0, split.name + '/');
+      directory_ = split.parent;
+      catalogue = model::read_catalogue(files_, directory_);
+      catalogue = catalogue && below.starts_with(catalogue->store + '/') ? catalogue : std::nullopt;
+    }
+    if (!catalogue) {
+      return fail(
+          ErrorCode::not_a_store, "catalogue-missing",
+          "there is no valid backup.json here; name a directory that `varve backup` wrote, "
+          "or one of the backups inside an --into directory; --latest takes the newest good one",
+          request_.backup);
+    }
+    catalogue_ = *std::move(catalogue);
+    source_ = io::join(directory_, catalogue_.store);
+    format_ = find_format(formats_, catalogue_.format);
+    if (format_ == nullptr) {
+      return fail(ErrorCode::unsupported, "format",
+                  "backup.json names the unknown format '" + catalogue_.format + "'", directory_);
+    }
+    below.erase(0, catalogue_.store.size() + 1);
+    return below.empty() ? Result<void>() : narrow_to(below);
+  }
+
+  // Restores only the store at `prefix`, which ends in a slash, of a server's data directory.
+  Result<void> narrow_to(const std::string& prefix) {
+    const std::string inner = prefix.substr(0, prefix.size() - 1);
+    source_ = io::join(source_, inner);
+    VARVE_TRY(model::refuse_part_of_store(*format_, files_, source_));
+    const model::EntryRule* const rule = model::rule_for(format_->descriptor().entries, inner);
+    if (rule == nullptr || rule->scope != model::EntryRule::store) {
+      return fail(ErrorCode::invalid_argument, "replace",
+                  "this is not a store of its own; name the whole backup, " + directory_, source_);
+    }
+    std::erase_if(catalogue_.files,
+                  [&](const model::ListedFile& file) { return !file.path.starts_with(prefix); });
+    for (model::ListedFile& file : catalogue_.files) {
+      file.path.erase(0, prefix.size());
+    }
+    for (const auto& [path, access] : std::exchange(catalogue_.access, {})) {
+      if (path == inner || path.starts_with(prefix)) {
+        catalogue_.access.emplace(path.substr(std::min(path.size(), prefix.size())), access);
+      }
+    }
+    if (!catalogue_.origin.empty()) {
+      catalogue_.origin = io::join(catalogue_.origin, inner);
+    }
+    return {};
+  }
+
+  // Records cannot show this, since a compaction may have replaced all of them.
+  void warn_of_another_store() {
+    const std::string saved = store_id_of(*format_, files_, source_);
+    if (const std::string old =
+            saved.empty() ? saved : store_id_of(*format_, files_, request_.target);
+        !old.empty()) {
+      if (old != saved) {
+        warning_ = "the backup is of another store: its id is " + saved + ", not " + old;
+      }
+      return;
+    }
+    const bool by_name = catalogue_.origin.empty();
+    const std::string from = by_name ? io::split_path(source_).name : catalogue_.origin;
+    if (from != (by_name ? io::split_path(request_.target).name
+                         : model::absolute_origin(files_, request_.target))) {
+      warning_ = "the backup may be of another store: it was made from " + from;
+    }
+  }
+
+  std::unexpected<Error> target_in_the_way(std::string message) const {
+    auto refusal = fail_errno(EEXIST, "create", request_.target);
+    refusal.error().message = std::move(message);
+    return refusal;
+  }
+
+  // A badly damaged store is not detected: a file may be anything, and a directory may have only
+  // its metadata left.
+  bool may_be_the_store(const io::FileIdentity& old) const {
+    if (const auto found = locate(formats_, files_, request_.target)) {
+      return found->format == format_ && found->path == request_.target;
+    }
+    const auto root = files_.open_directory(request_.target);
+    const auto entries = root ? (*root)->list() : std::unexpected(root.error());
+    const bool only_its_remains =
+        entries && std::ranges::none_of(*entries, [&](const io::DirectoryEntry& entry) {
+          return model::kind_of(format_->descriptor().entries, entry.name) ==
+                 model::EntryKind::unknown;
+        });
+    return old.type == io::FileType::regular || only_its_remains ||
+           std::ranges::any_of(format_->descriptor().entries, [&](const model::EntryRule& rule) {
+             return (rule.kind == model::EntryKind::metadata ||
+                     rule.kind == model::EntryKind::lock) &&
+                    files_.identity_of(io::join(request_.target, rule.pattern));
+           });
+  }
+
+  Result<void> check_target() {
+    const std::string& target = request_.target;
+    VARVE_ASSIGN(parent_, files_.open_directory(io::split_path(target).parent));
+    VARVE_TRY(model::refuse_part_of_store(*format_, files_, target));
+    if (!request_.write.dry_run) {
+      VARVE_TRY(model::finish_inner_swap(files_, target));
+    }
+    if (const auto found = locate(formats_, files_, target); !found || found->format == format_) {
+      VARVE_TRY(model::refuse_other_level(*format_, files_, source_, target));
+    }
+    VARVE_TRY(keep_output_outside({}, files_, directory_, target));
+    VARVE_TRY(keep_out_of_stores(formats_, files_, target));
+    const auto source = files_.identity_of(source_);
+    if (source && source->type != io::FileType::directory && target.ends_with('/')) {
+      return fail(ErrorCode::invalid_argument, "usage",
+                  "the store is one file, but this names a directory; add a file name", target);
+    }
+    if (!request_.write.dry_run) {
+      model::StagingDirectory::clear_abandoned(files_, target);
+    }
+    const auto old = files_.identity_of(target);
+    if (!old) {
+      return {};  // replace_whole() reports anything but absence
+    }
+    if (old->type == io::FileType::directory) {
+      VARVE_ASSIGN(const auto directory, files_.open_directory(target));
+      VARVE_ASSIGN(const bool vacant, model::is_vacant(*directory));
+      if (vacant) {
+        return {};
+      }
+    }
+    if ((source && source->type != old->type) || !may_be_the_store(*old)) {
+      return target_in_the_way("this exists and is not a store like the one in the backup (" +
+                               catalogue_.format + "); move it away, or choose another path");
+    }
+    if (!request_.replace) {
+      return target_in_the_way(
+          "a store is already here; --replace moves it aside and restores in its place");
+    }
+    const auto named = parent_->identity_of(io::split_path(target).name);
+    if (!named || !named->same_object(*old)) {
+      return fail(ErrorCode::invalid_argument, "replace",
+                  "give a path that ends in the store's own name, not in a link or a dot", target);
+    }
+    if (!keep_output_outside({}, files_, target, source_)) {
+      return fail(ErrorCode::invalid_argument, "replace",
+                  "the backup is inside the store that it would replace; move it out first",
+                  target);
+    }
+    VARVE_ASSIGN(auto guard, model::StoreGuard::take(*format_, files_, target, request_.write));
+    guard_.emplace(std::move(guard));
+    warn_of_another_store();
+    return {};
+  }
+
+  Result<void> compare_with_catalogue(const std::string& store, bool quick) const {
+    VARVE_ASSIGN(const auto findings,
+                 model::check_catalogue(files_, store, catalogue_, quick, nullptr));
+    if (findings.empty()) {
+      return {};
+    }
+    const Finding& first = findings.front();
+    return fail(ErrorCode::damaged, first.code,
+                model::catalogue_fault(first) +
+                    ", so nothing was restored; `varve verify` shows whether the backup is damaged "
+                    "or was written to, and in the latter case `varve backup` copies it again; "
+                    "`varve salvage BACKUP -o STORE` saves the intact records of a damaged one",
+                first.file.empty() ? source_ : io::join(source_, first.file));
+  }
+
+  // Everything in the backup's store is copied: the catalogue lists no directories.
+  Result<void> survey() {
+    VARVE_ASSIGN(const io::FileIdentity identity, files_.identity_of(source_));
+    if (identity.type != io::FileType::directory) {
+      survey_.items.push_back({{"", "", catalogue_.store, identity}, model::Treatment::member});
+    } else {
+      VARVE_ASSIGN(root_, files_.open_directory(source_));
+      const auto all = [](const model::TreeEntry&) {
+        return model::Treatment{model::Treatment::member};
+      };
+      VARVE_ASSIGN(survey_, model::survey_tree(*root_, all, model::Unreadable::fail));
+    }
+    for (const model::TreeSurvey::Item& item : survey_.items) {
+      bytes_ += item.entry.identity.allocated_bytes;
+    }
+    return {};
+  }
+
+  bool is_listed(const std::string& path) const { return listed_.contains(path); }
+
+  Result<Health> health_of(const std::string& path, const OpenOptions& open = {}) const {
+    Health health = Health::sound;
+    model::FindingTap findings(nullptr, [&](const Finding& finding) {
+      health = std::max(health, health_shown_by(finding, format_->descriptor().outside_key.file));
+    });
+    model::ReadingJudge given(&findings);
+    const auto report = model::judge_reading(*format_, files_, path, open, {}, given);
+    if (!report && model::is_inconclusive(report.error())) {
+      return std::unexpected(report.error());
+    }
+    if (open.options.empty()) {
+      VARVE_ASSIGN(const model::OtherReading* const reading,
+                   model::required_reading(*format_, files_, path, {}, given));
+      if (reading != nullptr) {
+        OpenOptions other;
+        other.options.emplace(reading->option, reading->value);
+        return health_of(path, other);
+      }
+    }
+    return report || report.error().code == ErrorCode::limit ? health : Health::damaged;
+  }
+
+  // The catalogue shows only that the backup is what was copied: a writer may have added a segment,
+  // and the store may have been damaged before.
+  Result<void> check_records() {
+    for (const model::ListedFile& file : catalogue_.files) {
+      listed_.insert(file.path);
+    }
+    for (const model::TreeSurvey::Item& item : survey_.items) {
+      const std::string& path = item.entry.path;
+      if (item.entry.is_file() && !is_listed(path) &&
+          model::kind_of(format_->descriptor().entries, path) == model::EntryKind::log) {
+        return fail(ErrorCode::damaged, "catalogue-mismatch",
+                    "backup.json does not list this part of the log, so nothing was restored; "
+                    "`varve backup` copies a backup that was written to again",
+                    io::join(source_, path));
+      }
+    }
+    if (!guard_) {
+      return {};
+    }
+    VARVE_ASSIGN(const Health backup, health_of(source_));
+    if (backup == Health::sound) {
+      return {};
+    }
+    VARVE_ASSIGN(const Health old, health_of(request_.target));
+    if (old < backup) {
+      return fail(ErrorCode::damaged, "replace",
+                  "this backup is damaged or unreadable and the store is not, so nothing was "
+                  "replaced; restore it to a new path, where `varve verify` lists the faults",
+                  directory_);
+    }
+    return {};
+  }
+
+  bool has_index(const std::string& store) const {
+    const model::FormatDescriptor& format = format_->descriptor();
+    const auto root = files_.open_directory(store);
+    if (!root || format.index_folder.empty()) {
+      return false;
+    }
+    const auto entries = model::list_store_entries(**root, format.entries);
+    return entries && std::ranges::any_of(*entries, [&](const model::StoreEntry& entry) {
+             return io::split_path(entry.path).name == format.index_folder;
+           });
+  }
+
+  void find_consequences() {
+    model::tell_restore(*format_, files_, source_, guard_ ? request_.target : "", consequences_);
+    if (guard_) {
+      intent_ = model::intent_changes(*format_, files_, source_, request_.target);
+      model::tell_intent_changes(intent_, consequences_);
+    }
+    if (const auto older = static_cast<std::uint64_t>(
+            std::ranges::count(catalogue_.files, true, &model::ListedFile::before_compaction))) {
+      model::add_consequence(
+          consequences_,
+          {"follow_up", model::Harm::none, model::Bound::exact, older,
+           "a compaction is due: deleted records remain in " + model::count_of(older, "segment") +
+               " until you run `varve compact`"});
+    }
+    if (guard_ && has_index(request_.target) && !has_index(source_)) {
+      model::add_consequence(
+          consequences_,
+          {"follow_up", model::Harm::none, model::Bound::exact, 1,
+           "the backup has no index, so lookups are slow until you run `varve index`"});
+    }
+    if (request_.announce && !request_.write.dry_run) {
+      request_.announce(consequences_);
+    }
+  }
+
+  Result<void> copy_to(const std::string& staged) {
+    const io::SplitPath to = io::split_path(staged);
+    VARVE_ASSIGN(const auto home, files_.open_directory(to.parent));
+    model::Omissions omissions;
+    model::TreeCopy tree(*home, omissions);
+    if (root_) {
+      VARVE_TRY(tree.make_directories(to.name));
+    }
+    for (const model::TreeSurvey::Item& item : survey_.items) {
+      const std::string path = root_ ? io::join(to.name, item.entry.path) : to.name;
+      if (item.entry.is_directory()) {
+        VARVE_TRY(tree.make_directories(path));
+        continue;
+      }
+      auto file = root_ ? model::open_file_below(*root_, item.entry.path, io::OpenMode::read)
+                        : files_.open_file(source_, io::OpenMode::read);
+      VARVE_TRY(tree.copy(std::move(file), model::member_of(item), path));
+    }
+    return tree.sync();
+  }
+
+  Result<void> add_holes(const std::string& staged) const {
+    for (const model::ListedFile& listed : catalogue_.files) {
+      if (listed.hole_bytes != 0) {
+        VARVE_ASSIGN(const auto root, files_.open_directory(staged));
+        VARVE_ASSIGN(const auto file,
+                     model::open_file_below(*root, listed.path, io::OpenMode::read_write));
+        VARVE_TRY(file->truncate(listed.bytes + listed.hole_bytes));
+        VARVE_TRY(file->sync());
+      }
+    }
+    return {};
+  }
+
+  WriteReport report(const std::string& kept) const {
+    WriteReport out;
+    out.dry_run = request_.write.dry_run;
+    for (const model::TreeSurvey::Item& item : survey_.items) {
+      if (item.entry.is_file()) {
+        out.actions.push_back({root_ ? item.entry.path : request_.target,
+                               is_listed(item.entry.path) ? "copy" : "copy (not in catalogue)", 0,
+                               item.entry.identity.size_bytes});
+      }
+    }
+    out.detail = consequences_;
+    out.detail.set("target", request_.target);
+    if (!kept.empty()) {
+      out.detail.set("original", kept);
+    }
+    std::string warning = warning_;
+    if (io::split_path(directory_).name.ends_with(model::k_unverified_suffix)) {
+      warning += warning.empty() ? "" : "; ";
+      warning += "this backup did not pass its verification, so run `varve verify` on the store";
+    }
+    if (!warning.empty()) {
+      out.detail.set("warning", warning);
+    }
+    model::Omissions{survey_.left_behind, {}}.add_to(out.detail);
+    return out;
+  }
+
+  std::span<const Format* const> formats_;
+  io::FileSystem& files_;
+  RestoreRequest request_;
+  std::string warning_;
+  Json consequences_ = Json::object();
+  std::vector<model::IntentChange> intent_;
+  std::string directory_;  // of backup.json
+  std::string source_;     // the store in it
+  model::Catalogue catalogue_;
+  const Format* format_ = nullptr;
+  std::unique_ptr<io::Directory> parent_;   // of the target
+  std::optional<model::StoreGuard> guard_;  // of a store that is replaced
+  std::unique_ptr<io::Directory> root_;     // of `source_`; null if that is a file
+  model::TreeSurvey survey_;
+  std::set<std::string> listed_;  // the paths in the catalogue
+  std::uint64_t bytes_ = 0;
+};
+
+}  // namespace
+
+Result<Restored> restore(std::span<const Format* const> formats, io::FileSystem& files,
+                         const RestoreRequest& request) {
+  return Restorer(formats, files, request).run();
+}
+
+}  // namespace varve::store

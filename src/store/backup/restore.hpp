@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Makes a store from a backup directory.
+//
+//   1. Check the target, and the presence and length of every file in the catalogue.
+//   2. Copy the store next to the target.
+//   3. Read the copy back and compare its SHA-256 sums with the catalogue. Add omitted holes.
+//   4. Swap it in (engine/replace/replace_whole.hpp).
+#pragma once
+
+#include <functional>
+#include <span>
+#include <string>
+
+#include "varve/store.hpp"
+
+namespace varve::store {
+
+struct RestoreRequest {
+  std::string backup;  // the directory with backup.json, the store in it, or one of its tenants
+  std::string target;  // absent or an empty directory, unless `replace` is set
+  bool replace = false;
+  WriteRequest write = {};
+  // Sees the consequences (model/consequences.hpp) before anything is written. May be empty.
+  std::function<void(const Json& detail)> announce = {};
+};
+
+struct Restored {
+  const Format* format = nullptr;
+  WriteReport report;  // the detail "original" names a store that was replaced and kept
+};
+
+// The backup is only read. Errors: ErrorCode::damaged if it differs from its catalogue; EEXIST if
+// the target is in the way; ErrorCode::locked if a writer has the store to be replaced.
+Result<Restored> restore(std::span<const Format* const> formats, io::FileSystem& files,
+                         const RestoreRequest& request);
+
+// As restore(), where `request.backup` is a directory of `backup --into`. Takes the newest backup
+// there that was verified and still matches its catalogue; the detail "backup" names it, and
+// "warning" the newer ones that were passed over. If the directory has backups of several stores,
+// the target's path or name selects one.
+Result<Restored> restore_latest(std::span<const Format* const> formats, io::FileSystem& files,
+                                RestoreRequest request);
+
+}  // namespace varve::store

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Chooses the backup for `restore --latest`.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <set>
+
+#include "engine/backup/catalogue_check.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/fill/overlay.hpp"
+#include "io/join.hpp"
+#include "model/consequences.hpp"
+#include "store/backup/backup_series.hpp"
+#include "store/backup/restore.hpp"
+
+namespace varve::store {
+
+namespace {
+
+// The backups of the store that belongs at the target, and those of its name that cannot be read.
+Result<std::vector<SeriesEntry>> series_for(io::FileSystem& files, const RestoreRequest& request) {
+  VARVE_ASSIGN(auto entries, list_series(files, request.backup));
+  const std::string origin = model::absolute_origin(files, request.target);
+  const auto narrow = [&](const auto& fits) {
+    if (std::ranges::any_of(entries, fits)) {
+      std::erase_if(entries, [&](const SeriesEntry& entry) { return !fits(entry); });
+    }
+  };
+  narrow([&](const SeriesEntry& entry) { return entry.stem == model::copy_name(origin); });
+  // After a move, the only good backups may be those of the former path, which must be named.
+  if (std::ranges::any_of(entries, [&](const SeriesEntry& entry) {
+        return entry.verified && entry.origin == origin;
+      })) {
+    narrow(
+        [&](const SeriesEntry& entry) { return entry.origin.empty() || entry.origin == origin; });
+  }
+  // A wrong directory must not replace a store with another one.
+  const bool is_foreign = !entries.empty() && entries.front().stem != model::copy_name(origin) &&
+                          std::ranges::count(entries, origin, &SeriesEntry::origin) == 0 &&
+                          request.replace;
+  std::set<std::string> origins;
+  for (const SeriesEntry& entry : entries) {
+    origins.insert(entry.origin);
+  }
+  origins.erase("");
+  if (origins.size() > 1 || is_foreign) {
+    return fail(ErrorCode::invalid_argument, "usage",
+                fmt::format("this directory has backups of {}; {}name a backup without --latest",
+                            fmt::join(origins, " and "),
+                            origins.contains(origin) ? "none of the target's own has verified, so "
+                                                     : "restore to one of these paths, or "),
+                request.backup);
+  }
+  if (entries.empty()) {
+    return fail(ErrorCode::not_a_store, "catalogue-missing",
+                "there is no backup here that `varve backup --into` has named; to restore a "
+                "single backup, leave out --latest",
+                request.backup);
+  }
+  return entries;
+}
+
+// A backup that this user may not read is an error, because it says nothing against the backup.
+Result<bool> matches_catalogue(io::FileSystem& files, const std::string& place) {
+  const auto file =
+      files.open_file(io::join(place, model::k_backup_catalogue_name), io::OpenMode::read);
+  const auto catalogue = model::read_catalogue(files, place);
+  if (!file && file.error().system_errno == EACCES) {
+    return std::unexpected(file.error());
+  }
+  if (!catalogue) {
+    return false;
+  }
+  const auto faults =
+      model::check_catalogue(files, io::join(place, catalogue->store), *catalogue, false, nullptr);
+  if (!faults && !model::is_unreadable(faults.error())) {
+    return std::unexpected(faults.error());
+  }
+  return faults && faults->empty();
+}
+
+}  // namespace
+
+Result<Restored> restore_latest(std::span<const Format* const> formats, io::FileSystem& files,
+                                RestoreRequest request) {
+  const std::string directory = request.backup;
+  VARVE_ASSIGN(const auto entries, series_for(files, request));
+  std::vector<std::string> warnings;
+  for (auto entry = entries.begin(); entry != entries.end(); ++entry) {
+    request.backup = io::join(directory, entry->name);
+    VARVE_ASSIGN(const bool good,
+                 entry->verified ? matches_catalogue(files, request.backup) : false);
+    if (!good) {
+      warnings.push_back(entry->name + " was passed over, because it " +
+                         (entry->verified ? "no longer matches its catalogue" : "did not verify"));
+      continue;
+    }
+    VARVE_ASSIGN(Restored restored, restore(formats, files, request));
+    while (++entry != entries.end()) {
+      if (entry->held) {
+        warnings.push_back("the older " + entry->name + " may have records that this backup lacks");
+      }
+    }
+    if (const Json* const said = restored.report.detail.find("warning")) {
+      warnings.push_back(*said->as_text());
+    }
+    model::remove_member(restored.report.detail, "warning");
+    restored.report.detail.set("backup", request.backup);
+    if (!warnings.empty()) {
+      restored.report.detail.set("warning", fmt::format("{}", fmt::join(warnings, "; ")));
+    }
+    return restored;
+  }
+  return fail(ErrorCode::damaged, "backup-unverified",
+              fmt::format("no backup here is good, so nothing was restored: {}; `varve salvage "
+                          "BACKUP -o STORE` saves the intact records of a damaged one",
+                          fmt::join(warnings, "; ")),
+              directory);
+}
+
+}  // namespace varve::store

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/backup/spared_parts.hpp"
+
+#include <utility>
+
+#include "engine/backup/side_files.hpp"
+#include "engine/function_sink.hpp"
+#include "io/join.hpp"
+#include "store/backup/backup_directory.hpp"
+
+namespace varve::store {
+
+SparedParts::SparedParts(const Format& format, io::FileSystem& files, OpenOptions options,
+                         std::string newest)
+    : format_(format), files_(files), options_(std::move(options)), newest_(std::move(newest)) {}
+
+Result<SparedParts::Parts> SparedParts::damaged_parts(const std::string& copy) const {
+  VARVE_ASSIGN(const auto view, open_view(format_, files_, copy, options_));
+  Parts parts;
+  model::FindingTap findings(nullptr, [&](const Finding& finding) {
+    if (model::shows_damaged_side_file(format_.descriptor().entries, finding)) {
+      parts[finding.file] = finding.file;
+    } else if (finding.code == "missing-start" || finding.code == "missing-end") {
+      parts[finding.code.substr(finding.code.find('-') + 1) + " of the archive"] = ".";
+      parts["segment next to " + finding.file] = ".";  // in case of a second loss
+    }
+  });
+  VerifyRequest quick;
+  quick.quick = true;
+  VARVE_TRY(view->verify(quick, findings));
+  return parts;
+}
+
+Result<void> SparedParts::survey_newest() {
+  VARVE_ASSIGN(wanted_, damaged_parts(newest_));
+  VARVE_ASSIGN(const auto present, model::list_side_files(format_, files_, newest_));
+  for (const auto& [file, found] : present) {
+    known_.insert(file);
+  }
+  return {};
+}
+
+Result<void> SparedParts::add_older(const std::string& copy, BackupFacts& facts) {
+  if (!surveyed_) {
+    surveyed_ = survey_newest();
+  }
+  VARVE_TRY(*surveyed_);
+  VARVE_ASSIGN(const auto present, model::list_side_files(format_, files_, copy));
+  for (const auto& [file, found] : present) {
+    if (found.must_remain() && known_.insert(file).second && wanted_.emplace(file, file).second) {
+      missing_.insert(file);
+    }
+  }
+  if (wanted_.empty()) {
+    return {};
+  }
+  VARVE_ASSIGN(const Parts damaged, damaged_parts(copy));
+  std::erase_if(wanted_, [&](const Parts::value_type& part) {
+    const bool has_it =
+        !damaged.contains(part.first) && (part.second == "." || present.contains(part.second));
+    if (has_it) {
+      facts.intact_part = part.first;
+      facts.part_is_missing = missing_.contains(part.first);
+    }
+    return has_it && facts.verified;  // other damage may hide the warning
+  });
+  return {};
+}
+
+}  // namespace varve::store

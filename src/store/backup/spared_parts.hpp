@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Which backup of a series is the last to have a part of the store intact. Damage to a side file,
+// or the loss of an archive's end, is at most a warning, so newer backups verify with it.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "store/backup/prune_plan.hpp"
+#include "varve/store.hpp"
+
+namespace varve::store {
+
+class SparedParts {
+ public:
+  // `newest` is the path of the newest copy of the store, which is read only by add_older().
+  SparedParts(const Format& format, io::FileSystem& files, OpenOptions options, std::string newest);
+
+  // Takes the path of the next older copy, and sets `intact_part` if that copy has to stay.
+  Result<void> add_older(const std::string& copy, BackupFacts& facts);
+
+ private:
+  // Each part with the file that an intact copy must have; "." if there is no such file.
+  using Parts = std::map<std::string, std::string>;
+  Result<Parts> damaged_parts(const std::string& copy) const;
+  Result<void> survey_newest();
+
+  const Format& format_;
+  io::FileSystem& files_;
+  OpenOptions options_;
+  std::string newest_;
+  std::optional<Result<void>> surveyed_;
+  Parts wanted_;                   // no verified copy so far has them intact
+  std::set<std::string> missing_;  // those of them that `newest` lacks without a warning
+  std::set<std::string> known_;    // the side files that `newest` has, or that were wanted
+};
+
+}  // namespace varve::store

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What `restore --replace` does to the consumers and policies that have changed since its backup.
+#include <gmock/gmock.h>
+
+#include "tay/queue/policy_file.hpp"
+#include "tests/backup/backed_up_store.hpp"
+#include "varve/arena_consumer.hpp"
+
+namespace varve::test {
+namespace {
+
+using ::testing::Contains;
+using ::testing::HasSubstr;
+using ::testing::StartsWith;
+
+std::size_t take_all(BackedUpStore& log, const std::string& name) {
+  auto consumer = done(arena::Consumer::open(log.disk, log.k_path, name));
+  const std::size_t taken = done(consumer->read_batch(1000)).size();
+  done(consumer->commit());
+  return taken;
+}
+
+TEST(RestoredConsumers, ANewerOneStaysRegisteredAndSkipsNothing) {
+  for (const bool backup_has_one : {false, true}) {
+    BackedUpStore log("log");
+    if (backup_has_one) {
+      take_all(log, "mail");
+    }
+    const std::string backup = log.night();
+    log.append(5);
+    take_all(log, "billing");
+    const auto foretold = log.replace_by(backup, true);
+    EXPECT_THAT(foretold, Contains(StartsWith("consumer_kept: consumer billing ")));
+    EXPECT_EQ(log.replace_by(backup), foretold);
+    log.append(8);
+    take_all(log, "mail");
+    done(log.journal()->drop_consumed());
+    EXPECT_EQ(take_all(log, "billing"), 9U);
+  }
+}
+
+TEST(RestoredConsumers, OneThatWasRemovedIsNamed) {
+  BackedUpStore log("log");
+  take_all(log, "mail");
+  const std::string backup = log.night();
+  EXPECT_THAT(log.replace_by(backup), Not(Contains(StartsWith("consumer"))));
+  done(log.disk.erase(log.path_of("consumers")));
+  EXPECT_THAT(log.replace_by(backup), Contains(StartsWith("consumer_returns: consumer mail ")));
+}
+
+TEST(RestoredPolicies, EachPauseAndLimitThatChangesIsNamed) {
+  BackedUpStore queue("tay2");
+  const auto set = [&](const tay::QueuePolicies& policies) {
+    done(tay::write_policies(*done(queue.disk.open_directory(queue.k_path)), policies));
+  };
+  const auto changes = [&](const std::string& backup) {
+    std::vector<std::string> said = queue.replace_by(backup, true);
+    std::erase_if(said, [](const std::string& one) { return !one.starts_with("policy_changes"); });
+    return said;
+  };
+  set({{"mail", {.concurrency = 9}}, {"old", {.paused = true}}, {"same", {.rate = 3}}});
+  const std::string backup = queue.night();
+  EXPECT_THAT(changes(backup), ::testing::IsEmpty());
+  set({{"mail", {.concurrency = 2}}, {"pay", {.paused = true}}, {"same", {.rate = 3}}});
+  EXPECT_THAT(changes(backup),
+              ::testing::ElementsAre(HasSubstr("mail changes: concurrency goes back from 2 to 9"),
+                                     HasSubstr("queue old is paused again"),
+                                     HasSubstr("the pause of queue pay ends")));
+  queue.zero(queue.path_of(".varve-policies"), 0, 30);
+  EXPECT_THAT(changes(backup), ::testing::ElementsAre(HasSubstr("cannot be compared")));
+}
+
+}  // namespace
+}  // namespace varve::test

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Consumers of a bare log come and go, while its writer appends, truncates, drops and crashes. The
-// model knows each consumer's next batch exactly. log_life_test.cpp adds damage and repairs.
-#include "tests/life/log_mishaps.hpp"
+// model knows each consumer's next batch exactly. life_test.cpp adds damage and repairs.
+#include "tests/life/log/mishaps.hpp"
 
 namespace varve::test {
 namespace {

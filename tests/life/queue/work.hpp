@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A queue at work, and the model of its jobs. The worker acts as one of varve.tasks does: the task
-// "once" has `at_most_once`, and "plain" has three attempts. queue_faults.hpp adds the faults.
+// "once" has `at_most_once`, and "plain" has three attempts. faults.hpp adds the faults.
 //
 // The model follows from the acknowledged requests alone. It takes a job's state from the store
 // only after a request without a reply, or where a repair has announced a change. Even then, the
@@ -12,7 +12,7 @@
 #include "base/text_coding.hpp"
 #include "tay/payload/value_json.hpp"
 #include "tests/life/product_life.hpp"
-#include "tests/life/queue_server.hpp"
+#include "tests/life/queue/server.hpp"
 
 namespace varve::test {
 

@@ -12,7 +12,7 @@
 
 #include "base/bytes.hpp"
 #include "store/backup/backup_series.hpp"
-#include "tests/life/document_users.hpp"
+#include "tests/life/document/users.hpp"
 
 namespace varve::test {
 namespace {

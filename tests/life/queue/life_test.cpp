@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The life of a job queue: its steps, and the operator who repairs what queue_faults.hpp does to
+// The life of a job queue: its steps, and the operator who repairs what faults.hpp does to
 // it.
 #include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
-#include "tests/life/queue_faults.hpp"
+#include "tests/life/queue/faults.hpp"
 
 namespace varve::test {
 namespace {

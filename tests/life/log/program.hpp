@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/text_coding.hpp"
-#include "tests/life/log_model.hpp"
+#include "tests/life/log/model.hpp"
 #include "varve/arena_consumer.hpp"
 
 namespace varve::test {

@@ -9,7 +9,7 @@
 #include "http/answers.hpp"
 #include "serve/context.hpp"
 #include "serve/stream_service.hpp"
-#include "tests/life/life_store.hpp"
+#include "tests/life/readers/store.hpp"
 
 namespace varve::test {
 

@@ -7,7 +7,7 @@
 
 #include "store/continued_scan.hpp"
 #include "store/follow.hpp"
-#include "tests/life/reader_oracle.hpp"
+#include "tests/life/readers/oracle.hpp"
 #include "varve/arena_reader.hpp"
 
 namespace varve::test {

@@ -5,7 +5,7 @@
 #include "exports/database/database.hpp"
 #include "exports/dataset/part.hpp"
 #include "exports/export_parquet.hpp"
-#include "tests/life/archive_copies.hpp"
+#include "tests/life/archive/copies.hpp"
 #include "tests/support.hpp"
 
 namespace varve::test {

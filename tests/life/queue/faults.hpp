@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// What befalls a working queue (queue_life.hpp): restarts, crashes, damage and backups.
+// What befalls a working queue (work.hpp): restarts, crashes, damage and backups.
 //
 // The format cannot show two losses, so the rules make an exception for them:
 //   - The last segment is shortened, or missing after a sealed one, as a crash may leave it.
@@ -10,7 +10,7 @@
 
 #include "tay/codec/record.hpp"
 #include "tay/read/examine.hpp"
-#include "tests/life/queue_life.hpp"
+#include "tests/life/queue/work.hpp"
 
 namespace varve::test {
 

@@ -15,8 +15,8 @@
 #include "engine/fill/fill_rules.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/write/record_note.hpp"
-#include "tests/life/archive_index.hpp"
-#include "tests/life/archive_readers.hpp"
+#include "tests/life/archive/index.hpp"
+#include "tests/life/archive/readers.hpp"
 
 namespace varve::test {
 namespace {

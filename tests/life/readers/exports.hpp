@@ -4,8 +4,8 @@
 
 #include "exports/dataset/directory.hpp"
 #include "exports/export.hpp"
-#include "tests/life/life_server.hpp"
-#include "tests/life/reader_oracle.hpp"
+#include "tests/life/readers/oracle.hpp"
+#include "tests/life/readers/server.hpp"
 
 namespace varve::test {
 

@@ -3,7 +3,7 @@
 // for earlier ones, and lookups must answer as they do in a copy of the archive that has no index.
 #pragma once
 
-#include "tests/life/archive_readers.hpp"
+#include "tests/life/archive/readers.hpp"
 
 namespace varve::test {
 

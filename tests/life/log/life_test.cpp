@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A bare log lives through damage, crashes, a full disk, backups and repairs. log_program.hpp uses
-// it meanwhile, log_mishaps.hpp harms it, and log_model.hpp checks its readers after each step.
+// A bare log lives through damage, crashes, a full disk, backups and repairs. program.hpp uses
+// it meanwhile, mishaps.hpp harms it, and model.hpp checks its readers after each step.
 #include <fmt/ranges.h>
 
-#include "tests/life/log_coincidences.hpp"
+#include "tests/life/log/coincidences.hpp"
 
 namespace varve::test {
 namespace {

@@ -8,8 +8,8 @@
 #include "mirror/mirror.hpp"
 #include "record/record.hpp"
 #include "record/record_world.hpp"
-#include "tests/life/life_server.hpp"
-#include "tests/life/reader_oracle.hpp"
+#include "tests/life/readers/oracle.hpp"
+#include "tests/life/readers/server.hpp"
 
 namespace varve::test {
 

@@ -4,7 +4,7 @@
 
 #include "model/cursor.hpp"
 #include "model/descriptor.hpp"
-#include "tests/life/life_store.hpp"
+#include "tests/life/readers/store.hpp"
 
 namespace varve::test {
 

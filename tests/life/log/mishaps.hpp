@@ -4,7 +4,7 @@
 #pragma once
 
 #include "arena/log/consumer_file.hpp"
-#include "tests/life/log_program.hpp"
+#include "tests/life/log/program.hpp"
 
 namespace varve::test {
 

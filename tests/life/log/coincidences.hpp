@@ -3,7 +3,7 @@
 // its own, under the same rules. The seed still chooses the records and what the operator does.
 #pragma once
 
-#include "tests/life/log_mishaps.hpp"
+#include "tests/life/log/mishaps.hpp"
 
 namespace varve::test {
 

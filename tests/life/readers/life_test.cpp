@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Readers pause and resume while their store lives its life (life_store.hpp). Each must deliver
+// Readers pause and resume while their store lives its life (store.hpp). Each must deliver
 // every record once or report exactly what it missed, and report nothing else.
 //
 // VARVE_LIFE_SEEDS sets the number of lives per kind of store, and VARVE_LIFE_FIRST the first seed.
 #include "store/view_pool.hpp"
-#include "tests/life/export_readers.hpp"
-#include "tests/life/local_readers.hpp"
-#include "tests/life/served_readers.hpp"
+#include "tests/life/readers/exports.hpp"
+#include "tests/life/readers/local.hpp"
+#include "tests/life/readers/served.hpp"
 
 namespace varve::test {
 namespace {

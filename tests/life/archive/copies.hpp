@@ -10,7 +10,7 @@
 
 #include "jss/payload/marker_body.hpp"
 #include "jss/read/scan_events.hpp"
-#include "tests/life/archive_network.hpp"
+#include "tests/life/archive/network.hpp"
 
 namespace varve::test {
 

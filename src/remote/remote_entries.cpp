@@ -8,6 +8,29 @@
 
 namespace varve::serve {
 
+namespace {
+
+using BlockRuns = std::vector<jss::SnapshotPlan::Blocks>;
+
+// No runs stand for the whole segment.
+BlockRuns unite_runs(BlockRuns runs, const BlockRuns& more) {
+  if (runs.empty() || more.empty()) {
+    return {};
+  }
+  runs.insert(runs.end(), more.begin(), more.end());
+  std::ranges::sort(runs, {}, &jss::SnapshotPlan::Blocks::first);
+  BlockRuns united;
+  for (const jss::SnapshotPlan::Blocks& run : runs) {
+    if (united.empty() || run.first > united.back().last) {
+      united.push_back(run);
+    }
+    united.back().last = std::max(united.back().last, run.last);
+  }
+  return united;
+}
+
+}  // namespace
+
 Result<std::optional<RemoteEntry>> ListedEntries::next() {
   if (done_ == segments_.size()) {
     return std::nullopt;
@@ -18,14 +41,39 @@ Result<std::optional<RemoteEntry>> ListedEntries::next() {
 }
 
 Result<std::optional<RemoteEntry>> PlannedEntries::next() {
-  while (position_ == page_.segments.size()) {
-    if (tip_ && cursor_ >= *tip_) {
-      return std::nullopt;
-    }
-    VARVE_TRY(next_page());
+  if (failure_) {
+    return std::unexpected(*failure_);
   }
-  jss::SnapshotPlan::Segment& entry = page_.segments[position_++];
-  return RemoteEntry{std::move(entry.name), std::move(entry.blocks)};
+  while (!is_planned(waiting_.empty() ? UINT64_MAX : waiting_.front().max_seq)) {
+    if (Result<void> asked = next_page(); !asked) {
+      failure_ = std::move(asked).error();
+      if (waiting_.empty()) {
+        return std::unexpected(*failure_);
+      }
+      break;  // the blocks that are known come before the error
+    }
+  }
+  if (waiting_.empty()) {
+    return std::nullopt;
+  }
+  RemoteEntry entry{std::move(waiting_.front().name), std::move(waiting_.front().blocks)};
+  waiting_.pop_front();
+  returned_ = entry.segment;
+  return entry;
+}
+
+// `after_seq`: the start of the entry's page.
+void PlannedEntries::add(jss::SnapshotPlan::Segment entry, std::uint64_t after_seq) {
+  if (entry.name <= returned_ && entry.max_seq <= after_seq) {
+    return;  // a plan may name too much
+  }
+  const auto place =
+      std::ranges::lower_bound(waiting_, entry.name, {}, &jss::SnapshotPlan::Segment::name);
+  if (place != waiting_.end() && place->name == entry.name) {
+    place->blocks = unite_runs(std::move(place->blocks), entry.blocks);
+  } else {
+    waiting_.insert(place, std::move(entry));
+  }
 }
 
 Result<std::optional<RemoteEntry>> ReversedEntries::next() {
@@ -58,15 +106,17 @@ Result<void> PlannedEntries::next_page() {
     }
     page = ask();
   } while (!page && shorten(page.error()));
-  VARVE_ASSIGN(page_, std::move(page));
-  position_ = 0;
+  VARVE_TRY(page);
   if (!tip_) {
-    tip_ = page_.sealed_tip_seq;
+    tip_ = page->sealed_tip_seq;
   }
-  if (page_.planned_through_seq <= cursor_ && cursor_ < *tip_) {
+  if (page->planned_through_seq <= cursor_ && cursor_ < *tip_) {
     return std::unexpected(archive_.at(invalid_reply("the plan does not advance").error(), "", 0));
   }
-  cursor_ = page_.planned_through_seq;
+  for (jss::SnapshotPlan::Segment& entry : page->segments) {
+    add(std::move(entry), cursor_);
+  }
+  cursor_ = page->planned_through_seq;
   return {};
 }
 

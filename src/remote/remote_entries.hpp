@@ -3,7 +3,9 @@
 // the list of segments.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
 #include <vector>
@@ -40,6 +42,9 @@ class ListedEntries final : public RemoteEntries {
 
 // The loop of section 17.5 over pages of planSnapshot. The tip is pinned by the first page. A plan
 // that is too much work for the server is requested in shorter ranges of seqs.
+//
+// A page names every block that overlaps its range, so two pages can name the same block or
+// segment. Each segment is therefore returned once, when the pages have passed its end.
 class PlannedEntries final : public RemoteEntries {
  public:
   PlannedEntries(RemoteArchive& archive, jss::SnapshotRequest request)
@@ -49,7 +54,9 @@ class PlannedEntries final : public RemoteEntries {
   std::uint64_t tip() const { return tip_.value_or(0); }
 
  private:
+  bool is_planned(std::uint64_t seq) const { return tip_ && cursor_ >= std::min(seq, *tip_); }
   Result<void> next_page();
+  void add(jss::SnapshotPlan::Segment entry, std::uint64_t after_seq);
   Result<jss::SnapshotPlan> ask();
   bool shorten(const Error& error);
 
@@ -59,8 +66,9 @@ class PlannedEntries final : public RemoteEntries {
   std::uint64_t cursor_ = 0;
   std::uint64_t max_seqs_ = UINT64_MAX;  // of one request
   unsigned splits_ = 0;
-  jss::SnapshotPlan page_;
-  std::size_t position_ = 0;
+  std::deque<jss::SnapshotPlan::Segment> waiting_;  // ascending
+  std::string returned_;                            // the last segment
+  std::optional<Error> failure_;                    // of the next page
 };
 
 // Other entries, and the runs of blocks within each, from the last to the first.

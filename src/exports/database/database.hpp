@@ -19,6 +19,7 @@ inline constexpr const char* k_rejected_row = "rejected-row";
 inline constexpr const char* k_lost_transaction = "lost-transaction";
 inline constexpr const char* k_second_exporter = "second-exporter";
 inline constexpr const char* k_database_full = "database-full";
+inline constexpr const char* k_database_replaced = "database-replaced";
 
 enum class Failure : std::uint8_t {
   lasting,      // such as another exporter, a missing privilege or a wrong schema

@@ -4,8 +4,11 @@
 
 #include <atomic>
 #include <chrono>
+#include <span>
 #include <string>
+#include <vector>
 
+#include "exports/database/archive_keeper.hpp"
 #include "exports/database/gaps.hpp"
 #include "exports/export.hpp"
 #include "store/change_feed.hpp"
@@ -24,6 +27,12 @@ struct DatabaseOptions {
   bool dry_run = false;  // of the reconcile, after which the run ends
   Trust trust = Trust::neither;
   std::chrono::milliseconds resync_wait = std::chrono::minutes(5);
+
+  // If set, the exporter passes every listed gap and a changed archive, and stops only at damage.
+  // It outlives the run.
+  ArchiveKeeper* keeper = nullptr;
+  // How much a fetched event's time may differ from that of the same event in the archive.
+  std::chrono::microseconds time_margin{0};
 };
 
 // Any thread may read these during a run.
@@ -52,5 +61,16 @@ class DatabaseObserver : public ExportObserver {
 Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
                               const DatabaseOptions& options, DatabaseObserver& observer,
                               DatabaseCounters& counters);
+
+struct AccountCut {
+  std::string did;
+  std::int64_t time_us = 0;
+};
+
+// The URIs, in all tables, of each account's rows whose `witnessed_at` is before its time. It has
+// its own connection, takes no exporter's lock and writes nothing, so any thread may call it.
+Result<std::vector<std::string>> records_before(const Format& format, io::FileSystem& files,
+                                                const DatabaseOptions& options,
+                                                std::span<const AccountCut> cuts);
 
 }  // namespace varve::exports

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// How an exporter works with a process that can fetch lost events again.
+//
+// 1. The exporter passes each gap, and stores the times that the database has missed.
+// 2. The keeper has those times fetched. The corrections arrive at the archive's end.
+// 3. The exporter inserts a fetched record only if its own time was missed, so the rows that the
+//    application has deleted stay deleted.
+// 4. Once it has applied the last correction, it closes the times that the server could supply.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+namespace varve::exports {
+
+// The times of the events on both sides of a gap.
+struct MissedTime {
+  std::int64_t since_us = 0;  // INT64_MIN if it is unknown
+  std::int64_t until_us = 0;
+
+  friend bool operator==(const MissedTime&, const MissedTime&) = default;
+};
+
+struct FetchedTimes {
+  std::vector<MissedTime> missed;  // exactly a list that ArchiveKeeper::lacks() was given
+  // The server had all of their events from this time on.
+  std::int64_t complete_since_us = INT64_MIN;
+  std::uint64_t last_seq = 0;  // the archive's rows up to here are durable, and have their effect
+};
+
+// The exporter calls it on its own thread. No call may wait.
+class ArchiveKeeper {
+ public:
+  virtual ~ArchiveKeeper() = default;
+
+  // A time through which the archive's readable rows have all that it will get; nullopt until the
+  // recorder has caught up.
+  virtual std::optional<std::int64_t> complete_us() = 0;
+  // The rows up to this seq may be of a history that the user has asked for, so step 3 does not
+  // apply to them.
+  virtual std::uint64_t history_seq() = 0;
+  // All open missed times, ascending and disjoint, as committed. It is called after each
+  // connection's first commit, and after each one that changes them or passes a further gap.
+  // `is_new`: a gap was passed, even if the list is the same, or the database was restored.
+  virtual void lacks(const std::vector<MissedTime>& missed, bool is_new) = 0;
+  // Polled before each commit and wait. It must be nullopt again once lacks() has had `is_new` or
+  // another list.
+  virtual std::optional<FetchedTimes> fetched() = 0;
+};
+
+}  // namespace varve::exports

@@ -30,6 +30,13 @@ Result<void> FeedPosition::load(const std::string& first_host) {
         "had added; repeat that with --refetch");
   }
   counters_.incomplete_accounts = note_.incomplete.size();
+  note_.collections.clear();
+  note_.kinds.clear();
+  for (const FilterTerm& term : options_.filters) {
+    if (term.name != "did") {
+      (term.name == "kind" ? note_.kinds : note_.collections).insert(term.value);
+    }
+  }
   next_row_ = counters_.last_seq + 1;
   VARVE_ASSIGN(const auto gaps, archive_.gaps());
   for (const model::Gap& gap : gaps) {
@@ -140,6 +147,13 @@ Result<void> FeedPosition::save_note() {
     counters_.incomplete_accounts = note_.incomplete.size();
   }
   return {};
+}
+
+Result<void> FeedPosition::save_filter() {
+  if (note_.collections == stored_note_.collections && note_.kinds == stored_note_.kinds) {
+    return {};
+  }
+  return save_note();
 }
 
 bool FeedPosition::at_limit() const {

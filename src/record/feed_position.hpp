@@ -101,6 +101,8 @@ class FeedPosition final : private Overlap::Target {
   // `change` may touch only the lists of accounts.
   Result<void> change_note(const std::function<void(jss::RecordNote&)>& change);
   Result<void> save_note();
+  // Makes the note name the current filter, even if no row follows.
+  Result<void> save_filter();
 
  private:
   Result<void> take_judged(const jss::Event& event, bool is_new) override;

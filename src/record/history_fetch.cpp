@@ -128,9 +128,26 @@ Flow<> HistoryFetch::read_stream(std::uint64_t last_seq) {
   return has_ended ? Flow<>() : fault("the server's replay has stalled");
 }
 
+// For a span that begins before the stream's oldest event, on a server whose archive is closed.
+Result<std::uint64_t> HistoryFetch::begin_at_oldest(const Error& refusal,
+                                                    const std::optional<RowMark>& oldest) {
+  if (!terms_.takes_reachable_part || !oldest || is_transient(refusal)) {
+    return with_key_remedy(refusal);
+  }
+  log_.refusal = with_key_remedy(refusal).error();
+  log_.lacks_before(oldest->time_us);
+  return oldest->seq;
+}
+
 // A seq at or before the span's first row.
 Result<std::uint64_t> HistoryFetch::find_first_seq(Source& source) {
   const std::int64_t since_us = span().since_us;
+  if (since_us == INT64_MIN && !source && terms_.takes_reachable_part) {
+    VARVE_ASSIGN(const auto oldest, server_.first_event(k_min_time_cursor, k_anchor_wait_us));
+    if (oldest && oldest->seq > std::max<std::uint64_t>(span().first_seq, 1)) {
+      return begin_at_oldest(source.error(), oldest);
+    }
+  }
   if (since_us == INT64_MIN) {
     // The span may end before the server's oldest event, which examine_start() has then reported.
     return std::max<std::uint64_t>(
@@ -142,8 +159,9 @@ Result<std::uint64_t> HistoryFetch::find_first_seq(Source& source) {
   if (source && !source->empty()) {
     VARVE_ASSIGN(const auto sealed, source->seq_at(since_us));
     if (sealed) {
-      const bool lacks_start = source->first_seq() > 1 && source->first_time_us() > since_us;
-      log_.is_complete = log_.is_complete && !lacks_start;
+      if (source->first_seq() > 1 && source->first_time_us() > since_us) {
+        log_.lacks_before(source->first_time_us());
+      }
       return *sealed;
     }
   }
@@ -154,7 +172,7 @@ Result<std::uint64_t> HistoryFetch::find_first_seq(Source& source) {
     return first.value_or(*oldest).seq;
   }
   if (!source) {
-    return with_key_remedy(source.error());
+    return begin_at_oldest(source.error(), oldest);
   }
   return source->last_seq() + 1;
 }
@@ -170,7 +188,9 @@ Result<void> HistoryFetch::read_span(Source& source) {
     last_seq_ = next_seq ? std::min(tip_.seq, std::max(*next_seq, read_seq_ + 1) - 1) : tip_.seq;
     is_in_span_ = false;
     for (const model::Gap& hole : source ? source->extent().holes : std::vector<model::Gap>()) {
-      log_.is_complete = log_.is_complete && !hole.overlaps(read_seq_ + 1, *last_seq_);
+      if (hole.overlaps(read_seq_ + 1, *last_seq_)) {
+        log_.lacks_before(hole.until_us.value_or(std::min(end_us(), tip_.time_us)));
+      }
     }
   }
   if (source) {
@@ -191,22 +211,31 @@ Result<void> HistoryFetch::read_span(Source& source) {
 Result<void> HistoryFetch::examine_start(Source& source) {
   DownloadSigns signs;
   std::optional<std::uint64_t> first_seq;
+  std::int64_t first_us = INT64_MAX;
   if (source && !source->empty()) {
     first_seq = source->first_seq();
+    first_us = source->first_time_us();
     VARVE_TRY(source->sample(*first_seq, [&](const jss::Event& row) { return signs.add(row); }));
   } else if (source || !is_transient(source.error())) {
     VARVE_TRY(server_.sample(1, k_anchor_wait_us, [&](const jss::Event& event) {
       first_seq = first_seq.value_or(event.seq);
+      first_us = std::min(first_us, event.witnessed_at);
       return signs.add(event);
     }));
   }
   if (!source && first_seq != 1U) {
+    if (terms_.takes_reachable_part && !is_transient(source.error())) {
+      return {};  // find_first_seq() notes what is missing
+    }
     return with_key_remedy(source.error());
   }
   if (!first_seq) {
     return fault("the server's stream is silent");
   }
   log_.is_complete = first_seq == 1U && (!source || source->extent().holes.empty());
+  if (first_seq != 1U) {
+    log_.lacks_before(first_us);
+  }
   log_.has_download = log_.is_complete && span().is_everything() && signs.is_download();
   return {};
 }
@@ -217,7 +246,7 @@ Result<void> HistoryFetch::start(Source& source) {
     bytes += source ? source->size_between(one.first_seq, one.since_us, one.until_us) : 0;
   }
   terms_.announce(bytes);
-  log_.is_complete = true;
+  log_ = {.is_complete = true};
   if (!span().has_start()) {
     VARVE_TRY(examine_start(source));
   }

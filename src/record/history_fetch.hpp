@@ -7,6 +7,9 @@
 //    the tip, whose arrival shows that no row is missing.
 #pragma once
 
+#include <algorithm>
+#include <optional>
+
 #include "record/history_scope.hpp"
 #include "record/history_spans.hpp"
 #include "record/source_archive.hpp"
@@ -17,6 +20,14 @@ namespace varve::serve {
 struct FetchedLog {
   bool is_complete = false;   // the server has all rows of the spans
   bool has_download = false;  // and they include its entire download of all accounts
+  std::int64_t complete_since_us = INT64_MIN;  // it has all rows of the spans from this time on
+  std::optional<Error> refusal = {};           // why a part of a span was left out
+
+  // The server lacks rows before this time.
+  void lacks_before(std::int64_t time_us) {
+    is_complete = false;
+    complete_since_us = std::max(complete_since_us, time_us);
+  }
 };
 
 // Not thread-safe.
@@ -29,6 +40,8 @@ class HistoryFetch {
     // Called once before the first row is requested, with the size of the sealed segments to read.
     std::function<void(std::uint64_t bytes)> announce;
     std::function<Result<void>(const jss::Event&)> visit;  // gets each row once, in order
+    // If the server's archive is closed, leave out what its stream does not reach.
+    bool takes_reachable_part = false;
   };
 
   // The references outlive the object.
@@ -40,6 +53,10 @@ class HistoryFetch {
   bool can_resume() const { return can_resume_; }
   // It rises with the progress.
   std::uint64_t read_seq() const { return read_seq_; }
+  // The span in which the last call failed; nullopt if the failure was not that of a span.
+  std::optional<TimeSpan> failed_span() const {
+    return can_resume_ ? std::optional(span()) : std::nullopt;
+  }
 
  private:
   using Source = Result<SourceArchive>;
@@ -50,6 +67,7 @@ class HistoryFetch {
   Result<void> examine_start(Source& source);
   Result<void> find_tip(std::uint64_t sealed_seq);
   Result<std::uint64_t> find_first_seq(Source& source);
+  Result<std::uint64_t> begin_at_oldest(const Error& refusal, const std::optional<RowMark>& oldest);
   Result<void> read_span(Source& source);
   Result<void> read_sealed(SourceArchive& source, std::uint64_t last_seq);
   Flow<> read_stream(std::uint64_t last_seq);

@@ -3,7 +3,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include "base/interrupt.hpp"
 #include "jss/payload/identifiers.hpp"
@@ -23,6 +25,9 @@ constexpr const char* k_added_scope = "added accounts or collections";
 constexpr unsigned k_max_history_failures = 5;
 // The pause after a failure doubles, to about eight minutes.
 constexpr unsigned k_max_pause_doublings = 10;
+// An incomplete refetch of gaps is repeated as a whole, so its pauses grow to about a day.
+constexpr unsigned k_min_gap_pause_doublings = 3;
+constexpr unsigned k_max_gap_pause_doublings = 17;
 
 jss::RefetchTimes times_of(const jss::RecordNote& note, const std::string& name) {
   const auto found = note.refetch_times.find(name);
@@ -64,6 +69,7 @@ struct HistoryKeeper::Job : Work {
   std::string host;
   std::vector<TimeSpan> spans;
   bool has_all_collections = true;
+  bool only_gaps = false;
   jss::MaxTable changed;  // the subjects, ended accounts and survivors of the stream's rows
   Result<void> watched;
   std::uint64_t records = 0;
@@ -178,6 +184,17 @@ bool HistoryKeeper::is_pending() const {
          (options_.history && (!is_covered_ || !incomplete_accounts(repaired_seq_).empty()));
 }
 
+bool HistoryKeeper::wants_gaps() const {
+  return position_.note().refetch.contains(k_recorded_gaps) &&
+         world_.steady_us() >= gaps_not_before_us_;
+}
+
+bool HistoryKeeper::has_due_work() const {
+  const std::set<std::string>& refetch = position_.note().refetch;
+  return wants_gaps() || refetch.size() > refetch.count(k_recorded_gaps) ||
+         (options_.history && (!is_covered_ || !incomplete_accounts(repaired_seq_).empty()));
+}
+
 Result<void> HistoryKeeper::load() {
   const HistoryScope everything = HistoryScope::of({});
   wanted_ = HistoryScope::of(filter_.terms());
@@ -271,11 +288,12 @@ HistoryKeeper::Work HistoryKeeper::choose_work() const {
                                        : HistoryScope{covered_.accounts, collections};
     }
     work.refetched.clear();
-  } else if (note.refetch.contains(k_recorded_gaps)) {
+  } else if (wants_gaps()) {
     work.refetched = {k_recorded_gaps};
     work.times = times_of(note, k_recorded_gaps);
   } else {
-    work.times = note.refetch.empty() ? work.times : times_of(note, *note.refetch.begin());
+    work.refetched.erase(k_recorded_gaps);
+    work.times = work.refetched.empty() ? work.times : times_of(note, *work.refetched.begin());
     std::erase_if(work.refetched,
                   [&](const std::string& name) { return times_of(note, name) != work.times; });
     const bool repairs = options_.history && work.times == jss::RefetchTimes();
@@ -308,8 +326,14 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
       work.times, !work.widens_coverage && work.refetched.contains(k_recorded_gaps),
       is_covered ? std::optional(covered_after_seq_) : std::nullopt, host.name};
   VARVE_ASSIGN(auto spans, plan_spans(archive_, position_.note(), options_, request));
+  if (request.only_gaps) {
+    std::erase_if(spans,
+                  [&](const TimeSpan& span) { return std::ranges::count(failed_spans_, span); });
+  }
   const bool is_partial = spans.empty() || !spans.front().is_everything();
-  const bool may_lack_read_rows = is_partial || request.only_gaps || !options_.keep.empty();
+  VARVE_ASSIGN(const bool has_lost, has_lost_rows(archive_));
+  const bool may_lack_read_rows =
+      is_partial || request.only_gaps || has_lost || !options_.keep.empty();
   HistoryDiff::Terms terms{work.scope, counters_.last_seq, position_.note().incomplete, is_partial,
                            may_lack_read_rows && !work.adds};
   job_ = std::make_unique<Job>(archive_, std::move(work), std::move(terms));
@@ -317,7 +341,8 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
   job.host = host.name;
   job.spans = std::move(spans);
   job.has_all_collections = job.scope.collections == wanted_.collections;
-  if (job.spans.empty()) {
+  job.only_gaps = request.only_gaps;
+  if (job.spans.empty() && !gap_refusal_) {
     options_.notify("the archive has no gap to fetch");
   }
   if (job.spans.empty() || job.scope.empty()) {
@@ -339,7 +364,8 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
       world_, *job.server, options_,
       HistoryFetch::Terms{job.scope, job.spans, position_.seq().value_or(0),
                           [this, &job](std::uint64_t bytes) { announce(job, bytes); },
-                          [&job](const jss::Event& row) { return job.diff.add_fetched(row); }});
+                          [&job](const jss::Event& row) { return job.diff.add_fetched(row); },
+                          job.only_gaps});
   position_.watch([&job](const jss::Event& row) { job.watch(row); });
   VARVE_ASSIGN(job.task, world_.repeat([&job] { job.fetch(); }));
   return {};
@@ -357,11 +383,13 @@ Result<void> HistoryKeeper::append_block() {
     if (job.diff.fetched == 0 && !job.diff.terms.is_partial) {
       options_.notify("warning: the server has no event of " + job.diff.terms.scope.text());
     }
-    if (!job.outcome->is_complete) {
+    if (job.outcome->refusal) {
+      gap_refusal_ = job.outcome->refusal;
+    } else if (!job.outcome->is_complete) {
       options_.notify("warning: " + job.host +
                       " lacks some of its earlier events, so the history may be incomplete");
     }
-    if (job.diff.unknown_records != 0) {
+    if (job.diff.unknown_records != 0 && !job.outcome->refusal) {
       options_.notify(
           fmt::format("warning: the server lacks {} of the recorded records, but does not show "
                       "that they were deleted; they are kept",
@@ -396,9 +424,14 @@ Result<void> HistoryKeeper::finish() {
   } else if (options_.history && !job.diff.terms.is_partial) {
     repaired_seq_ = job.diff.terms.last_seq;
   }
+  const bool is_done = !job.only_gaps || !gap_refusal_;
+  if (job.only_gaps) {
+    failed_spans_.clear();
+    incomplete_refetches_ = is_done ? 0 : incomplete_refetches_ + 1;
+  }
   VARVE_TRY(position_.change_note([&](jss::RecordNote& note) {
     std::erase_if(note.refetch, [&](const std::string& name) {
-      return name == k_added_scope ? is_covered_ : job.refetched.contains(name);
+      return name == k_added_scope ? is_covered_ : is_done && job.refetched.contains(name);
     });
     std::erase_if(note.refetch_times,
                   [&](const auto& one) { return !note.refetch.contains(one.first); });
@@ -412,18 +445,62 @@ Result<void> HistoryKeeper::finish() {
   return {};
 }
 
+// After a refetch that has repaired all other gaps.
+void HistoryKeeper::note_unfetched_gaps(const RecordHost& host) {
+  if (!gap_refusal_ || job_ || !failed_spans_.empty()) {
+    return;
+  }
+  const std::int64_t pause_us =
+      in_us(host.subscriber.remote().first_pause)
+      << std::min(k_min_gap_pause_doublings + incomplete_refetches_, k_max_gap_pause_doublings);
+  gaps_not_before_us_ = world_.steady_us() + pause_us;
+  Error error = std::exchange(gap_refusal_, std::nullopt).value_or(Error());
+  error.message = "the history cannot be fetched: " + error.message +
+                  "; the gaps are repaired only as far as the server supplies them";
+  if (options_.ends_by_itself()) {
+    gaps_not_before_us_ = INT64_MAX;
+    unfetched_gaps_ = std::move(error);
+  } else {
+    options_.notify(
+        fmt::format("warning: {}; retrying in {} s", error.text(), pause_us / 1'000'000));
+  }
+}
+
 Flow<> HistoryKeeper::advance(const RecordHost& host) {
   const bool may_retry = world_.steady_us() >= not_before_us_;
   if (job_ && job_->state == Job::State::paused && may_retry) {
     job_->state = Job::State::waiting;
   }
-  const bool is_due = job_ ? job_->state == Job::State::compared : is_pending() && may_retry;
+  const bool is_due = job_ ? job_->state == Job::State::compared : has_due_work() && may_retry;
+  if (unfetched_gaps_ && !job_ && !has_due_work()) {
+    return turn(Cause::fatal, *unfetched_gaps_);
+  }
   if (!is_due || position_.at_limit()) {
     return {};
   }
   counters_.history_pending = 1;
   Result<void> done = job_ ? append_block() : begin(host);
-  return done ? Flow<>() : retry(host, std::move(done).error());
+  if (!done) {
+    return retry(host, std::move(done).error());
+  }
+  note_unfetched_gaps(host);
+  return {};
+}
+
+// The rows so far may end within a resync, so the refetch begins again without that span.
+bool HistoryKeeper::sets_span_aside(const Error& error) {
+  const bool may_continue = job_ && job_->only_gaps && job_->state == Job::State::compared &&
+                            !job_->outcome && job_->download &&
+                            (job_->spans.size() > 1 || !failed_spans_.empty());
+  const auto span = may_continue ? job_->download->failed_span() : std::nullopt;
+  if (!span) {
+    return false;
+  }
+  failed_spans_.push_back(*span);
+  gap_refusal_ = error;
+  failures_ = 0;
+  cancel();
+  return true;
 }
 
 Flow<> HistoryKeeper::retry(const RecordHost& host, Error error) {
@@ -436,6 +513,9 @@ Flow<> HistoryKeeper::retry(const RecordHost& host, Error error) {
                                 : 0;
   failures_ = seq != 0 && std::exchange(job_->failed_at_seq, seq) < seq ? 1 : failures_ + 1;
   const bool gives_up = failures_ >= k_max_history_failures || !is_transient(error);
+  if (gives_up && !has_moved && sets_span_aside(error)) {
+    return {};
+  }
   const bool resumes = seq != 0 && !(gives_up && (has_moved || options_.ends_by_itself()));
   if (resumes) {
     job_->state = Job::State::paused;

@@ -10,10 +10,14 @@
 //
 // After an outage the fetch continues where it was. After a crash, or once its server is given up,
 // it begins again at step 2.
+//
+// A refetch of gaps leaves out the times that the server does not supply, and repairs the others.
+// The request then stays in the note, and rests for a while so that other work can proceed.
 #pragma once
 
 #include "record/feed_position.hpp"
 #include "record/history_scope.hpp"
+#include "record/history_spans.hpp"
 #include "record/host_pool.hpp"
 
 namespace varve::serve {
@@ -52,8 +56,12 @@ class HistoryKeeper {
   Result<void> begin(const RecordHost& host);
   void announce(const Job& job, std::uint64_t bytes) const;
   Flow<> retry(const RecordHost& host, Error error);
+  bool sets_span_aside(const Error& error);
   Result<void> append_block();
   Result<void> finish();
+  bool wants_gaps() const;
+  bool has_due_work() const;
+  void note_unfetched_gaps(const RecordHost& host);
 
   RecordWorld& world_;
   RecordedArchive& archive_;
@@ -68,6 +76,13 @@ class HistoryKeeper {
   std::uint64_t repaired_seq_ = 0;  // the resyncs up to this row have had their fetch in this run
   unsigned failures_ = 0;           // in a row, without progress
   std::int64_t not_before_us_ = 0;
+
+  // Of the current refetch of gaps: the spans whose download has failed, and why it is incomplete.
+  std::vector<TimeSpan> failed_spans_;
+  std::optional<Error> gap_refusal_;
+  unsigned incomplete_refetches_ = 0;  // in a row
+  std::int64_t gaps_not_before_us_ = 0;
+  std::optional<Error> unfetched_gaps_;  // ends a run that ends by itself, after its other work
   std::unique_ptr<Job> job_;
 };
 

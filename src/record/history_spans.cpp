@@ -108,4 +108,11 @@ Result<std::vector<TimeSpan>> plan_spans(RecordedArchive& archive, const jss::Re
   return join_spans(std::move(spans), 2 * margin_us);
 }
 
+Result<bool> has_lost_rows(RecordedArchive& archive) {
+  VARVE_ASSIGN(const auto view, archive.open_view());
+  VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*view));
+  VARVE_ASSIGN(const auto gaps, model::list_gaps(*view));
+  return !gaps.empty() || extent.first_segment.value_or(0) != 0;
+}
+
 }  // namespace varve::serve

@@ -21,6 +21,7 @@ struct TimeSpan {
 
   bool has_start() const { return since_us != INT64_MIN || first_seq != 0; }
   bool is_everything() const { return !has_start() && until_us == INT64_MAX; }
+  friend bool operator==(const TimeSpan&, const TimeSpan&) = default;
 };
 
 struct SpanRequest {
@@ -34,5 +35,9 @@ struct SpanRequest {
 // Ascending, and further apart than twice RecordOptions::rewind. Empty if there is no gap to fetch.
 Result<std::vector<TimeSpan>> plan_spans(RecordedArchive& archive, const jss::RecordNote& note,
                                          const RecordOptions& options, const SpanRequest& request);
+
+// Whether the archive has a gap, or has lost its first segments. A reader may then have records of
+// which no row is left.
+Result<bool> has_lost_rows(RecordedArchive& archive);
 
 }  // namespace varve::serve

@@ -71,6 +71,9 @@ struct RecordOptions {
   std::optional<std::uint64_t> limit;  // stop after this many rows
   // Stop once the live stream has delivered no event for this long.
   std::optional<std::chrono::milliseconds> idle_exit;
+  // Stop once the archive has what the server had after the connection began, and no history is
+  // pending. The stream need not pause for that.
+  bool catch_up = false;
   unsigned threads = 2;
 
   // All may be null, and are called from any thread. `tick` is called ten times per second once
@@ -80,7 +83,7 @@ struct RecordOptions {
   std::function<bool()> reload;
 
   // Such a run has a caller who waits for it, so it reports faults that a service would wait out.
-  bool ends_by_itself() const { return limit || idle_exit; }
+  bool ends_by_itself() const { return limit || idle_exit || catch_up; }
 };
 
 enum class RecordState : std::uint8_t { connecting, backfill, live };
@@ -114,6 +117,7 @@ struct RecordCounters {
   Count replayed_s = 0;  // the time of the event that the last rewind has reached
 
   // 1 while the condition lasts.
+  Count caught_up = 0;  // the current connection has reached the server's live end
   Count stalled = 0;
   Count catching_up = 0;  // a rewind is still before the last row
   Count rewind_stuck = 0;

@@ -350,7 +350,7 @@ Result<void> RecordedArchive::do_due_work() {
     VARVE_TRY(seal());
   }
   if (!options_.keep.empty() && steady_us >= retention_due_us_) {
-    remove_expired(options_.keep);
+    remove_expired(options_.keep, Urgency::routine);
   }
   return {};
 }

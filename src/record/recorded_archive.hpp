@@ -19,6 +19,7 @@
 #include "record/record_world.hpp"
 #include "record/retention.hpp"
 #include "record/row_mark.hpp"
+#include "record/takedown_watch.hpp"
 #include "varve/jss.hpp"
 
 namespace varve::serve {
@@ -52,6 +53,12 @@ class RecordedArchive {
   // Syncs, seals and removes whatever is due. Rows are durable within a second if this is called
   // several times per second.
   Result<void> maintain();
+  // Completes a removal that maintain() has begun to prepare.
+  void finish_retention();
+  // Gives `append` the takedowns that keep segments from being removed, if there are any
+  // (takedown_watch.hpp). Only the thread that appends may call it, so no newer status intervenes.
+  Result<void> repeat_takedowns(
+      const std::function<Result<void>(std::span<const jss::Event>)>& append);
   // Runs a compaction if one is due. Only one thread may call it; the other calls do not wait.
   // It ends early once `stop` is set.
   void compact_if_due(const std::atomic<bool>& stop);
@@ -100,7 +107,14 @@ class RecordedArchive {
   bool may_maintain() const;
   Result<void> sync();
   Result<void> seal();
-  std::uint64_t remove_expired(const Retention& keep);
+  enum class Urgency : std::uint8_t {
+    routine,  // other calls must not wait long
+    last_chance,
+    full_disk,  // nothing can be appended first
+  };
+  std::uint64_t remove_expired(const Retention& keep, Urgency urgency);
+  Result<bool> watch_takedowns(std::uint64_t last_seq, std::uint64_t max_bytes);
+  Result<bool> may_remove(std::uint64_t last_seq, Urgency urgency);
   void remove_all_saved_tails();
   std::uint64_t seal_bytes() const;
   bool postpones_compaction(std::int64_t steady_us);
@@ -115,6 +129,7 @@ class RecordedArchive {
   std::shared_ptr<const jss::StorePlace> place_;
   std::unique_ptr<io::File> lock_;  // against a second recorder, also between two segments
   std::atomic<bool> failed_ = false;
+  std::atomic<bool> has_endangered_takedowns_ = false;
 
   // Only compact_if_due() and index_if_due() use these. Times of this class are steady ones.
   std::int64_t compaction_due_us_ = 0;
@@ -133,6 +148,8 @@ class RecordedArchive {
   std::optional<std::int64_t> active_since_us_;  // when the active segment got its first row
   std::unique_ptr<jss::Archive> snapshot_;  // of the last retention; spares the next one its reads
   RetentionClock clock_{0, 0};
+  TakedownWatch takedowns_;
+  bool awaits_takedowns_ = false;  // segments are due, and `takedowns_` has more to read
   bool clock_is_off_ = false;
   std::int64_t retention_due_us_ = 0;
   std::int64_t set_aside_due_us_ = 0;

@@ -9,6 +9,7 @@
 
 #include "base/interrupt.hpp"
 #include "jss/commands/set_aside.hpp"
+#include "jss/format.hpp"
 #include "jss/index/index_upkeep.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/write/recovery.hpp"
@@ -21,6 +22,9 @@ namespace varve::serve {
 namespace {
 
 constexpr std::int64_t k_retention_interval_us = 10'000'000;
+// A step of the search for takedowns delays appends, so it reads about this much and then pauses.
+constexpr std::uint64_t k_max_takedown_step_bytes = std::uint64_t{16} << 20;
+constexpr std::int64_t k_takedown_step_pause_us = 200'000;
 // Finds the segments that other processes have sealed or rewritten, and retries after a failure.
 constexpr std::int64_t k_index_interval_us = in_us(std::chrono::minutes(10));
 // About 200 MiB, or a day of the whole network. A pass with more tombstones takes several rounds.
@@ -93,7 +97,7 @@ bool RecordedArchive::free_space() {
   if (keep.bytes) {
     *keep.bytes -= std::min(*keep.bytes, seal_bytes() + cut_bytes);
   }
-  return remove_expired(keep) != 0;
+  return remove_expired(keep, Urgency::full_disk) != 0;
 }
 
 // The torn tails that recovery saved hold records whose events are fetched again.
@@ -114,8 +118,70 @@ void RecordedArchive::report_problem(std::string& last, const char* work, const 
   }
 }
 
-std::uint64_t RecordedArchive::remove_expired(const Retention& keep) {
+Result<bool> RecordedArchive::watch_takedowns(std::uint64_t last_seq, std::uint64_t max_bytes) {
+  if (const Result<void> synced = writer_ ? sync() : Result<void>(); !synced) {
+    failure_ = synced.error();  // unlike other failures of retention, it ends the run
+    return std::unexpected(synced.error());
+  }
+  VARVE_ASSIGN(const auto view, jss::format().open(world_.files, path_, {}));
+  return takedowns_.prepare(*view, *snapshot_, last_seq, max_bytes);
+}
+
+Result<bool> RecordedArchive::may_remove(std::uint64_t last_seq, Urgency urgency) {
+  VARVE_ASSIGN(const bool is_known,
+               watch_takedowns(
+                   last_seq, urgency == Urgency::routine ? k_max_takedown_step_bytes : UINT64_MAX));
+  if (!is_known) {
+    awaits_takedowns_ = true;
+    retention_due_us_ = world_.steady_us() + k_takedown_step_pause_us;
+    return false;
+  }
+  has_endangered_takedowns_ = !takedowns_.endangered().empty();
+  return !has_endangered_takedowns_ || urgency == Urgency::full_disk;
+}
+
+void RecordedArchive::finish_retention() {
+  (void)guarded([this]() -> Result<void> {  // close() returns a failure
+    if (writer_ && !options_.keep.empty() && (awaits_takedowns_ || may_maintain())) {
+      remove_expired(options_.keep, Urgency::last_chance);
+    }
+    return {};
+  });
+}
+
+Result<void> RecordedArchive::repeat_takedowns(
+    const std::function<Result<void>(std::span<const jss::Event>)>& append) {
+  if (!has_endangered_takedowns_.exchange(false)) {
+    return {};
+  }
+  std::vector<TakedownWatch::Takedown> takedowns;
+  VARVE_TRY(guarded([&]() -> Result<void> {
+    VARVE_TRY(sync());
+    // An account may have returned since. After a failure, retention finds the takedowns again.
+    if (watch_takedowns(takedowns_.last_seq(), UINT64_MAX)) {
+      takedowns = takedowns_.endangered();
+    }
+    return {};
+  }));
+  std::vector<jss::Event> rows;
+  rows.reserve(takedowns.size());
+  for (const TakedownWatch::Takedown& takedown : takedowns) {
+    rows.push_back(takedown.event());
+  }
+  VARVE_TRY(append(rows));
+  return guarded([&]() -> Result<void> {
+    // Remote readers and mirrors see only sealed segments.
+    if (!rows.empty() && active_since_us_) {
+      VARVE_TRY(seal());
+    }
+    remove_expired(options_.keep, Urgency::routine);
+    return {};
+  });
+}
+
+std::uint64_t RecordedArchive::remove_expired(const Retention& keep, Urgency urgency) {
   const std::int64_t steady_us = world_.steady_us();
+  awaits_takedowns_ = false;
   retention_due_us_ = steady_us + std::min(k_retention_interval_us, seal_age_us_);
   const std::int64_t local_us = world_.environment.now_us();
   const std::int64_t now_us = clock_.now_us(local_us, steady_us);
@@ -129,8 +195,12 @@ std::uint64_t RecordedArchive::remove_expired(const Retention& keep) {
   }
   const auto removed = [&]() -> Result<std::uint64_t> {
     VARVE_ASSIGN(snapshot_, jss::Archive::list(world_.files, place_, snapshot_.get()));
-    return apply_retention(*place_->directory, *snapshot_, keep, now_us);
+    return apply_retention(*place_->directory, *snapshot_, keep, now_us,
+                           [&](std::uint64_t last_seq) { return may_remove(last_seq, urgency); });
   }();
+  if (removed.value_or(0) != 0) {
+    takedowns_.forget_removed();
+  }
   counters_.segments_removed += removed.value_or(0);
   Result<std::uint64_t> outcome = removed;
   // This reads the whole file, so it runs only as often as a segment is sealed.

@@ -66,6 +66,7 @@ Result<void> Recorder::run() {
     VARVE_TRY(check_invariants());
     last = flow ? Turn(Cause::ready) : flow.error();
     counters_.state = RecordState::connecting;
+    counters_.caught_up = 0;
     const bool moved = before != std::pair(position_.seq(), counters_.recorded.load());
     attempt_.steps = moved ? 0 : attempt_.steps + 1;
     if (finished() && last.cause != Cause::fatal) {
@@ -80,7 +81,24 @@ Result<void> Recorder::run() {
     VARVE_ASSERT(next);
     step = next.value_or(RecordStep::wait);
   }
-  return step == RecordStep::failed ? std::unexpected(std::move(last.error)) : Result<void>();
+  if (step == RecordStep::failed) {
+    return std::unexpected(std::move(last.error));
+  }
+  // A short run may end before retention has examined the archive in its usual small steps.
+  if (!host().subscriber.remote().interrupted()) {
+    archive_.finish_retention();
+    VARVE_TRY(repeat_takedowns());
+  }
+  return {};
+}
+
+Result<void> Recorder::repeat_takedowns() {
+  const Overlap* const overlap = position_.overlap();
+  if (position_.at_limit() || (overlap != nullptr && overlap->is_seeking())) {
+    return {};
+  }
+  return archive_.repeat_takedowns(
+      [this](std::span<const jss::Event> rows) { return position_.append_unplaced(rows); });
 }
 
 Flow<> Recorder::take_step(RecordStep step, const Turn& last) {
@@ -138,6 +156,7 @@ Flow<> Recorder::choose_host() {
   attempt_.rows_before = counters_.recorded;
   attempt_.began_us = world_.steady_us();
   position_.begin_attempt(host().name);
+  VARVE_TRY(repeat_takedowns());  // retention also runs while every host is down
   if (filter_.is_outdated()) {
     return turn(Cause::accounts_changed);
   }

@@ -3,6 +3,7 @@
 //
 //   recorder.cpp           the loop, and the steps that choose a host, rewind and wait
 //   recorder_stream.cpp    the step `stream`
+//   recorder_live_end.cpp  whether a stream has caught up
 //   recorder_history.cpp   `backfill` and `bridge`, and gaps
 //   recorder_source.cpp    whether a host continues the archive, and `start_over`
 //
@@ -77,7 +78,11 @@ class Recorder {
     bool checked = false;    // it continues the archive
     bool caught_up = false;  // it has had a recent event, or a pause
     bool probed_end = false;
-    bool vouched = false;              // its silence is in the note
+    std::optional<RowMark> live_event;  // one that the host sent after the connection began
+    std::optional<std::int64_t> live_probed_us;  // when it was last asked for one
+    bool is_live = false;                        // it has delivered all that preceded that event
+    bool probed_rest = false;                    // since its last event
+    bool vouched = false;                        // its silence is in the note
     std::optional<bool> ends_earlier;  // than its cursor; absent until the host was probed
     std::int64_t lag_checked_us = 0;
     std::optional<std::int64_t> lag_us;  // at that check
@@ -94,6 +99,8 @@ class Recorder {
   };
 
   Result<void> check_invariants() const;
+  // Call it only between two batches of events.
+  Result<void> repeat_takedowns();
   Flow<> take_step(RecordStep step, const Turn& last);
   Flow<> choose_host();
   Flow<> rewind();
@@ -119,6 +126,13 @@ class Recorder {
   Flow<bool> probe_longer_rewinds();
   Flow<> end_quiet_connection();
   Flow<> check_lag(std::int64_t event_us);
+  Flow<> advance_history();
+
+  Flow<> find_live_event();
+  Flow<> watch_live_end(const RowMark& event);
+  Flow<> watch_live_end(const SilenceFacts& facts);
+  Flow<bool> skips_only_filtered_events();
+  bool has_caught_up() const;
 
   Flow<> backfill();
   Flow<> find_start(SourceArchive& source);

@@ -199,6 +199,7 @@ Flow<> Recorder::copy_run(SourceArchive& source, std::uint64_t last_seq) {
       counters_.stalled = counters_.key_refused = 0;
     }
     watch_rewind(counters_.recorded != rows_before);
+    VARVE_TRY(repeat_takedowns());
     return finished()              ? turn(Cause::finished)
            : filter_.is_outdated() ? turn(Cause::accounts_changed)
                                    : offered;

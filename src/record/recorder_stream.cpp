@@ -87,9 +87,12 @@ Flow<> Recorder::take_chunk(StreamChunk& chunk) {
   if (filter_.is_outdated()) {
     return turn(Cause::accounts_changed);
   }
+  if (connection_.checked) {
+    VARVE_TRY(repeat_takedowns());
+  }
   if (chunk.messages.entries.empty()) {
     VARVE_TRY(take_silence());
-    return finished() ? turn(Cause::finished) : Flow<>();
+    return finished() || has_caught_up() ? turn(Cause::finished) : Flow<>();
   }
   counters_.stream_bytes += chunk.messages.bytes.size();
   if (chunk.unknown_key && !std::exchange(reported_unknown_key_, true)) {
@@ -118,18 +121,26 @@ Flow<> Recorder::take_chunk(StreamChunk& chunk) {
     connection_.active_us = world_.steady_us();
     counters_.state = RecordState::live;
     const jss::BlockColumns columns = chunk.rows.columns();
-    const std::int64_t event_us =
-        clamped_time(jss::event_at(columns, columns.rows - 1).witnessed_at);
-    VARVE_TRY(check_lag(event_us));
+    const RowMark last = RowMark::of(jss::event_at(columns, columns.rows - 1));
+    VARVE_TRY(check_lag(last.time_us));
+    VARVE_TRY(watch_live_end(last));
     connection_.caught_up |=
-        connection_.checked && !is_much_later(connection_.opened_at_us, event_us);
+        connection_.checked &&
+        (connection_.is_live || !is_much_later(connection_.opened_at_us, last.time_us));
   }
   if (connection_.caught_up &&
       (position_.overlap() == nullptr || !position_.overlap()->is_seeking())) {
     VARVE_TRY(position_.end_backfill());  // the stream may have finished it
-    VARVE_TRY(history_.advance(host()));
+    VARVE_TRY(advance_history());
   }
-  return finished() ? turn(Cause::finished) : Flow<>();
+  return finished() || has_caught_up() ? turn(Cause::finished) : Flow<>();
+}
+
+Flow<> Recorder::advance_history() {
+  if (counters_.caught_up.exchange(1) == 0) {
+    VARVE_TRY(position_.save_filter());
+  }
+  return history_.advance(host());
 }
 
 Flow<> Recorder::take_rows(StreamChunk& chunk) {
@@ -338,7 +349,8 @@ Flow<> Recorder::rest(const SilenceFacts& facts, std::int64_t quiet_us) {
         return probe_live_end();
       }
     }
-    VARVE_TRY(history_.advance(host()));
+    VARVE_TRY(watch_live_end(facts));
+    VARVE_TRY(advance_history());
   }
   counters_.catching_up = facts.is_seeking ? 1 : 0;
   if (facts.is_long && !facts.is_seeking) {

@@ -35,9 +35,9 @@ class RetentionPass {
         now_us_(now_us),
         oldest_us_(keep.age ? now_us - keep.age->count() : INT64_MIN) {}
 
-  Result<std::uint64_t> run() {
+  Result<std::uint64_t> run(const RemovalGuard& guard) {
     model::SafeChange change;
-    change.check = [this] { return choose(); };
+    change.check = [&] { return choose_allowed(guard); };
     change.remove = [this](const model::Removal&) { return remove_next(); };
     VARVE_ASSIGN(const model::ChangeOutcome outcome, model::apply_change(change, false));
     if (!outcome.removal && outcome.removal.error().code != ErrorCode::locked) {
@@ -124,6 +124,21 @@ class RetentionPass {
     return removals;
   }
 
+  Result<std::vector<model::Removal>> choose_allowed(const RemovalGuard& guard) {
+    VARVE_ASSIGN(std::vector<model::Removal> removals, choose());
+    std::uint64_t last_seq = 0;
+    for (std::size_t at = 0; at < removals.size(); ++at) {
+      last_seq = std::max(last_seq, segments_[at].head.header.max_seq);
+    }
+    if (guard && last_seq != 0) {
+      VARVE_ASSIGN(const bool is_allowed, guard(last_seq));
+      if (!is_allowed) {
+        removals.clear();
+      }
+    }
+    return removals;
+  }
+
   Result<void> remove_next() {
     const std::string& name = segments_[removed_].label;
     // Without the lock, a compaction could rename its new generation into the emptied place.
@@ -198,8 +213,9 @@ std::int64_t RetentionClock::now_us(std::int64_t local_us, std::int64_t steady_u
 }
 
 Result<std::uint64_t> apply_retention(io::Directory& directory, jss::Archive& archive,
-                                      const Retention& keep, std::int64_t now_us) {
-  return RetentionPass(directory, archive, keep, now_us).run();
+                                      const Retention& keep, std::int64_t now_us,
+                                      const RemovalGuard& guard) {
+  return RetentionPass(directory, archive, keep, now_us).run(guard);
 }
 
 std::string describe_retention(io::Directory& directory, jss::Archive& archive,

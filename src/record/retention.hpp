@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -34,15 +35,20 @@ class RetentionClock {
   bool has_server_time_ = false;
 };
 
+// Whether the rows up to this seq may be removed now.
+using RemovalGuard = std::function<Result<bool>(std::uint64_t last_seq)>;
+
 // Removes sealed segments, oldest first, while `keep` is exceeded, and returns their number. Each
 // removal is durable before the next, so a crash leaves no hole in the archive. It needs no free
 // space. The events that were set aside expire with the segments.
 //
 // It stops at the newest segment with rows, from which recording resumes, and at one that a
 // compaction has locked. ErrorCode::damaged for a segment whose metadata checksum does not match:
-// its times cannot be trusted. `archive` is a current snapshot of `directory`.
+// its times cannot be trusted. `archive` is a current snapshot of `directory`. `guard` may be null;
+// it is asked once, about all segments that are due.
 Result<std::uint64_t> apply_retention(io::Directory& directory, jss::Archive& archive,
-                                      const Retention& keep, std::int64_t now_us);
+                                      const Retention& keep, std::int64_t now_us,
+                                      const RemovalGuard& guard = {});
 
 // How `keep` is understood, and what apply_retention() would remove now.
 std::string describe_retention(io::Directory& directory, jss::Archive& archive,

@@ -7,13 +7,14 @@ import pathlib
 import random
 import re
 import socket
+import subprocess
 import threading
 import unittest
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from history_test import DAY, IDLE, LIKE, Network, did, log, marker, resync, row, time_us, write
-from recording import Listener, Proxy, segments, varve
+from recording import VARVE, Listener, Proxy, segments, varve
 from unattended_test import POST
 
 Row = dict[str, Any]
@@ -231,6 +232,13 @@ class Refetches(Network):
             self.record(url, "--refetch", "all", "--keep", "1G", *IDLE)
             self.assertEqual(len(log(self.copy, "--kind", "delete")), 1)
 
+    def test_any_refetch_repeats_the_lost_deletes_of_compacted_records(self) -> None:
+        rows = [row(0, 10), row(0, 10, 2000, "delete"), row(0, 9000)]
+        url = self.host("source", rows[:2], rows[2:]).url
+        self.record_except(rows, (1900, 2100), first=1000)
+        self.record(url, "--refetch", "all", *IDLE)
+        self.assertEqual(len(log(self.copy, "--kind", "delete")), 1)
+
     def test_retention_during_the_download_revives_nothing(self) -> None:
         def expire(head: str, _: bytes) -> None:
             if "planSnapshot" in head:
@@ -363,6 +371,99 @@ class Refetches(Network):
         self.four_segments()
         url = self.gateway(judge).url
         self.assertEqual(self.record(url, "--did", did(0), "--history", *IDLE)["restated"], 80)
+
+    def test_a_plan_that_is_split_within_a_block_gives_each_row_once(self) -> None:
+        def judge(_: str, body: bytes) -> int | None:
+            plan = json.loads(body or "{}")
+            seqs = min(plan.get("beforeSeq", 430), 430) - plan.get("afterSeq", 0)
+            return 502 if plan.get("dids") and seqs > 215 else None
+
+        # Account 1 is in every block, so plans name whole segments; account 2 is in few.
+        rows = [row(2 if n % 100 in (7, 14) and n < 330 else n % 2, n) for n in range(430)]
+        varve("init", "--format", "jss", self.source)
+        varve("append", self.source, "--block-rows", 30,
+              text="".join(json.dumps(one) + "\n" for one in rows))
+        varve("seal", self.source)
+        url = self.gateway(judge).url
+        for account, order in (1, ()), (2, ()), (2, ("--reverse",)):
+            wanted = "--did", did(account), *order
+            self.assertEqual([one["seq"] for one in log(url, *wanted)],
+                             [one["seq"] for one in log(self.source, *wanted)])
+
+    def test_a_gap_that_is_too_old_does_not_hold_up_a_later_one(self) -> None:
+        old, new = row(0, -3 * DAY), row(1, 1000)
+        rows = [row(2, -4 * DAY), old, row(2, -2 * DAY), row(2, 10), new, row(2, 9000)]
+        write(self.source, rows[:3], seal=True)
+        write(self.source, rows[3:4], seal=True)
+        write(self.source, rows[4:])
+        port = self.serve(self.source, "--look-back", "36h").port
+        url = self.listen(Gateway(port, lambda head, _: None if "subscribe" in head else 401)).url
+        self.record_except(rows, (-3 * DAY - 9, -3 * DAY + 9), (900, 1100), first=-4 * DAY)
+        said = varve("record", url, self.copy, "--refetch", "gaps", *IDLE, code=77).stderr
+        self.assertRegex(said, "cannot be fetched.*API key")
+        self.assertEqual([one["rkey"] for one in log(self.copy, "--kind", "create_resync")],
+                         [new["rkey"]])
+        self.assertRegex(varve("info", self.copy).stdout, "incomplete +gaps")
+
+    def test_a_gap_whose_download_fails_does_not_hold_up_a_later_one(self) -> None:
+        rows = [row(0, 10), row(0, 1000), row(0, 3000), row(0, 5000), row(0, 7000), row(0, 9000)]
+        for part in rows[:3], rows[3:5]:
+            write(self.source, part, seal=True)
+        write(self.source, rows[5:])
+        url = self.gateway(lambda head, _: 403 if "0.jss" in head else None).url
+        self.record_except(rows, (900, 1100), (4900, 5100))
+        recorder = self.start("record", url, self.copy, "--refetch", "gaps")
+        recorder.wait_for("only as far as the server supplies them; retrying")
+        recorder.stop()
+        self.assertEqual([one["rkey"] for one in log(self.copy, "--kind", "create_resync")],
+                         [rows[3]["rkey"]])
+
+    def test_catching_up_ends_on_a_stream_that_never_pauses(self) -> None:
+        def produce() -> None:
+            second = 10_000  # hours ago, so the times do not show the live end either
+            while not done.wait(0.05):
+                print(json.dumps(row(9, second := second + 1)), file=feeder.stdin, flush=True)
+
+        rows = [row(0, 10), row(0, 1000), row(0, 3000), row(1, 9000)]
+        url = self.host("source", rows[:3], rows[3:]).url
+        self.record_except(rows[:3], (900, 1100))
+        done = threading.Event()
+        with subprocess.Popen([VARVE, "append", self.source, "--batch", "1"], text=True,
+                              stdin=subprocess.PIPE, stderr=subprocess.DEVNULL) as feeder:
+            producer = threading.Thread(target=produce)
+            producer.start()
+            try:
+                before = live(self.source).keys()
+                self.record(url, "--refetch", "gaps", "--catch-up")
+                self.assertLessEqual(before, live(self.copy).keys())
+                self.copy = self.directory / "filtered"
+                self.record(url, "--from", 1, "--did", did(1), "--catch-up", "--timeout", "1h")
+                self.assertEqual(len(log(self.copy)), 1)
+            finally:
+                done.set()
+                producer.join()
+
+    def test_catching_up_ends_on_an_idle_server(self) -> None:
+        self.record(self.host("source", [row(0, 10)], [row(1, 20)]).url, "--from", 1, "--catch-up")
+        self.check()
+
+    def test_a_takedown_outlasts_the_records_that_follow_it(self) -> None:
+        def status(account: int, second: int, name: str) -> Row:
+            return marker(account, second, "account", active=name == "active", status=name)
+
+        parts = [[status(n, -5 * DAY, "takendown") for n in range(3)] + [row(3, -5 * DAY)],
+                 [*resync(0, -3 * DAY, 1, 2), row(1, -3 * DAY), status(1, -3 * DAY, "active")],
+                 [row(3, 10)]]
+        url = self.host("source", parts[0] + parts[1], parts[2]).url
+        for part in parts:
+            write(self.copy, part, seal=True)
+        shown = live(self.copy, "--active-only").keys() - {(did(3), POST, parts[0][-1]["rkey"])}
+        self.record(url, "--keep", "4d", *IDLE)
+        self.assertNotIn("seg_0000000000.jss", [one.name for one in segments(self.copy)])
+        self.assertEqual(live(self.copy, "--active-only").keys(), shown)
+        self.assertEqual(len(live(self.copy)), len(shown) + 2)
+        statuses = log(self.serve(self.copy).url, "--kind", "account")
+        self.assertEqual([one["did"] for one in statuses], [did(1), did(0)])
 
 
 if __name__ == "__main__":

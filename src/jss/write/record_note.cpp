@@ -98,9 +98,13 @@ Result<RecordNote> read_record_note(const io::Directory& directory) {
       note.unplaced.push_back(range);
     }
   }
-  for (const NoteValue& one : json["refetch"].items()) {
-    if (const auto name = one.as<std::string_view>()) {
-      note.refetch.emplace(*name);
+  for (const auto& [key, names] :
+       {std::pair("refetch", &note.refetch), std::pair("collections", &note.collections),
+        std::pair("kinds", &note.kinds)}) {
+    for (const NoteValue& one : json[key].items()) {
+      if (const auto name = one.as<std::string_view>()) {
+        names->emplace(*name);
+      }
     }
   }
   for (const NoteValue& one : json["refetch_times"].items()) {
@@ -161,6 +165,12 @@ Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
       .set("unplaced", std::move(unplaced))
       .set("ranges", std::move(ranges));
   add_incomplete_accounts(note, json);
+  for (const auto& [key, names] :
+       {std::pair("collections", &note.collections), std::pair("kinds", &note.kinds)}) {
+    if (!names->empty()) {
+      json.set(key, Json::Array(names->begin(), names->end()));
+    }
+  }
   Json limited = Json::array();
   for (const auto& [name, times] : note.refetch_times) {
     limited.push(Json::object()

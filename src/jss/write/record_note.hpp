@@ -49,6 +49,9 @@ inline constexpr const char* k_all_accounts = "all";
 struct RecordNote {
   std::string source;   // the base address of the server that supplied the last row
   std::string filters;  // a hash of them, to notice a change
+  // The current filter's terms, for readers that would wait in vain for other events. Empty: all.
+  std::set<std::string> collections;
+  std::set<std::string> kinds;
   std::vector<SourceRange> ranges;
 
   // From this row on, a row's seq is the source's plus `seq_offset`. Absent if the source's seqs

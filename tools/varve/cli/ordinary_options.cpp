@@ -40,7 +40,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
      "cancel-replaced-schedules schedule-timeout no-salvage json"},
     {"record",
      "keep collection did did-file kind from history compress compact-every index allow-gap "
-     "refetch since metrics limit idle-exit api-key-file"},
+     "refetch since metrics limit catch-up api-key-file"},
     {"recover",
      "dry-run rewind-consumer remove-consumer keep-valid-prefix discard-frames-behind-end json"},
     {"salvage",

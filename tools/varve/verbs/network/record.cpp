@@ -76,6 +76,7 @@ Result<serve::RecordOptions> record_options(const Session& session) {
   options.allow_gap = session.has("allow-gap");
   options.switch_source = session.has("switch-source");
   options.index = session.has("index");
+  options.catch_up = session.has("catch-up");
   options.history = session.has("history");
   options.refetch = arguments.values("refetch");
   options.did_file = arguments.value("did-file");
@@ -249,6 +250,9 @@ const Registration k_record({
          {"metrics", "ADDR:PORT",
           "serve Prometheus metrics at /metrics, and /healthz, on this address"},
          {"limit", "N", "stop after recording N events"},
+         {"catch-up", "",
+          "stop once the archive has caught up with the server, and any history or refetch is "
+          "done"},
          {"idle-exit", "DURATION", "stop when the stream has had no event for this long"},
          {"threads", "N", "threads that parse and compress (default 2)"},
          {"api-key-file", "FILE", "read the server's key from FILE (default: VARVE_API_KEY)"},

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Whether a stream has reached its server's live end, for a run that stops there.
+//
+// Nothing marks the end of a replay, a busy stream never pauses, and a server's times may lag. So a
+// second connection, without cursor or filter, takes one live event. The stream has caught up once
+// it has passed that event, or pauses with nothing wanted before it.
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "record/recorder.hpp"
+
+namespace varve::serve {
+
+namespace {
+
+// A probe of an idle server holds up the replay for k_anchor_wait_us.
+constexpr std::int64_t k_live_probe_interval_us = 5 * k_anchor_wait_us;
+constexpr std::uint64_t k_max_skipped_seqs = 65'536;
+
+}  // namespace
+
+Flow<> Recorder::find_live_event() {
+  const auto& probed_us = connection_.live_probed_us;
+  if (connection_.live_event ||
+      (probed_us && world_.steady_us() - *probed_us < k_live_probe_interval_us)) {
+    return {};
+  }
+  VARVE_ASSIGN(connection_.live_event,
+               host().subscriber.first_event(std::nullopt, k_anchor_wait_us));
+  connection_.live_probed_us = world_.steady_us();
+  return {};
+}
+
+// After each batch of events, with its last one.
+Flow<> Recorder::watch_live_end(const RowMark& event) {
+  connection_.probed_rest = false;
+  if (!options_.catch_up || connection_.is_live || finished()) {
+    return {};
+  }
+  VARVE_TRY(find_live_event());
+  connection_.active_us = world_.steady_us();  // the stream was not read during the probe
+  if (const std::optional<RowMark>& live = connection_.live_event) {
+    connection_.is_live =
+        event.seq != 0 && live->seq != 0 ? event.seq >= live->seq : event.time_us >= live->time_us;
+  }
+  return {};
+}
+
+// A filtered stream is also silent while the server searches its log.
+Flow<bool> Recorder::skips_only_filtered_events() {
+  const std::uint64_t seq = position_.seq().value_or(0);
+  const std::uint64_t live_seq = connection_.live_event ? connection_.live_event->seq : UINT64_MAX;
+  if (seq == 0 || live_seq == 0) {
+    return false;
+  }
+  bool is_at_end = false;
+  VARVE_ASSIGN(const bool has_stopped,
+               host().subscriber.sample(seq, k_anchor_wait_us, [&](const jss::Event& event) {
+                 is_at_end = event.seq <= seq || event.seq >= live_seq ||
+                             (event.seq < seq + k_max_skipped_seqs &&
+                              !filter_.rows().wants(event.kind, event.did, event.collection));
+                 return is_at_end && event.seq < live_seq;
+               }));
+  return is_at_end && (has_stopped || !connection_.live_event);
+}
+
+// During a pause of a stream that is known to continue the archive.
+Flow<> Recorder::watch_live_end(const SilenceFacts& facts) {
+  if (!options_.catch_up || connection_.is_live) {
+    return {};
+  }
+  if (!connection_.cursor || (facts.is_filtered && facts.is_long)) {
+    connection_.is_live = true;  // it began there, or the replay has had its time
+    return {};
+  }
+  VARVE_TRY(find_live_event());
+  if (!facts.is_filtered) {
+    connection_.is_live = !connection_.live_event;  // otherwise this connection has stalled
+  } else if (!std::exchange(connection_.probed_rest, true)) {
+    VARVE_ASSIGN(connection_.is_live, skips_only_filtered_events());
+  }
+  return {};
+}
+
+bool Recorder::has_caught_up() const {
+  const Overlap* const overlap = position_.overlap();
+  return connection_.is_live && connection_.checked && !position_.has_jumped() &&
+         (overlap == nullptr || !overlap->is_seeking()) && !history_.is_pending();
+}
+
+}  // namespace varve::serve

@@ -5,11 +5,13 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "varve/consequence.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
 #include "varve/json.hpp"
@@ -61,6 +63,10 @@ struct SalvageReport {
   // and whether more is gone than it can prove.
   std::uint64_t absent_bytes = 0;
   bool absent_unknown = false;
+  // What the salvage means for the store's users. The detail has the same under "consequences".
+  std::vector<Consequence> consequences = {};
+  // Options of the format that would give another outcome if they were added to the request.
+  std::vector<std::map<std::string, std::string>> other_ways = {};
 
   SalvageTotals& totals_of(Fate fate);
   // Counts the range in, and joins it to the one before where they are of a kind.
@@ -76,6 +82,11 @@ struct MaxLoss {
   std::optional<double> percent;  // of all bytes looked at; 0 to 100
 };
 
+// Internal to the library.
+namespace model {
+struct SalvageContext;
+}
+
 // What is asked for. Without a target it only looks: the report is what it would do.
 struct SalvageRequest {
   io::Environment* environment = nullptr;  // null: the system's
@@ -83,7 +94,8 @@ struct SalvageRequest {
   std::uint64_t max_memory_bytes = std::uint64_t{1} << 30;  // a larger unit is not understood
   std::string target;  // the new store: nothing may be there, its parent must be
   MaxLoss max_loss;
-  std::map<std::string, std::string> options;  // the format's own, see Format::options()
+  std::map<std::string, std::string> options;           // the format's own, see Format::options()
+  std::shared_ptr<model::SalvageContext> context = {};  // internal; callers leave it empty
 };
 
 // varve.salvage/1

@@ -8,7 +8,7 @@
 
 #include "model/descriptor.hpp"
 #include "model/job_queue_format.hpp"
-#include "model/repair_plan.hpp"
+#include "varve/salvage.hpp"
 
 namespace varve::model {
 
@@ -33,19 +33,6 @@ void push_to_member(Json& object, std::string_view key, Json element) {
   const_cast<Json*>(object.find(key))->push(std::move(element));
 }
 
-Json consequence_json(Consequence consequence) {
-  Json out = Json::object();
-  out.set("code", std::move(consequence.code))
-      .set("harm", k_harm_names[std::to_underlying(consequence.harm)])
-      .set("bound", k_bound_names[std::to_underlying(consequence.bound)])
-      .set("count", consequence.count)
-      .set("message", std::move(consequence.message));
-  if (!consequence.items.empty()) {
-    out.set("items", std::move(consequence.items));
-  }
-  return out;
-}
-
 template <class Enum>
 Enum enumerator_named(std::span<const std::string_view> names, const Json* name) {
   return static_cast<Enum>(std::ranges::find(names, *name->as_text()) - names.begin());
@@ -61,15 +48,27 @@ Json way_options_json(const WayOptions& options) {
   return Json::object().set("options", Json::Object(options.begin(), options.end()));
 }
 
-Way way_of(WayOptions added, const Json& detail) {
-  Way way{std::move(added)};
-  for (const Json& entry : array_member(detail, k_consequences_key)) {
-    way.consequences.push_back(consequence_without_items(entry));
+}  // namespace
+
+std::string_view harm_name(Harm harm) { return k_harm_names[std::to_underlying(harm)]; }
+
+Json consequence_json(Consequence consequence) {
+  Json out = Json::object();
+  out.set("code", std::move(consequence.code))
+      .set("harm", harm_name(consequence.harm))
+      .set("bound", k_bound_names[std::to_underlying(consequence.bound)])
+      .set("count", consequence.count)
+      .set("message", std::move(consequence.message));
+  if (!consequence.items.empty()) {
+    out.set("items", std::move(consequence.items));
   }
-  return way;
+  return out;
 }
 
-}  // namespace
+void add_consequence(SalvageReport& report, Consequence consequence) {
+  add_consequence(report.detail, consequence);
+  report.consequences.push_back(std::move(consequence));
+}
 
 void add_consequence(Json& detail, Consequence consequence) {
   push_to_member(detail, k_consequences_key, consequence_json(std::move(consequence)));
@@ -84,15 +83,24 @@ std::vector<Consequence> consequences_in(const Json& detail) {
   return out;
 }
 
+std::vector<Consequence> restore_consequences(const Format& format, io::FileSystem& files,
+                                              const std::string& backup,
+                                              const std::string& replaced, bool carries_over) {
+  if (const JobQueueFormat* const queue = format.descriptor().job_queue) {
+    return queue->restore_impact(files, backup, replaced, carries_over);
+  }
+  if (replaced.empty()) {
+    return {};
+  }
+  return {{"newer_changes_lost", Harm::lost, Bound::at_least, 0,
+           "whatever was written after the backup stays only in the original, and "
+           "new records will take its numbers"}};
+}
+
 void tell_restore(const Format& format, io::FileSystem& files, const std::string& backup,
                   const std::string& replaced, Json& detail) {
-  if (const JobQueueFormat* const queue = format.descriptor().job_queue) {
-    queue->tell_restore(files, backup, replaced, detail);
-  } else if (!replaced.empty()) {
-    add_consequence(detail,
-                    {"newer_changes_lost", Harm::lost, Bound::at_least, 0,
-                     "whatever was written after the backup stays only in the original, and "
-                     "new records will take its numbers"});
+  for (Consequence& one : restore_consequences(format, files, backup, replaced, false)) {
+    add_consequence(detail, std::move(one));
   }
 }
 
@@ -106,38 +114,9 @@ std::string count_of(std::uint64_t count, std::string_view one, std::string_view
   return count != 1 && many.empty() ? out + 's' : out;
 }
 
-void offer_way(Json& detail, const WayOptions& added) {
-  push_to_member(detail, k_ways_key, way_options_json(added));
-}
-
-std::vector<Way> compare_ways(const Json& detail, const TryWay& try_way) {
-  std::vector<Way> ways = {way_of({}, detail)};
-  for (const Json& offer : array_member(detail, k_ways_key)) {
-    WayOptions added;
-    for (const auto& [name, value] : *offer.find("options")->as_object()) {
-      added.emplace(name, *value.as_text());
-    }
-    const auto tried = try_way(added);
-    if (!tried) {
-      continue;
-    }
-    Way way = way_of(std::move(added), *tried);
-    const auto is_same = [&way](const Way& earlier) {
-      return std::ranges::equal(
-          earlier.consequences, way.consequences, [](const Consequence& a, const Consequence& b) {
-            return a.code == b.code && a.bound == b.bound && a.count == b.count;
-          });
-    };
-    if (std::ranges::none_of(ways, is_same)) {
-      ways.push_back(std::move(way));
-    }
-  }
-  if (ways.size() == 1) {
-    return {};
-  }
-  const RepairChoice choice = choose_repair(ways);
-  ways[choice.index].recommended = choice.is_recommended;
-  return ways;
+void offer_way(SalvageReport& report, const WayOptions& added) {
+  push_to_member(report.detail, k_ways_key, way_options_json(added));
+  report.other_ways.push_back(added);
 }
 
 void set_ways(Json& detail, const std::vector<Way>& ways) {

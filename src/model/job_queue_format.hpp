@@ -14,6 +14,7 @@
 
 #include "base/reasons.hpp"
 #include "model/descriptor.hpp"
+#include "varve/consequence.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {
@@ -197,10 +198,16 @@ class JobQueueFormat {
   virtual Result<WriteReport> convert(io::FileSystem& files, const std::string& path,
                                       const std::string& target,
                                       const WriteRequest& request) const = 0;
-  // Adds to `detail` the consequences of restoring the store at `backup` in the place of the one at
-  // `replaced`, which is empty if there is none. Neither needs to be readable.
-  virtual void tell_restore(io::FileSystem& files, const std::string& backup,
-                            const std::string& replaced, Json& detail) const = 0;
+  // The consequences of restoring the store at `backup` in the place of the one at `replaced`,
+  // which is empty if there is none. Neither needs to be readable.
+  virtual std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string& backup,
+                                                  const std::string& replaced,
+                                                  bool carries_over) const = 0;
+  // Durably gives the copy at `restored` the policies and the retention of the store at `replaced`,
+  // as far as those can be read, and holds each of its jobs that may have run since.
+  virtual Result<void> carry_over(io::FileSystem& files, const std::string& restored,
+                                  const std::string& replaced,
+                                  const WriteRequest& request) const = 0;
 };
 
 // ErrorCode::unsupported, reason "not_offered", for a format that has no jobs.

@@ -56,9 +56,9 @@ RepairChoice choose_repair(std::span<const RepairFacts> ways);
 RepairChoice choose_repair(std::span<const Way> ways);
 
 // An option for a format's salvage, with the path of a copy. A format that can count what a restore
-// of that copy would change, compared with this salvage, adds the consequences "changes_undone" and
-// "entries_regained" to the member k_restore_comparison_key of its detail.
+// of that copy would change, compared with this salvage, adds two consequences with these codes.
 inline constexpr const char* k_compare_restore_option = "compare-restore";
-inline constexpr const char* k_restore_comparison_key = "restore_comparison";
+inline constexpr const char* k_restore_undoes = "restore_undoes";
+inline constexpr const char* k_restore_regains = "entries_regained";
 
 }  // namespace varve::model

@@ -12,7 +12,7 @@
 #include "tay/codec/entries.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/job_list.hpp"
-#include "tay/commands/repair_impact.hpp"
+#include "tay/commands/restore_impact.hpp"
 #include "tay/commands/restored_policies.hpp"
 #include "tay/commands/view.hpp"
 
@@ -165,9 +165,14 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
                                  const WriteRequest& request) const override {
     return tay::change_job(files, path, change, request);
   }
-  void tell_restore(io::FileSystem& files, const std::string& backup, const std::string& replaced,
-                    Json& detail) const override {
-    tell_restore_impact(files, backup, replaced, detail);
+  std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string& backup,
+                                          const std::string& replaced,
+                                          bool carries_over) const override {
+    return tay::restore_impact(files, backup, replaced, carries_over);
+  }
+  Result<void> carry_over(io::FileSystem& files, const std::string& restored,
+                          const std::string& replaced, const WriteRequest& request) const override {
+    return tay::carry_over(files, restored, replaced, request);
   }
 
  private:

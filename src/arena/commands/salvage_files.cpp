@@ -241,9 +241,9 @@ bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& repo
        map.arena->identity_of(staged_pointer_name(map.live_name)).has_value());
   if (may_be_superseded) {
     model::add_consequence(
-        report.detail, {"other_generation", Harm::wrong, Bound::at_most, report.kept.records,
-                        "the generation that is salvaged may be an older one, which has removed "
-                        "records and lacks later ones"});
+        report, {"other_generation", Harm::wrong, Bound::at_most, report.kept.records,
+                 "the generation that is salvaged may be an older one, which has removed "
+                 "records and lacks later ones"});
   }
   const bool moved = numbers.lost || may_lack_files || report.set_aside.records != 0;
   const std::uint64_t gone = report.lost.records + report.set_aside.records;
@@ -252,21 +252,19 @@ bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& repo
                 numbers.uncounted || map.lacks_segments || may_be_superseded);
   if (gone != 0 || may_be_more) {
     model::add_consequence(
-        report.detail,
-        {"records_lost", Harm::lost, may_be_more ? Bound::at_least : Bound::exact, gone,
-         "the new log lacks " +
-             (gone == 0 ? "an unknown number of records"
-                        : (may_be_more ? "at least " : "") + model::count_of(gone, "record"))});
+        report, {"records_lost", Harm::lost, may_be_more ? Bound::at_least : Bound::exact, gone,
+                 "the new log lacks " + (gone == 0 ? "an unknown number of records"
+                                                   : (may_be_more ? "at least " : "") +
+                                                         model::count_of(gone, "record"))});
   }
   if (moved) {
     const std::string name = salvaged_generation_name(map.live_name, report);
     model::add_consequence(
-        report.detail,
-        {"numbers_change", Harm::changed, Bound::exact, report.kept.records,
-         "all records get new numbers, from " + std::to_string(first_record_number(name)) +
-             "; a reader that continues at an old number gets an error"});
+        report, {"numbers_change", Harm::changed, Bound::exact, report.kept.records,
+                 "all records get new numbers, from " + std::to_string(first_record_number(name)) +
+                     "; a reader that continues at an old number gets an error"});
     if (const auto places = read_places(*map.arena); places && !places->empty()) {
-      model::add_consequence(report.detail,
+      model::add_consequence(report,
                              {"records_repeat", Harm::changed, Bound::at_most, report.kept.records,
                               "each consumer continues at the first record, so it repeats up to " +
                                   model::count_of(report.kept.records, "record")});
@@ -274,11 +272,10 @@ bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& repo
   } else if (report.verdict != Verdict::clean) {
     const std::string next = std::to_string(map.first_number() + report.kept.records);
     model::add_consequence(
-        report.detail,
-        {"numbers_stay", Harm::none, Bound::exact, report.kept.records,
-         "all records keep their numbers" +
-             (numbers.torn ? "; the number " + next + " of the unfinished one is used again"
-                           : "")});
+        report, {"numbers_stay", Harm::none, Bound::exact, report.kept.records,
+                 "all records keep their numbers" +
+                     (numbers.torn ? "; the number " + next + " of the unfinished one is used again"
+                                   : "")});
   }
   return moved;
 }

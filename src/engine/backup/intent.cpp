@@ -22,6 +22,19 @@ std::string policy_change_text(const IntentChange& change) {
                      change.setting, change.now.text(), change.restored.text());
 }
 
+}  // namespace
+
+std::vector<IntentChange> intent_changes(const Format& format, io::FileSystem& files,
+                                         const std::string& backup, const std::string& store) {
+  const IntentRules* const rules = format.descriptor().intent;
+  if (rules == nullptr) {
+    return {};
+  }
+  const auto saved = files.open_directory(backup);
+  const auto old = files.open_directory(store);
+  return saved && old ? rules->compare(**saved, **old) : std::vector<IntentChange>();
+}
+
 Consequence consequence_of_intent(const IntentChange& change) {
   switch (change.kind) {
     case IntentChange::Kind::consumer_kept:
@@ -44,19 +57,6 @@ Consequence consequence_of_intent(const IntentChange& change) {
       break;
   }
   return {"policy_changes", Harm::changed, Bound::exact, 1, policy_change_text(change)};
-}
-
-}  // namespace
-
-std::vector<IntentChange> intent_changes(const Format& format, io::FileSystem& files,
-                                         const std::string& backup, const std::string& store) {
-  const IntentRules* const rules = format.descriptor().intent;
-  if (rules == nullptr) {
-    return {};
-  }
-  const auto saved = files.open_directory(backup);
-  const auto old = files.open_directory(store);
-  return saved && old ? rules->compare(**saved, **old) : std::vector<IntentChange>();
 }
 
 void tell_intent_changes(std::span<const IntentChange> changes, Json& detail) {

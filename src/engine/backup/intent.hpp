@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "varve/consequence.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {
@@ -42,6 +43,7 @@ struct IntentRules {
 std::vector<IntentChange> intent_changes(const Format& format, io::FileSystem& files,
                                          const std::string& backup, const std::string& store);
 
+Consequence consequence_of_intent(const IntentChange& change);
 // Adds a consequence (model/consequences.hpp) to `detail` for each.
 void tell_intent_changes(std::span<const IntentChange> changes, Json& detail);
 

@@ -52,7 +52,7 @@ bool needs_no_rewrite(const FillSurvey& survey, std::string_view lasting_harms) 
   const Result<SalvageReport>& report = survey.report;
   return report && report->missing_bytes() == 0 && !report->absent_unknown &&
          report->absent_bytes == 0 && report->unknown_records == 0 &&
-         std::ranges::all_of(consequences_in(report->detail), is_harmless) &&
+         std::ranges::all_of(report->consequences, is_harmless) &&
          (report->verdict == Verdict::clean ||
           (std::ranges::any_of(survey.findings, is_beyond_salvage) &&
            std::ranges::none_of(survey.findings, is_repairable)));
@@ -467,9 +467,11 @@ Result<SalvageReport> SalvageSource::salvage(const SalvageRequest& request, Find
     std::ranges::for_each(survey_.findings, [&](const Finding& one) { findings.add(one); });
     SalvageReport planned = *survey_.report;
     planned.detail = Json::object();  // it describes a store that is written anew
-    for (const Consequence& one : consequences_in(survey_.report->detail)) {
+    planned.consequences.clear();
+    planned.other_ways.clear();
+    for (const Consequence& one : survey_.report->consequences) {
       if (base::lists_word(lasting_harms_of(format_), one.code)) {
-        add_consequence(planned.detail, one);
+        add_consequence(planned, one);
       }
     }
     report = salvage_by_copying(format_, store_, path_, request, planned);

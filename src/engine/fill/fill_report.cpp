@@ -32,7 +32,7 @@ std::string relative_to_store(const std::string& store, const std::string& path)
 }
 
 bool announces_harm(const SalvageReport& report) {
-  return std::ranges::any_of(consequences_in(report.detail),
+  return std::ranges::any_of(report.consequences,
                              [](const Consequence& one) { return one.harm != Harm::none; });
 }
 
@@ -64,9 +64,8 @@ void SalvageSource::describe(SalvageReport& report) const {
       store_.unreadable(), [this](const UnreadableRange& one) { return is_made_good(one); });
   if (!is_all_good && report.missing_bytes() == 0 && !announces_harm(report)) {
     add_consequence(
-        report.detail,
-        {"unreadable_bytes", Harm::lost, Bound::at_least, 0,
-         "no record is known to be lost, but the unreadable sectors may have had some"});
+        report, {"unreadable_bytes", Harm::lost, Bound::at_least, 0,
+                 "no record is known to be lost, but the unreadable sectors may have had some"});
   }
   if (!unreadable.empty()) {
     report.detail.set("unreadable", std::move(unreadable));
@@ -84,7 +83,7 @@ void SalvageSource::describe(SalvageReport& report) const {
     filled.push_back(offer_json(offer));
     unproven_bytes += offer.doubt.empty() ? 0 : offer.patch.length;
     if (!offer.note.empty() && notes.insert(offer.note).second) {
-      add_consequence(report.detail, {"follow_up", Harm::none, Bound::exact, 1, offer.note});
+      add_consequence(report, {"follow_up", Harm::none, Bound::exact, 1, offer.note});
     }
   }
   for (const Offer& offer : declined_) {
@@ -97,17 +96,16 @@ void SalvageSource::describe(SalvageReport& report) const {
     }
   }
   if (untaken_records != 0 && !exact_ && !announces_harm(report)) {
-    add_consequence(report.detail,
+    add_consequence(report,
                     {"copy_has_more", Harm::lost, Bound::at_most, untaken_records,
                      "the store lacks " + count_of(untaken_records, "record") +
                          " of the copy; unless they were removed on purpose, they are lost"});
   }
   if (unproven_bytes != 0) {
     add_consequence(
-        report.detail,
-        {"unproven_fill", Harm::wrong, Bound::at_most, unproven_bytes,
-         count_of(unproven_bytes, "unproven byte") +
-             " may be of another history, and later records may be missing after them"});
+        report, {"unproven_fill", Harm::wrong, Bound::at_most, unproven_bytes,
+                 count_of(unproven_bytes, "unproven byte") +
+                     " may be of another history, and later records may be missing after them"});
   }
   const bool is_partly_filled = std::ranges::any_of(survey_.faults, [this](const Finding& fault) {
     return takes_from_copy(fault.file) &&

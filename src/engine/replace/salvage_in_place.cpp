@@ -35,7 +35,7 @@ std::unexpected<Error> cannot_replace(const std::string& path, const std::string
 bool needs_no_salvage(const SalvageReport& report) {
   // A queue that ends as after a crash is clean, but the operator may have asked to hold its jobs.
   return report.verdict == Verdict::clean && report.missing_bytes() == 0 &&
-         std::ranges::count(consequences_in(report.detail), Harm::delayed, &Consequence::harm) == 0;
+         std::ranges::count(report.consequences, Harm::delayed, &Consequence::harm) == 0;
 }
 
 // Passes findings on, and sorts the errors by what repairs them.

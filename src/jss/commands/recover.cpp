@@ -14,6 +14,7 @@
 #include "jss/write/cut_tail.hpp"
 #include "jss/write/recovery.hpp"
 #include "jss/write/seq_resumption.hpp"
+#include "model/consequences.hpp"
 
 namespace varve::jss {
 
@@ -116,7 +117,7 @@ Result<Json> recover_segment(const StorePlace& place, const std::string& name,
     VARVE_TRY(apply_recovery(*place.directory, *segment, *writing, decision));
   }
   if (decision.tail == TailState::torn && place.is_archive()) {
-    add_unfinished_end(report.detail);
+    model::add_consequence(report.detail, unfinished_end());
   }
   const std::string shown = place.is_archive() ? place.prefix + name : std::string();
   std::ranges::move(actions_of(name, shown, decision), std::back_inserter(report.actions));

@@ -333,14 +333,13 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
   const bool is_unknown = report.unknown_records != 0 || (report.absent_unknown && !gaps.empty());
   if (report.verdict == Verdict::damaged && (lost != 0 || is_unknown)) {
     model::add_consequence(
-        report.detail,
-        {"records_lost", Harm::lost, is_unknown ? Bound::at_least : Bound::exact, lost,
-         fmt::format("{}{} {} be missing; if one is a deletion, its record stays live",
-                     is_unknown && lost != 0 ? "at least " : "",
-                     lost != 0 ? model::count_of(lost, "row") : "an unknown number of rows",
-                     lost != 0 || report.unknown_records != 0 ? "will" : "may")});
+        report, {"records_lost", Harm::lost, is_unknown ? Bound::at_least : Bound::exact, lost,
+                 fmt::format("{}{} {} be missing; if one is a deletion, its record stays live",
+                             is_unknown && lost != 0 ? "at least " : "",
+                             lost != 0 ? model::count_of(lost, "row") : "an unknown number of rows",
+                             lost != 0 || report.unknown_records != 0 ? "will" : "may")});
   } else if (report.verdict == Verdict::torn && gaps.empty() && log.is_directory()) {
-    add_unfinished_end(report.detail);
+    model::add_consequence(report, unfinished_end());
   }
   Json::Array closed;
   Json::Array open;
@@ -349,7 +348,7 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
   }
   if (const std::size_t count = closed.size(); count != 0) {
     model::add_consequence(
-        report.detail,
+        report,
         {"gaps", Harm::delayed, Bound::exact, count,
          fmt::format(
              "the archive will list {}, before which followers and exporters stop until "
@@ -360,7 +359,7 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
   }
   if (const std::size_t count = open.size(); count != 0) {
     model::add_consequence(
-        report.detail,
+        report,
         {"end_lost", Harm::delayed, Bound::exact, count,
          is_recording(log) ? "the archive will list its end as a gap, until the next `varve "
                              "record` fetches those events again; an exporter that had read them "
@@ -370,13 +369,11 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
   }
 }
 
-void add_unfinished_end(Json& detail) {
-  model::add_consequence(
-      detail,
-      {"end_unfinished", model::Harm::none, model::Bound::at_least, 0,
-       "the archive ends as after a crash, which loses no acknowledged row; if something "
-       "else shortened it, later rows are lost without a gap, and an exporter that had read "
-       "them stops with exit code 66 until a recorder has fetched them again"});
+Consequence unfinished_end() {
+  return {"end_unfinished", model::Harm::none, model::Bound::at_least, 0,
+          "the archive ends as after a crash, which loses no acknowledged row; if something "
+          "else shortened it, later rows are lost without a gap, and an exporter that had read "
+          "them stops with exit code 66 until a recorder has fetched them again"};
 }
 
 }  // namespace varve::jss

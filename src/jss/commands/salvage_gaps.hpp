@@ -32,6 +32,6 @@ Result<void> record_new_gaps(const Archive& log, std::span<const model::Gap> gap
 void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
                           SalvageReport& report);
 // Adds what the repair of a torn tail cannot know.
-void add_unfinished_end(Json& detail);
+Consequence unfinished_end();
 
 }  // namespace varve::jss

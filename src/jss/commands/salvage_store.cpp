@@ -58,7 +58,7 @@ Result<std::optional<std::uint64_t>> judge_ends(Archive& log, const SalvageReque
       absent_bytes = absent_bytes.value_or(0);
       continue;
     }
-    model::add_consequence(report.detail,
+    model::add_consequence(report,
                            {"start_lost", model::Harm::lost, model::Bound::at_least, 0,
                             "the rows before " + end.file +
                                 " stay missing, as after retention: a reader that still needs them "

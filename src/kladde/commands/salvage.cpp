@@ -231,10 +231,10 @@ class Salvage {
       VARVE_TRY(examine_value(state, journal, unnamed_loss(unproven), cut, sink));
     }
     state_consequences(source_, request_, {hurt, unproven || cut, damage_ ? &*damage_ : nullptr},
-                       report_.detail);
+                       report_);
     if (damage_ && is_compared()) {
       compare_with_restore(files_, request_.options.at(model::k_compare_restore_option), source_,
-                           *damage_, report_.detail);
+                           *damage_, report_);
     }
     return {};
   }

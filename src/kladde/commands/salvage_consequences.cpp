@@ -24,7 +24,7 @@ std::uint64_t entries_of_other(const SalvageSource& source) {
 }
 
 void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, bool drops,
-                        Json& detail) {
+                        SalvageReport& report) {
   Json::Array named;
   Json::Array reset;
   Json::Array invented;
@@ -47,7 +47,7 @@ void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, 
   const auto add = [&](const char* code, Harm harm, Bound bound, std::uint64_t count,
                        std::string message, Json::Array items = {}) {
     if (count != 0) {
-      model::add_consequence(detail,
+      model::add_consequence(report,
                              {code, harm, bound, count, std::move(message), std::move(items)});
     }
   };
@@ -77,17 +77,17 @@ void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, 
   add("entries_of_other_state", Harm::lost, Bound::at_most, more,
       "the document lacks " + entries_text(more) + " that the file's other state shows");
   if (damage.examined) {
-    model::add_consequence(detail, {"entries_kept", Harm::none, Bound::exact, kept,
+    model::add_consequence(report, {"entries_kept", Harm::none, Bound::exact, kept,
                                     "the document keeps " + entries_text(kept)});
   }
 }
 
 void offer_other_ways(const SalvageSource& source, const SalvageRequest& request, bool typed,
-                      Json& detail) {
+                      SalvageReport& report) {
   model::WayOptions added;
   if (typed && !request.options.contains("drop-damaged")) {
     added.emplace("drop-damaged", "1");
-    model::offer_way(detail, added);
+    model::offer_way(report, added);
   }
   // Without types, only the pages show whether the other world is worth a look.
   const auto may_be_better = [&](const LookedAtWorld& other) {
@@ -96,21 +96,21 @@ void offer_other_ways(const SalvageSource& source, const SalvageRequest& request
   };
   if (source.other && may_be_better(*source.other) && !request.options.contains("world")) {
     added.emplace("world", source.load.generation == Generation::older ? "newer" : "older");
-    model::offer_way(detail, added);
+    model::offer_way(report, added);
   }
 }
 
 }  // namespace
 
 void state_consequences(const SalvageSource& source, const SalvageRequest& request,
-                        const SalvageFindings& found, Json& detail) {
+                        const SalvageFindings& found, SalvageReport& report) {
   const auto add_unknown = [&](const char* code, const char* message) {
-    model::add_consequence(detail, {code, Harm::lost, Bound::at_least, 0, message});
+    model::add_consequence(report, {code, Harm::lost, Bound::at_least, 0, message});
   };
   if (found.damage != nullptr) {
-    state_lost_entries(source, *found.damage, request.options.contains("drop-damaged"), detail);
+    state_lost_entries(source, *found.damage, request.options.contains("drop-damaged"), report);
   } else if (const std::uint64_t count = found.zeroed_allocations; count != 0) {
-    model::add_consequence(detail, {"allocations_zeroed", Harm::lost, Bound::exact, count,
+    model::add_consequence(report, {"allocations_zeroed", Harm::lost, Bound::exact, count,
                                     "the copy has zeros in " + count_of(count, "allocation")});
   }
   if (!source.taken.table_whole) {
@@ -120,7 +120,7 @@ void state_consequences(const SalvageSource& source, const SalvageRequest& reque
     // shows which those are, so parts of several states can meet in one entry.
     if (source.taken.world.header.schema_table != 0) {
       model::add_consequence(
-          detail, {"values_may_be_wrong", Harm::wrong, Bound::at_least, 0,
+          report, {"values_may_be_wrong", Harm::wrong, Bound::at_least, 0,
                    "the copy may have wrong values, even those of another key, and nothing shows "
                    "which; restore a backup if you have one"});
     }
@@ -128,7 +128,7 @@ void state_consequences(const SalvageSource& source, const SalvageRequest& reque
   if (source.load.generation == Generation::older && !source.older_is_complete) {
     if (const std::uint64_t count = source.undone_records; count != 0) {
       model::add_consequence(
-          detail, {"changes_undone", Harm::lost, Bound::at_most, count,
+          report, {"changes_undone", Harm::lost, Bound::at_most, count,
                    "the older state lacks the latest changes, up to " + count_of(count, "write")});
     } else {
       add_unknown("changes_undone", "the older state may lack the latest changes");
@@ -136,8 +136,8 @@ void state_consequences(const SalvageSource& source, const SalvageRequest& reque
   } else if (found.may_lack_latest) {
     add_unknown("changes_undone", "an unknown number of the latest changes may be lost");
   }
-  if (!model::consequences_in(detail).empty()) {
-    offer_other_ways(source, request, found.damage != nullptr, detail);
+  if (!report.consequences.empty()) {
+    offer_other_ways(source, request, found.damage != nullptr, report);
   }
 }
 

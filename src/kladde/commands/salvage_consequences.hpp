@@ -17,6 +17,6 @@ struct SalvageFindings {
 };
 
 void state_consequences(const SalvageSource& source, const SalvageRequest& request,
-                        const SalvageFindings& found, Json& detail);
+                        const SalvageFindings& found, SalvageReport& report);
 
 }  // namespace varve::kladde

@@ -60,7 +60,8 @@ std::optional<std::uint64_t> count_dropped(const ValueDamage& damage) {
 }  // namespace
 
 void compare_with_restore(io::FileSystem& files, const std::string& backup,
-                          const SalvageSource& source, const ValueDamage& salvaged, Json& detail) {
+                          const SalvageSource& source, const ValueDamage& salvaged,
+                          SalvageReport& report) {
   const auto saved = read_saved_value(files, backup, source);
   if (!saved || !salvaged.examined) {
     return;
@@ -75,16 +76,14 @@ void compare_with_restore(io::FileSystem& files, const std::string& backup,
       saved->is_newer ? only_saved + differing : std::min(only_saved, dropped.value_or(only_saved));
   const std::uint64_t undone = only_saved + differing - regained;
   using model::count_of;
-  Json counts = Json::object();
   model::add_consequence(
-      counts, {"changes_undone", model::Harm::lost, model::Bound::at_least, undone,
+      report, {model::k_restore_undoes, model::Harm::lost, model::Bound::at_least, undone,
                "the restore undoes the changes to " + count_of(undone, "entry", "entries") +
                    ", and to any that are damaged"});
   model::add_consequence(
-      counts, {"entries_regained", model::Harm::none, model::Bound::at_most, regained,
+      report, {model::k_restore_regains, model::Harm::none, model::Bound::at_most, regained,
                "the restore brings back up to " + count_of(regained, "entry", "entries") +
                    " that a salvage loses"});
-  detail.set(model::k_restore_comparison_key, std::move(counts));
 }
 
 }  // namespace varve::kladde

@@ -8,9 +8,10 @@
 
 namespace varve::kladde {
 
-// See model::k_compare_restore_option. `salvaged` was found with digests. Adds nothing to `detail`
+// See model::k_compare_restore_option. `salvaged` was found with digests. Adds nothing to `report`
 // unless the file at `backup` is an intact document.
 void compare_with_restore(io::FileSystem& files, const std::string& backup,
-                          const SalvageSource& source, const ValueDamage& salvaged, Json& detail);
+                          const SalvageSource& source, const ValueDamage& salvaged,
+                          SalvageReport& report);
 
 }  // namespace varve::kladde

@@ -23,6 +23,7 @@
 #include "io/join.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
+#include "model/job_queue_format.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/restored_access.hpp"
 #include "store/open.hpp"
@@ -64,7 +65,7 @@ class Restorer {
     find_consequences();
     model::Replacement replacement{
         .target = request_.target,
-        .old = guard_ ? model::OldTarget::keep : model::OldTarget::refuse,
+        .old = guard_ != nullptr ? model::OldTarget::keep : model::OldTarget::refuse,
         .verb = "restore",
         .dry_run = request_.write.dry_run,
         .format = &format_->descriptor()};
@@ -74,7 +75,7 @@ class Restorer {
       return add_holes(staged);
     };
     replacement.confirm = [this](const std::string& staged, const std::string&) -> Result<void> {
-      if (!guard_) {
+      if (guard_ == nullptr) {
         VARVE_ASSIGN(const auto owner,
                      restore_access(files_, catalogue_, survey_, staged, request_.target));
         if (owner == 0U) {
@@ -103,7 +104,7 @@ class Restorer {
     if (!request_.write.dry_run && format_->descriptor().make_reserve != nullptr) {
       format_->descriptor().make_reserve(files_, request_.target);
     }
-    return Restored{format_, report(replaced->kept)};
+    return Restored{format_, report(replaced->kept), consequences_, replaced->kept};
   }
 
  private:
@@ -118,6 +119,10 @@ class Restorer {
   }
 
   Result<void> keep_intent(const std::string& staged) const {
+    if (const auto* const queue = format_->descriptor().job_queue;
+        queue != nullptr && request_.carries_over) {
+      VARVE_TRY(queue->carry_over(files_, staged, request_.target, request_.write));
+    }
     const model::IntentRules* const rules = format_->descriptor().intent;
     if (intent_.empty() || rules->keep == nullptr) {
       return {};
@@ -284,8 +289,11 @@ class Restorer {
                   "the backup is inside the store that it would replace; move it out first",
                   target);
     }
-    VARVE_ASSIGN(auto guard, model::StoreGuard::take(*format_, files_, target, request_.write));
-    guard_.emplace(std::move(guard));
+    guard_ = request_.guard;
+    if (guard_ == nullptr) {
+      VARVE_ASSIGN(auto guard, model::StoreGuard::take(*format_, files_, target, request_.write));
+      guard_ = &own_guard_.emplace(std::move(guard));
+    }
     warn_of_another_store();
     return {};
   }
@@ -363,7 +371,7 @@ class Restorer {
                     io::join(source_, path));
       }
     }
-    if (!guard_) {
+    if (guard_ == nullptr) {
       return {};
     }
     VARVE_ASSIGN(const Health backup, health_of(source_));
@@ -393,28 +401,39 @@ class Restorer {
   }
 
   void find_consequences() {
-    model::tell_restore(*format_, files_, source_, guard_ ? request_.target : "", consequences_);
-    if (guard_) {
+    consequences_ = model::restore_consequences(
+        *format_, files_, source_, guard_ != nullptr ? request_.target : "", request_.carries_over);
+    if (guard_ != nullptr) {
       intent_ = model::intent_changes(*format_, files_, source_, request_.target);
-      model::tell_intent_changes(intent_, consequences_);
+      for (const model::IntentChange& change : intent_) {
+        if (!request_.carries_over || change.kind != model::IntentChange::Kind::policy) {
+          consequences_.push_back(model::consequence_of_intent(change));
+        }
+      }
     }
     if (const auto older = static_cast<std::uint64_t>(
             std::ranges::count(catalogue_.files, true, &model::ListedFile::before_compaction))) {
-      model::add_consequence(
-          consequences_,
-          {"follow_up", model::Harm::none, model::Bound::exact, older,
-           "a compaction is due: deleted records remain in " + model::count_of(older, "segment") +
-               " until you run `varve compact`"});
+      consequences_.push_back({"follow_up", model::Harm::none, model::Bound::exact, older,
+                               "a compaction is due: deleted records remain in " +
+                                   model::count_of(older, "segment") +
+                                   " until you run `varve compact`"});
     }
-    if (guard_ && has_index(request_.target) && !has_index(source_)) {
-      model::add_consequence(
-          consequences_,
+    if (guard_ != nullptr && has_index(request_.target) && !has_index(source_)) {
+      consequences_.push_back(
           {"follow_up", model::Harm::none, model::Bound::exact, 1,
            "the backup has no index, so lookups are slow until you run `varve index`"});
     }
     if (request_.announce && !request_.write.dry_run) {
-      request_.announce(consequences_);
+      request_.announce(consequences_detail());
     }
+  }
+
+  Json consequences_detail() const {
+    Json detail = Json::object();
+    for (const Consequence& one : consequences_) {
+      model::add_consequence(detail, one);
+    }
+    return detail;
   }
 
   Result<void> copy_to(const std::string& staged) {
@@ -461,7 +480,7 @@ class Restorer {
                                item.entry.identity.size_bytes});
       }
     }
-    out.detail = consequences_;
+    out.detail = consequences_detail();
     out.detail.set("target", request_.target);
     if (!kept.empty()) {
       out.detail.set("original", kept);
@@ -482,15 +501,16 @@ class Restorer {
   io::FileSystem& files_;
   RestoreRequest request_;
   std::string warning_;
-  Json consequences_ = Json::object();
+  std::vector<Consequence> consequences_;
   std::vector<model::IntentChange> intent_;
   std::string directory_;  // of backup.json
   std::string source_;     // the store in it
   model::Catalogue catalogue_;
   const Format* format_ = nullptr;
-  std::unique_ptr<io::Directory> parent_;   // of the target
-  std::optional<model::StoreGuard> guard_;  // of a store that is replaced
-  std::unique_ptr<io::Directory> root_;     // of `source_`; null if that is a file
+  std::unique_ptr<io::Directory> parent_;  // of the target
+  std::optional<model::StoreGuard> own_guard_;
+  model::StoreGuard* guard_ = nullptr;   // of a store that is replaced
+  std::unique_ptr<io::Directory> root_;  // of `source_`; null if that is a file
   model::TreeSurvey survey_;
   std::set<std::string> listed_;  // the paths in the catalogue
   std::uint64_t bytes_ = 0;

@@ -10,8 +10,14 @@
 #include <functional>
 #include <span>
 #include <string>
+#include <vector>
 
+#include "varve/consequence.hpp"
 #include "varve/store.hpp"
+
+namespace varve::model {
+class StoreGuard;  // engine/replace/store_guard.hpp
+}
 
 namespace varve::store {
 
@@ -22,11 +28,17 @@ struct RestoreRequest {
   WriteRequest write = {};
   // Sees the consequences (model/consequences.hpp) before anything is written. May be empty.
   std::function<void(const Json& detail)> announce = {};
+  // A queue keeps its settings, and holds the jobs that could run again
+  // (model::JobQueueFormat::carry_over).
+  bool carries_over = false;
+  model::StoreGuard* guard = nullptr;  // of the store to be replaced, if the caller holds it
 };
 
 struct Restored {
   const Format* format = nullptr;
   WriteReport report;  // the detail "original" names a store that was replaced and kept
+  std::vector<Consequence> consequences = {};  // as in the detail
+  std::string original = {};                   // likewise
 };
 
 // The backup is only read. Errors: ErrorCode::damaged if it differs from its catalogue; EEXIST if

@@ -2,7 +2,6 @@
 #include "store/repair/repair_ways.hpp"
 
 #include <algorithm>
-#include <map>
 #include <optional>
 #include <utility>
 
@@ -39,7 +38,7 @@ struct TriedWay {
 };
 
 TriedWay tried_way(const WayOptions& added, const SalvageReport& report) {
-  TriedWay out{{added, model::consequences_in(report.detail)}, {}};
+  TriedWay out{{added, report.consequences}, {}};
   for (Consequence& one : out.way.consequences) {
     one.items.clear();
   }
@@ -79,18 +78,25 @@ class RepairRanking {
  private:
   void compare_salvages() {
     const TriedWay first = tried_way({}, requested_);
-    std::map<WayOptions, RepairFacts> known = {{{}, first.facts}};
-    ways_ = model::compare_ways(requested_.detail, [&](const WayOptions& added) -> Result<Json> {
-      VARVE_ASSIGN(SalvageReport report, dry_run_(added));
-      known.emplace(added, tried_way(added, report).facts);
-      return std::move(report.detail);
-    });
-    if (ways_.empty()) {
-      ways_.push_back(first.way);
-    }
-    for (Way& way : ways_) {
-      way.recommended = false;
-      facts_.push_back(known.at(way.added));
+    ways_ = {first.way};
+    facts_ = {first.facts};
+    for (const WayOptions& added : requested_.other_ways) {
+      const auto report = dry_run_(added);
+      if (!report) {
+        continue;
+      }
+      const TriedWay tried = tried_way(added, *report);
+      const auto is_same = [&tried](const Way& earlier) {
+        return std::ranges::equal(earlier.consequences, tried.way.consequences,
+                                  [](const Consequence& a, const Consequence& b) {
+                                    return a.code == b.code && a.bound == b.bound &&
+                                           a.count == b.count;
+                                  });
+      };
+      if (std::ranges::none_of(ways_, is_same)) {
+        ways_.push_back(tried.way);
+        facts_.push_back(tried.facts);
+      }
     }
     choice_ = model::choose_repair(facts_);
   }
@@ -148,9 +154,13 @@ class RepairRanking {
     WayOptions added = ways_[choice_.index].added;
     added.emplace(model::k_compare_restore_option, *offer->find("from")->as_text());
     const auto report = dry_run_(added);
-    if (const Json* const counted =
-            report ? report->detail.find(model::k_restore_comparison_key) : nullptr) {
-      counts = model::consequences_in(*counted);
+    for (Consequence one : report ? report->consequences : std::vector<Consequence>()) {
+      if (one.code == model::k_restore_undoes) {
+        one.code = "changes_undone";
+        counts.push_back(std::move(one));
+      } else if (one.code == model::k_restore_regains) {
+        counts.push_back(std::move(one));
+      }
     }
     RepairFacts salvage = facts_[choice_.index];
     RepairFacts restore = model::facts_of(model::consequences_in(*offer));

@@ -192,7 +192,7 @@ class EpochSalvage {
       }
     }
     manifest_.captured_at = wall_clock_ms(environment);
-    const Manifest setting = manifest_with_retention(files, snapshot_, request_, report_.detail);
+    const Manifest setting = manifest_with_retention(files, snapshot_, request_, report_);
     manifest_.retention_hours = setting.retention_hours;
     manifest_.retention_minutes = setting.retention_minutes;
     // The engine obeys a manifest's retention only if the epoch has a source.

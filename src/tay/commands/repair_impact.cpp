@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/commands/repair_impact.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <ranges>
 #include <utility>
 
-#include "base/text_coding.hpp"
 #include "engine/fill/fill.hpp"
 #include "model/beyond_salvage.hpp"
 #include "model/consequences.hpp"
@@ -26,84 +23,19 @@ using model::Bound;
 using model::count_of;
 using model::Harm;
 
-// The jobs that a repair affects, as the items of its consequences.
-struct AffectedJobs {
-  Json::Array again;
-  Json::Array perhaps_again;
-  Json::Array vanishing;
-  Json::Array vanishing_ended;
-  std::optional<std::uint64_t> lost_records = 0;  // unset if their number is unknown
-  std::uint64_t schedules = 0;
-
-  void add_vanishing(Json item, JobState state) {
-    (is_terminal(state) ? vanishing_ended : vanishing).push_back(std::move(item));
-  }
-};
-
-// `state` is the last one that is known, which the repaired store may not have.
-Json affected_job(const Id& id, JobState state, std::string_view worker) {
-  Json out = Json::object();
-  out.set("job_id", base::to_hex(id))
-      .set("state", to_text(state))
-      .set("worker", worker.empty() ? Json() : Json(worker));
-  return out;
-}
-
-void tell_affected_jobs(AffectedJobs jobs, Json& detail) {
-  const auto tell = [&detail](const char* code, Harm harm, Json::Array& items, const char* text) {
-    if (const std::uint64_t count = items.size(); count != 0) {
-      model::add_consequence(detail, {code, harm, Bound::exact, count,
-                                      count_of(count, "job") + text, std::move(items)});
-    }
-  };
-  tell("jobs_run_again", Harm::wrong, jobs.again,
-       " that had already run or been cancelled will run again");
-  if (const std::uint64_t count = jobs.perhaps_again.size(); count != 0) {
-    // A lost record is about one job.
-    const std::uint64_t most = jobs.lost_records > 0U ? std::min(count, *jobs.lost_records) : count;
-    model::add_consequence(
-        detail, {"jobs_may_run_again", Harm::wrong, Bound::at_most, most,
-                 fmt::format("{}{} may run again, because a run or a cancellation may be lost",
-                             most == count ? "" : count_of(most, "job") + " out of ",
-                             count_of(count, "job")),
-                 std::move(jobs.perhaps_again)});
-  }
-  tell("jobs_vanish", Harm::lost, jobs.vanishing,
-       " that had been accepted or retried will vanish without finishing");
-  tell("ended_jobs_vanish", Harm::lost, jobs.vanishing_ended,
-       " that had ended will vanish, with any result");
-  if (!jobs.lost_records) {
-    model::add_consequence(detail, {"jobs_may_vanish", Harm::lost, Bound::at_least, 0,
-                                    "an unknown number of accepted jobs may vanish unlisted"});
-  } else if (*jobs.lost_records != 0) {
-    model::add_consequence(detail,
-                           {"jobs_may_vanish", Harm::lost, Bound::at_most, *jobs.lost_records,
-                            fmt::format("up to {} may vanish unlisted, one for each lost record",
-                                        count_of(*jobs.lost_records, "accepted job"))});
-  }
-  if (jobs.schedules != 0) {
-    model::add_consequence(detail,
-                           {"schedules_go_back", Harm::wrong, Bound::at_most, jobs.schedules,
-                            count_of(jobs.schedules, "schedule") +
-                                " may go back to an earlier state, and repeat a due time "
-                                "whose job has vanished; check `varve job schedules`"});
-  }
-}
-
 // Names the lost jobs that a backup has, as recovered or as vanishing, and no longer counts their
 // records among those that nothing is known of.
 void tell_backup_jobs(const BackupJobs& backup, bool are_taken, AffectedJobs& affected,
-                      Json& detail) {
+                      SalvageReport& report) {
   Json::Array recovered;
   std::uint64_t results = 0;
   for (const auto& [id, saved] : backup.jobs) {
-    Json item = affected_job(id, saved.job.state, saved.worker_key);
     if (!saved.is_lost) {
       ++results;
     } else if (are_taken) {
-      recovered.push_back(std::move(item));
+      recovered.push_back(affected_job(id, saved.job.state, saved.worker_key));
     } else {
-      affected.add_vanishing(std::move(item), saved.job.state);
+      affected.add(JobFate::vanishes, id, saved.job.state, saved.worker_key);
     }
   }
   if (affected.lost_records) {
@@ -111,16 +43,16 @@ void tell_backup_jobs(const BackupJobs& backup, bool are_taken, AffectedJobs& af
   }
   if (const std::uint64_t count = recovered.size(); count != 0) {
     model::add_consequence(
-        detail,
+        report,
         {"jobs_recovered", Harm::none, Bound::exact, count,
          count_of(count, "lost job") + " will be taken from " + backup.from, std::move(recovered)});
   }
   if (results != 0 && are_taken) {
     model::add_consequence(
-        detail, {"results_recovered", Harm::none, Bound::exact, results,
+        report, {"results_recovered", Harm::none, Bound::exact, results,
                  count_of(results, "lost result") + " will be taken from " + backup.from});
   } else if (results != 0) {
-    model::add_consequence(detail, {"results_vanish", Harm::lost, Bound::exact, results,
+    model::add_consequence(report, {"results_vanish", Harm::lost, Bound::exact, results,
                                     count_of(results, "completed job") + " will have no result"});
   }
 }
@@ -163,11 +95,6 @@ std::optional<Event> event_of_record(const RecordHeader& header, ByteSpan payloa
   const bool decodes = header.type <= k_event_types && header.schema == k_event_schema &&
                        !decode_event(EventType{header.type}, payload, budget, found.event);
   return decodes ? std::optional(found.event) : std::nullopt;
-}
-
-std::uint64_t active_schedules(const Examination& found) {
-  return static_cast<std::uint64_t>(std::ranges::count_if(
-      found.epoch.schedules(), [](const auto& one) { return one.second.cancelled_at == k_nil; }));
 }
 
 }  // namespace
@@ -269,6 +196,59 @@ bool SalvageImpact::is_from_backup(const Id& id) const {
   return backup_ != nullptr && backup_->jobs.contains(id);
 }
 
+JobChangeSince SalvageImpact::change_since(const Id& id, const Trace& trace,
+                                           bool doubts_all) const {
+  if (trace.left_out) {
+    return trace.has_run ? JobChangeSince::run : JobChangeSince::certain;
+  }
+  const bool may_lack_records = doubts_all || (after_last_hole_ != 0 && !trace.is_current);
+  return may_lack_records || trace.is_bridged || is_from_backup(id) ? JobChangeSince::possible
+                                                                    : JobChangeSince::none;
+}
+
+AffectedJobs SalvageImpact::find_affected(const JobTable& jobs, bool doubts_all,
+                                          Holds& holds) const {
+  AffectedJobs affected;
+  for (std::size_t i = 0; i < jobs.size(); ++i) {
+    const Job& job = jobs.jobs()[i];
+    const auto found = traces_.find(job.id);
+    const Trace trace = found != traces_.end() ? found->second : Trace();
+    const JobFate fate = fate_of_job({.has_ended = is_terminal(job.state),
+                                      // No other end can be followed by a record.
+                                      .was_retried = job.state == JobState::discarded,
+                                      .is_held = is_on_hold(holds, job),
+                                      .change = change_since(job.id, trace, doubts_all)});
+    affected.add(fate, job.id, trace.left_out.value_or(job.state), jobs.text(job.worker));
+    if (holds_jobs_ && (fate == JobFate::runs_again || fate == JobFate::may_run_again)) {
+      holds[job.id] = job.inserted_at;
+    }
+  }
+  for (const auto& [id, trace] : traces_) {
+    if (trace.left_out && jobs.find(id) == nullptr && !is_from_backup(id)) {
+      affected.add(JobFate::vanishes, id, *trace.left_out, trace.worker);
+    }
+  }
+  affected.lost_records = is_end_lost_ ? std::nullopt : std::optional(lost_records_);
+  if (is_end_lost_ || after_last_hole_ != 0 || has_left_out_schedules_) {
+    affected.schedules = std::max<std::uint64_t>(active_schedules(found_), has_left_out_schedules_);
+  }
+  return affected;
+}
+
+void SalvageImpact::offer_other_ways(bool may_hold, bool is_renumbered,
+                                     SalvageReport& report) const {
+  const bool may_keep_more = !is_renumbered && report.set_aside.records != 0;
+  if (may_keep_more) {
+    model::offer_way(report, {{"renumber", "1"}});
+  }
+  if (!holds_jobs_ && may_hold) {
+    model::offer_way(report, {{"hold", "1"}});
+  }
+  if (!holds_jobs_ && may_keep_more) {
+    model::offer_way(report, {{"hold", "1"}, {"renumber", "1"}});
+  }
+}
+
 Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
                                     SalvageReport& report) const {
   const auto stored = read_holds(*snapshot_.root);
@@ -281,83 +261,26 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
   if (report.verdict == Verdict::clean && report.missing_bytes() == 0 && !doubts_all) {
     return holds;
   }
-  AffectedJobs affected;
-  Json::Array held;
-  for (std::size_t i = 0; i < jobs.size(); ++i) {
-    const Job& job = jobs.jobs()[i];
-    const auto found = traces_.find(job.id);
-    const Trace trace = found != traces_.end() ? found->second : Trace();
-    const auto item = [&] {
-      return affected_job(job.id, trace.left_out.value_or(job.state), jobs.text(job.worker));
-    };
-    if (is_terminal(job.state)) {
-      if (job.state == JobState::discarded && trace.left_out) {  // it had been retried
-        affected.add_vanishing(item(), *trace.left_out);
-      }
-    } else if (is_on_hold(holds, job)) {
-      if (trace.left_out) {  // such as its cancellation
-        held.push_back(item());
-      }
-    } else if (doubts_all || trace.left_out || trace.is_bridged || is_from_backup(job.id) ||
-               (after_last_hole_ != 0 && !trace.is_current)) {
-      (trace.has_run ? affected.again : affected.perhaps_again).push_back(item());
-      if (holds_jobs_) {
-        holds[job.id] = job.inserted_at;
-      }
-    }
-  }
-  for (const auto& [id, trace] : traces_) {
-    if (trace.left_out && jobs.find(id) == nullptr && !is_from_backup(id)) {
-      affected.add_vanishing(affected_job(id, *trace.left_out, trace.worker), *trace.left_out);
-    }
-  }
-  affected.lost_records = is_end_lost_ ? std::nullopt : std::optional(lost_records_);
+  AffectedJobs affected = find_affected(jobs, doubts_all, holds);
   const bool has_backup_jobs = backup_ != nullptr && !backup_->jobs.empty();
   if (has_backup_jobs) {
-    tell_backup_jobs(*backup_, holds_jobs_, affected, report.detail);
+    tell_backup_jobs(*backup_, holds_jobs_, affected, report);
   }
-  if (is_end_lost_ || after_last_hole_ != 0 || has_left_out_schedules_) {
-    affected.schedules = std::max<std::uint64_t>(active_schedules(found_), has_left_out_schedules_);
+  const bool may_hold = affected.may_repeat_jobs() || has_backup_jobs;
+  for (Consequence& one : std::move(affected).consequences(holds_jobs_)) {
+    model::add_consequence(report, std::move(one));
   }
-  const bool is_harmless = affected.again.empty() && affected.perhaps_again.empty();
-  const std::uint64_t known = holds_jobs_ ? affected.again.size() : 0;
-  if (holds_jobs_) {
-    std::ranges::move(std::exchange(affected.again, {}), std::back_inserter(held));
-    std::ranges::move(std::exchange(affected.perhaps_again, {}), std::back_inserter(held));
-  }
-  if (const std::uint64_t count = held.size(); count != 0) {
-    model::add_consequence(
-        report.detail,
-        {"jobs_held", Harm::delayed, Bound::exact, count,
-         fmt::format(
-             "{} will be held{}; review `varve job list STORE --held`, then use `varve job cancel` "
-             "or `varve job release`",
-             count_of(count, "job"),
-             known == 0 ? "" : fmt::format(" (known to have run or been cancelled: {})", known)),
-         std::move(held)});
-  }
-  tell_affected_jobs(std::move(affected), report.detail);
   if (is_end_doubtful_ && !doubts_all) {
     model::add_consequence(
-        report.detail,
+        report,
         {"end_unfinished", Harm::none, Bound::at_least, 0,
          "the log ends as after a crash, which loses no acknowledged change; if something else "
          "shortened it, jobs may vanish, or run again unless you pass --hold"});
   }
-  const bool may_keep_more = !is_renumbered && report.set_aside.records != 0;
-  if (may_keep_more) {
-    model::offer_way(report.detail, {{"renumber", "1"}});
-  }
-  if (!holds_jobs_ && (!is_harmless || has_backup_jobs)) {
-    model::offer_way(report.detail, {{"hold", "1"}});
-  }
-  if (!holds_jobs_ && may_keep_more) {
-    model::offer_way(report.detail, {{"hold", "1"}, {"renumber", "1"}});
-  }
+  offer_other_ways(may_hold, is_renumbered, report);
   if (is_renumbered) {
-    model::add_consequence(report.detail,
-                           {"renumbered", Harm::none, Bound::at_most, report.kept.records,
-                            "events get new sequence numbers; jobs keep their ids"});
+    model::add_consequence(report, {"renumbered", Harm::none, Bound::at_most, report.kept.records,
+                                    "events get new sequence numbers; jobs keep their ids"});
   }
   return holds;
 }
@@ -392,63 +315,6 @@ Result<bool> report_side_files(const Snapshot& snapshot, FindingSink& findings, 
                    model::k_required_file_unit));
   VARVE_TRY(report(read_holds(*snapshot.root), "damaged_holds", k_holds_name, "file"));
   return any_is_damaged;
-}
-
-void tell_restore_impact(io::FileSystem& files, const std::string& backup,
-                         const std::string& replaced, Json& detail) {
-  const auto jobs_of = [&files](const std::string& path) -> Result<Examination> {
-    VARVE_ASSIGN(const Snapshot snapshot, take_snapshot(files, path, k_entry_limit));
-    return examine(snapshot, {.threads = 0});
-  };
-  const auto saved = jobs_of(backup);
-  const auto old = replaced.empty() ? Result<Examination>() : jobs_of(replaced);
-  const JobTable none;
-  const JobTable& restored = saved ? saved->jobs : none;
-  const JobTable& newer = old ? old->jobs : none;
-  const bool is_known = !replaced.empty() && saved && old && old->verdict() == Verdict::clean;
-  const auto holds_of = [&files](const std::string& path) -> Result<Holds> {
-    VARVE_ASSIGN(const auto root, files.open_directory(path));
-    return read_holds(*root);
-  };
-  const Holds holds = holds_of(backup).value_or(Holds());
-  const auto old_holds = is_known ? holds_of(replaced) : Holds();
-  AffectedJobs affected;
-  for (std::size_t i = 0; i < restored.size(); ++i) {
-    const Job& job = restored.jobs()[i];
-    if (is_terminal(job.state) || is_on_hold(holds, job)) {
-      continue;
-    }
-    // The store forgets a job that has ended, and a salvage may have taken a run back.
-    const Job* const later = newer.find(job.id);
-    const bool has_run =
-        later != nullptr && (later->attempted_at != job.attempted_at || is_terminal(later->state) ||
-                             later->cycle != job.cycle);
-    if (has_run || later == nullptr || !is_known || later->revision != job.revision || !old_holds ||
-        is_on_hold(*old_holds, *later)) {
-      (has_run ? affected.again : affected.perhaps_again)
-          .push_back(affected_job(job.id, (later != nullptr ? *later : job).state,
-                                  restored.text(job.worker)));
-    }
-  }
-  for (std::size_t i = 0; i < newer.size(); ++i) {
-    const Job& job = newer.jobs()[i];
-    const Job* const earlier = restored.find(job.id);
-    if (earlier == nullptr ||
-        (is_terminal(earlier->state) &&
-         (earlier->state != job.state || earlier->attempted_at != job.attempted_at))) {
-      affected.add_vanishing(affected_job(job.id, job.state, newer.text(job.worker)), job.state);
-    }
-  }
-  affected.lost_records = is_known ? std::optional<std::uint64_t>(0) : std::nullopt;
-  if (saved && !(is_known && saved->epoch.schedules() == old->epoch.schedules())) {
-    affected.schedules = active_schedules(*saved);
-  }
-  tell_affected_jobs(std::move(affected), detail);
-  if (saved && saved->verdict() == Verdict::torn) {
-    model::add_consequence(detail, {"backup_torn", Harm::none, Bound::exact, 1,
-                                    "the backup ends in an unfinished write, which a job server or "
-                                    "`varve salvage --replace` then removes"});
-  }
 }
 
 }  // namespace varve::tay

@@ -15,6 +15,7 @@
 #include <map>
 #include <optional>
 
+#include "tay/commands/affected_jobs.hpp"
 #include "tay/queue/hold_file.hpp"
 #include "tay/read/examine.hpp"
 #include "tay/read/sequence_gaps.hpp"
@@ -53,6 +54,10 @@ class SalvageImpact {
   };
   void find_holes();
   bool is_from_backup(const Id& id) const;
+  JobChangeSince change_since(const Id& id, const Trace& trace, bool doubts_all) const;
+  // Adds to `holds` if the request has the option `hold`.
+  AffectedJobs find_affected(const JobTable& jobs, bool doubts_all, Holds& holds) const;
+  void offer_other_ways(bool may_hold, bool is_renumbered, SalvageReport& report) const;
 
   const Snapshot& snapshot_;
   const Examination& found_;
@@ -73,9 +78,5 @@ class SalvageImpact {
 // which keeps every job from running. An unreadable sector is an error.
 Result<bool> report_side_files(const Snapshot& snapshot, FindingSink& findings,
                                bool is_quick = false);
-
-// See model::JobQueueFormat::tell_restore().
-void tell_restore_impact(io::FileSystem& files, const std::string& backup,
-                         const std::string& replaced, Json& detail);
 
 }  // namespace varve::tay

@@ -36,7 +36,7 @@ std::optional<Manifest> manifest_with_one_bit_corrected(const Snapshot& snapshot
 }  // namespace
 
 Manifest manifest_with_retention(io::FileSystem& files, const Snapshot& snapshot,
-                                 const SalvageRequest& request, Json& detail) {
+                                 const SalvageRequest& request, SalvageReport& report) {
   if (snapshot.v2->manifest) {
     return *snapshot.v2->manifest;
   }
@@ -45,14 +45,14 @@ Manifest manifest_with_retention(io::FileSystem& files, const Snapshot& snapshot
   }
   if (const auto copied = find_manifest_in_backups(files, snapshot, request)) {
     model::add_consequence(
-        detail, {"follow_up", model::Harm::none, model::Bound::exact, 1,
+        report, {"follow_up", model::Harm::none, model::Bound::exact, 1,
                  "the retention is that of the copy, " + retention_text(retention_of(*copied)) +
                      "; if you changed it since, run `varve compact STORE --retention TIME` "
                      "before you start a worker"});
     return *copied;
   }
   model::add_consequence(
-      detail, {"retention_lost", model::Harm::changed, model::Bound::exact, 1,
+      report, {"retention_lost", model::Harm::changed, model::Bound::exact, 1,
                "the retention is lost with the manifest, so the queue will keep ended jobs "
                "forever; set it again with `varve compact STORE --retention TIME`"});
   return {};

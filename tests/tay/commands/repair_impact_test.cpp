@@ -6,6 +6,7 @@
 #include "store/repair/salvage.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/commands/append.hpp"
+#include "tay/commands/restore_impact.hpp"
 #include "tay/format.hpp"
 #include "tests/tay/crash_checks.hpp"
 #include "tests/tay/queue_fixtures.hpp"
@@ -224,7 +225,9 @@ TEST_P(RepairImpact, ARestoreNamesTheJobsThatRunAgainOrVanish) {
   ASSERT_TRUE(files.copy_from(files, k_jobs, "/saved"));
   const auto restored = [this](const std::string& replaced) {
     Json detail = Json::object();
-    tell_restore_impact(files, "/saved", replaced, detail);
+    for (const Consequence& one : restore_impact(files, "/saved", replaced, false)) {
+      model::add_consequence(detail, one);
+    }
     return summary(detail);
   };
   EXPECT_EQ(restored(k_jobs), "");
@@ -235,6 +238,37 @@ TEST_P(RepairImpact, ARestoreNamesTheJobsThatRunAgainOrVanish) {
   }
   EXPECT_EQ(restored(k_jobs), "jobs_run_again=1[4] jobs_vanish=1[6]");
   EXPECT_EQ(restored(""), "jobs_may_run_again<=2[4 5] jobs_may_vanish>=0");
+}
+
+TEST_P(RepairImpact, ARestoreNamesAJobThatTheBackupHoldsAndThatHasRunSince) {
+  flip(last_segment(), offset_of(10) + k_version_at);
+  salvage({{"renumber", "1"}, {"hold", "1"}}, true);
+  ASSERT_TRUE(files.copy_from(files, k_jobs, "/saved"));
+  EXPECT_TRUE(restore_impact(files, "/saved", k_jobs, false).empty());
+  const std::uint64_t released = release("");
+  ASSERT_NE(released, 0U);
+  run_all();
+  const Consequence first = restore_impact(files, "/saved", k_jobs, false).at(0);
+  EXPECT_EQ(first.code, "jobs_held");
+  EXPECT_EQ(first.count, released);
+}
+
+TEST(JobFate, FollowsItsTable) {
+  using enum JobFate;
+  const auto fates = [](RepairedJobFacts job) {
+    std::vector<JobFate> out;
+    for (const JobChangeSince change : {JobChangeSince::none, JobChangeSince::possible,
+                                        JobChangeSince::certain, JobChangeSince::run}) {
+      job.change = change;
+      out.push_back(fate_of_job(job));
+    }
+    return out;
+  };
+  EXPECT_EQ(fates({}), (std::vector{unchanged, may_run_again, may_run_again, runs_again}));
+  EXPECT_EQ(fates({.is_held = true}), (std::vector{unchanged, unchanged, stays_held, stays_held}));
+  EXPECT_EQ(fates({.has_ended = true}), std::vector(4, unchanged));
+  EXPECT_EQ(fates({.has_ended = true, .was_retried = true}),
+            (std::vector{unchanged, unchanged, vanishes, vanishes}));
 }
 
 Holds some_holds(std::uint32_t count) {

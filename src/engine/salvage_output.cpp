@@ -12,6 +12,7 @@
 #include "base/text_coding.hpp"
 #include "engine/long_holes.hpp"
 #include "engine/piece.hpp"
+#include "engine/salvage_context.hpp"
 #include "engine/tree_copy.hpp"
 #include "io/join.hpp"
 #include "io/publish.hpp"
@@ -21,7 +22,6 @@ namespace varve::model {
 namespace {
 
 constexpr std::string_view k_store = "store";
-constexpr const char* k_intact_prefix = "intact:";
 
 }  // namespace
 
@@ -103,11 +103,11 @@ ReadAt reader_of(const io::File& file) {
 }
 
 void allow_sharing(SalvageRequest& request, const std::string& file) {
-  request.options[k_intact_prefix + file] = "1";
+  change_context(request).shareable.insert(file);
 }
 
 bool may_share(const SalvageRequest& request, const std::string& file) {
-  return request.options.contains(k_intact_prefix + file);
+  return context_of(request).shareable.contains(file);
 }
 
 SalvageRange make_range(std::string file, std::uint64_t offset, std::uint64_t length,

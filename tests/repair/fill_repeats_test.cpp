@@ -2,6 +2,7 @@
 // `salvage --fill-from` of a log whose records repeat, so that two histories have some in common.
 #include <gmock/gmock.h>
 
+#include "engine/fill/fill_rules.hpp"
 #include "tests/backup/backed_up_store.hpp"
 
 namespace varve::test {
@@ -28,10 +29,11 @@ class FillOfRepeats : public ::testing::Test {
     constexpr std::size_t k_header_bytes = 16;
     log.zero(log.segment(0), offset_of(payload) - k_header_bytes, k_header_bytes + payload.size());
   }
-  void expect_unproven(const std::string& copy, const char* doubt) {
+  void expect_unproven(const std::string& copy, model::Proof proof) {
     const SalvageReport report = log.fill(copy);
     EXPECT_THAT(fill_list(report, "filled"), ::testing::IsEmpty());
-    EXPECT_THAT(Json(fill_list(report, "unfilled")).text(), ::testing::HasSubstr(doubt));
+    EXPECT_THAT(Json(fill_list(report, "unfilled")).text(),
+                ::testing::HasSubstr(model::doubt_text(proof)));
   }
 
   BackedUpStore log{"log"};
@@ -40,7 +42,7 @@ class FillOfRepeats : public ::testing::Test {
 TEST_F(FillOfRepeats, ARepeatedRecordIsNoWitness) {
   const std::string copy = fork({"order 20", "commit"}, {"order 70", "commit"});
   zero_frame("order 70");
-  expect_unproven(copy, model::k_no_witness);
+  expect_unproven(copy, model::Proof::no_witness);
 }
 
 TEST_F(FillOfRepeats, NorIsALongRunOfThem) {
@@ -50,20 +52,20 @@ TEST_F(FillOfRepeats, NorIsALongRunOfThem) {
   kept.front() = "order 70";
   const std::string copy = fork(abandoned, kept);
   zero_frame("order 70");
-  expect_unproven(copy, model::k_no_witness);
+  expect_unproven(copy, model::Proof::no_witness);
 }
 
 TEST_F(FillOfRepeats, NorIsOneThatItsOwnChecksumIdentifies) {
   const std::string copy = fork({"order 20", "commit"}, {"order 70", "commit"});
   log.overwrite(log.segment(0), offset_of("order 70") + 8 + 16, "X");
   zero_frame("order 70");
-  expect_unproven(copy, model::k_no_witness);
+  expect_unproven(copy, model::Proof::no_witness);
 }
 
 TEST_F(FillOfRepeats, AnotherChecksumOutweighsAWitness) {
   const std::string copy = fork({"order 20", "end of day 1"}, {"order 70", "end of day 1"});
   log.overwrite(log.segment(0), offset_of("order 70"), "X");
-  expect_unproven(copy, model::k_other_checksum);
+  expect_unproven(copy, model::Proof::other_checksum);
 }
 
 TEST_F(FillOfRepeats, TheNextOrderProvesTheSameHistory) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "engine/fill/fill.hpp"
+#include "engine/fill/fill_rules.hpp"
 #include "engine/replace/salvage_in_place.hpp"
 #include "tests/exhaustive/sight.hpp"
 #include "tests/sim/fixed_environment.hpp"

@@ -192,14 +192,25 @@ Result<std::vector<SideFile>> arena_side_files(const model::FillWork& work) {
   return out;
 }
 
+struct ArenaFillRules final : model::LogFillRules {
+  Result<std::vector<model::LogFile>> log_files(const model::FillWork& work) const override {
+    return paired_segments(work);
+  }
+  Result<std::optional<FillUnit>> unit_at(model::FileWindow& file,
+                                          std::uint64_t offset) const override {
+    return frame_unit_at(file, offset);
+  }
+  Result<std::vector<SideFile>> side_files(const model::FillWork& work) const override {
+    return arena_side_files(work);
+  }
+  std::string_view thorough_option() const override { return "keep-frames-behind-end"; }
+  bool repeats_records() const override { return true; }
+};
+
 }  // namespace
 
 const model::FillRules& fill_rules() {
-  static const model::FillRules rules{.log_files = paired_segments,
-                                      .unit_at = frame_unit_at,
-                                      .side_files = arena_side_files,
-                                      .thorough_option = "keep-frames-behind-end",
-                                      .records_repeat = true};
+  static const ArenaFillRules rules;
   return rules;
 }
 

@@ -190,7 +190,7 @@ Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& 
   return fail(ErrorCode::not_a_store, "fill-from",
               "this is not a copy of the " + std::string(format.name()) +
                   " store; name one backup, a directory of this store's backups, a mirror or a "
-                  "plain copy",
+                  "plain copy, or repair the store without one",
               copy);
 }
 

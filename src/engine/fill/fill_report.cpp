@@ -3,8 +3,7 @@
 #include <algorithm>
 
 #include "engine/backup/side_files.hpp"
-#include "engine/fill/fill.hpp"
-#include "io/join.hpp"
+#include "engine/fill/filled_store.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
 #include "model/make_finding.hpp"
@@ -14,21 +13,55 @@ namespace varve::model {
 namespace {
 
 Json offer_json(const Offer& offer) {
+  const std::string doubt = offer.error + std::string(doubt_text(offer.proof));
   return Json::object()
       .set("file", offer.file)
       .set("offset", offer.patch.offset)
       .set("length", offer.patch.length)
       .set("records", offer.records)
       .set("from", offer.from)
-      .set("doubt", offer.doubt.empty() ? Json() : Json(offer.doubt));
+      .set("doubt", offer.is_proven() ? Json() : Json(doubt));
 }
 
 }  // namespace
 
-std::string relative_to_store(const std::string& store, const std::string& path) {
-  const std::string prefix = io::join(store, "");
-  const std::size_t begin = path.find_first_not_of('/', prefix.size());
-  return path == store ? "" : path.starts_with(prefix) ? path.substr(begin) : path;
+std::string_view doubt_text(Proof proof) {
+  switch (proof) {
+    case Proof::proven:
+    case Proof::copy_is_unusable:
+      break;
+    case Proof::no_witness:
+      return "no later record is the same in both, so the copy may be of another history";
+    case Proof::other_records:
+      return "the copy has other records than the store";
+    case Proof::other_records_later:
+      return "later in this file, the copy has other records than the store";
+    case Proof::other_checksum:
+      return "a damaged record has another checksum than the copy's, which may be of another "
+             "history";
+    case Proof::copy_is_damaged:
+      return "the copy is damaged too";
+    case Proof::copy_lacks_part:
+      return "the copy lacks the damaged part, or is damaged there too";
+    case Proof::fails_checks:
+      return "the copy's bytes fail the store's checks";
+    case Proof::may_have_changed:
+      return "the file may have changed since the copy was made";
+    case Proof::no_common_record:
+      return "the copy has no record in common with the store";
+    case Proof::not_continued:
+      return "the store is not known to continue the copy, which may be of another history";
+    case Proof::other_gaps:
+      return "the list may have had other gaps than the copy's";
+    case Proof::may_revive_records:
+      return "later events are lost, so this older segment could revive deleted records";
+    case Proof::may_have_expired:
+      return "an archive's oldest segments may have been removed on purpose";
+    case Proof::page_may_be_reused:
+      return "a document reuses its pages, and nothing proves that the copy's are the lost ones; "
+             "`varve restore` returns to the copy as a whole";
+  }
+  return {};
 }
 
 bool announces_harm(const SalvageReport& report) {
@@ -46,7 +79,43 @@ Finding unreadable_finding(const std::string& path, const UnreadableRange& range
   return finding;
 }
 
-void SalvageSource::describe(SalvageReport& report) const {
+bool FilledStore::is_all_made_good() const {
+  return std::ranges::all_of(store_.unreadable(),
+                             [this](const UnreadableRange& one) { return is_made_good(one); });
+}
+
+void FilledStore::sum_up() {
+  outcome_.is_filled = !taken_.empty();
+  outcome_.has_unreadable = !store_.unreadable().empty();
+  for (const Offer& offer : taken_) {
+    if (offer.proof == Proof::other_records_later || offer.proof == Proof::other_checksum) {
+      outcome_.has_contradicted_bytes = true;
+    }
+    outcome_.filled_bytes += offer.patch.length;
+    outcome_.unproven_bytes += offer.is_proven() ? 0 : offer.patch.length;
+    if (std::ranges::count(outcome_.used_copies, offer.copy) == 0) {
+      outcome_.used_copies.push_back(offer.copy);
+    }
+  }
+  for (const Offer& offer : declined_) {
+    if (is_untaken(offer)) {
+      outcome_.untaken_records += offer.records;
+      outcome_.untaken_bytes += offer.patch.length;
+      if (outcome_.untaken_from.empty()) {
+        outcome_.untaken_from = offer.copy;
+      }
+    }
+  }
+  const bool is_partly_filled = std::ranges::any_of(survey_.faults, [this](const Finding& fault) {
+    return takes_from_copy(fault.file) &&
+           shows_damaged_side_file(format_.descriptor().entries, fault);
+  });
+  outcome_.is_complete = is_exact_ && !announces_harm(*survey_.report) && !is_partly_filled &&
+                         !taken_.empty() && outcome_.unproven_bytes == 0 &&
+                         survey_.damaged.empty() && is_all_made_good();
+}
+
+void FilledStore::describe(SalvageReport& report) const {
   Json::Array unreadable;
   for (const UnreadableRange& range : store_.unreadable()) {
     unreadable.push_back(Json::object()
@@ -56,13 +125,11 @@ void SalvageSource::describe(SalvageReport& report) const {
   }
   if (!taken_.empty() || !unreadable.empty()) {
     report.verdict = report.verdict == Verdict::unknown ? report.verdict
-                     : verdict_ == Verdict::torn && unreadable.empty()
-                         ? worse(report.verdict, verdict_)
+                     : outcome_.verdict == Verdict::torn && unreadable.empty()
+                         ? worse(report.verdict, outcome_.verdict)
                          : Verdict::damaged;
   }
-  const bool is_all_good = std::ranges::all_of(
-      store_.unreadable(), [this](const UnreadableRange& one) { return is_made_good(one); });
-  if (!is_all_good && report.missing_bytes() == 0 && !announces_harm(report)) {
+  if (!is_all_made_good() && report.missing_bytes() == 0 && !announces_harm(report)) {
     add_consequence(
         report, {"unreadable_bytes", Harm::lost, Bound::at_least, 0,
                  "no record is known to be lost, but the unreadable sectors may have had some"});
@@ -70,51 +137,46 @@ void SalvageSource::describe(SalvageReport& report) const {
   if (!unreadable.empty()) {
     report.detail.set("unreadable", std::move(unreadable));
   }
-  if (!looking_.options.contains(k_fill_from_option)) {
-    return;
+  if (!outcome_.copies.empty()) {
+    describe_fill(report);
   }
-  const bool is_whole = exact_ && !announces_harm(*survey_.report);
+}
+
+void FilledStore::describe_fill(SalvageReport& report) const {
   Json::Array filled;
-  Json::Array unfilled;
   std::set<std::string> notes;
-  std::uint64_t unproven_bytes = 0;
-  std::uint64_t untaken_records = 0;
   for (const Offer& offer : taken_) {
     filled.push_back(offer_json(offer));
-    unproven_bytes += offer.doubt.empty() ? 0 : offer.patch.length;
     if (!offer.note.empty() && notes.insert(offer.note).second) {
       add_consequence(report, {"follow_up", Harm::none, Bound::exact, 1, offer.note});
     }
   }
+  // A reason is given only for what is still lacking.
+  const bool is_harmless = is_exact_ && !announces_harm(*survey_.report);
+  Json::Array unfilled;
   for (const Offer& offer : declined_) {
     const bool is_offered = offer.patch.read != nullptr;
-    if (is_offered           ? !is_filled(offer.file, offer.patch.offset, offer.patch.length)
-        : offer.file.empty() ? !is_whole
-                             : survey_.damaged.contains(offer.file)) {
+    const bool is_lacking =
+        offer.file.empty() ? !is_harmless : survey_.damaged.contains(offer.file);
+    if (is_offered ? is_untaken(offer) : is_lacking) {
       unfilled.push_back(offer_json(offer).set("offered", is_offered));
-      untaken_records += is_offered ? offer.records : 0;
     }
   }
-  if (untaken_records != 0 && !exact_ && !announces_harm(report)) {
+  if (const std::uint64_t count = outcome_.untaken_records;
+      count != 0 && !is_exact_ && !announces_harm(report)) {
     add_consequence(report,
-                    {"copy_has_more", Harm::lost, Bound::at_most, untaken_records,
-                     "the store lacks " + count_of(untaken_records, "record") +
+                    {"copy_has_more", Harm::lost, Bound::at_most, count,
+                     "the store lacks " + count_of(count, "record") +
                          " of the copy; unless they were removed on purpose, they are lost"});
   }
-  if (unproven_bytes != 0) {
+  if (const std::uint64_t count = outcome_.unproven_bytes; count != 0) {
     add_consequence(
-        report, {"unproven_fill", Harm::wrong, Bound::at_most, unproven_bytes,
-                 count_of(unproven_bytes, "unproven byte") +
+        report, {"unproven_fill", Harm::wrong, Bound::at_most, count,
+                 count_of(count, "unproven byte") +
                      " may be of another history, and later records may be missing after them"});
   }
-  const bool is_partly_filled = std::ranges::any_of(survey_.faults, [this](const Finding& fault) {
-    return takes_from_copy(fault.file) &&
-           shows_damaged_side_file(format_.descriptor().entries, fault);
-  });
-  const bool complete = is_whole && !is_partly_filled && !taken_.empty() && unproven_bytes == 0 &&
-                        survey_.damaged.empty() && is_all_good;
   report.detail.set("fill", Json::object()
-                                .set("complete", complete)
+                                .set("complete", outcome_.is_complete)
                                 .set("filled", std::move(filled))
                                 .set("unfilled", std::move(unfilled))
                                 .set("restore", restore_));

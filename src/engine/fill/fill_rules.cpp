@@ -18,8 +18,16 @@
 #include "engine/fill/fill_witness.hpp"
 #include "engine/piece.hpp"
 #include "io/join.hpp"
+#include "model/descriptor.hpp"
 
 namespace varve::model {
+
+const FillRules& fill_rules_of(const Format& format) {
+  struct NoRules final : FillRules {};
+  static const NoRules none;
+  const FillRules* const rules = format.descriptor().fill;
+  return rules != nullptr ? *rules : static_cast<const FillRules&>(none);
+}
 
 std::string path_in(const std::string& store, const std::string& file) {
   return file.empty() ? store : io::join(store, file);
@@ -121,7 +129,7 @@ class LogComparison {
     conflict,
   };
 
-  LogComparison(const FillRules& rules, FillWork& work) : rules_(rules), work_(work) {}
+  LogComparison(const LogFillRules& rules, FillWork& work) : rules_(rules), work_(work) {}
 
   Result<Outcome> compare(const LogFile& log, bool only_to_witness) {
     VARVE_ASSIGN(FileWindow store, work_.in_store(log.file));
@@ -138,22 +146,22 @@ class LogComparison {
     VARVE_ASSIGN(const Outcome outcome, walk(log, store, copy, only_to_witness));
     if (outcome == Outcome::conflict) {
       for (Offer& offer : std::span(work_.offers).subspan(proven_before)) {
-        offer.doubt = "later in this file, the copy has other records than the store";
+        offer.proof = Proof::other_records_later;
       }
-      settle(k_other_records, false);
-    } else if (outcome == Outcome::parted || !rules_.later_files_prove || is_contradicted_) {
-      settle(k_no_witness);
+      settle(Proof::other_records, false);
+    } else if (outcome == Outcome::parted || rules_.rewrites_closed_files() || is_contradicted_) {
+      settle(Proof::no_witness);
     }
     return outcome;
   }
 
   bool has_pending() const { return !pending_.empty(); }
 
-  // Turns the pending units into offers, which are proven if there is no doubt.
-  void settle(const std::string& doubt, bool can_be_taken = true) {
+  // Turns the pending units into offers.
+  void settle(Proof proof, bool can_be_taken = true) {
     witnesses_.forget_pending();
     for (Offer& offer : std::exchange(pending_, {})) {
-      offer.doubt = is_contradicted_ && can_be_taken ? k_other_checksum : doubt;
+      offer.proof = is_contradicted_ && can_be_taken ? Proof::other_checksum : proof;
       offer.patch.read = can_be_taken ? offer.patch.read : nullptr;
       append(work_.offers, std::move(offer));
     }
@@ -175,7 +183,7 @@ class LogComparison {
         const auto next = intact_.upper_bound(at);
         if (!own && next == intact_.end()) {
           // A part of a closed file would pass for all of it.
-          settle(log.closed ? k_copy_is_damaged : k_no_witness, !log.closed);
+          settle(log.closed ? Proof::copy_is_damaged : Proof::no_witness, !log.closed);
           return Outcome::parted;
         }
         at = own ? at + own->length : next->first;
@@ -235,7 +243,7 @@ class LogComparison {
       VARVE_ASSIGN(const bool is_another, has_another_checksum(store, copy, at, unit));
       is_contradicted_ = is_contradicted_ || is_another;
     }
-    if (rules_.records_repeat) {
+    if (rules_.repeats_records()) {
       VARVE_TRY(witnesses_.add_pending(copy, unit));
     }
     Offer offer = blank_;
@@ -257,7 +265,7 @@ class LogComparison {
       VARVE_ASSIGN(const auto next, rules_.unit_at(store, end));
       const bool damage_ends = last_byte || next || end == store.file.size || unit.records == 0;
       if (damage_ends && is_alone) {
-        settle("");
+        settle(Proof::proven);
       } else if (damage_ends) {
         VARVE_TRY(meet_witness(store, copy, unit));
       }
@@ -268,21 +276,21 @@ class LogComparison {
   // Both logs have `unit`, which proves the pending ones unless it is a repeated record.
   Result<void> meet_witness(FileWindow& store, FileWindow& copy, const FillUnit& unit) {
     bool proves = true;
-    if (rules_.records_repeat && !pending_.empty()) {
+    if (rules_.repeats_records() && !pending_.empty()) {
       if (!std::exchange(is_counted_, true)) {
         VARVE_TRY(witnesses_.count_records(rules_, store, copy, intact_));
       }
       VARVE_ASSIGN(proves, witnesses_.proves_pending(copy, unit));
     }
     if (proves) {
-      settle("");
+      settle(Proof::proven);
     }
     return {};
   }
 
   static void append(std::vector<Offer>& offers, Offer offer) {
     Offer* const last = offers.empty() ? nullptr : &offers.back();
-    if (last != nullptr && last->file == offer.file && last->doubt == offer.doubt &&
+    if (last != nullptr && last->file == offer.file && last->proof == offer.proof &&
         last->patch.offset + last->patch.length == offer.patch.offset) {
       last->patch.length += offer.patch.length;
       last->patch.min_file_bytes = offer.patch.min_file_bytes;
@@ -303,7 +311,7 @@ class LogComparison {
     }
   }
 
-  const FillRules& rules_;
+  const LogFillRules& rules_;
   FillWork& work_;
   std::vector<Offer> pending_;  // of this file and those before it, waiting for a witness
   Offer blank_;
@@ -327,14 +335,15 @@ Result<bool> is_same_unit(FileWindow& store, FileWindow& good, std::uint64_t off
   return before ? are_equal(store, good, check_end, offset + unit.length) : false;
 }
 
-Result<void> compare_logs(const FillRules& rules, std::span<const LogFile> logs, FillWork& work) {
+Result<void> compare_logs(const LogFillRules& rules, std::span<const LogFile> logs,
+                          FillWork& work) {
   using Outcome = LogComparison::Outcome;
   const auto in_store = [&](const LogFile& log) {
     return work.files.identity_of(path_in(work.store, log.file));
   };
   const auto is_suspect = [&](const LogFile& log) {
     return work.survey.damaged.contains(log.file) || !in_store(log) ||
-           std::ranges::count(work.survey.faults, log.file, &Finding::file) != 0;
+           work.survey.has_fault_in(log.file);
   };
   std::size_t present = logs.size();  // the later files are only in the copy
   while (present != 0 && !in_store(logs[present - 1])) {
@@ -358,7 +367,7 @@ Result<void> compare_logs(const FillRules& rules, std::span<const LogFile> logs,
     const std::size_t offers = work.offers.size();
     outcome = Outcome::parted;
     if (log.from.empty() && !log.file.empty()) {
-      comparison.settle(k_no_witness);
+      comparison.settle(Proof::no_witness);
     } else {
       // All of an intact file is compared, since two histories can have one record in common.
       VARVE_ASSIGN(outcome, comparison.compare(log, false));
@@ -366,20 +375,33 @@ Result<void> compare_logs(const FillRules& rules, std::span<const LogFile> logs,
     if (work.survey.damaged.contains(log.file) && work.offers.size() == offers &&
         !comparison.has_pending()) {
       const bool lacks_it = outcome != Outcome::conflict;
-      const char* const why =
-          lacks_it ? "the copy lacks the damaged part, or is damaged there too" : k_other_records;
-      work.offers.push_back(
-          {.file = log.file, .from = work.copy, .doubt = why, .is_useless = lacks_it});
+      work.offers.push_back({.file = log.file,
+                             .from = work.copy,
+                             .proof = lacks_it ? Proof::copy_lacks_part : Proof::other_records,
+                             .is_useless = lacks_it});
     }
   }
-  comparison.settle(k_no_witness);
+  comparison.settle(Proof::no_witness);
   return {};
 }
 
-Result<bool> share_a_record(const FillRules& rules, std::span<const LogFile> logs, FillWork work) {
+Result<void> LogFillRules::make_offers(FillWork& work) const {
+  if (!work.survey.report) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto logs, log_files(work));
+  return compare_logs(*this, logs, work);
+}
+
+Result<bool> LogFillRules::shares_a_record(const FillWork& work) const {
   using Outcome = LogComparison::Outcome;
-  LogComparison comparison(rules, work);
-  for (const LogFile& log : logs) {
+  const auto logs = log_files(work);
+  if (!logs) {
+    return false;
+  }
+  FillWork scratch = work;  // its offers are not wanted
+  LogComparison comparison(*this, scratch);
+  for (const LogFile& log : *logs) {
     VARVE_ASSIGN(const Outcome outcome,
                  log.from.empty() ? Outcome::parted : comparison.compare(log, true));
     if (outcome == Outcome::witnessed || outcome == Outcome::conflict) {

@@ -6,13 +6,13 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "base/bytes.hpp"
 #include "engine/fill/overlay.hpp"
+#include "engine/fill/survey.hpp"
 
 namespace varve::model {
 
@@ -71,27 +71,41 @@ struct LogFile {
 
 // A small file that is taken whole, if the store has fewer faults with it.
 struct SideFile {
-  enum Proof : std::uint8_t {
+  enum Kind : std::uint8_t {
     checked,   // the store's other files refuse any other content
     identity,  // the same, and an intact one that differs shows another store
     constant,  // it never changes, so a record that both logs have proves it
     changing,  // a copy may be out of date, so only a single wrong byte is proven
   };
   std::string file;
-  Proof proof = constant;
+  Kind kind = constant;
   std::string from = {};  // empty: the same name
   // Set for a file that no writer removes, and whose older content is better than none. It is then
   // put back if it is missing, with this note.
   std::string_view if_missing = {};
 };
 
-// What is wrong with the store, as far as it has been filled.
-struct FillSurvey {
-  Result<SalvageReport> report;   // of a dry run
-  std::vector<Finding> findings;  // of that run
-  std::vector<Finding> faults;    // its errors and warnings, and those of a quick `verify`
-  std::set<std::string> damaged;  // the files with an error or a loss
+// Whether a copy's bytes are those that the store has lost, or why that is in doubt.
+enum class Proof : std::uint8_t {
+  proven,
+  no_witness,           // no later record is the same in both
+  other_records,        // the copy is of another history
+  other_records_later,  // the same, from a later place in the file on
+  other_checksum,       // the damaged record's surviving checksum is not the copy's
+  copy_is_damaged,
+  copy_lacks_part,
+  copy_is_unusable,  // see Offer::error
+  fails_checks,      // those of the store, once the bytes are in place
+  may_have_changed,  // this and the next three are about side files
+  no_common_record,
+  not_continued,
+  other_gaps,
+  may_revive_records,  // a segment from before a compaction, whose later deletions are lost
+  may_have_expired,
+  page_may_be_reused,
 };
+// For the user; empty for `proven` and `copy_is_unusable`.
+std::string_view doubt_text(Proof proof);
 
 // Bytes that a copy has for the store, or a reason why it has none.
 struct Offer {
@@ -99,10 +113,14 @@ struct Offer {
   std::string from;  // the path of the copy's file
   Patch patch = {};  // without `read`, the offer cannot be taken
   std::uint64_t records = 0;
-  std::string doubt = {};   // why it is not proven; empty if it is
+  Proof proof = Proof::proven;
+  std::string error = {};   // why the copy is unusable
   std::string note = {};    // what the user should do after it is taken
   bool is_end = false;      // of an archive, which may have lost still later rows
   bool is_useless = false;  // a restore of this copy would not bring the records back either
+  std::string copy = {};    // the copy's store; set when the offer is taken or declined
+
+  bool is_proven() const { return proof == Proof::proven; }
 };
 
 // The comparison of the store with one copy.
@@ -112,7 +130,7 @@ struct FillWork {
   io::FileSystem& copy_files;
   const std::string& copy;
   const SalvageRequest& request;
-  const FillSurvey& survey;
+  const FillSurvey& survey;  // of the store, as far as it has been filled
   std::vector<Offer> offers = {};
 
   Result<FileWindow> in_store(const std::string& file) const;
@@ -124,39 +142,65 @@ struct FillWork {
                                             bool (*is_segment)(std::string_view)) const;
 };
 
+// An implementation has no state, and lives as long as the program. An error for which
+// stops_the_fill() is false rejects only the copy at hand; with ErrorCode::invalid_argument, a
+// restore of that copy is not offered either.
 struct FillRules {
-  // In log order.
-  Result<std::vector<LogFile>> (*log_files)(const FillWork& work) = nullptr;
-  Result<std::optional<FillUnit>> (*unit_at)(FileWindow& file, std::uint64_t offset) = nullptr;
-  Result<std::vector<SideFile>> (*side_files)(const FillWork& work) = nullptr;
-  // Adds to or changes the offers from the log's units.
-  Result<void> (*prove_more)(FillWork& work) = nullptr;
-  // False if closed files are rewritten, so that an equal record says nothing of earlier files.
-  bool later_files_prove = true;
-  // The option with which a salvage finds every intact record.
-  std::string_view thorough_option = {};
-  // The findings, separated by spaces, about checks that cover a whole file.
-  std::string_view covering_checks = {};
+  // Adds the offers for the damaged and missing parts of the log.
+  virtual Result<void> make_offers(FillWork&) const { return {}; }
+  // Whether the two logs have a record in common, and none that differs before it.
+  virtual Result<bool> shares_a_record(const FillWork&) const { return false; }
+  // The count that no fill may reduce.
+  virtual std::uint64_t intact_records(const SalvageReport&) const { return 0; }
+  // Whether the finding is about a check that covers its whole file, and so every filled byte.
+  virtual bool covers_whole_file(const Finding&) const { return false; }
+  // Whether the consequence with this code stays even if the store's files are rewritten.
+  virtual bool outlasts_rewrite(std::string_view) const { return false; }
+
+  // The side files that the log depends on. Those of engine/backup/side_files.hpp come later.
+  virtual Result<std::vector<SideFile>> side_files(const FillWork&) const {
+    return std::vector<SideFile>();
+  }
+  // Changes the offer of one of those later files, where the store's damaged one may have more than
+  // the copy's. An offer without `read` is dropped.
+  virtual Result<void> fit_side_file(const FillWork&, Offer&) const { return {}; }
+
+  // Reports what a quick `verify` does. It follows a dry run with the same request.
+  virtual Result<void> check_quickly(const Format& format, io::FileSystem& files,
+                                     const std::string& path, const SalvageRequest& request,
+                                     FindingSink& findings) const;
+  // The option with which a salvage finds every intact record, if it needs one.
+  virtual std::string_view thorough_option() const { return {}; }
   // Sentences on what a clean store may have lost without a trace.
-  std::string_view blind_spots = {};
-  // The consequences, separated by spaces, that stay even if the other files are written anew.
-  std::string_view lasting_harms = {};
-  // Whether a record has neither number nor time, so that two histories can both have it.
-  bool records_repeat = false;
-  // Changes the offer of a whole side file (engine/backup/side_files.hpp), where the store's
-  // damaged one may have more than the copy's. An offer without `read` is dropped.
-  Result<void> (*fit_side_file)(const FillWork& work, Offer& offer) = nullptr;
+  virtual std::string_view blind_spots() const { return {}; }
+
+ protected:
+  ~FillRules() = default;
 };
 
-inline constexpr const char* k_no_witness =
-    "no later record is the same in both, so the copy may be of another history";
-inline constexpr const char* k_other_records = "the copy has other records than the store";
-inline constexpr const char* k_other_checksum =
-    "a damaged record has another checksum than the copy's, which may be of another history";
-inline constexpr const char* k_copy_is_damaged = "the copy is damaged too";
+// Rules that offer nothing, if the format has none.
+const FillRules& fill_rules_of(const Format& format);
 
-// A missing file is damage; any other error of the system says nothing about the store.
-bool stops_the_fill(const Error& error);
+// For a log of files that are compared unit by unit (fill_rules.cpp).
+struct LogFillRules : FillRules {
+  // In log order.
+  virtual Result<std::vector<LogFile>> log_files(const FillWork& work) const = 0;
+  // Nullopt unless an intact unit begins there.
+  virtual Result<std::optional<FillUnit>> unit_at(FileWindow& file, std::uint64_t offset) const = 0;
+  // Whether closed files are rewritten, so that an equal record says nothing of earlier files.
+  virtual bool rewrites_closed_files() const { return false; }
+  // Whether a record has neither number nor time, so that two histories can both have it.
+  virtual bool repeats_records() const { return false; }
+
+  Result<void> make_offers(FillWork& work) const override;
+  Result<bool> shares_a_record(const FillWork& work) const final;
+  std::uint64_t intact_records(const SalvageReport& report) const final {
+    return report.kept.records + report.set_aside.records;
+  }
+
+ protected:
+  ~LogFillRules() = default;
+};
 
 // `file` is empty for a store of one file.
 std::string path_in(const std::string& store, const std::string& file);
@@ -167,8 +211,6 @@ Result<bool> is_same_unit(FileWindow& store, FileWindow& good, std::uint64_t off
                           const FillUnit& unit);
 
 // Adds the offers for the damaged and missing files among `logs`.
-Result<void> compare_logs(const FillRules& rules, std::span<const LogFile> logs, FillWork& work);
-// Whether the two logs have a record in common, and none that differs before it.
-Result<bool> share_a_record(const FillRules& rules, std::span<const LogFile> logs, FillWork work);
+Result<void> compare_logs(const LogFillRules& rules, std::span<const LogFile> logs, FillWork& work);
 
 }  // namespace varve::model

@@ -20,7 +20,7 @@ Result<std::uint64_t> mark_of_unit(FileWindow& file, const FillUnit& unit) {
 
 }  // namespace
 
-Result<void> WitnessJudge::count_records(const FillRules& rules, FileWindow& store,
+Result<void> WitnessJudge::count_records(const LogFillRules& rules, FileWindow& store,
                                          FileWindow& copy,
                                          const std::map<std::uint64_t, std::uint64_t>& intact) {
   std::vector<std::uint64_t> marks = std::exchange(counted_, {});

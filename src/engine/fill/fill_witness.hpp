@@ -20,7 +20,7 @@ class WitnessJudge {
  public:
   // Learns which records a file repeats: the copy's, and the store's after those. `intact` has the
   // ends of the store's intact ranges by their beginnings. Reads about one file.
-  Result<void> count_records(const FillRules& rules, FileWindow& store, FileWindow& copy,
+  Result<void> count_records(const LogFillRules& rules, FileWindow& store, FileWindow& copy,
                              const std::map<std::uint64_t, std::uint64_t>& intact);
 
   Result<void> add_pending(FileWindow& copy, const FillUnit& unit);

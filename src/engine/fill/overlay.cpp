@@ -2,6 +2,7 @@
 #include "engine/fill/overlay.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <tuple>
 
@@ -215,7 +216,8 @@ class Overlay::Folder final : public io::ForwardingDirectory {
 };
 
 Result<void> Overlay::add(const std::string& path, Patch patch) {
-  FilePatch added{{}, {}, {}, std::move(patch)};
+  static std::atomic<std::int64_t> last_serial = 0;
+  FilePatch added{{}, {}, {}, std::move(patch), ++last_serial};
   if (const auto known = identity_of(path)) {
     added.file = *known;
   } else if (known.error().system_errno != ENOENT) {
@@ -243,12 +245,14 @@ const Overlay::FilePatch* Overlay::supplied(const io::FileIdentity& parent,
 }
 
 io::FileIdentity Overlay::patched(io::FileIdentity identity) const {
+  const std::int64_t modified_ns = identity.modified_ns;
   for (const FilePatch& one : patches_) {
     if (one.file.same_object(identity)) {
       const std::uint64_t end = one.patch.offset + one.patch.length;
       identity.size_bytes = std::max(
           {one.patch.replaces_file ? 0 : identity.size_bytes, end, one.patch.min_file_bytes});
       identity.allocated_bytes = std::max(identity.allocated_bytes, end);
+      identity.modified_ns = modified_ns ^ one.serial;
     }
   }
   return identity;

@@ -43,7 +43,8 @@ class Overlay final : public io::ForwardingFileSystem {
  public:
   using ForwardingFileSystem::ForwardingFileSystem;
 
-  // The parent of `path` must exist. A later patch covers an earlier one.
+  // The parent of `path` must exist. A later patch covers an earlier one. Each gives the file a
+  // time of modification that it has had with no other bytes.
   Result<void> add(const std::string& path, Patch patch);
   std::size_t patch_count() const { return patches_.size(); }
   // Withdraws all but the first `count` patches.
@@ -69,6 +70,7 @@ class Overlay final : public io::ForwardingFileSystem {
     io::FileIdentity parent;  // set, with `name`, if the file is missing
     std::string name;
     Patch patch;
+    std::int64_t serial = 0;  // unique in this process
   };
   struct BadSectors {
     std::string path;

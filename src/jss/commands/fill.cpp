@@ -1,26 +1,24 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A compaction rewrites sealed segments, so an older copy may have other bytes for the same events.
-// Such a segment is taken whole. That brings back superseded rows, which is harmless only as long
-// as the events that superseded them are all there.
+// Such a segment is taken whole (fill_segments.hpp), if the facts allow it (fill_proof.hpp).
 //
 // No later row can prove an archive's lost end. But a recording has its server's rows under that
 // server's numbers, so a copy with the same notes has the very rows that would be fetched again.
 #include "jss/commands/fill.hpp"
 
 #include <algorithm>
-#include <functional>
 #include <ranges>
 #include <tuple>
 #include <utility>
 
-#include "base/checksum.hpp"
+#include "base/assert.hpp"
 #include "engine/fill/fill_rules.hpp"
-#include "engine/piece.hpp"
 #include "io/join.hpp"
-#include "jss/codec/block.hpp"
-#include "jss/codec/encode.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/fill_gaps.hpp"
+#include "jss/commands/fill_proof.hpp"
+#include "jss/commands/fill_segments.hpp"
+#include "jss/commands/intact_segments.hpp"
 #include "jss/commands/salvage_gaps.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
@@ -33,69 +31,8 @@ namespace varve::jss {
 namespace {
 
 using model::FileWindow;
-using model::FillUnit;
-
-Result<SegmentHead> head_in(FileWindow& file) {
-  VARVE_ASSIGN(const base::ByteSpan bytes, file.at(0, k_header_bytes));
-  return parse_head(bytes, file.file.size, "");
-}
-
-Result<bool> is_sealed_intact(FileWindow& file, const SegmentHead& head) {
-  if (head.state != SegmentState::sealed) {
-    return false;
-  }
-  base::Xxh3Stream hash;
-  hash.update(std::span(head.raw).subspan(k_checksum_from));
-  for (auto at = head.header.footer_offset; at < file.file.size; at += model::k_piece_bytes) {
-    VARVE_ASSIGN(const base::ByteSpan piece, file.at(at, model::k_piece_bytes));
-    hash.update(piece);
-  }
-  return hash.digest() == head.header.checksum;
-}
-
-Result<std::optional<FillUnit>> block_unit_at(FileWindow& file, std::uint64_t offset,
-                                              Block& block) {
-  constexpr std::uint64_t k_content_checksum_bytes = 4;
-  constexpr std::uint8_t k_has_content_checksum = 0x04;  // in a zstd frame's descriptor
-  VARVE_ASSIGN(const base::ByteSpan prefix, file.at(offset, k_length_prefix_bytes));
-  const std::uint64_t length =
-      prefix.size() == k_length_prefix_bytes ? base::u64le(prefix.data()) : 0;
-  if (length <= k_zstd_magic_bytes || length > file.file.size - offset - k_length_prefix_bytes) {
-    return std::nullopt;
-  }
-  VARVE_ASSIGN(const base::ByteSpan frame, file.at(offset + k_length_prefix_bytes, length));
-  if (frame.empty() ||
-      FrameDecoder().decode(frame, std::min(file.max_bytes, k_max_body_bytes), block)) {
-    return std::nullopt;
-  }
-  const bool is_checked = (base::u8(frame[k_zstd_magic_bytes]) & k_has_content_checksum) != 0;
-  const std::uint64_t bytes = k_length_prefix_bytes + length;
-  return FillUnit{block.columns.rows == 0 ? FillUnit::plain : FillUnit::witness, bytes,
-                  block.columns.rows, offset + bytes - k_content_checksum_bytes,
-                  is_checked ? k_content_checksum_bytes : 0};
-}
-
-Result<std::optional<FillUnit>> archive_unit_at(FileWindow& file, std::uint64_t offset) {
-  Block block;
-  VARVE_ASSIGN(const auto unit, offset == 0 ? std::nullopt : block_unit_at(file, offset, block));
-  if (unit) {
-    return unit;
-  }
-  VARVE_ASSIGN(const SegmentHead head, head_in(file));
-  if (offset == 0 && head.state == SegmentState::active) {
-    return head.oddities.empty() ? std::optional(FillUnit{FillUnit::open_header, k_header_bytes})
-                                 : std::nullopt;
-  }
-  VARVE_ASSIGN(const bool intact, offset == 0 || offset == head.header.footer_offset
-                                      ? is_sealed_intact(file, head)
-                                      : false);
-  if (!intact) {
-    return std::nullopt;
-  }
-  return FillUnit{offset == 0 ? FillUnit::seal : FillUnit::witness,
-                  offset == 0 ? k_header_bytes : file.file.size - offset, 0, k_checksum_offset,
-                  k_checksum_from - k_checksum_offset};
-}
+using model::Proof;
+using History = SegmentFacts::History;
 
 bool has_missing_start(const model::FillWork& work) {
   return std::ranges::count(work.survey.faults, std::string_view(k_missing_start),
@@ -127,90 +64,6 @@ Result<std::vector<model::LogFile>> archive_files(const model::FillWork& work) {
   return logs;
 }
 
-using RowHash = std::pair<std::uint64_t, std::uint64_t>;  // with its seq first
-using RowHashes = std::vector<RowHash>;
-
-// Adds the rows of the blocks in [at, end). False if one of them is damaged.
-Result<bool> hash_rows(FileWindow& file, std::uint64_t at, std::uint64_t end, RowHashes& out) {
-  Block block;
-  std::string row;
-  while (at < end) {
-    VARVE_ASSIGN(const auto unit, block_unit_at(file, at, block));
-    if (!unit) {
-      return false;
-    }
-    const BlockColumns& in = block.columns;
-    for (std::uint32_t i = 0; i < in.rows; ++i) {
-      row = std::to_string(in.witnessed_at[i]) + ' ' + std::to_string(in.indexed_at[i]) + ' ' +
-            std::to_string(in.kind[i]);
-      for (const StringColumn& column : {in.collection, in.did, in.rkey, in.rev, in.payload}) {
-        row.append(1, '\0').append(column.at(i));
-      }
-      out.emplace_back(in.seq[i], base::xxh3_64(base::as_bytes(row)));
-    }
-    at += unit->length;
-  }
-  return true;
-}
-
-// One segment in the store and in the copy.
-struct SegmentVersions {
-  SegmentHead own, copied;
-  model::FileBytes copy;
-  bool copy_is_intact = false;  // and sealed
-  bool own_is_intact = false;   // likewise; the finding about it concerns the archive
-  bool rows_agree = true;       // the copy has each intact row of the store, as far as it goes
-  bool shares_a_row = false;
-  bool shares_its_last_row = false;
-
-  // A compaction keeps the bounds, and their times are in microseconds.
-  bool bounds_agree() const {
-    return copied.state == SegmentState::sealed &&
-           envelope_of(own.header) == envelope_of(copied.header);
-  }
-};
-
-Result<SegmentVersions> compare_versions(const model::FillWork& work, const model::LogFile& log) {
-  SegmentVersions out;
-  VARVE_ASSIGN(FileWindow own, work.in_store(log.file));
-  VARVE_ASSIGN(FileWindow copy, work.in_copy(log.from));
-  VARVE_ASSIGN(out.own, head_in(own));
-  VARVE_ASSIGN(out.copied, head_in(copy));
-  out.copy = copy.file;
-  VARVE_ASSIGN(const bool sealed, is_sealed_intact(copy, out.copied));
-  RowHashes theirs;
-  VARVE_ASSIGN(const bool decodes,
-               hash_rows(copy, k_first_frame_offset,
-                         sealed ? out.copied.header.footer_offset : copy.file.size, theirs));
-  out.copy_is_intact = sealed && decodes;
-  RowHashes ours;
-  for (const SalvageRange& range : work.survey.report->ranges) {
-    if (range.file == log.file && range.fate != Fate::lost && range.records != 0) {
-      VARVE_TRY(hash_rows(own, range.offset, range.offset + range.length, ours));
-    }
-  }
-  for (const RowHash& row : ours) {
-    const auto their = std::ranges::lower_bound(theirs, row.first, {}, &RowHash::first);
-    if (their != theirs.end() || out.copy_is_intact) {
-      const bool same = their != theirs.end() && *their == row;
-      out.rows_agree = out.rows_agree && same;
-      out.shares_a_row = out.shares_a_row || same;
-      out.shares_its_last_row = same && std::next(their) == theirs.end();
-    }
-  }
-  VARVE_ASSIGN(const bool own_bounds_hold, is_sealed_intact(own, out.own));
-  out.own_is_intact =
-      own_bounds_hold &&
-      std::ranges::none_of(work.survey.report->ranges, [&](const SalvageRange& range) {
-        return range.file == log.file && range.fate == Fate::lost;
-      });
-  out.rows_agree =
-      out.rows_agree &&
-      (!own_bounds_hold || !sealed ||
-       (out.bounds_agree() && out.copied.header.event_count >= out.own.header.event_count));
-  return out;
-}
-
 // What the files next to an archive's segments say.
 struct ArchiveNotes {
   CompactionNote compaction = {};
@@ -239,123 +92,223 @@ struct ArchiveNotes {
   }
 };
 
-// Whether a copy's segment is older than the copy's own note, as after `--reuse-compacted`.
-bool predates(const CompactionNote& note, const model::LogFile& log, const Header& header) {
+// Whether the compaction of `note` has seen a segment of this name and these bounds, with at least
+// so many rows.
+bool has_seen(const CompactionNote& note, const model::LogFile& log, const Header& header) {
   const std::string name = io::split_path(log.from).name;
   const CompactedSegment segment{name, header};
-  return !note.rows.empty() && header.event_count != 0 && header.max_seq <= note.watermark &&
-         note.watermark_for({&segment, 1}) == 0;
+  return !note.rows.empty() && note.watermark_for({&segment, 1}) != 0;
 }
 
-// Whether the store has the copy's history up to the end of `logs[at]`, and up to `seq`. Nullopt if
-// it has another.
-Result<std::optional<bool>> shares_history(const model::FillWork& work,
-                                           std::span<const model::LogFile> logs, std::size_t at,
-                                           const SegmentVersions& versions, std::uint64_t seq) {
-  bool shared = versions.bounds_agree() || versions.shares_its_last_row;
-  std::uint64_t reached = versions.copied.header.max_seq;
-  // The next segment is compared in any case, because two histories can have the same bounds.
-  for (std::size_t i = at + 1; i < logs.size() && (i == at + 1 || !shared || reached < seq); ++i) {
-    VARVE_ASSIGN(FileWindow own, work.in_store(logs[i].file));
-    VARVE_ASSIGN(FileWindow copy,
-                 logs[i].from.empty() ? FileWindow({}, 0) : work.in_copy(logs[i].from));
-    SegmentVersions next;
-    VARVE_ASSIGN(next.own, head_in(own));
-    VARVE_ASSIGN(next.copied, head_in(copy));
-    if (copy.file.read && (i == at + 1 || !next.bounds_agree())) {
-      VARVE_ASSIGN(next, compare_versions(work, logs[i]));
-    }
-    if (!next.rows_agree ||
-        (i == at + 1 && next.own.state == SegmentState::sealed &&
-         next.own.header.event_count != 0 && next.own.header.min_seq <= reached)) {
-      return std::nullopt;
-    }
-    if (next.bounds_agree() || next.shares_a_row) {
-      shared = true;
-      reached = std::max(reached, next.copied.header.max_seq);
+// Whether a copy's segment is older than the copy's own note, as after `--reuse-compacted`.
+bool predates(const CompactionNote& note, const model::LogFile& log, const Header& header) {
+  return !note.rows.empty() && header.event_count != 0 && header.max_seq <= note.watermark &&
+         !has_seen(note, log, header);
+}
+
+// Offers the copy's segments for those of the store that are damaged or missing.
+class SegmentOffers {
+ public:
+  SegmentOffers(model::FillWork& work, std::span<const model::LogFile> logs,
+                const StorePlace& place, const ArchiveNotes& own, const ArchiveNotes& copied)
+      : work_(work), logs_(logs), own_(own), copied_(copied), is_archive_(place.is_archive()) {
+    VARVE_ASSERT(work.survey.report);
+    // A server, and so its mirror, compacts without a note.
+    may_be_compacted_ = own.compaction.watermark != copied.compaction.watermark || !is_archive_ ||
+                        !place.prefix.empty() || place.directory->identity_of(".varve-mirror");
+    for (const model::LogFile& log : logs) {
+      exists_.push_back(is_in_store(work, log));
     }
   }
-  return shared && reached >= seq;
-}
 
-Result<void> take_older_segments(model::FillWork& work, std::span<const model::LogFile> logs,
-                                 const StorePlace& place, const ArchiveNotes& own,
-                                 const ArchiveNotes& copied) {
-  // A server, and so its mirror, compacts without a note.
-  const bool may_be_compacted = own.compaction.watermark != copied.compaction.watermark ||
-                                !place.is_archive() || !place.prefix.empty() ||
-                                place.directory->identity_of(".varve-mirror");
-  const auto first = std::ranges::find_if(logs, std::bind_front(is_in_store, std::cref(work)));
-  bool has_later_file = false;
-  // A compaction has seen rows that the store no longer has.
-  bool has_later_loss =
-      own.compaction.watermark != 0 &&
-      std::ranges::none_of(work.survey.report->ranges, [&](const SalvageRange& range) {
-        return range.last_seq >= own.compaction.watermark;
-      });
-  for (std::size_t i = logs.size(); i-- > 0;) {
-    const model::LogFile& log = logs[i];
-    const bool exists = is_in_store(work, log);
-    has_later_file = has_later_file || exists;
-    // The finding about a missing segment names the next one.
-    const bool is_faulty = exists ? std::ranges::any_of(work.survey.faults,
-                                                        [&](const Finding& one) {
-                                                          return one.file == log.file &&
-                                                                 one.severity == Severity::error &&
-                                                                 one.code != "segment-gap";
-                                                        })
-                                  : has_later_file;
-    const bool loses_later = has_later_loss;
-    // A segment that neither side has is not in the list.
-    const bool follows_hole = std::ranges::any_of(work.survey.faults, [&](const Finding& one) {
-      return one.file == log.file && one.code == "segment-gap";
-    });
-    const bool follows_loss = (follows_hole && i > 0 && is_in_store(work, logs[i - 1]));
-    has_later_loss = has_later_loss || is_faulty || follows_loss;
-    if (!is_faulty || (log.from.empty() && place.is_archive())) {
-      continue;
+  // The newest first, because what is lost after a segment decides about it.
+  Result<void> run() {
+    bool loses_later_rows = has_lost_compacted_rows();
+    for (std::size_t i = logs_.size(); i-- > 0;) {
+      if (is_faulty(i)) {
+        VARVE_ASSIGN(const bool is_restored, offer(i, loses_later_rows));
+        loses_later_rows = loses_later_rows || !is_restored;
+      }
+      loses_later_rows = loses_later_rows || follows_unlisted_hole(i);
     }
-    VARVE_ASSIGN(const SegmentVersions versions, compare_versions(work, log));
-    if (!versions.copy_is_intact || versions.own_is_intact) {
-      continue;
+    return {};
+  }
+
+ private:
+  // Whether a compaction has seen rows that the store no longer has.
+  bool has_lost_compacted_rows() const {
+    const std::uint64_t seen = own_.compaction.watermark;
+    return seen != 0 && std::ranges::none_of(work_.survey.report->ranges,
+                                             [&](const auto& one) { return one.last_seq >= seen; });
+  }
+
+  // The finding about a missing segment names the next one.
+  bool is_faulty(std::size_t i) const {
+    if (!exists_[i]) {
+      return has_later_file(i);
+    }
+    return std::ranges::any_of(work_.survey.faults, [&](const Finding& one) {
+      return one.file == logs_[i].file && one.severity == Severity::error &&
+             one.code != "segment-gap";
+    });
+  }
+
+  bool has_later_file(std::size_t i) const {
+    return std::ranges::count(exists_ | std::views::drop(i + 1), true) != 0;
+  }
+
+  // A segment that neither side has is not in the list.
+  bool follows_unlisted_hole(std::size_t i) const {
+    return i > 0 && exists_[i - 1] &&
+           std::ranges::any_of(work_.survey.faults, [&](const Finding& one) {
+             return one.file == logs_[i].file && one.code == "segment-gap";
+           });
+  }
+
+  // Returns whether the store then provably has all of the segment again.
+  Result<bool> offer(std::size_t i, bool loses_later_rows) {
+    const model::LogFile& log = logs_[i];
+    if (log.from.empty() && is_archive_) {
+      return false;
+    }
+    VARVE_ASSIGN(SegmentVersions versions, compare_versions(work_, log));
+    VARVE_ASSIGN(const Completion completion, complete(i, versions));
+    if (completion == Completion::impossible) {
+      return false;
     }
     const Header& header = versions.copied.header;
-    const bool may_be_older = may_be_compacted || predates(copied.compaction, log, header);
-    // What the copy's own compaction has dropped must have been superseded in the store too.
-    VARVE_ASSIGN(const auto shared,
-                 versions.rows_agree
-                     ? shares_history(work, logs, i, versions, copied.compaction.watermark)
-                     : std::nullopt);
-    model::Offer offer{log.file,
-                       model::path_in(work.copy, log.from),
-                       {0, versions.copy.size, shared ? versions.copy.read : nullptr, 0, true},
-                       header.event_count};
     const auto is_later = [&](const model::Gap& gap) {
       return gap.overlaps(header.min_seq, UINT64_MAX);
     };
-    if (!shared || !*shared) {
-      offer.doubt = shared ? model::k_no_witness : model::k_other_records;
-    } else if (may_be_older && (loses_later || std::ranges::any_of(own.gaps, is_later))) {
-      offer.doubt = "later events are lost, so this older segment could revive deleted records";
+    SegmentFacts facts{
+        .may_be_older = may_be_compacted_ || predates(copied_.compaction, log, header),
+        .loses_later_rows = loses_later_rows || completion == Completion::partial ||
+                            std::ranges::any_of(own_.gaps, is_later),
+        .precedes_store = std::ranges::count(exists_ | std::views::take(i + 1), true) == 0,
+        // The store may have lost its note of what has expired.
+        .start_is_missed = has_missing_start(work_) && copied_.removed_to <= own_.removed_to};
+    VARVE_ASSIGN(facts.history, history_of(i, versions));
+    model::Offer offer{log.file, model::path_in(work_.copy, log.from),
+                       model::Patch{0, versions.copy.size, versions.copy.read, 0, true},
+                       header.event_count, prove_segment(facts)};
+    if (facts.history == History::other) {
+      offer.patch.read = nullptr;
     }
-    // The store may have lost its note of what has expired.
-    if (offer.doubt.empty() && std::cmp_less(i, first - logs.begin()) &&
-        (!has_missing_start(work) || copied.removed_to > own.removed_to)) {
-      offer.doubt = "an archive's oldest segments may have been removed on purpose";
-    }
-    if (may_be_older) {
+    if (facts.may_be_older) {
       offer.note = "an older segment may bring back superseded rows; `varve compact` removes them";
     }
-    std::erase_if(work.offers, [&](const model::Offer& one) { return one.file == log.file; });
-    has_later_loss = offer.doubt.empty() ? loses_later || follows_loss : has_later_loss;
-    work.offers.push_back(std::move(offer));
+    std::erase_if(work_.offers, [&](const model::Offer& one) { return one.file == log.file; });
+    work_.offers.push_back(std::move(offer));
+    return work_.offers.back().is_proven() && completion == Completion::complete;
   }
-  return {};
-}
+
+  // Whether the copy's segment, or one that is made from it, can replace the store's.
+  Result<Completion> complete(std::size_t i, SegmentVersions& versions) const {
+    if (versions.own_is_intact) {
+      return Completion::impossible;
+    }
+    if (versions.copied.state != SegmentState::active || !versions.rows_agree) {
+      return versions.copy_is_intact ? Completion::complete : Completion::impossible;
+    }
+    VARVE_ASSIGN(const std::uint64_t next_seq, first_seq_after(i));
+    VARVE_ASSIGN(const Completion completion,
+                 complete_unsealed_copy(work_, logs_[i], next_seq, versions));
+    // A part of the segment is of no use if the store still has its end.
+    if (completion == Completion::partial && versions.shares_its_end) {
+      return Completion::impossible;
+    }
+    if (completion != Completion::impossible && !versions.shares_its_end) {
+      VARVE_ASSIGN(versions.shares_its_end, is_known_by_notes(i, versions));
+    }
+    return completion;
+  }
+
+  // Where the store's next segment begins, or 0.
+  Result<std::uint64_t> first_seq_after(std::size_t i) const {
+    if (i + 1 == logs_.size()) {
+      return 0;
+    }
+    VARVE_ASSIGN(FileWindow next, work_.in_store(logs_[i + 1].file));
+    VARVE_ASSIGN(const SegmentHead head, head_in(next));
+    if (head.state == SegmentState::sealed) {
+      return head.header.min_seq;
+    }
+    const auto& ranges = work_.survey.report->ranges;
+    const auto first = std::ranges::find_if(ranges, [&](const SalvageRange& range) {
+      return range.file == logs_[i + 1].file && range.fate == Fate::kept && range.records != 0;
+    });
+    return first != ranges.end() ? first->first_seq.value_or(0) : 0;
+  }
+
+  // No later segment can prove the copy's last one. But the store's compaction may have noted its
+  // bounds, and the same recording has the same rows under the same seqs.
+  Result<bool> is_known_by_notes(std::size_t i, const SegmentVersions& versions) const {
+    Header bounds = versions.copied.header;
+    bounds.event_count = 1;  // the compaction may have dropped the others
+    if (has_seen(own_.compaction, logs_[i], bounds)) {
+      return true;
+    }
+    if (!own_.is_same_recording(copied_)) {
+      return false;
+    }
+    if (versions.shares_a_row || i == 0 || logs_[i - 1].from.empty()) {
+      return versions.shares_a_row;
+    }
+    VARVE_ASSIGN(const SegmentVersions before, compare_heads(logs_[i - 1]));
+    return before.bounds_agree();
+  }
+
+  Result<SegmentVersions> compare_heads(const model::LogFile& log) const {
+    VARVE_ASSIGN(FileWindow own, work_.in_store(log.file));
+    VARVE_ASSIGN(FileWindow copy, log.from.empty() ? FileWindow({}, 0) : work_.in_copy(log.from));
+    SegmentVersions out;
+    out.copy = copy.file;
+    VARVE_ASSIGN(out.own, head_in(own));
+    VARVE_ASSIGN(out.copied, head_in(copy));
+    return out;
+  }
+
+  // What the copy's own compaction has dropped must have been superseded in the store too, so the
+  // history must be shared up to its watermark.
+  Result<History> history_of(std::size_t at, const SegmentVersions& versions) const {
+    if (!versions.rows_agree) {
+      return History::other;
+    }
+    bool is_shared = versions.bounds_agree() || versions.shares_its_end;
+    std::uint64_t reached = versions.copied.header.max_seq;
+    const auto is_enough = [&] { return is_shared && reached >= copied_.compaction.watermark; };
+    // The next segment is compared in any case, because two histories can have the same bounds.
+    for (std::size_t i = at + 1; i < logs_.size() && (i == at + 1 || !is_enough()); ++i) {
+      VARVE_ASSIGN(SegmentVersions next, compare_heads(logs_[i]));
+      if (next.copy.read && (i == at + 1 || !next.bounds_agree())) {
+        VARVE_ASSIGN(next, compare_versions(work_, logs_[i]));
+      }
+      const bool overlaps = next.own.state == SegmentState::sealed &&
+                            next.own.header.event_count != 0 && next.own.header.min_seq <= reached;
+      if (!next.rows_agree || (i == at + 1 && overlaps)) {
+        return History::other;
+      }
+      if (next.bounds_agree() || next.shares_a_row) {
+        is_shared = true;
+        reached = std::max(reached, next.copied.header.max_seq);
+      }
+    }
+    return is_enough() ? History::shared : History::unknown;
+  }
+
+  model::FillWork& work_;
+  std::span<const model::LogFile> logs_;
+  const ArchiveNotes& own_;
+  const ArchiveNotes& copied_;
+  bool is_archive_;
+  bool may_be_compacted_ = false;
+  std::vector<bool> exists_;  // in the store, for each of `logs_`
+};
 
 // Marks the offers past the store's last row, and proves them if the copy is the same recording.
-Result<void> take_lost_end(model::FillWork& work, std::span<const model::LogFile> logs,
-                           const ArchiveNotes& own, const ArchiveNotes& copied) {
+Result<void> take_lost_end(const model::LogFillRules& rules, model::FillWork& work,
+                           std::span<const model::LogFile> logs, const ArchiveNotes& own,
+                           const ArchiveNotes& copied) {
   const auto& ranges = work.survey.report->ranges;
   const auto place_of = [&](const std::string& file) {
     return std::ranges::find(logs, file, &model::LogFile::file);
@@ -365,7 +318,7 @@ Result<void> take_lost_end(model::FillWork& work, std::span<const model::LogFile
   });
   const auto last = kept != ranges.rend() ? place_of(kept->file) : logs.begin();
   const auto is_past_end = [&](const model::Offer& offer) {
-    return offer.doubt == model::k_no_witness &&
+    return offer.proof == Proof::no_witness &&
            (kept == ranges.rend() || place_of(offer.file) > last ||
             (offer.file == kept->file &&
              offer.patch.offset + offer.patch.length > kept->offset + kept->length));
@@ -378,7 +331,7 @@ Result<void> take_lost_end(model::FillWork& work, std::span<const model::LogFile
     is_related = versions.rows_agree && versions.shares_a_row;
     // The comparison of bytes has stopped at a segment that was compacted since.
     if (!has_offers && is_related && versions.own_is_intact && !is_in_store(work, last[1])) {
-      VARVE_TRY(model::compare_logs(fill_rules(), {last + 1, logs.end()}, work));
+      VARVE_TRY(model::compare_logs(rules, {last + 1, logs.end()}, work));
     }
   }
   for (model::Offer& offer : work.offers | std::views::filter(is_past_end)) {
@@ -390,7 +343,7 @@ Result<void> take_lost_end(model::FillWork& work, std::span<const model::LogFile
     const auto log = place_of(offer.file);
     offer.is_end = !log->closed || !is_in_store(work, log[1]);
     if (is_related && own.is_same_recording(copied)) {
-      offer.doubt.clear();
+      offer.proof = Proof::proven;
     } else if (own.gaps.size() > copied.gaps.size()) {
       offer.note = "if varve-gaps.jsonl lists these rows, raise `first` in that line past them";
     }
@@ -398,36 +351,57 @@ Result<void> take_lost_end(model::FillWork& work, std::span<const model::LogFile
   return {};
 }
 
-Result<void> prove_segments(model::FillWork& work) {
-  if (!work.survey.report) {
+struct ArchiveFillRules final : model::LogFillRules {
+  Result<std::vector<model::LogFile>> log_files(const model::FillWork& work) const override {
+    return archive_files(work);
+  }
+  Result<std::optional<model::FillUnit>> unit_at(FileWindow& file,
+                                                 std::uint64_t offset) const override {
+    return archive_unit_at(file, offset);
+  }
+  bool rewrites_closed_files() const override { return true; }
+
+  Result<void> make_offers(model::FillWork& work) const override {
+    if (!work.survey.report) {
+      return {};
+    }
+    VARVE_ASSIGN(const auto logs, archive_files(work));
+    VARVE_TRY(model::compare_logs(*this, logs, work));
+    VARVE_ASSIGN(const StorePlace place, open_place(work.files, work.store));
+    VARVE_ASSIGN(const StorePlace copy, open_place(work.copy_files, work.copy));
+    VARVE_ASSIGN(const ArchiveNotes own, ArchiveNotes::of(place));
+    VARVE_ASSIGN(const ArchiveNotes copied, ArchiveNotes::of(copy));
+    if (std::ranges::none_of(work.offers, &model::Offer::is_proven)) {
+      VARVE_TRY(SegmentOffers(work, logs, place, own, copied).run());
+    }
+    if (place.is_archive()) {
+      VARVE_TRY(take_lost_end(*this, work, logs, own, copied));
+    }
     return {};
   }
-  VARVE_ASSIGN(const auto logs, archive_files(work));
-  VARVE_ASSIGN(const StorePlace place, open_place(work.files, work.store));
-  VARVE_ASSIGN(const StorePlace copy, open_place(work.copy_files, work.copy));
-  VARVE_ASSIGN(const ArchiveNotes own, ArchiveNotes::of(place));
-  VARVE_ASSIGN(const ArchiveNotes copied, ArchiveNotes::of(copy));
-  if (std::ranges::none_of(work.offers, [](const auto& one) { return one.doubt.empty(); })) {
-    VARVE_TRY(take_older_segments(work, logs, place, own, copied));
+
+  Result<void> fit_side_file(const model::FillWork& work, model::Offer& offer) const override {
+    return fit_list_of_gaps(work, offer);
   }
-  return place.is_archive() ? take_lost_end(work, logs, own, copied) : Result<void>();
-}
+  Result<void> check_quickly(const Format&, io::FileSystem& files, const std::string& path,
+                             const SalvageRequest& request, FindingSink& findings) const override {
+    return verify_all_but_intact(files, path, request, findings);
+  }
+  bool covers_whole_file(const Finding& finding) const override {
+    return finding.code == k_verify_mismatch;
+  }
+  bool outlasts_rewrite(std::string_view code) const override { return code == "start_lost"; }
+  std::string_view blind_spots() const override {
+    return "An archive cannot always show that its newest rows or its oldest segments were "
+           "deleted. An exporter that had read the newest then stops with exit code 66, until a "
+           "recorder has fetched them again.";
+  }
+};
 
 }  // namespace
 
 const model::FillRules& fill_rules() {
-  static const model::FillRules rules{
-      .log_files = archive_files,
-      .unit_at = archive_unit_at,
-      .prove_more = prove_segments,
-      .later_files_prove = false,
-      .covering_checks = k_verify_mismatch,
-      .blind_spots =
-          "An archive cannot always show that its newest rows or its oldest segments were deleted. "
-          "An exporter that had read the newest then stops with exit code 66, until a recorder "
-          "has fetched them again.",
-      .lasting_harms = "start_lost",
-      .fit_side_file = fit_list_of_gaps};
+  static const ArchiveFillRules rules;
   return rules;
 }
 

@@ -56,7 +56,7 @@ Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) 
   }
   if (ours.size() < copy.file.size ||
       !keeps_its_lines(base::as_text(ours), base::as_text(theirs))) {
-    offer.doubt = "the list may have had other gaps than the copy's";
+    offer.proof = model::Proof::other_gaps;
     return {};
   }
   offer.patch.replaces_file = false;

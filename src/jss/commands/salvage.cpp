@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <span>
 #include <utility>
 
 #include "base/ordered_work.hpp"
@@ -429,34 +430,90 @@ Result<void> count_emptied_segment(Archive& archive, std::size_t member, Salvage
   return {};
 }
 
+// Accounts for a member that an earlier pass has found intact, unless its blocks are needed.
+bool take_known_member(Shared& shared, const Archive& archive, const Member& member,
+                       const MemberChoice& choice, const IntactSegments& intact) {
+  const std::vector<SalvageRange>* const ranges = intact.find(member);
+  const bool ascends = !shared.last_seq || member.head.header.min_seq > *shared.last_seq;
+  if (ranges == nullptr || choice.overlaps || !ascends ||
+      (shared.directory != nullptr && !share_segment(shared, archive, member))) {
+    return false;
+  }
+  for (SalvageRange range : *ranges) {
+    range.file = member.name;
+    if (range.records != 0) {
+      shared.last_seq = range.last_seq;
+    }
+    shared.report.add(std::move(range));
+  }
+  return true;
+}
+
+// Adds the rows that the member has lost with its index or its header. `counted` and `unknown` are
+// the report's counts before it.
+Result<void> count_unindexed_losses(Shared& shared, Archive& archive, std::size_t member,
+                                    const OpenSegment& segment, std::uint64_t counted,
+                                    std::uint64_t unknown) {
+  SalvageReport& report = shared.report;
+  const Header& header = segment.head.header;
+  const std::uint64_t size = segment.file->size();
+  if (const auto lost = rows_lost_by_header(segment, counted_records(report) - counted)) {
+    report.lost.records += *lost;
+    report.unknown_records = unknown;
+    const bool has_size =
+        header.footer_offset == header.block_index_offset && header.footer_offset < INT64_MAX;
+    report.absent_bytes +=
+        has_size ? header.footer_offset - std::min(header.footer_offset, size) : 0;
+  } else if (segment.head.state == SegmentState::refused && counted_records(report) == counted) {
+    VARVE_TRY(count_emptied_segment(archive, member, report, shared.findings));
+  }
+  return {};
+}
+
+Result<void> report_hole_before(Shared& shared, Archive& archive, std::size_t member) {
+  VARVE_ASSIGN(auto hole, hole_before(archive, member));
+  if (hole && !hole->gap.recorded) {
+    shared.findings.add(std::move(hole->finding));
+    // Seqs need not be dense, so the neighbours only bound the number of rows.
+    shared.report.absent_unknown = true;
+    ++shared.report.unknown_records;
+  }
+  return {};
+}
+
+// Rows may be gone for newer ones that this look at the archive does not have.
+Result<void> refuse_if_replaced(const Archive& archive) {
+  if (archive.replaced()) {
+    return fail(ErrorCode::locked, reasons::k_changed_while_reading,
+                "a compaction rewrote segments during the salvage; try again after it finishes",
+                archive.path());
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& request,
-                                  const SalvagePlace& place, SalvageReport& report,
-                                  model::VerdictSink& findings) {
+                                  const SalvagePlace& place, IntactSegments& intact,
+                                  SalvageReport& report, model::VerdictSink& findings) {
   Shared shared{request, report, findings, place.output, place.directory, archive.is_directory()};
-  VARVE_ASSIGN(auto choices, choose_rows(archive, request.max_memory_bytes));
+  VARVE_ASSIGN(auto choices, choose_rows(archive, intact, request.max_memory_bytes));
   std::size_t unreadable_members = 0;
   for (std::size_t i = 0; i < archive.members().size(); ++i) {
     const Member& member = archive.members()[i];
+    VARVE_TRY(archive.open_file(i));  // notices a replacement
+    VARVE_TRY(refuse_if_replaced(archive));
+    if (take_known_member(shared, archive, member, choices[i], intact)) {
+      VARVE_TRY(report_hole_before(shared, archive, i));
+      continue;
+    }
     VARVE_ASSIGN(const auto segment,
                  archive.open_segment(i, {.max_memory_bytes = request.max_memory_bytes}));
-    if (archive.replaced()) {
-      // Rows may be gone for newer ones that this look at the archive does not have.
-      return fail(ErrorCode::locked, reasons::k_changed_while_reading,
-                  "a compaction rewrote segments during the salvage; try again after it finishes",
-                  archive.path());
-    }
+    VARVE_TRY(refuse_if_replaced(archive));
     for (const Finding& finding : segment->findings) {
       findings.add(finding);
     }
-    VARVE_ASSIGN(auto hole, hole_before(archive, i));
-    if (hole && !hole->gap.recorded) {
-      findings.add(std::move(hole->finding));
-      // Seqs need not be dense, so the neighbours only bound the number of rows.
-      report.absent_unknown = true;
-      ++report.unknown_records;
-    }
+    VARVE_TRY(report_hole_before(shared, archive, i));
     const bool single = !archive.is_directory();
     shared.is_last_member = i + 1 == archive.members().size();
     // With nothing but files of an unknown version there would be no store to show for it.
@@ -465,23 +522,19 @@ Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& reques
     }
     const std::uint64_t counted = counted_records(report);
     const std::uint64_t unknown = report.unknown_records;
+    const std::uint64_t reported = findings.count();
+    const std::size_t first_range = report.ranges.size();
     const bool linked =
         segment->trusted() && !choices[i].overlaps && share_segment(shared, archive, member);
     VARVE_TRY(MemberSalvage(shared, *segment, std::move(choices[i]),
                             single ? place.single_name : member.label,
                             single ? "file" : place.stem_prefix + member.label)
                   .run(linked));
-    const Header& header = segment->head.header;
-    const std::uint64_t size = segment->file->size();
-    if (const auto lost = rows_lost_by_header(*segment, counted_records(report) - counted)) {
-      report.lost.records += *lost;
-      report.unknown_records = unknown;
-      const bool has_size =
-          header.footer_offset == header.block_index_offset && header.footer_offset < INT64_MAX;
-      report.absent_bytes +=
-          has_size ? header.footer_offset - std::min(header.footer_offset, size) : 0;
-    } else if (segment->head.state == SegmentState::refused && counted_records(report) == counted) {
-      VARVE_TRY(count_emptied_segment(archive, i, report, findings));
+    VARVE_TRY(count_unindexed_losses(shared, archive, i, *segment, counted, unknown));
+    const auto ranges = std::span(report.ranges).subspan(first_range);
+    if (segment->trusted() && segment->findings.empty() && findings.count() == reported &&
+        std::ranges::all_of(ranges, [](const SalvageRange& one) { return one.reason.empty(); })) {
+      intact.add(member, {ranges.begin(), ranges.end()});
     }
   }
   return shared.emptied_blocks;

@@ -16,8 +16,9 @@ namespace {
 
 class RowChooser {
  public:
-  RowChooser(Archive& archive, std::uint64_t max_memory_bytes)
+  RowChooser(Archive& archive, const IntactSegments& intact, std::uint64_t max_memory_bytes)
       : archive_(archive),
+        intact_(intact),
         max_memory_bytes_(max_memory_bytes),
         choices_(archive.members().size()),
         reaches_(archive.members().size()),
@@ -56,12 +57,18 @@ class RowChooser {
     return archive_.open_segment(member, {.max_memory_bytes = max_memory_bytes_});
   }
 
+  static SeqSpan stated_reach(const Header& header) {
+    return {header.min_seq, header.max_seq, header.event_count};
+  }
+
   // From the first to the last number of a member, by a header that holds or by its own rows.
   Result<SeqSpan> reach_of(std::size_t member) {
+    if (const Member& known = archive_.members()[member]; intact_.find(known) != nullptr) {
+      return stated_reach(known.head.header);
+    }
     VARVE_ASSIGN(const auto segment, open(member));
     if (segment->trusted()) {
-      const Header& header = segment->head.header;
-      return SeqSpan{header.min_seq, header.max_seq, header.event_count};
+      return stated_reach(segment->head.header);
     }
     SeqSpan reach;
     if (!unreadable(segment->head)) {
@@ -121,6 +128,7 @@ class RowChooser {
   }
 
   Archive& archive_;
+  const IntactSegments& intact_;
   std::uint64_t max_memory_bytes_;
   std::vector<MemberChoice> choices_;
   std::vector<SeqSpan> reaches_;              // of each member; without rows if it has none
@@ -129,8 +137,9 @@ class RowChooser {
 
 }  // namespace
 
-Result<std::vector<MemberChoice>> choose_rows(Archive& archive, std::uint64_t max_memory_bytes) {
-  return RowChooser(archive, max_memory_bytes).run();
+Result<std::vector<MemberChoice>> choose_rows(Archive& archive, const IntactSegments& intact,
+                                              std::uint64_t max_memory_bytes) {
+  return RowChooser(archive, intact, max_memory_bytes).run();
 }
 
 }  // namespace varve::jss

@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "jss/commands/intact_segments.hpp"
 #include "jss/read/archive.hpp"
 #include "jss/read/walker.hpp"
 
@@ -20,6 +21,7 @@ struct MemberChoice {
 
 // For each member. Among the blocks of segments that overlap, or whose footer cannot be trusted,
 // the most rows win.
-Result<std::vector<MemberChoice>> choose_rows(Archive& archive, std::uint64_t max_memory_bytes);
+Result<std::vector<MemberChoice>> choose_rows(Archive& archive, const IntactSegments& intact,
+                                              std::uint64_t max_memory_bytes);
 
 }  // namespace varve::jss

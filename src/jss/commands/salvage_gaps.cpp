@@ -90,7 +90,8 @@ Result<std::optional<std::uint64_t>> last_seq_if_below(Archive& log, std::uint64
 
 class GapFinder {
  public:
-  GapFinder(Archive& log, std::span<const SalvageRange> ranges) : log_(log), ranges_(ranges) {
+  GapFinder(Archive& log, const IntactSegments& intact, std::span<const SalvageRange> ranges)
+      : log_(log), intact_(intact), ranges_(ranges) {
     for (const SalvageRange& range : ranges) {
       FileEnd& end = ends_[range.file];
       if (has_kept_rows(range)) {
@@ -174,6 +175,14 @@ class GapFinder {
     return {};
   }
 
+  Result<bool> has_intact_footer(std::size_t member) {
+    if (intact_.find(log_.members()[member]) != nullptr) {
+      return true;
+    }
+    VARVE_ASSIGN(const auto segment, log_.open_segment(member, {}));
+    return segment->trusted();
+  }
+
   // The rows that segments have lost together with their indexes.
   Result<void> add_segment_ends(std::optional<std::uint64_t> absent_bytes) {
     const std::vector<Member>& members = log_.members();
@@ -188,16 +197,16 @@ class GapFinder {
           std::find_if(members.begin() + static_cast<std::ptrdiff_t>(at) + 1, members.end(),
                        [&](const Member& later) { return ends_[later.name].first_seq != 0; });
       const std::uint64_t next_seq = next != members.end() ? ends_[next->name].first_seq : 0;
-      VARVE_ASSIGN(const auto segment, log_.open_segment(at, {}));
+      VARVE_ASSIGN(const bool is_trusted, has_intact_footer(at));
       const bool has_bounds =
-          (segment->trusted() || has_credible_bounds(member.head, member.identity.size_bytes)) &&
+          (is_trusted || has_credible_bounds(member.head, member.identity.size_bytes)) &&
           header.min_seq > last_seq && (next_seq == 0 || header.max_seq < next_seq);
       largest_bytes = std::max(largest_bytes, member.identity.size_bytes);
       lost_bytes += at != 0 && missing_between(members[at - 1], member) ? largest_bytes : 0;
       lost_bytes = has_bounds || end.last_seq != 0 ? 0 : lost_bytes;
       last_seq = std::max({last_seq, end.last_seq, has_bounds ? header.max_seq : 0});
       model::Gap gap{.cause = "salvage could not read them from " + member.name};
-      if (segment->trusted()) {
+      if (is_trusted) {
         continue;
       }
       if (has_bounds) {
@@ -252,6 +261,7 @@ class GapFinder {
   }
 
   Archive& log_;
+  const IntactSegments& intact_;
   std::span<const SalvageRange> ranges_;
   std::map<std::string, FileEnd> ends_;  // by file
   std::vector<model::Gap> found_;
@@ -298,9 +308,10 @@ Result<std::vector<Finding>> missing_ends(Archive& log) {
   return out;
 }
 
-Result<std::vector<model::Gap>> find_new_gaps(Archive& log, std::span<const SalvageRange> ranges,
+Result<std::vector<model::Gap>> find_new_gaps(Archive& log, const IntactSegments& intact,
+                                              std::span<const SalvageRange> ranges,
                                               std::optional<std::uint64_t> absent_bytes) {
-  return GapFinder(log, ranges).run(absent_bytes);
+  return GapFinder(log, intact, ranges).run(absent_bytes);
 }
 
 Result<void> record_new_gaps(const Archive& log, std::span<const model::Gap> gaps,

@@ -7,6 +7,7 @@
 #include <span>
 #include <vector>
 
+#include "jss/commands/intact_segments.hpp"
 #include "jss/read/archive.hpp"
 #include "model/log_extent.hpp"
 #include "varve/salvage.hpp"
@@ -21,7 +22,8 @@ Result<std::vector<Finding>> missing_ends(Archive& log);
 
 // The gaps that `log` does not list yet, given the ranges of its salvage. It writes nothing.
 // `absent_bytes` is set if a note or a copy shows that the end is missing, with at least that size.
-Result<std::vector<model::Gap>> find_new_gaps(Archive& log, std::span<const SalvageRange> ranges,
+Result<std::vector<model::Gap>> find_new_gaps(Archive& log, const IntactSegments& intact,
+                                              std::span<const SalvageRange> ranges,
                                               std::optional<std::uint64_t> absent_bytes);
 
 // Gives the salvaged archive in `out` the gaps of `log`, and these.

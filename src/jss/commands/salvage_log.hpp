@@ -7,6 +7,7 @@
 
 #include "engine/salvage_output.hpp"
 #include "engine/verdict_sink.hpp"
+#include "jss/commands/intact_segments.hpp"
 #include "jss/read/archive.hpp"
 
 namespace varve::jss {
@@ -18,9 +19,10 @@ struct SalvagePlace {
   std::string stem_prefix = {};            // keeps the logs' names in lost+found apart
 };
 
-// Adds the log's ranges to `report`. Returns the number of blocks that were emptied.
+// Adds the log's ranges to `report`, and its intact segments to `intact`. Returns the number of
+// blocks that were emptied.
 Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& request,
-                                  const SalvagePlace& place, SalvageReport& report,
-                                  model::VerdictSink& findings);
+                                  const SalvagePlace& place, IntactSegments& intact,
+                                  SalvageReport& report, model::VerdictSink& findings);
 
 }  // namespace varve::jss

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/fill/fill.hpp"
+#include "engine/salvage_context.hpp"
 #include "io/join.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
@@ -17,7 +17,6 @@
 #include "jss/read/server_database.hpp"
 #include "jss/read/server_directory.hpp"
 #include "model/consequences.hpp"
-#include "model/options.hpp"
 
 namespace varve::jss {
 
@@ -46,11 +45,7 @@ Result<void> keep_replayable(const Archive& log, io::Directory* out, model::Verd
 // find_new_gaps().
 Result<std::optional<std::uint64_t>> judge_ends(Archive& log, const SalvageRequest& request,
                                                 SalvageReport& report, FindingSink& findings) {
-  std::optional<std::uint64_t> absent_bytes;
-  if (request.options.contains(model::k_end_unproven_option)) {
-    VARVE_ASSIGN(absent_bytes,
-                 model::number_option(request.options, model::k_end_unproven_option, 0));
-  }
+  std::optional<std::uint64_t> absent_bytes = model::context_of(request).lost_end_bytes;
   VARVE_ASSIGN(const auto ends, missing_ends(log));
   for (const Finding& end : ends) {
     findings.add(end);
@@ -81,6 +76,8 @@ Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& pat
   std::uint64_t segments = 0;
   std::uint64_t emptied_blocks = 0;
   std::vector<model::Gap> gaps;
+  IntactSegments fresh;
+  IntactSegments& intact = IntactSegments::of(request, fresh);
   for (const auto& log : logs) {
     SalvagePlace place{.output = output};
     std::unique_ptr<io::Directory> directory;
@@ -97,7 +94,8 @@ Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& pat
       std::ranges::replace(place.stem_prefix, '/', '-');
     }
     const std::size_t first_range = report.ranges.size();
-    VARVE_ASSIGN(const std::uint64_t emptied, salvage_log(*log, request, place, report, findings));
+    VARVE_ASSIGN(const std::uint64_t emptied,
+                 salvage_log(*log, request, place, intact, report, findings));
     emptied_blocks += emptied;
     segments += log->members().size();
     if (log->is_directory()) {
@@ -106,7 +104,7 @@ Result<SalvageReport> salvage_logs(io::FileSystem& files, const std::string& pat
                                                 : std::nullopt);
       VARVE_ASSIGN(
           const auto found,
-          find_new_gaps(*log, std::span(report.ranges).subspan(first_range), absent_bytes));
+          find_new_gaps(*log, intact, std::span(report.ranges).subspan(first_range), absent_bytes));
       if (absent_bytes && !found.empty()) {
         findings.worsen(Verdict::damaged);
         report.absent_unknown = true;

@@ -12,6 +12,7 @@
 #include "engine/receipt_work.hpp"
 #include "engine/verdict_sink.hpp"
 #include "engine/verify_progress.hpp"
+#include "jss/commands/intact_segments.hpp"
 #include "jss/commands/salvage_bounds.hpp"
 #include "jss/commands/salvage_gaps.hpp"
 #include "jss/commands/view.hpp"
@@ -394,17 +395,17 @@ Result<void> read_side_files(const Archive& log, FindingSink& findings) {
   return {};
 }
 
-}  // namespace
-
-Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& findings) {
-  VARVE_ASSIGN(const model::Snapshot held, pin());
+// The members among `intact` are not opened, and the report does not count them.
+Result<VerifyReport> verify_archive(Archive& archive, const OpenOptions& options,
+                                    const VerifyRequest& request, const IntactSegments& intact,
+                                    FindingSink& findings) {
   VerifyReport report;
-  report.path = archive_->path();
+  report.path = archive.path();
   report.format = "jss";
   report.version = k_version;
   model::VerdictSink all(&findings);
-  VARVE_ASSIGN(const auto others, archive_->other_logs());
-  std::vector<Archive*> logs{archive_.get()};
+  VARVE_ASSIGN(const auto others, archive.other_logs());
+  std::vector<Archive*> logs{&archive};
   for (const auto& other : others) {
     logs.push_back(other.get());
   }
@@ -420,10 +421,10 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
       VARVE_TRY(read_side_files(*log, all));
     }
   }
-  VARVE_ASSIGN(const auto ends, missing_ends(*archive_));
+  VARVE_ASSIGN(const auto ends, missing_ends(archive));
   std::ranges::for_each(ends, [&](const Finding& end) { all.add(end); });
   model::VerifyProgress progress(request, total);
-  model::ReceiptWork receipt(request, "", options_.options, report, all);
+  model::ReceiptWork receipt(request, "", options.options, report, all);
   for (Archive* log : logs) {
     SuccessionCheck succession(all);
     for (std::size_t i = 0; i < log->members().size(); ++i) {
@@ -431,11 +432,14 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
       MemberSummary summary;
       const std::uint64_t counted = report.counts.records + report.unknown_records;
       VARVE_ASSIGN(const bool taken, take_from_receipt(*log, i, receipt, report, summary));
-      if (!taken) {
+      if (const Member& member = log->members()[i]; intact.find(member) != nullptr) {
+        const Header& header = member.head.header;
+        summary = {header.event_count != 0, header.min_seq, header.max_seq, false};
+      } else if (!taken) {
         VARVE_ASSIGN(const auto segment,
-                     log->open_segment(i, {.max_memory_bytes = options_.max_memory_bytes}));
+                     log->open_segment(i, {.max_memory_bytes = options.max_memory_bytes}));
         const Counts before = report.counts;
-        MemberVerifier verifier(*segment, request, options_, report, of_member, progress);
+        MemberVerifier verifier(*segment, request, options, report, of_member, progress);
         VARVE_ASSIGN(summary, verifier.run());
         if (auto finding = segment->trusted() && of_member.verdict() == Verdict::clean
                                ? check_index(*log, i, *segment, request.quick)
@@ -460,13 +464,33 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
       }
     }
   }
-  VARVE_ASSIGN(auto of_server, check_server_database(*archive_));
+  VARVE_ASSIGN(auto of_server, check_server_database(archive));
   for (Finding& finding : of_server) {
     all.add(std::move(finding));
   }
   report.verdict = all.verdict();
   receipt.finish();
   return report;
+}
+
+}  // namespace
+
+Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& findings) {
+  VARVE_ASSIGN(const model::Snapshot held, pin());
+  return verify_archive(*archive_, options_, request, IntactSegments(), findings);
+}
+
+Result<void> verify_all_but_intact(io::FileSystem& files, const std::string& path,
+                                   const SalvageRequest& request, FindingSink& findings) {
+  VARVE_ASSIGN(const auto archive, Archive::open(files, path));
+  VARVE_ASSIGN(const model::Snapshot held, archive->pin());
+  VerifyRequest quick;
+  quick.quick = true;
+  quick.threads = request.threads;
+  IntactSegments none;
+  VARVE_TRY(verify_archive(*archive, {request.threads, request.max_memory_bytes, request.options},
+                           quick, IntactSegments::of(request, none), findings));
+  return {};
 }
 
 }  // namespace varve::jss

@@ -242,21 +242,21 @@ Result<void> prove_pages(model::FillWork& work) {
     }
   }
   if (work.offers.empty() && !work.survey.damaged.empty()) {
-    work.offers.push_back(
-        {"",
-         work.copy,
-         {},
-         0,
-         "a document reuses its pages, and nothing proves that the copy's are the "
-         "lost ones; `varve restore` returns to the copy as a whole"});
+    work.offers.push_back({"", work.copy, {}, 0, model::Proof::page_may_be_reused});
   }
   return {};
 }
 
+// A document's records are those of its journals, and it needs fewer the less is damaged. So they
+// are not counted.
+struct DocumentFillRules final : model::FillRules {
+  Result<void> make_offers(model::FillWork& work) const override { return prove_pages(work); }
+};
+
 }  // namespace
 
 const model::FillRules& fill_rules() {
-  static const model::FillRules rules{.prove_more = prove_pages};
+  static const DocumentFillRules rules;
   return rules;
 }
 

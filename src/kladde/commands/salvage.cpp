@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/other_reading.hpp"
+#include "engine/salvage_context.hpp"
 #include "engine/salvage_output.hpp"
 #include "kladde/codec/roots.hpp"
 #include "kladde/commands/append.hpp"
@@ -14,7 +15,6 @@
 #include "kladde/read/contents.hpp"
 #include "kladde/read/lost_header.hpp"
 #include "kladde/write/store_core.hpp"
-#include "model/repair_plan.hpp"
 
 namespace varve::kladde {
 
@@ -233,13 +233,13 @@ class Salvage {
     state_consequences(source_, request_, {hurt, unproven || cut, damage_ ? &*damage_ : nullptr},
                        report_);
     if (damage_ && is_compared()) {
-      compare_with_restore(files_, request_.options.at(model::k_compare_restore_option), source_,
-                           *damage_, report_);
+      compare_with_restore(files_, model::context_of(request_).compared_backup, source_, *damage_,
+                           report_);
     }
     return {};
   }
 
-  bool is_compared() const { return request_.options.contains(model::k_compare_restore_option); }
+  bool is_compared() const { return !model::context_of(request_).compared_backup.empty(); }
 
   // Why the value may differ from the last committed one in places that cannot be named, or
   // nullptr.

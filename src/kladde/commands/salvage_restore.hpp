@@ -8,7 +8,7 @@
 
 namespace varve::kladde {
 
-// See model::k_compare_restore_option. `salvaged` was found with digests. Adds nothing to `report`
+// See SalvageContext::compared_backup. `salvaged` was found with digests. Adds nothing to `report`
 // unless the file at `backup` is an intact document.
 void compare_with_restore(io::FileSystem& files, const std::string& backup,
                           const SalvageSource& source, const ValueDamage& salvaged,

@@ -11,6 +11,7 @@
 #include "engine/replace/inner_swap.hpp"
 #include "engine/replace/salvage_in_place.hpp"
 #include "engine/replace/staging_directory.hpp"
+#include "model/repair_plan.hpp"
 #include "store/repair/repair_ways.hpp"
 
 namespace varve::store {
@@ -48,6 +49,9 @@ Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std:
       other.target.clear();
       other.max_loss = {};
       other.options.insert(added.begin(), added.end());
+      if (auto compared = other.options.extract(model::k_compare_restore_option)) {
+        model::change_context(other).compared_backup = std::move(compared.mapped());
+      }
       FindingList ignored(0);
       if (!added.contains(model::k_fill_unproven_option)) {
         return source.salvage(other, ignored);

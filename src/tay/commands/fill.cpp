@@ -126,28 +126,44 @@ Result<void> prove_base_segments(model::FillWork& work) {
   VARVE_ASSIGN(const std::string epoch, current_folder(work.in_store(std::string(k_current_name))));
   VARVE_ASSIGN(const Manifest manifest, manifest_in(work, epoch));
   for (model::Offer& offer : work.offers) {
-    if (offer.doubt == model::k_no_witness && offer.file.starts_with(epoch) &&
+    if (offer.proof == model::Proof::no_witness && offer.file.starts_with(epoch) &&
         segment_id_of(io::split_path(offer.file).name).value_or(k_u64_max) <
             manifest.tail_segment_id) {
-      offer.doubt.clear();
+      offer.proof = model::Proof::proven;
     }
   }
   return {};
 }
 
+struct QueueFillRules final : model::LogFillRules {
+  Result<std::vector<model::LogFile>> log_files(const model::FillWork& work) const override {
+    return segments_to_fill(work);
+  }
+  Result<std::optional<model::FillUnit>> unit_at(model::FileWindow& file,
+                                                 std::uint64_t offset) const override {
+    return segment_unit_at(file, offset);
+  }
+  Result<std::vector<model::SideFile>> side_files(const model::FillWork& work) const override {
+    return queue_side_files(work);
+  }
+  Result<void> make_offers(model::FillWork& work) const override {
+    VARVE_TRY(LogFillRules::make_offers(work));
+    return prove_base_segments(work);
+  }
+  bool covers_whole_file(const Finding& finding) const override {
+    return finding.code == "mismatch_segment_crc" || finding.code == "store_id";
+  }
+  std::string_view blind_spots() const override {
+    return "A queue cannot show that its newest records, its policies or its holds were deleted. "
+           "Jobs then vanish or run again, and paused or limited queues run at full speed; `varve "
+           "job policy` prints the policies that remain.";
+  }
+};
+
 }  // namespace
 
 const model::FillRules& fill_rules() {
-  static const model::FillRules rules{
-      .log_files = segments_to_fill,
-      .unit_at = segment_unit_at,
-      .side_files = queue_side_files,
-      .prove_more = prove_base_segments,
-      .covering_checks = "mismatch_segment_crc store_id",
-      .blind_spots =
-          "A queue cannot show that its newest records, its policies or its holds were deleted. "
-          "Jobs then vanish or run again, and paused or limited queues run at full speed; `varve "
-          "job policy` prints the policies that remain."};
+  static const QueueFillRules rules;
   return rules;
 }
 

@@ -109,7 +109,7 @@ SalvageImpact::SalvageImpact(const Snapshot& snapshot, const Examination& found,
     first_change_ = snapshot.v2->manifest->tail_first_sequence;
   }
   find_holes();
-  is_end_lost_ = is_end_lost_ || request.options.contains(model::k_end_unproven_option);
+  is_end_lost_ = is_end_lost_ || model::context_of(request).lost_end_bytes;
 }
 
 void SalvageImpact::find_holes() {

@@ -424,7 +424,8 @@ class ArchiveLife final : public ProductLife {
     // Nothing is left of the segment, and the backup has no later row, so only the operator knows
     // that it is of this history.
     if (fills && has_whole_copy() &&
-        text_at(foretold, "detail.fill.unfilled.0.doubt") == model::k_no_witness &&
+        text_at(foretold, "detail.fill.unfilled.0.doubt") ==
+            model::doubt_text(model::Proof::no_witness) &&
         number_at(foretold, "detail.fill.unfilled.0.offset") == 0U && lacks_witness()) {
       salvage.emplace_back("--fill-unproven");
       foretold = varve(salvage).json();

@@ -8,6 +8,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/open.hpp"
 #include "engine/fill/fill.hpp"
+#include "engine/fill/fill_rules.hpp"
 #include "model/repair_plan.hpp"
 #include "model/table_options.hpp"
 #include "store/backup/backup_directory.hpp"
@@ -300,12 +301,12 @@ std::string report_text(const Session& session, const Format& format, const Salv
   out += consequences_text(session, report.detail);
   if (const model::FillRules* const rules = format.descriptor().fill;
       report.verdict == Verdict::clean && report.target.empty() && rules != nullptr &&
-      !rules->blind_spots.empty()) {
+      !rules->blind_spots().empty()) {
     const char* const advice = session.has("fill-from")
                                    ? ""
                                    : " To compare the store with a backup, add --fill-from COPY.";
     out +=
-        terminal::wrap_words(std::string(rules->blind_spots) + advice, session.width(), 0) + '\n';
+        terminal::wrap_words(std::string(rules->blind_spots()) + advice, session.width(), 0) + '\n';
   }
   if (replaces(session)) {
     return out;

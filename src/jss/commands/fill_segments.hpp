@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// One segment in a store and in its copy, which a compaction may have given other bytes.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "engine/fill/fill_rules.hpp"
+#include "jss/read/segment_file.hpp"
+
+namespace varve::jss {
+
+Result<SegmentHead> head_in(model::FileWindow& file);
+// See LogFillRules::unit_at().
+Result<std::optional<model::FillUnit>> archive_unit_at(model::FileWindow& file,
+                                                       std::uint64_t offset);
+
+struct SegmentVersions {
+  SegmentHead own, copied;
+  model::FileBytes copy;
+  bool copy_is_intact = false;  // and sealed
+  bool own_is_intact = false;   // likewise; the finding about it concerns the archive
+  bool rows_agree = true;       // the copy has each intact row of the store, as far as it goes
+  bool shares_a_row = false;
+  bool shares_its_end = false;  // the store has the copy's last row, or that row's seq and time
+
+  // A compaction keeps the bounds, and their times are in microseconds.
+  bool bounds_agree() const;
+};
+
+// The survey of `work` has a report.
+Result<SegmentVersions> compare_versions(const model::FillWork& work, const model::LogFile& log);
+
+enum class Completion : std::uint8_t {
+  impossible,  // `versions` is unchanged
+  partial,     // later rows are lost, so the copy stays unsealed, which shows the gap
+  complete,
+};
+
+// For a copy that was made before the segment was sealed. Changes the copy in `versions` into a
+// sealed segment that has its blocks, and then the store's later ones. `next_seq` is where the
+// store's next segment begins, or 0.
+Result<Completion> complete_unsealed_copy(const model::FillWork& work, const model::LogFile& log,
+                                          std::uint64_t next_seq, SegmentVersions& versions);
+
+}  // namespace varve::jss

@@ -13,6 +13,10 @@
 
 #include "varve/batch.hpp"
 
+namespace varve::io {
+class FileSystem;
+}
+
 namespace varve::model {
 
 // The views point into the batch of the log.
@@ -31,6 +35,7 @@ struct Change {
   std::uint32_t log_row = 0;
   std::uint64_t seq = 0;
   std::int64_t witnessed_at = 0;
+  std::int64_t indexed_at = 0;  // the event's first time, if it was appended later; otherwise 0
   std::string_view did = {};
   std::string_view collection = {};
   std::string_view rkey = {};
@@ -54,6 +59,9 @@ class ChangeDecoder {
   // Of the live table. It starts with uri, did, seq and witnessed_at.
   virtual const Schema& schema() const = 0;
   virtual const std::string& cid_column() const = 0;
+  // The option that the store's recorder needs in order to keep this table's records, such as
+  // "--collection NSID". Empty if it keeps them, or if the store does not say.
+  virtual std::string missing_filter(io::FileSystem& files, const std::string& path) const = 0;
   // One change for each row, of whatever collection, by ascending seq.
   virtual std::vector<Change> changes(const Batch& log) const = 0;
   virtual Batch rows(const Batch& log, std::span<const std::uint32_t> log_rows,

@@ -10,6 +10,7 @@
 
 #include "model/descriptor.hpp"
 #include "model/extra_columns.hpp"
+#include "model/table_names.hpp"
 #include "model/table_options.hpp"
 
 namespace varve::query {
@@ -48,8 +49,10 @@ Result<NamedTable> find_table(const StoreSource& source, const std::string& name
     names += (names.empty() ? "" : ", ") + std::string(to_text(kind));
   }
   VARVE_ASSIGN(auto tables, named_tables(source));
+  VARVE_ASSIGN(const std::string wanted,
+               model::short_table_name(*source.format, name, source.open.options));
   for (NamedTable& table : tables) {
-    if (table.name == name) {
+    if (table.name == wanted) {
       return std::move(table);
     }
     names += ", " + table.name;

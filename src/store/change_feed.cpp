@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "engine/function_sink.hpp"
+#include "model/table_names.hpp"
 #include "model/typed_tables.hpp"
 #include "store/backup/backup_directory.hpp"
 
@@ -30,7 +31,8 @@ Result<void> choose_feed_columns(const std::vector<std::string>& names,
       bool wanted = table.columns.size() < k_feed_keys ||
                     field.name == table.decoder->cid_column() ||
                     (has_defaults && !field.on_request);
-      for (const std::string& name : {field.name, table.name + "." + field.name}) {
+      for (const std::string& name : {field.name, table.name + "." + field.name,
+                                      table.decoder->collection() + "." + field.name}) {
         wanted = wanted || std::ranges::count(names, name) != 0;
         unused.erase(name);
       }
@@ -55,9 +57,12 @@ Result<ChangeFeed> ChangeFeed::open(const Format& format, io::FileSystem& files,
   const auto refusal = fail(ErrorCode::invalid_argument, model::k_table_option,
                             "name one or more tables of live records, such as posts");
   ChangeFeed feed(format, files, source);
-  for (const std::string& name : choice.tables) {
+  for (const std::string& given : choice.tables) {
     OpenOptions options = source.open;
-    VARVE_ASSIGN(const Face face, model::choose_table(format, name, options.options));
+    VARVE_ASSIGN(const std::string name, model::short_table_name(format, given, options.options));
+    const auto renamed = choice.sources.find(given);
+    const std::string& own = renamed != choice.sources.end() ? renamed->second : name;
+    VARVE_ASSIGN(const Face face, model::choose_table(format, own, options.options));
     if (face != Face::state || !options.options.contains(model::k_table_option)) {
       return refusal;
     }
@@ -65,7 +70,7 @@ Result<ChangeFeed> ChangeFeed::open(const Format& format, io::FileSystem& files,
     // Null for the table of accounts, whose changes every feed has.
     const auto* const table = dynamic_cast<const model::ChangingTable*>(opened.get());
     if (table != nullptr && std::ranges::count(feed.tables_, name, &FeedTable::name) == 0) {
-      feed.tables_.push_back({name, table->change_decoder()});
+      feed.tables_.push_back({name, own, table->change_decoder()});
     }
   }
   if (feed.tables_.empty()) {
@@ -73,6 +78,29 @@ Result<ChangeFeed> ChangeFeed::open(const Format& format, io::FileSystem& files,
   }
   VARVE_TRY(choose_feed_columns(choice.columns, feed.tables_));
   return feed;
+}
+
+std::string unrecorded_warning(const std::string& table, const model::ChangeDecoder& decoder,
+                               io::FileSystem& files, const std::string& path) {
+  const std::string option = decoder.missing_filter(files, path);
+  if (option.empty()) {
+    return {};
+  }
+  return fmt::format(
+      "the recorder's filter excludes {}, so the table {} gets no new records; add {} to the "
+      "command `varve record`, and --history for the earlier ones",
+      decoder.collection(), table, option);
+}
+
+std::vector<std::string> ChangeFeed::unrecorded_tables() const {
+  std::vector<std::string> warnings;
+  for (const FeedTable& table : tables_) {
+    std::string warning = unrecorded_warning(table.name, *table.decoder, *files_, source_.path);
+    if (!warning.empty()) {
+      warnings.push_back(std::move(warning));
+    }
+  }
+  return warnings;
 }
 
 // Older recordings have a resync as plain creates, which carry the revision of its reset.
@@ -130,14 +158,17 @@ Result<std::unique_ptr<StoreView>> ChangeFeed::view(model::Snapshot& snapshot,
                                                     const FeedTable* table) const {
   OpenOptions options = source_.open;
   if (table != nullptr) {
-    options.options[model::k_table_option] = table->name;
+    options.options[model::k_table_option] = table->source;
   }
   VARVE_ASSIGN(auto opened, open_view(*format_, *files_, source_.path, options));
   const auto same = [](const Field& a, const Field& b) {
     return a.name == b.name && a.type == b.type && a.text_list == b.text_list;
   };
-  if (table != nullptr && !std::ranges::equal(opened->schema(Face::state).fields,
-                                              table->decoder->schema().fields, same)) {
+  const auto* const now = dynamic_cast<const model::ChangingTable*>(opened.get());
+  if (table != nullptr &&
+      (now == nullptr || now->change_decoder()->collection() != table->decoder->collection() ||
+       !std::ranges::equal(opened->schema(Face::state).fields, table->decoder->schema().fields,
+                           same))) {
     return fail(ErrorCode::io, "lexicon",
                 "the lexicon of " + table->name + " has changed; run the command again");
   }

@@ -19,14 +19,17 @@ namespace varve::store {
 enum FeedField : std::uint8_t { k_feed_uri, k_feed_did, k_feed_seq, k_feed_time, k_feed_keys };
 
 struct TableChoice {
-  std::vector<std::string> tables;
+  std::vector<std::string> tables;  // short names, or NSIDs
   // Each is COLUMN for every table that has it, TABLE.COLUMN, or * for the default ones. A table
   // always has the FeedFields and its CID.
   std::vector<std::string> columns = {};
+  // For a name in `tables`, the store's table that it stands for, if that has another name.
+  std::map<std::string, std::string> sources = {};
 };
 
 struct FeedTable {
   std::string name;
+  std::string source;  // the store's name for it
   std::unique_ptr<const model::ChangeDecoder> decoder;
   std::vector<std::string> columns = {};  // in the schema's order
 };
@@ -48,6 +51,9 @@ class ChangeFeed {
                                  const FollowRequest& source, const TableChoice& choice);
 
   const std::vector<FeedTable>& tables() const { return tables_; }
+
+  // A warning for each table whose records the store's recorder does not keep.
+  std::vector<std::string> unrecorded_tables() const;
 
   // Visits the changes of a batch of the log. That of a record is visited once for each table that
   // has its collection, and without a row if there is none.
@@ -75,6 +81,10 @@ class ChangeFeed {
   std::vector<FeedTable> tables_;
   std::map<std::string, std::string, std::less<>> reset_revisions_;  // by account
 };
+
+// The warning for one such table; empty if its records are kept.
+std::string unrecorded_warning(const std::string& table, const model::ChangeDecoder& decoder,
+                               io::FileSystem& files, const std::string& path);
 
 // Makes follow() print the tables' changes as docs/query/follow.md describes, with statuses and
 // handles if `with_accounts` is set. It also applies the option `active-only`.

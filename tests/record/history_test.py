@@ -236,6 +236,20 @@ class Messages(Network):
         host.stream = self.listen(Host([commit(2)], 50, NOW_US))
         self.assertRegex(self.record(host.url, code=66)["log"], "VARVE_API_KEY.*--allow-gap")
 
+    def test_readers_warn_of_a_table_that_the_filter_excludes(self):
+        url = self.host("source", [row(0, 10)], [row(0, 20)]).url
+        database = "--follow", "--idle-exit", 0, "-o", self.directory / "app.db"
+        readers = ("export", *database), ("export", "--to", "csv"), ("follow", "--idle-exit", 0)
+        for options, advice in (("--collection", POST, "--from", 1), f"--collection {LIKE}"), (
+                ("--kind", "identity"), "--kind commit"), (("--collection", "app.bsky.*"), None):
+            self.record(url, *options, *IDLE)
+            for verb, *more in readers:
+                said = varve(verb, self.copy, "--table", "likes", *more).stderr
+                if advice:
+                    self.assertRegex(said, f"warning: .* excludes {LIKE}.* add {advice} ")
+                else:
+                    self.assertNotIn("warning", said)
+
     def test_states_the_retention_and_the_size_of_a_backfill(self):
         for days in (30, 20, 10, 0):
             write(self.source, [row(0, -days * DAY)], seal=True)

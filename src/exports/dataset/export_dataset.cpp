@@ -255,6 +255,8 @@ std::expected<void, output::OutputError> write_dataset(const ExportJob& job, Sca
   DatasetSettings wanted{job.options.null_partitions, request.predicate.until_us,
                          request.options.contains(model::k_active_only_option), request.columns};
   VARVE_TRY(HiddenRows::check_place(job, wanted.active_only));
+  VARVE_ASSIGN(const DatasetType type, dataset_type(job, request, extends ? &*existing : nullptr));
+  wanted.table = type.table;
   const bool can_change = deletable && (job.face == Face::log || job.options.apply_deletes);
   DatasetSettings earlier =
       extends ? existing_settings(job, request, *existing, wanted, can_change) : wanted;
@@ -289,7 +291,13 @@ std::expected<void, output::OutputError> write_dataset(const ExportJob& job, Sca
     if (wanted.active_only) {
       VARVE_ASSIGN(hidden_id, hidden_rows_id(job, place, earlier.active_only));
     }
-    return extend_dataset(job, request, plan, hidden_id, directory);
+    VARVE_TRY(extend_dataset(job, request, plan, hidden_id, directory));
+    // A dataset without rows may still take another type.
+    const std::string note = type.note();
+    if (!note.empty() && directory.state().commits != 0 && !directory.has_note(note)) {
+      VARVE_TRY(directory.set_note(note, true));
+    }
+    return {};
   };
   if (job.options.force && existing) {
     auto rebuilt =

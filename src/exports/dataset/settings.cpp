@@ -9,11 +9,15 @@
 #include "base/json_writer.hpp"
 #include "exports/dataset/columns.hpp"
 #include "exports/export_resume.hpp"
+#include "model/changes.hpp"
 #include "model/table_options.hpp"
+#include "model/typed_tables.hpp"
 
 namespace varve::exports {
 
 namespace {
+
+constexpr std::string_view k_type_note = "type.";
 
 // The values that the --until of a dataset may have had. The first release recorded none, so the
 // round times after its last row are tried.
@@ -40,6 +44,9 @@ std::uint64_t options_hash(const ExportJob& job, ScanRequest request,
   request.predicate.seq_last.reset();
   request.predicate.until_us = settings.until_us;
   request.strict = false;
+  if (!settings.table.empty()) {
+    request.options[model::k_table_option] = settings.table;
+  }
   std::vector<std::string> form{job.options.partition_by.value_or("")};
   if (!settings.null_partitions) {
     form.emplace_back("_none");
@@ -88,6 +95,42 @@ DatasetSettings existing_settings(const ExportJob& job, const ScanRequest& reque
     found = matches();
   }
   return found ? tried : wanted;
+}
+
+std::string DatasetType::note() const {
+  constexpr std::size_t k_max_note_bytes = 240;  // of a file's name
+  const std::string text = fmt::format("{}{}.{}", k_type_note, table, collection);
+  return table.empty() || text.size() > k_max_note_bytes ? "" : text;
+}
+
+Result<DatasetType> dataset_type(const ExportJob& job, const ScanRequest& request,
+                                 const output::DatasetSummary* dataset) {
+  const auto* const typed = dynamic_cast<const model::ChangingTable*>(&job.view);
+  const auto table = request.options.find(model::k_table_option);
+  if (typed == nullptr || table == request.options.end() || !request.options.contains("lexicon")) {
+    return DatasetType();
+  }
+  const DatasetType wanted{table->second, typed->change_decoder()->collection()};
+  if (dataset == nullptr || dataset->state.commits == 0) {
+    return wanted;
+  }
+  for (const std::string& note : dataset->notes) {
+    const std::size_t dot = note.find('.', k_type_note.size());
+    if (!note.starts_with(k_type_note) || dot == std::string::npos) {
+      continue;
+    }
+    const DatasetType stored{note.substr(k_type_note.size(), dot - k_type_note.size()),
+                             note.substr(dot + 1)};
+    if (stored.collection == wanted.collection) {
+      return stored;
+    }
+    return fail(ErrorCode::invalid_argument, model::k_table_option,
+                fmt::format("this dataset has records of {0}, but the table {1} has those of {2}; "
+                            "pass --table {0} to continue it",
+                            stored.collection, wanted.table, wanted.collection),
+                job.options.output);
+  }
+  return wanted;
 }
 
 Result<void> check_until(const ExportJob& job, std::optional<std::int64_t> earlier,

@@ -54,6 +54,8 @@ std::optional<std::string_view> key_prefix_of(const model::Change& change, bool 
 
 std::vector<model::Change> read_changes(const Batch& log) {
   const std::vector<Column>& c = log.columns;
+  const Column& first_times = c[k_log_indexed_at];
+  const bool has_first_times = first_times.layout != Column::Layout::absent;
   std::vector<model::Change> changes;
   changes.reserve(log.rows);
   for (const std::size_t row : rows_by_seq(log)) {
@@ -63,6 +65,9 @@ std::vector<model::Change> read_changes(const Batch& log) {
                          .log_row = static_cast<std::uint32_t>(row),
                          .seq = c[k_log_seq].value<std::uint64_t>(row),
                          .witnessed_at = c[k_log_witnessed_at].value<std::int64_t>(row),
+                         .indexed_at = has_first_times && !first_times.is_null(row)
+                                           ? first_times.value<std::int64_t>(row)
+                                           : 0,
                          .did = c[k_log_did].bytes(row),
                          .collection = c[k_log_collection].bytes(row),
                          .rkey = c[k_log_rkey].bytes(row),

@@ -18,11 +18,14 @@
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/table_rows.hpp"
 #include "jss/read/filter.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "jss/state/account_table.hpp"
 #include "jss/state/batch_conversion.hpp"
 #include "jss/state/live_table.hpp"
 #include "jss/state/wanted_records.hpp"
+#include "jss/write/record_note.hpp"
 #include "model/json_column.hpp"
+#include "model/table_names.hpp"
 #include "model/table_options.hpp"
 
 namespace varve::jss {
@@ -82,6 +85,22 @@ class TableChanges final : public model::ChangeDecoder {
   const Schema& schema() const override { return schema_; }
   const std::string& cid_column() const override {
     return std::ranges::find(table_.on_request, FieldColumn::Type::cid, &FieldColumn::type)->name;
+  }
+  std::string missing_filter(io::FileSystem& files, const std::string& path) const override {
+    const auto place = open_place(files, path);
+    if (!place || !place->is_archive()) {
+      return {};
+    }
+    const RecordNote note = read_record_note(*place->directory).value_or(RecordNote());
+    const auto kinds = RowFilter::compile({note.kinds.begin(), note.kinds.end()}, {}, {});
+    if (kinds && !kinds->wants_kind(static_cast<std::uint8_t>(Kind::create))) {
+      return "--kind commit";
+    }
+    const auto rows =
+        RowFilter::compile({}, {}, {note.collections.begin(), note.collections.end()});
+    const bool is_excluded =
+        rows && !rows->collections().empty() && !rows->collections().matches(table_.collection);
+    return is_excluded ? "--collection " + table_.collection : "";
   }
   std::vector<model::Change> changes(const Batch& log) const override { return read_changes(log); }
   Batch rows(const Batch& log, std::span<const std::uint32_t> log_rows,
@@ -205,6 +224,14 @@ Result<std::vector<TableSpec>> all_tables(const model::TypedTables::Options& opt
 Result<std::vector<model::TypedTable>> list_tables(const model::TypedTables::Options& options) {
   VARVE_ASSIGN(const auto specs, all_tables(options));
   std::vector<model::TypedTable> tables;
+  if (const auto only = options.find(model::k_tables_of_option); only != options.end()) {
+    for (const TableSpec& spec : specs) {
+      if (spec.collection == only->second) {
+        tables.push_back({spec.name, Face::state});
+      }
+    }
+    return tables;
+  }
   for (const TableSpec& spec : specs) {
     tables.push_back({spec.name, Face::state});
     tables.push_back({spec.name + std::string(k_versions_suffix), Face::log});
@@ -220,7 +247,8 @@ Result<std::unique_ptr<StoreView>> open_table(std::unique_ptr<StoreView> store,
   VARVE_ASSIGN(auto specs, all_tables(options.options));
   std::string_view name = options.options.at(model::k_table_option);
   name.remove_suffix(name.ends_with(k_versions_suffix) ? k_versions_suffix.size() : 0);
-  const auto spec = std::ranges::find(specs, name, &TableSpec::name);
+  const auto spec = std::ranges::find(
+      specs, name, model::is_collection_name(name) ? &TableSpec::collection : &TableSpec::name);
   if (spec == specs.end() && options.options.at(model::k_table_option) == k_accounts_table) {
     return std::make_unique<AccountView>(std::move(store));
   }

@@ -13,6 +13,7 @@
 #include "model/extra_columns.hpp"
 #include "model/snapshot.hpp"
 #include "model/typed_tables.hpp"
+#include "store/change_feed.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/printable_lines.hpp"
 #include "verbs/export/export_follow.hpp"
@@ -168,6 +169,13 @@ Result<int> export_table(Session& session, Target target, const std::string& tab
   if (session.has("plan")) {
     VARVE_ASSIGN(const Json plan, view->plan(request));
     return print_plan(session, target.path, plan);
+  }
+  if (const auto* const typed = dynamic_cast<const model::ChangingTable*>(view.get())) {
+    const std::string warning = store::unrecorded_warning(table, *typed->change_decoder(),
+                                                          session.context().files, target.path);
+    if (!warning.empty()) {
+      session.warn_once(warning);
+    }
   }
   if (session.has("numbers")) {
     VARVE_TRY(add_number_column(view->schema(face), options));

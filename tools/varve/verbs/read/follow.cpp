@@ -125,6 +125,11 @@ Result<store::FollowRequest> follow_request(const Session& session, const Target
   if (arguments.has("table")) {
     VARVE_TRY(store::print_changes(*target.format, session.context().files, table_choice(arguments),
                                    /*with_accounts=*/true, request));
+    VARVE_ASSIGN(const auto feed, store::ChangeFeed::open(*target.format, session.context().files,
+                                                          request, table_choice(arguments)));
+    for (const std::string& warning : feed.unrecorded_tables()) {
+      session.warn_once(warning);
+    }
   } else if (arguments.has("columns") || arguments.has("lexicon") || arguments.has("active-only")) {
     return usage_error("--columns, --lexicon and --active-only apply only with --table");
   }

@@ -34,6 +34,13 @@ def fetch(url):
         return answer.status, answer.read().decode()
 
 
+def add_lexicon(directory, nsid, field):
+    record = {"type": "object", "properties": {field: {"type": "string"}}}
+    lexicon = {"lexicon": 1, "id": nsid, "defs": {"main": {"type": "record", "record": record}}}
+    directory.mkdir(exist_ok=True)
+    (directory / f"{nsid}.json").write_text(json.dumps(lexicon))
+
+
 class Exporting:
     def words(self, *more):
         return [
@@ -329,6 +336,24 @@ class AnyDatabase(Exporting):
             "column text", self.export(*topic, "--columns", "created_at", code=64)
         )
 
+    def test_a_table_keeps_its_record_type_whatever_its_short_name_becomes(self):
+        own, other = "org.example.status", "app.bsky.actor.status"
+        lexicons = self.home / "lexicons"
+        add_lexicon(lexicons, own, "text")
+        self.append(commit(0, 0, own, text="a"), commit(1, 0, other))
+        words = "--lexicon", lexicons, "--columns", "text", "--table"
+        self.export(*words, own)
+        add_lexicon(lexicons, other, "mood")
+        for key, name in enumerate(("status", own), 1):
+            self.append(commit(0, key, own, text="a"))
+            self.export(*words, name)
+        self.export(*words, "status", "--table", other)
+        self.assertEqual(self.posts("status"), self.model(own))
+        self.assertEqual(self.db.rows("select did from app_bsky_actor_status"), [(did(1),)])
+        (lexicons / f"{own}.json").unlink()
+        said = self.export(*words, "status", "--table", other, code=64)
+        self.assertRegex(said, "lexicon of its own record type")
+
     def test_it_stops_before_damage(self):
         self.export()
         for account in range(3):
@@ -420,6 +445,20 @@ class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
             self.export()
             costs.append(bytes_read() - before)
         self.assertLess(costs[1] - costs[0], 20_000)
+
+    def test_a_dataset_keeps_its_record_type_too(self):
+        own, other = "org.example.status", "app.bsky.actor.status"
+        lexicons = self.home / "lexicons"
+        add_lexicon(lexicons, own, "text")
+        self.append(commit(0, 0, own), commit(1, 0, other))
+        words = "export", self.feed, "--lexicon", lexicons, "--partition-by", "day", "-o"
+        words += self.home / "lake", "--table"
+        if "DuckDB" in run(*words, "status", code=None).stderr:
+            self.skipTest("DuckDB is not installed")
+        add_lexicon(lexicons, other, "text")
+        self.append(commit(0, 1, own), commit(1, 1, other), commit(1, 2, other))
+        self.assertIn(f"pass --table {own}", run(*words, "status", code=64).stderr)
+        self.assertRegex(run(*words, own).stderr, r"\b1 row\b")
 
     def test_a_new_lock_gets_the_owner_and_mode_of_the_database(self):
         self.append(commit(0, 0))

@@ -81,7 +81,7 @@ class Server:
         (home / "pooler.ini").write_text(
             f"[databases]\n* = host={home}\n[pgbouncer]\nunix_socket_dir = {home}\n"
             f"listen_port = {port}\nauth_type = trust\nauth_file = users\n"
-            "pool_mode = transaction\nserver_round_robin = 1\n"
+            "admin_users = varve\npool_mode = transaction\nserver_round_robin = 1\n"
         )
         command = [str(PGBOUNCER), "-q", "pooler.ini"]
         with subprocess.Popen(command, user=self.user, cwd=home) as child:
@@ -91,6 +91,15 @@ class Server:
                 yield port
             finally:
                 child.kill()
+
+    def tell_pooler(self, port: int, command: str) -> None:
+        """Runs a command of its console, such as PAUSE, and returns once that has ended."""
+        console = Postgres(self, "pgbouncer")
+        subprocess.run(
+            [*console.shell[:-1], f"{console.url}&port={port}", "-c", command],
+            check=True,
+            timeout=180,
+        )
 
     def database(self) -> Postgres:
         self.databases += 1

@@ -371,6 +371,37 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
                 self.export(*load)
             self.expect_model()
 
+    @unittest.skipUnless(databases.PGBOUNCER, "pgbouncer is not installed")
+    def test_behind_a_pooler_it_lets_a_pause_end_and_its_deletions_count(self):
+        with self.server.pooler() as port:
+            self.db.target[-1] = f"{self.db.url}&port={port}"
+            self.append(commit(0, 0), commit(0, 1))
+            with self.service():
+                self.said("following")
+                self.append(commit(0, 0, kind="delete"), commit(0, 2))
+                counted = "select n_tup_del from pg_stat_user_tables where relname = 'posts'"
+                wait_for(lambda: self.db.rows(counted) == [(1,)])
+                self.server.tell_pooler(port, "PAUSE")
+                self.assertEqual(self.db.rows("select 1 from pg_locks where objsubid = 2"), [])
+                self.append(commit(0, 3))
+                self.server.tell_pooler(port, "RESUME")
+                wait_for(lambda: self.posts() == self.model())
+
+    @unittest.skipUnless(databases.PGBOUNCER, "pgbouncer is not installed")
+    def test_an_exporter_that_was_replaced_during_a_pause_commits_nothing(self):
+        with self.server.pooler() as port:
+            self.db.target[-1] = f"{self.db.url}&port={port}"
+            self.append(commit(0, 0))
+            with self.service() as child:
+                self.said("following")
+                self.server.tell_pooler(port, "PAUSE")
+                self.db.target[-1] = self.db.url
+                self.export(*LIKES)  # the cursor stays the same
+                self.append(commit(0, 1))
+                self.server.tell_pooler(port, "RESUME")
+                self.assertEqual(child.wait(180), 64)
+        self.assertEqual(len(self.posts()), 1)
+
     def test_settings_of_the_server_are_named(self):
         self.append(commit(0, 0))
         self.export()

@@ -77,6 +77,7 @@ struct SqlDialect {
   std::string_view time_of;           // {0}: microseconds since 1970
   std::string_view schemas_with;      // the other schemas that have the index $1
   std::string_view lacks_identity;    // a row if a publication would forbid deleting from $1
+  std::string_view row_version;       // an expression that differs after another client's write
   bool changes_lock_readers = false;  // `alter table` does, until the commit
 
   std::string_view type(SqlType of) const { return types[static_cast<std::size_t>(of)]; }
@@ -91,6 +92,9 @@ class Database {
   virtual ~Database() = default;
   virtual const SqlDialect& dialect() const = 0;
   virtual Result<void> begin() = 0;
+  // Call it often between transactions. Behind a pooler it lets other clients have the session for
+  // a moment, which ends the temporary tables, and may let another exporter in.
+  virtual Result<void> share_session() { return {}; }
   // Runs one statement, in which $1, $2... appear in that order, and returns its first column.
   virtual Result<Texts> run(const std::string& statement, const Texts& parameters = {}) = 0;
   // The same for a statement with SqlDialect::is_key. It may run once for each key.
@@ -106,10 +110,15 @@ class Database {
 // The result may point into `scratch`.
 std::string_view stored_key(std::string_view key, std::string& scratch);
 
-// Both exclude other exporters with the same `prefix` for as long as the connection lasts.
+// A reader creates nothing and takes no lock.
+enum class Access : std::uint8_t { exporter, reader };
+
+// An exporter excludes others with the same `prefix` for as long as its connection lasts.
 Result<std::unique_ptr<Database>> open_sqlite(io::FileSystem& files, const std::string& path,
-                                              const std::string& prefix);
+                                              const std::string& prefix,
+                                              Access access = Access::exporter);
 // Messages never show `url`, which may contain a password.
-Result<std::unique_ptr<Database>> open_postgres(const std::string& url, const std::string& prefix);
+Result<std::unique_ptr<Database>> open_postgres(const std::string& url, const std::string& prefix,
+                                                Access access = Access::exporter);
 
 }  // namespace varve::exports

@@ -14,6 +14,7 @@
 #include "base/ensure.hpp"
 #include "base/interrupt.hpp"
 #include "exports/database/session.hpp"
+#include "exports/database/table_binding.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::exports {
@@ -28,6 +29,10 @@ constexpr std::chrono::milliseconds k_first_reconnect(100);
 constexpr std::chrono::milliseconds k_longest_reconnect(5000);
 // A run with --idle-exit gives up on its database after that time, but not before this one.
 constexpr std::chrono::seconds k_least_patience(30);
+// The recorder may be restarted with another filter at any time.
+constexpr std::chrono::seconds k_filter_check_interval(30);
+// While the archive ends before the database's time.
+constexpr std::chrono::milliseconds k_resume_interval(250);
 // A batch takes about a second. A server that hangs, or a proxy without one, gives no error.
 constexpr std::chrono::seconds k_longest_healthy_commit(30);
 
@@ -44,6 +49,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       : session_(session), stored_(stored), reached_(stored) {}
 
   Result<void> follow(io::FileSystem& files) {
+    warn_of_unrecorded_tables();
     VARVE_ASSIGN(const auto unconfirmed, session_.writer.unconfirmed_accounts());
     for (const std::string& did : unconfirmed) {
       resyncs_[did] = DatabaseClock::now();
@@ -63,6 +69,9 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       return std::unexpected(reason_);
     }
     VARVE_TRY(followed);
+    if (missed_ != nullptr) {
+      missed_->end_at_complete_time();
+    }
     const std::int64_t recent_us = io::system_environment().now_us() -
                                    std::chrono::microseconds(run_.options.resync_wait).count();
     if (ends_in_resync_ && !resyncs_.empty() && run_.options.resync_wait.count() != 0 &&
@@ -94,6 +103,14 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   // The feed has every collection, so a resync stays open while it restates records of other ones.
   Result<void> take(const model::Change& change, const store::FeedRow& row) {
     using Kind = model::Change::Kind;
+    if (missed_ != nullptr) {
+      missed_->see(change, row);
+      // A resync needs each of its records, whichever way it arrives.
+      if (!missed_->admits(change, row) && !resyncs_.contains(change.did)) {
+        ends_in_resync_ = false;
+        return {};
+      }
+    }
     pending_.add(change, row);
     ends_in_resync_ = change.kind == Kind::reset || change.kind == Kind::restate;
     if (ends_in_resync_) {
@@ -109,14 +126,46 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   // Forgets and returns the accounts that have restated nothing for so long.
   Database::Texts take_resyncs(DatabaseClock::duration quiet) {
     Database::Texts ended;
+    // Only a complete listing removes rows, and a recorder that lags may yet bring the rest.
+    if (missed_ != nullptr && !run_.options.keeper->complete_us()) {
+      return ended;
+    }
     const auto limit = DatabaseClock::now() - quiet;
     std::erase_if(resyncs_, [&](const auto& resync) {
-      if (resync.second <= limit) {
+      const bool has_ended = resync.second <= limit &&
+                             (missed_ == nullptr || !missed_->interrupts_resync(resync.first));
+      if (has_ended) {
         ended.push_back(resync.first);
       }
-      return resync.second <= limit;
+      return has_ended;
     });
     return ended;
+  }
+
+  void warn_of_unrecorded_tables() {
+    filter_checked_at_ = DatabaseClock::now();
+    if (missed_ != nullptr) {
+      return;  // a keeper derives the filter from the tables
+    }
+    std::vector<std::string> warnings = run_.feed.unrecorded_tables();
+    for (const std::string& warning : warnings) {
+      if (std::ranges::count(run_.unrecorded, warning) == 0) {
+        run_.observer.warn(warning);
+      }
+    }
+    run_.unrecorded = std::move(warnings);
+  }
+
+  bool has_news_of_gaps() const {
+    return session_.gaps.has_news() || (missed_ != nullptr && missed_->has_news(reached_));
+  }
+
+  // A pooler that is paused makes this wait.
+  Result<void> share_session() {
+    run_.counters.writing_since = DatabaseClock::now();
+    VARVE_TRY(session_.database.share_session());
+    run_.counters.writing_since = DatabaseClock::time_point();
+    return {};
   }
 
   Result<void> commit(const Database::Texts& ended_resyncs) {
@@ -124,14 +173,17 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     Database& database = session_.database;
     run_.counters.writing_since = DatabaseClock::now();
     VARVE_TRY(database.begin());
-    VARVE_ASSIGN(const auto moved,
-                 database.run("update " + run_.layout.own("varve_place") +
-                                  " set cursor = $1 where cursor = $2 returning cursor",
-                              {reached_.text(), stored_.text()}));
+    VARVE_ASSIGN(
+        const auto moved,
+        database.run(fmt::format("update {0} set cursor = $1 where cursor = $2 and "
+                                 "cast({1} as text) = $3 returning {1}",
+                                 run_.layout.own("varve_place"), database.dialect().row_version),
+                     {reached_.text(), stored_.text(), session_.place_version}));
     if (moved.empty()) {
       return fail(ErrorCode::locked, "cursor",
                   "the database's cursor has changed, as by a restore");
     }
+    session_.place_version = moved.front();
     VARVE_TRY(session_.writer.apply(pending_));
     VARVE_TRY(session_.writer.sweep(ended_resyncs));
     VARVE_TRY(session_.commit(reached_));
@@ -159,14 +211,15 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       return false;
     }
     reached_ = cursor;
-    return !pending_.is_full() || continues_after(commit({}), State::failed);
+    return continues_after(share_session(), State::failed) &&
+           (!pending_.is_full() || continues_after(commit({}), State::failed));
   }
 
   bool flush() override {
     if (state_ == State::failed) {
       return false;
     }
-    if (pending_.count != 0 || session_.gaps.has_news() || reached_.segment != stored_.segment) {
+    if (pending_.count != 0 || has_news_of_gaps() || reached_.segment != stored_.segment) {
       return continues_after(commit({}), State::failed);
     }
     report_health();
@@ -177,9 +230,17 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     // The time since the last poll began does not count: its rows have not been read yet.
     const auto now = DatabaseClock::now();
     const Database::Texts ended = take_resyncs(run_.options.resync_wait + (now - polled_at_));
-    if ((!ended.empty() || now - committed_at_ >= k_quiet_commit_interval) &&
-        !continues_after(commit(ended), State::failed)) {
+    if (missed_ != nullptr) {
+      missed_->end_at_complete_time();
+    }
+    const bool is_due =
+        !ended.empty() || has_news_of_gaps() || now - committed_at_ >= k_quiet_commit_interval;
+    if ((is_due && !continues_after(commit(ended), State::failed)) ||
+        !continues_after(share_session(), State::failed)) {
       return false;
+    }
+    if (now - filter_checked_at_ >= k_filter_check_interval) {
+      warn_of_unrecorded_tables();
     }
     sleep_interruptibly(time);
     polled_at_ = DatabaseClock::now();
@@ -198,6 +259,13 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     }
     // A gap behind the cursor can also come from a restore, after the database had its changes.
     VARVE_ASSIGN(const model::GapPlace place, model::place_gap(gap, run_.format, view));
+    if (missed_ != nullptr) {
+      // A poll can read past a source's gap before it sees the list, so the cursor shows nothing.
+      const auto read_us = gap.source.empty() || !place.since_us ? missed_->read_us()
+                                                                 : session_.gaps.ahead_until_us();
+      session_.gaps.note(gap, session_.miss(gap, place, read_us.value_or(INT64_MIN)));
+      return {};
+    }
     const bool is_ahead = (gap.first || gap.since_us) && place.after >= reached_.last &&
                           place.since_us >= session_.gaps.ahead_until_us();
     session_.gaps.note(gap, is_ahead ? GapState::missed : GapState::kept);
@@ -214,22 +282,102 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
 
   DatabaseSession& session_;
   DatabaseRun& run_ = session_.run;
+  MissedTimes* const missed_ = session_.missed ? &*session_.missed : nullptr;
   State state_ = State::following;
   Error reason_;  // why it left the state `following`
   model::Cursor stored_;
   model::Cursor reached_;  // after `pending_` and the news of the gaps
   PendingChanges pending_;
-  std::map<std::string, DatabaseClock::time_point> resyncs_;  // when each last restated a record
+  // When each last restated a record.
+  std::map<std::string, DatabaseClock::time_point, std::less<>> resyncs_;
+  DatabaseClock::time_point filter_checked_at_;
   DatabaseClock::time_point committed_at_ = DatabaseClock::now();
   DatabaseClock::time_point polled_at_ = DatabaseClock::now();
   bool ends_in_resync_ = true;  // until a change shows otherwise
 };
 
 Result<void> run_session(DatabaseRun& run, Database& database, io::FileSystem& files) {
-  DatabaseSession session{run, database};
-  VARVE_ASSIGN(const model::Cursor stored, set_up(session));
-  return run.options.dry_run ? Result<void>() : DatabaseFeed(session, stored).follow(files);
+  const auto began_at = DatabaseClock::now();
+  for (;; sleep_interruptibly(k_resume_interval)) {
+    DatabaseSession session{run, database};
+    VARVE_ASSIGN(const auto stored, set_up(session));
+    if (stored) {
+      return run.options.dry_run ? Result<void>() : DatabaseFeed(session, *stored).follow(files);
+    }
+    const auto& idle_exit = run.options.source.idle_exit;
+    if (idle_exit && DatabaseClock::now() - began_at >= *idle_exit) {
+      return {};
+    }
+    VARVE_TRY(database.share_session());
+  }
 }
+
+// Holds a run from its first connection on, because the database decides what its tables contain.
+class DatabaseExporter {
+ public:
+  DatabaseExporter(const Format& format, io::FileSystem& files, const DatabaseOptions& options,
+                   DatabaseObserver& observer, DatabaseCounters& counters)
+      : format_(format),
+        files_(files),
+        options_(options),
+        observer_(observer),
+        counters_(counters) {}
+
+  // Reports a mistake in the command before a database is created or awaited.
+  Result<void> check() {
+    if (options_.prefix.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_") !=
+        std::string::npos) {
+      return usage_error("--prefix: expected lower-case letters, digits and underscores");
+    }
+    const bool is_file = !options_.sqlite_path.empty();
+    if (options_.dry_run && is_file) {
+      VARVE_TRY(files_.identity_of(options_.sqlite_path));  // opening would create it
+    }
+    Result<void> started = start(options_.choice);
+    const bool may_depend_on_database =
+        !started && started.error().code == ErrorCode::invalid_argument &&
+        started.error().reason != "lexicon" && options_.source.open.options.contains("lexicon") &&
+        (!is_file || files_.identity_of(options_.sqlite_path));
+    return may_depend_on_database ? Result<void>() : started;
+  }
+
+  Result<std::unique_ptr<Database>> connect() const {
+    return options_.sqlite_path.empty()
+               ? open_postgres(options_.postgres_url, options_.prefix)
+               : open_sqlite(files_, options_.sqlite_path, options_.prefix);
+  }
+
+  Result<Verdict> run(Database& database) {
+    if (!is_bound_) {
+      VARVE_ASSIGN(const store::TableChoice choice, bind_tables(format_, options_, database));
+      if (!run_ || !choice.sources.empty()) {
+        VARVE_TRY(start(choice));
+      }
+      is_bound_ = true;
+    }
+    VARVE_TRY(run_session(*run_, database, files_));
+    return run_->verdict;
+  }
+
+ private:
+  Result<void> start(const store::TableChoice& choice) {
+    run_.reset();
+    VARVE_ASSIGN(auto feed, store::ChangeFeed::open(format_, files_, options_.source, choice));
+    auto run = std::make_unique<DatabaseRun>(
+        DatabaseRun{format_, options_, observer_, counters_, std::move(feed)});
+    VARVE_TRY(run->layout.select_texts(options_.containing));
+    run_ = std::move(run);
+    return {};
+  }
+
+  const Format& format_;
+  io::FileSystem& files_;
+  const DatabaseOptions& options_;
+  DatabaseObserver& observer_;
+  DatabaseCounters& counters_;
+  std::unique_ptr<DatabaseRun> run_;
+  bool is_bound_ = false;
+};
 
 }  // namespace
 
@@ -245,32 +393,21 @@ const char* DatabaseCounters::trouble() const {
 Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
                               const DatabaseOptions& options, DatabaseObserver& observer,
                               DatabaseCounters& counters) {
-  if (options.prefix.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_") !=
-      std::string::npos) {
-    return usage_error("--prefix: expected lower-case letters, digits and underscores");
-  }
-  if (options.dry_run && !options.sqlite_path.empty()) {
-    VARVE_TRY(files.identity_of(options.sqlite_path));  // opening would create it
-  }
-  VARVE_ASSIGN(auto feed, store::ChangeFeed::open(format, files, options.source, options.choice));
-  DatabaseRun run{format,           options, observer, counters, feed, {feed, options.prefix},
-                  options.reconcile};
-  VARVE_TRY(run.layout.select_texts(options.containing));
+  DatabaseExporter exporter(format, files, options, observer, counters);
+  VARVE_TRY(exporter.check());
   auto failing_since = DatabaseClock::now();
   std::string said;
   bool has_connected = false;
   for (auto pause = k_first_reconnect;; pause = std::min(2 * pause, k_longest_reconnect)) {
     const std::int64_t transactions = counters.transactions;
-    auto database = options.sqlite_path.empty()
-                        ? open_postgres(options.postgres_url, options.prefix)
-                        : open_sqlite(files, options.sqlite_path, options.prefix);
+    auto database = exporter.connect();
     // After a failure, only the feed's own progress shows that the database can be written.
     if (database && said.empty() && counters.health == DatabaseCounters::Health::waiting) {
       counters.health = DatabaseCounters::Health::writing;
     }
-    auto done = database ? run_session(run, **database, files) : std::unexpected(database.error());
+    auto done = database ? exporter.run(**database) : std::unexpected(database.error());
     if (done) {
-      return run.verdict;
+      return done;
     }
     Error& error = done.error();
     // A server that has worked may refuse for a while, or still have this exporter's old session.

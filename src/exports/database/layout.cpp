@@ -107,6 +107,20 @@ Result<void> mark_table(Database& database, const std::string& table, std::strin
   return {};
 }
 
+// It precedes the check of the columns, whose advice would destroy those of the table's own type.
+Result<void> check_record_type(const DatabaseLayout::Table& table, const Database::Texts& entries) {
+  const std::string wanted = column_entry(table, table.columns.front());
+  for (const std::string& entry : entries) {
+    if (entry.starts_with("uri ") && entry != wanted) {
+      return usage_error(fmt::format(
+          "the table {} has `{}`, but the lexicon now gives `{}`; pass the lexicon of its own "
+          "record type with --lexicon, or start new tables with --prefix",
+          table.name, entry, wanted));
+    }
+  }
+  return {};
+}
+
 // False if Varve's table exists already.
 Result<bool> create_own_table(Database& database, const std::string& table,
                               const std::string& columns) {
@@ -173,6 +187,31 @@ const Schema& database_account_schema() {
   return schema;
 }
 
+std::string stored_table_name(const std::string& prefix, const std::string& name) {
+  return sql_name(prefix + free_table_name(name));
+}
+
+Result<StoredTables> read_stored_tables(Database& database, const std::string& prefix) {
+  const std::string list = sql_name(prefix + "varve_columns");
+  StoredTables tables;
+  VARVE_ASSIGN(const bool has_list, is_marked(database, list));
+  if (!has_list) {
+    return tables;
+  }
+  VARVE_ASSIGN(const auto entries,
+               database.run(fmt::format("select table_name || ' ' || definition from {} "
+                                        "where definition like 'uri %'",
+                                        base::in_quotes(list))));
+  for (const std::string& entry : entries) {
+    const std::string name = entry.substr(0, entry.find(' '));
+    VARVE_ASSIGN(const bool exists, is_marked(database, name));
+    if (exists) {
+      tables[name] = entry.substr(entry.rfind(' ') + 1);
+    }
+  }
+  return tables;
+}
+
 DatabaseLayout::DatabaseLayout(const store::ChangeFeed& feed, std::string prefix)
     : accounts{sql_name(prefix + "accounts")}, prefix_(std::move(prefix)) {
   for (const Field& field : database_account_schema().fields) {
@@ -180,7 +219,7 @@ DatabaseLayout::DatabaseLayout(const store::ChangeFeed& feed, std::string prefix
   }
   for (const store::FeedTable& source : feed.tables()) {
     const std::string name = free_table_name(source.name);
-    tables.push_back({{sql_name(prefix_ + name)},
+    tables.push_back({{stored_table_name(prefix_, source.name)},
                       sql_name(prefix_ + "active_" + name),
                       source.decoder->collection(),
                       sql_name(source.decoder->cid_column())});
@@ -224,6 +263,16 @@ std::string DatabaseLayout::own(std::string_view name) const {
   return base::in_quotes(sql_name(prefix_ + std::string(name)));
 }
 
+Result<bool> DatabaseLayout::prepare_own(Database& database, std::string_view name,
+                                         const std::string& columns, std::string_view index) const {
+  const std::string table = sql_name(prefix_ + std::string(name));
+  VARVE_ASSIGN(const bool is_new, create_own_table(database, table, columns));
+  if (is_new) {
+    VARVE_TRY(mark_table(database, table, index));
+  }
+  return is_new;
+}
+
 Result<bool> DatabaseLayout::prepare(Database& database) const {
   const std::array<std::string, 3> fixed[] = {
       {"varve_place", "cursor text not null, filters text not null, layout integer primary key",
@@ -240,10 +289,7 @@ Result<bool> DatabaseLayout::prepare(Database& database) const {
        "(did) where hidden"}};
   bool last_is_new = false;
   for (const auto& [name, columns, index] : fixed) {
-    VARVE_ASSIGN(last_is_new, create_own_table(database, sql_name(prefix_ + name), columns));
-    if (last_is_new) {
-      VARVE_TRY(mark_table(database, sql_name(prefix_ + name), index));
-    }
+    VARVE_ASSIGN(last_is_new, prepare_own(database, name, columns, index));
   }
   // It has no key, because a rejected one may be too long for an index.
   VARVE_ASSIGN(const auto keyless, database.run(std::string(database.dialect().lacks_identity),
@@ -293,6 +339,9 @@ Result<DatabaseLayout::Need> DatabaseLayout::prepare(Database& database, const T
   VARVE_ASSIGN(const bool is_new,
                create_own_table(database, table.name, column_definitions(database, table.columns)));
   VARVE_ASSIGN(const auto stored, stored_columns(database, table.name));
+  if (!is_new) {
+    VARVE_TRY(check_record_type(table, entries));
+  }
   const auto is_unfilled = [&](const std::string& name) {
     return !is_new && std::ranges::count(entries, unfilled_entry(name)) != 0;
   };
@@ -315,8 +364,8 @@ Result<DatabaseLayout::Need> DatabaseLayout::prepare(Database& database, const T
     }
     if (column_entry(table, *wanted) != entry) {
       return usage_error(fmt::format(
-          "the table {} has `{}`, but the lexicon now gives `{}`; drop {}", table.name, entry,
-          column_entry(table, *wanted), name == "uri" ? "the table" : "or rename the column"));
+          "the table {} has `{}`, but the lexicon now gives `{}`; drop or rename the column",
+          table.name, entry, column_entry(table, *wanted)));
     }
   }
   Need need = is_new ? Need::first_load : Need::nothing;

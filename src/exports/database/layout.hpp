@@ -9,9 +9,12 @@
 //   varve_rejected    changes that the database refused
 //   varve_gaps        what the archive could not supply
 //   varve_gap_bounds  the ranges of those gaps, and whether the database had read them
+//   varve_missed, varve_reached   only with a keeper; see missed_times.hpp
 //
 // A table is Varve's if it has Varve's index, which goes with the table if that is dropped.
 #pragma once
+
+#include <map>
 
 #include "exports/database/database.hpp"
 #include "query/text_search.hpp"
@@ -30,6 +33,13 @@ enum AccountField : std::uint8_t {
   k_account_time
 };
 const Schema& database_account_schema();
+
+// The name in the database of one of the feed's tables.
+std::string stored_table_name(const std::string& prefix, const std::string& name);
+
+// The collection of each table of records that exists, by its name in the database. Only reads.
+using StoredTables = std::map<std::string, std::string>;
+Result<StoredTables> read_stored_tables(Database& database, const std::string& prefix);
 
 class DatabaseLayout {
  public:
@@ -59,6 +69,9 @@ class DatabaseLayout {
 
   // Creates the fixed tables that are missing. True if `accounts` was one of them.
   Result<bool> prepare(Database& database) const;
+  // Creates one such table unless it exists. True if it did not.
+  Result<bool> prepare_own(Database& database, std::string_view name, const std::string& columns,
+                           std::string_view index) const;
   // The other schemas in which an exporter with this prefix has tables.
   Result<Database::Texts> other_schemas(Database& database) const;
   static Result<bool> has(Database& database, const Table& table);

@@ -6,15 +6,22 @@
 // transaction mode gives to another client after each commit. Behind a pooler, each transaction
 // therefore starts the next one as it ends. The pooler then keeps the session for this client, and
 // closes it with it.
+//
+// But a pooler can pause, and the server publishes the counts that start autovacuum, only outside a
+// transaction. So every two seconds the exporter cleans the session, leaves it and takes one again.
+// An exporter that gets the lock in that moment finds its owner waiting, and gives way. If both
+// ever proceed, SqlDialect::row_version fails the commit of the one that is out of date.
 #include <fmt/format.h>
 #include <poll.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <cstdlib>
 #include <functional>
 #include <map>
+#include <thread>
 #include <utility>
 
 #include "base/checksum.hpp"
@@ -50,6 +57,7 @@ constexpr SqlDialect k_postgres_dialect{
     .lacks_identity =
         "select 1 from pg_class where relreplident = 'd' and pg_has_role(relowner, 'usage') and "
         "oid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
+    .row_version = "xmin::text",
     .changes_lock_readers = true};
 
 // SQLSTATEs and their classes. The first are about connections, locks and resources, and the second
@@ -60,47 +68,41 @@ constexpr std::string_view k_no_privilege_state = "42501";
 constexpr std::string_view k_disk_full_state = "53100";
 constexpr std::string_view k_setting_exceeded_state = "53400";  // such as temp_file_limit
 
+// A statement that waits for a lock holds up the application's, so it is retried instead. The
+// keepalives end the session of an exporter that has vanished, and with it the advisory lock. A
+// first load would exceed transaction_timeout, which only PostgreSQL 17 and later have.
+constexpr std::string_view k_apply_settings =
+    "select set_config(name, value, {}) from (values ('client_min_messages', 'error'), "
+    "('lock_timeout', '3s'), ('statement_timeout', '0'), ('transaction_timeout', '0'), "
+    "('idle_in_transaction_session_timeout', '0'), ('tcp_keepalives_idle', '30'), "
+    "('tcp_keepalives_interval', '10'), ('tcp_keepalives_count', '3')) wanted (name, value) "
+    "where current_setting(name, true) is not null";
+// For how long the exporter keeps a pooler's session.
+constexpr std::chrono::seconds k_session_lease{2};
+
 class PostgresDatabase final : public Database {
  public:
   explicit PostgresDatabase(const PostgresLibrary& pq) : pq_(pq), connection_(nullptr, pq.finish) {}
 
-  Result<void> open(const std::string& url, const std::string& prefix) {
+  Result<void> open(const std::string& url, const std::string& prefix, Access access) {
     url_ = url;
+    prefix_ = prefix;
     VARVE_TRY(connect());
+    if (access == Access::reader) {
+      return {};
+    }
     // A pooler invents the process id that the client sees. Chains need PostgreSQL 12.
     VARVE_ASSIGN(const Texts pid, run("select pg_backend_pid() where "
                                       "current_setting('server_version_num')::int >= 120000",
                                       {}));
-    if (!pid.empty() && pid[0] != std::to_string(pq_.backend_pid(connection_.get()))) {
-      VARVE_TRY(run(k_begin, {}));
-      is_pooled_ = true;
+    is_pooled_ = !pid.empty() && pid[0] != std::to_string(pq_.backend_pid(connection_.get()));
+    VARVE_TRY(take_session());
+    VARVE_ASSIGN(const Texts was_free, run(lock_call("pg_try_advisory_lock"), {prefix_}));
+    if (was_free == Texts{"t"}) {
+      return {};
     }
-    // A statement that waits for a lock holds up the application's, so it is retried instead. The
-    // keepalives end the session of an exporter that has vanished, and with it the advisory lock.
-    for (const char* const setting :
-         {"client_min_messages = error", "lock_timeout = '3s'", "statement_timeout = 0",
-          "idle_in_transaction_session_timeout = 0", "tcp_keepalives_idle = 30",
-          "tcp_keepalives_interval = 10", "tcp_keepalives_count = 3"}) {
-      VARVE_TRY(run(std::string("set ") + setting, {}));
-    }
-    // Only PostgreSQL 17 and later have it. A first load would exceed it again and again.
-    VARVE_TRY(
-        run("select set_config('transaction_timeout', '0', false) "
-            "where current_setting('transaction_timeout', true) is not null",
-            {}));
-    const auto locked =
-        run("select pg_advisory_lock(hashtext('varve'), hashtext(current_schema || '.' || $1))",
-            {prefix});
-    if (!locked && locked.error().reason == "55P03") {
-      return fail(ErrorCode::locked, k_second_exporter,
-                  std::string("another `varve export --follow` keeps this database") +
-                      (is_pooled_ ? ", or the connection pooler has kept the lock of an earlier "
-                                    "one; in that case, restart the pooler"
-                                  : ""),
-                  k_shown_as);
-    }
-    VARVE_TRY(locked);
-    return {};
+    VARVE_TRY(await_lock(k_second_exporter));
+    return yield_to_owner();
   }
 
   const SqlDialect& dialect() const override { return k_postgres_dialect; }
@@ -113,26 +115,30 @@ class PostgresDatabase final : public Database {
     return {};
   }
 
+  Result<void> share_session() override {
+    if (!is_pooled_ || std::chrono::steady_clock::now() - taken_at_ < k_session_lease) {
+      return {};
+    }
+    dead_rows_.clear();
+    VARVE_TRY(send("discard temp", {}));
+    VARVE_TRY(send(lock_call("pg_advisory_unlock"), {prefix_}));
+    VARVE_TRY(send("commit", {}));
+    VARVE_TRY(take_session());
+    return await_lock("lock");  // the other exporter may yet give way or end
+  }
+
   Result<Texts> run(const std::string& text, const Texts& parameters) override {
     if (std::exchange(copying_, false)) {
       VARVE_TRY(put(k_copy_end));
       pq_.put_copy_end(connection_.get(), nullptr);
       VARVE_TRY(results());
     }
-    std::vector<const char*> values;
-    std::vector<int> lengths;
-    for (const std::string& parameter : parameters) {
-      values.push_back(parameter.data());
-      lengths.push_back(static_cast<int>(parameter.size()));
+    if (!is_pooled_ || (text != "commit" && text != "rollback")) {
+      return send(text, parameters);
     }
-    const std::vector<int> binary(values.size(), 1);
-    const bool chains = is_pooled_ && (text == "commit" || text == "rollback");
-    const std::string statement = chains ? text + " and chain" : text;
-    if (pq_.send(connection_.get(), statement.c_str(), static_cast<int>(values.size()), nullptr,
-                 values.data(), lengths.data(), binary.data(), 0) == 0) {
-      return connection_error();
-    }
-    return results();
+    VARVE_TRY(send(text + " and chain", {}));
+    VARVE_TRY(apply_settings());
+    return Texts();
   }
 
   Result<Texts> for_keys(const std::string& text, std::span<const std::string> keys) override {
@@ -179,6 +185,77 @@ class PostgresDatabase final : public Database {
   static constexpr const char* k_shown_as = "PostgreSQL";
   static constexpr std::chrono::seconds k_ping_interval{30};
   static constexpr const char* k_begin = "begin isolation level read committed";
+
+  Result<Texts> send(const std::string& statement, const Texts& parameters) {
+    std::vector<const char*> values;
+    std::vector<int> lengths;
+    for (const std::string& parameter : parameters) {
+      values.push_back(parameter.data());
+      lengths.push_back(static_cast<int>(parameter.size()));
+    }
+    const std::vector<int> binary(values.size(), 1);
+    if (pq_.send(connection_.get(), statement.c_str(), static_cast<int>(values.size()), nullptr,
+                 values.data(), lengths.data(), binary.data(), 0) == 0) {
+      return connection_error();
+    }
+    return results();
+  }
+
+  // Behind a pooler they end with the transaction, so they reach no other client.
+  Result<void> apply_settings() {
+    VARVE_TRY(send(fmt::format(k_apply_settings, is_pooled_), {}));
+    return {};
+  }
+
+  Result<void> take_session() {
+    if (is_pooled_) {
+      VARVE_TRY(send(k_begin, {}));
+    }
+    taken_at_ = std::chrono::steady_clock::now();
+    return apply_settings();
+  }
+
+  static std::string lock_call(std::string_view function) {
+    return fmt::format("select {}(hashtext('varve'), hashtext(current_schema || '.' || $1))",
+                       function);
+  }
+
+  std::unexpected<Error> other_exporter(const char* reason) const {
+    return fail(ErrorCode::locked, reason,
+                std::string("another `varve export --follow` keeps this database") +
+                    (is_pooled_ ? ", or the connection pooler has kept the lock of an earlier "
+                                  "one; in that case, restart the pooler"
+                                : ""),
+                k_shown_as);
+  }
+
+  // `reason`: that of the error if the lock stays taken.
+  Result<void> await_lock(const char* reason) {
+    const auto locked = send(lock_call("pg_advisory_lock"), {prefix_});
+    if (!locked && locked.error().reason == "55P03") {
+      return other_exporter(reason);
+    }
+    VARVE_TRY(locked);
+    return {};
+  }
+
+  // After a wait for the lock, whose owner has either ended or is about to ask for it again.
+  Result<void> yield_to_owner() {
+    const auto deadline = std::chrono::steady_clock::now() + k_session_lease;
+    while (std::chrono::steady_clock::now() < deadline) {
+      VARVE_ASSIGN(const Texts waiting,
+                   send("select 1 from pg_locks own join pg_locks other using (locktype, database, "
+                        "classid, objid, objsubid) where locktype = 'advisory' and "
+                        "own.pid = pg_backend_pid() and not other.granted",
+                        {}));
+      if (!waiting.empty()) {
+        return other_exporter(k_second_exporter);
+      }
+      base::interruption_point();
+      std::this_thread::sleep_for(base::k_interrupt_interval);
+    }
+    return {};
+  }
 
   Result<void> connect() {
     // The address overrides the settings before it. An empty value leaves one to libpq.
@@ -308,24 +385,27 @@ class PostgresDatabase final : public Database {
 
   const PostgresLibrary& pq_;
   std::string url_;
+  std::string prefix_;
   std::function<int()> ping_;
   Owned connection_;
   PostgresEncoder encoder_;
   bool copying_ = false;
   bool is_pooled_ = false;
-  std::map<std::string, std::size_t> dead_rows_;  // by temporary table
+  std::chrono::steady_clock::time_point taken_at_;  // the session
+  std::map<std::string, std::size_t> dead_rows_;    // by temporary table
 };
 
 }  // namespace
 
-Result<std::unique_ptr<Database>> open_postgres(const std::string& url, const std::string& prefix) {
+Result<std::unique_ptr<Database>> open_postgres(const std::string& url, const std::string& prefix,
+                                                Access access) {
   const PostgresLibrary* const pq = PostgresLibrary::get();
   if (pq == nullptr) {
     return fail(ErrorCode::unsupported, "libpq",
                 "--to postgres needs libpq.so.5; install it (on Debian and Ubuntu: libpq5)");
   }
   auto database = std::make_unique<PostgresDatabase>(*pq);
-  VARVE_TRY(database->open(url, prefix));
+  VARVE_TRY(database->open(url, prefix, access));
   return database;
 }
 

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/json_writer.hpp"
@@ -14,6 +15,38 @@ void DatabaseSession::warn_of_gap(const std::string& text, std::string_view reme
     run.observer.warn(fmt::format(
         "{}; rows from before that may have missed a deletion or a takedown{}", text, remedy));
   }
+}
+
+void DatabaseSession::miss(std::int64_t since_us, std::optional<std::int64_t> until_us,
+                           const std::string& text) {
+  warn_of_gap(text, "; that time is fetched again if a server still has it");
+  if (missed) {
+    missed->add(since_us, until_us, text);
+  }
+}
+
+GapState DatabaseSession::miss(const model::LogGap& gap, const model::GapPlace& place,
+                               std::int64_t read_us) {
+  if (place.until_us && *place.until_us <= read_us && place.since_us < read_us) {
+    return GapState::kept;
+  }
+  miss(std::max(place.since_us.value_or(read_us), read_us), place.until_us,
+       model::recorded_gap_finding(gap, "").message);
+  return GapState::missed;
+}
+
+Result<void> DatabaseSession::pass_with_keeper(const model::Continuity& how, std::int64_t read_us) {
+  using enum model::Continuity::Kind;
+  if (how.kind == missing || (how.kind == hole && how.gap.recorded)) {
+    gaps.note({how.gap, model::GapOrigin::own_loss}, GapState::missed);
+    miss(read_us, std::nullopt, how.text());
+    return {};
+  }
+  if (how.kind == hole) {
+    return std::unexpected(how.error(run.options.source.path));
+  }
+  // The next connection finds its place by time.
+  return fail(ErrorCode::locked, model::k_went_back_reason, how.text(), run.options.source.path);
 }
 
 std::string refetch_advice(const model::Continuity& how, std::int64_t last_time_us) {
@@ -28,6 +61,9 @@ std::string refetch_advice(const model::Continuity& how, std::int64_t last_time_
 
 Result<void> DatabaseSession::pass(const model::Continuity& how) {
   using enum model::Continuity::Kind;
+  if (missed) {
+    return pass_with_keeper(how, missed->read_us().value_or(INT64_MIN));
+  }
   if ((how.kind == missing || how.kind == hole) && run.options.source.allow_gap) {
     const model::LogGap gap{how.gap, model::GapOrigin::own_loss};
     if (gaps.state_of(gap) == GapState::unknown) {
@@ -56,6 +92,7 @@ Result<void> DatabaseSession::pass(Finding finding, bool may_skip_damage) {
            .second) {
     return {};  // the end of a growing log, or what another pass of a load has met
   }
+  may_skip_damage = may_skip_damage && !missed;  // a keeper repairs it
   Result<void> passed;
   if (finding.severity == Severity::error && run.options.source.allow_gap && may_skip_damage) {
     run.verdict = worse(run.verdict, finding.verdict);
@@ -72,7 +109,14 @@ Result<void> DatabaseSession::pass(Finding finding, bool may_skip_damage) {
 
 Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   VARVE_ASSIGN(const std::int64_t new_gaps, gaps.write());
+  if (missed) {
+    VARVE_TRY(missed->write(cursor));
+  }
   VARVE_TRY(database.run("commit"));
+  run.committed = cursor;
+  if (missed) {
+    missed->report();
+  }
   DatabaseCounters& counters = run.counters;
   if (writer.rejected != 0) {
     run.observer.warn(

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "exports/database/export_database.hpp"
+#include "exports/database/missed_times.hpp"
 #include "exports/database/writer.hpp"
 
 namespace varve::exports {
@@ -14,11 +15,13 @@ struct DatabaseRun {
   const DatabaseOptions& options;
   DatabaseObserver& observer;
   DatabaseCounters& counters;
-  store::ChangeFeed& feed;
-  DatabaseLayout layout;
-  bool must_reconcile = false;
+  store::ChangeFeed feed;
+  DatabaseLayout layout{feed, options.prefix};
+  bool must_reconcile = options.reconcile;
   Rejections rejections = {};
   Verdict verdict = Verdict::clean;
+  std::optional<model::Cursor> committed = {};  // the last cursor that this run has stored
+  std::vector<std::string> unrecorded = {};     // the warnings of such tables that were given
 };
 
 struct DatabaseSession {
@@ -26,19 +29,33 @@ struct DatabaseSession {
   Database& database;
   DatabaseWriter writer{database, run.layout, run.rejections};
   GapLedger gaps{database, run.layout};
-  std::set<std::string> reported = {};  // findings
+  std::set<std::string> reported = {};     // findings
+  std::optional<MissedTimes> missed = {};  // with a keeper, once set_up() has begun
+  std::string place_version = {};          // SqlDialect::row_version of the stored cursor
 
   // Warns of changes that the database may lack, and lists them with the next commit.
   void warn_of_gap(const std::string& text, std::string_view remedy = "");
+  // The same, and with a keeper it opens that time.
+  void miss(std::int64_t since_us, std::optional<std::int64_t> until_us, const std::string& text);
+  // Does so for the part of a listed gap after `read_us`, and returns the gap's state.
+  GapState miss(const model::LogGap& gap, const model::GapPlace& place, std::int64_t read_us);
   // These two fail if the export must stop there.
   Result<void> pass(const model::Continuity& how);
   Result<void> pass(Finding finding, bool may_skip_damage);
+  Result<void> pass_with_keeper(const model::Continuity& how, std::int64_t read_us);
   // Ends the transaction, which has stored `cursor`.
   Result<void> commit(const model::Cursor& cursor);
 };
 
-// Creates and loads what is missing, or reconciles, and returns the stored cursor.
-Result<model::Cursor> set_up(DatabaseSession& session);
+// Creates and loads what is missing, or reconciles, and returns the stored cursor. Nullopt, with
+// nothing changed, while a keeper's archive has not yet reached the database's time.
+Result<std::optional<model::Cursor>> set_up(DatabaseSession& session);
+
+// The parts of set_up() for a keeper; see resume.cpp. The first moves the stored cursor, if there
+// is one, to where the feed continues. It returns false if that is not known yet.
+Result<bool> resume_with_keeper(DatabaseSession& session, std::optional<model::Cursor>& cursor);
+// For a cursor that has moved without the feed.
+Result<void> recall_last_events(DatabaseSession& session, const model::Cursor& cursor);
 
 // A further sentence if events expired before the database read them, and otherwise nothing.
 // `last_time_us` is the time of its last event, or 0.

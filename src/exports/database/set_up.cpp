@@ -23,12 +23,28 @@ class DatabaseSetUp final : private FindingSink {
  public:
   explicit DatabaseSetUp(DatabaseSession& session) : session_(session) {}
 
-  Result<model::Cursor> run() {
+  Result<std::optional<model::Cursor>> run() {
     VARVE_TRY(database_.begin());
     run_.counters.connected = 1;
     VARVE_ASSIGN(lacks_accounts_, layout_.prepare(database_));
     VARVE_TRY(read_place());
     VARVE_TRY(session_.gaps.read());
+    if (options_.keeper != nullptr) {
+      VARVE_ASSIGN(const bool has_place, resume_with_keeper(session_, place_));
+      if (!has_place) {
+        VARVE_TRY(database_.run("rollback"));
+        return std::nullopt;
+      }
+      reached_ = place_.value_or(reached_);
+    }
+    return prepare_tables();
+  }
+
+ private:
+  using Need = DatabaseLayout::Need;
+  using Answer = model::Continuity::Kind;
+
+  Result<std::optional<model::Cursor>> prepare_tables() {
     VARVE_TRY(prepare_existing_tables());
     const bool loads = lacks_accounts_ || run_.must_reconcile ||
                        std::ranges::count(needs_, Need::nothing) != std::ssize(needs_);
@@ -53,8 +69,12 @@ class DatabaseSetUp final : private FindingSink {
     }
     VARVE_TRY(loads ? load() : Result<void>());
     VARVE_TRY(database_.run("delete from " + place_table_));
-    VARVE_TRY(database_.run("insert into " + place_table_ + " values ($1, $2, 1)",
-                            {reached_.text(), filters()}));
+    VARVE_ASSIGN(const auto version,
+                 database_.run(fmt::format("insert into {} values ($1, $2, 1) returning {}",
+                                           place_table_, database_.dialect().row_version),
+                               {reached_.text(), filters()}));
+    session_.place_version = version.empty() ? "" : version.front();
+    VARVE_TRY(recall_last_events(session_, reached_));
     VARVE_TRY(session_.commit(reached_));
     if (run_.must_reconcile && session_.writer.deleted != 0) {
       run_.observer.warn(fmt::format("--reconcile deleted {} row(s)", session_.writer.deleted));
@@ -63,10 +83,6 @@ class DatabaseSetUp final : private FindingSink {
     run_.must_reconcile = false;
     return reached_;
   }
-
- private:
-  using Need = DatabaseLayout::Need;
-  using Answer = model::Continuity::Kind;
 
   std::string filters() const {
     std::set<std::string> terms;
@@ -171,7 +187,7 @@ class DatabaseSetUp final : private FindingSink {
       VARVE_TRY(meet_earlier_end(how, place_->time_us.value_or(0)));
     }
     const auto ahead_us = guard_later_changes(is_restored, undoes);
-    note_gaps(passed);
+    VARVE_TRY(note_gaps(passed, *log));
     if (ahead_us) {
       session_.gaps.note_ahead_until(*ahead_us);
     }
@@ -231,7 +247,10 @@ class DatabaseSetUp final : private FindingSink {
     // A reconcile may have moved the cursor back.
     is_behind = is_behind || known == GapState::kept ||
                 (at.since_us && at.since_us < session_.gaps.ahead_until_us());
-    const GapRule rule = judge_gap({gap.origin, known, is_behind, cursor, options_.trust});
+    // Nobody is there to choose for a keeper, and a fetch never needs the archive to be trusted.
+    const Trust trust =
+        session_.missed && options_.trust == Trust::neither ? Trust::database : options_.trust;
+    const GapRule rule = judge_gap({gap.origin, known, is_behind, cursor, trust});
     if (rule == GapRule::refuse) {
       Error error = model::Continuity{Answer::missing, gap}.error(options_.source.path);
       error.message +=
@@ -254,7 +273,29 @@ class DatabaseSetUp final : private FindingSink {
     return rule == GapRule::guard || stays_ahead ? GapState::kept : GapState::missed;
   }
 
-  void note_gaps(const std::vector<std::pair<model::LogGap, GapState>>& passed) {
+  using PassedGaps = std::vector<std::pair<model::LogGap, GapState>>;
+
+  // A load that moves the cursor passes gaps in place of the feed.
+  Result<void> miss_gaps(const PassedGaps& passed, StoreView& log,
+                         std::optional<std::int64_t> read_us) {
+    if (place_ && !run_.must_reconcile) {
+      return {};
+    }
+    VARVE_ASSIGN(const auto first, model::cursor_of_first({}, run_.format, log));
+    const std::int64_t since_us =
+        read_us.value_or(first.value_or(model::Cursor()).time_us.value_or(INT64_MIN));
+    for (const auto& [gap, state] : passed) {
+      VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, run_.format, log));
+      const GapState now = session_.miss(gap, at, since_us);
+      session_.gaps.note(gap, now == GapState::missed ? now : state);
+    }
+    return {};
+  }
+
+  Result<void> note_gaps(const PassedGaps& passed, StoreView& log) {
+    if (session_.missed) {
+      return miss_gaps(passed, log, session_.missed->read_us());
+    }
     GapLedger& ledger = session_.gaps;
     for (const auto& [gap, state] : passed) {
       if (gap.recorded && ledger.state_of(gap) == GapState::unknown) {
@@ -265,6 +306,7 @@ class DatabaseSetUp final : private FindingSink {
     for (const auto& [gap, state] : passed) {
       ledger.note(gap, state);
     }
+    return {};
   }
 
   // A restored archive may only be waiting for its recorder.
@@ -330,6 +372,8 @@ class DatabaseSetUp final : private FindingSink {
 
 }  // namespace
 
-Result<model::Cursor> set_up(DatabaseSession& session) { return DatabaseSetUp(session).run(); }
+Result<std::optional<model::Cursor>> set_up(DatabaseSession& session) {
+  return DatabaseSetUp(session).run();
+}
 
 }  // namespace varve::exports

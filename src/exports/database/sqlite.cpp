@@ -32,18 +32,20 @@ constexpr SqlDialect k_sqlite_dialect{
     .indexes_of = "select name from pragma_index_list($1)",
     .time_of = "{0}",
     .schemas_with = "select $1 where 0",
-    .lacks_identity = "select $1 where 0"};
+    .lacks_identity = "select $1 where 0",
+    .row_version = "0"};
 
 class SqliteDatabase final : public Database {
  public:
   explicit SqliteDatabase(std::string path) : path_(std::move(path)) {}
 
-  Result<void> open(io::FileSystem& files, const std::string& prefix) {
+  Result<void> open(io::FileSystem& files, const std::string& prefix, Access access) {
     sqlite3* opened = nullptr;
+    const int creates = access == Access::exporter ? SQLITE_OPEN_CREATE : 0;
     // With a directory, the name cannot be a URI or ":memory:".
     const int code =
         sqlite3_open_v2(((path_.starts_with('/') ? "" : "./") + path_).c_str(), &opened,
-                        SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, nullptr);
+                        SQLITE_OPEN_READWRITE | creates | SQLITE_OPEN_NOMUTEX, nullptr);
     connection_.reset(opened);
     if (code != SQLITE_OK) {
       return error();
@@ -52,6 +54,9 @@ class SqliteDatabase final : public Database {
     constexpr int k_steps_between_polls = 100'000;
     sqlite3_busy_timeout(opened, k_busy_ms);
     sqlite3_progress_handler(opened, k_steps_between_polls, wants_stop, nullptr);
+    if (access == Access::reader) {
+      return {};
+    }
     // A power cut may lose the last transactions, but each takes its cursor with it.
     for (const char* const setting :
          {"journal_mode = wal", "synchronous = normal", "foreign_keys = on", "cache_size = -65536",
@@ -81,7 +86,7 @@ class SqliteDatabase final : public Database {
     int moved = 0;
     sqlite3_file_control(connection_.get(), "main", SQLITE_FCNTL_HAS_MOVED, &moved);
     if (moved != 0) {
-      return fail(ErrorCode::io, "sqlite",
+      return fail(ErrorCode::io, k_database_replaced,
                   "the database was replaced or removed; run the command again", path_);
     }
     VARVE_TRY(run("begin immediate", {}));
@@ -201,9 +206,9 @@ class SqliteDatabase final : public Database {
 }  // namespace
 
 Result<std::unique_ptr<Database>> open_sqlite(io::FileSystem& files, const std::string& path,
-                                              const std::string& prefix) {
+                                              const std::string& prefix, Access access) {
   auto database = std::make_unique<SqliteDatabase>(path);
-  VARVE_TRY(database->open(files, prefix));
+  VARVE_TRY(database->open(files, prefix, access));
   return database;
 }
 

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Where an exporter with a keeper continues. A repair can take the cursor's row, give its event
+// another seq, or begin a new archive. An event keeps its time, so the exporter then continues
+//
+// 1. after the row that has the cursor's fingerprint;
+// 2. or else before the first row that is later than what the database has read;
+// 3. or else at the archive's end, once the recorder has caught up.
+//
+// If no row precedes that place, the database has missed the time up to the first one. The feed
+// finds the listed gaps after it. No row of the database is changed.
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/json_writer.hpp"
+#include "engine/function_sink.hpp"
+#include "exports/database/session.hpp"
+
+namespace varve::exports {
+
+namespace {
+
+class Resumption {
+ public:
+  Resumption(DatabaseSession& session, MissedTimes& missed, StoreView& log, model::LogExtent extent)
+      : session_(session), missed_(missed), log_(log), extent_(std::move(extent)) {}
+
+  // The two services that kept this database before could not close the gaps that they passed.
+  Result<void> take_over_gaps() {
+    VARVE_ASSIGN(const auto gaps, model::list_gaps(log_));
+    for (const model::LogGap& gap : gaps) {
+      if (session_.gaps.state_of(gap) == GapState::missed) {
+        VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, format_, log_));
+        if (at.since_us) {
+          missed_.add(*at.since_us, at.until_us, model::recorded_gap_finding(gap, "").message);
+        }
+      }
+    }
+    return {};
+  }
+
+  Result<std::optional<model::Cursor>> place(const model::Cursor& cursor) {
+    VARVE_ASSIGN(const model::Continuity how, model::check_cursor(cursor, extent_, format_, log_));
+    const auto took_row = [&](const model::Gap& hole) {
+      return cursor.fingerprint && hole.overlaps(cursor.last.value_or(0), cursor.last.value_or(0));
+    };
+    const bool continues = how.kind == model::Continuity::Kind::continues;
+    const std::optional<std::int64_t> read_us = missed_.read_us();
+    if (!read_us) {
+      return continues ? cursor : model::cursor_before(0, extent_);
+    }
+    if (!continues || std::ranges::any_of(extent_.holes, took_row)) {
+      return place_by_time(cursor, *read_us);
+    }
+    if (!cursor.last) {
+      VARVE_TRY(doubt_start(*read_us));
+    }
+    return cursor;
+  }
+
+ private:
+  struct Found {
+    std::optional<model::Cursor> same;    // the cursor's own row
+    std::optional<model::Cursor> unread;  // the first row that the database has not had
+  };
+
+  // An archive without rows has nothing to show that it is still the same one. A fetch settles it.
+  Result<void> doubt_start(std::int64_t read_us) {
+    VARVE_ASSIGN(const auto first, model::cursor_of_first({}, format_, log_));
+    const std::optional<std::int64_t> first_us = first.value_or(model::Cursor()).time_us;
+    if (!first_us || *first_us > read_us) {
+      missed_.add(read_us, first_us, "the time before the archive's first row");
+    }
+    return {};
+  }
+
+  Result<Found> search(const model::Cursor& cursor, std::int64_t read_us) {
+    const model::CursorMaker maker(format_, log_.schema(Face::log));
+    Found found;
+    model::FunctionSink sink([&](const Batch& batch) {
+      for (std::size_t row = 0; row < batch.rows; ++row) {
+        const model::Cursor one =
+            maker.after(batch, row, maker.number(batch, row, 0, extent_), extent_);
+        if (!found.unread && (one.time_us > read_us || one.last > cursor.last)) {
+          found.unread = one;
+        }
+        if (one.fingerprint == cursor.fingerprint) {
+          found.same = one;
+        }
+        if (found.same || one.time_us > read_us) {
+          return false;
+        }
+      }
+      return true;
+    });
+    ScanRequest request;
+    request.predicate.since_us = read_us;
+    request.threads = 1;
+    FindingList ignored(0);  // the feed meets any damage after the row that it continues from
+    VARVE_TRY(log_.scan(request, sink, ignored));
+    return found;
+  }
+
+  Result<std::optional<model::Cursor>> place_by_time(const model::Cursor& cursor,
+                                                     std::int64_t read_us) {
+    // Asked first, so that the search sees every row up to that time.
+    const bool is_complete = session_.run.options.keeper->complete_us().has_value();
+    VARVE_ASSIGN(const Found found, search(cursor, read_us));
+    if (!found.same && !found.unread && !is_complete) {
+      return std::nullopt;
+    }
+    // Seqs may have changed, and the archive may have lost corrections that were not read yet.
+    missed_.renew_request();
+    session_.gaps.note_ahead_until(read_us);
+    if (found.same) {
+      return found.same;
+    }
+    const model::Cursor next = found.unread.value_or(model::Cursor());
+    const std::uint64_t limit = next.last ? std::max<std::uint64_t>(*next.last, 1) - 1 : UINT64_MAX;
+    VARVE_ASSIGN(const auto before, model::cursor_up_to(limit, extent_, format_, log_));
+    if (before) {
+      return before;
+    }
+    std::string text = "the events after ";
+    base::append_rfc3339(text, read_us);
+    session_.miss(read_us, next.time_us,
+                  text + " are missing: the archive lost or removed them before they were read");
+    return model::cursor_before(0, extent_);
+  }
+
+  DatabaseSession& session_;
+  MissedTimes& missed_;
+  StoreView& log_;
+  const model::LogExtent extent_;
+  const Format& format_ = session_.run.format;
+};
+
+}  // namespace
+
+Result<void> recall_last_events(DatabaseSession& session, const model::Cursor& cursor) {
+  if (!session.missed || !cursor.time_us) {
+    return {};
+  }
+  MissedTimes& missed = *session.missed;
+  // Without a fingerprint, the time is only that of the cursor's segment.
+  if (cursor.fingerprint ? missed.read_us() >= cursor.time_us : missed.read_us().has_value()) {
+    return {};
+  }
+  missed.reach(*cursor.time_us);
+  Predicate rows;
+  rows.since_us = cursor.time_us;
+  rows.until_us = std::min(*cursor.time_us, INT64_MAX - 1) + 1;
+  rows.seq_last = cursor.last.value_or(0);
+  model::Snapshot snapshot;
+  FindingList ignored(0);
+  const auto see = [&](const model::Change& change, const store::FeedRow& row) -> Result<void> {
+    missed.see(change, row);
+    return {};
+  };
+  return session.run.feed.replay(snapshot, std::move(rows), see, ignored);
+}
+
+Result<bool> resume_with_keeper(DatabaseSession& session, std::optional<model::Cursor>& cursor) {
+  MissedTimes& missed =
+      session.missed.emplace(session.database, session.run.layout, session.run.options);
+  VARVE_ASSIGN(const bool is_first_run, missed.read());
+  if (!cursor) {
+    return true;
+  }
+  if (session.run.committed && session.run.committed != cursor) {
+    missed.renew_request();  // the database was restored
+  }
+  VARVE_TRY(recall_last_events(session, *cursor));
+  model::Snapshot snapshot;
+  VARVE_ASSIGN(const auto log, session.run.feed.view(snapshot));
+  VARVE_ASSIGN(model::LogExtent extent, model::read_extent(*log));
+  Resumption resumption(session, missed, *log, std::move(extent));
+  if (is_first_run) {
+    VARVE_TRY(resumption.take_over_gaps());
+  }
+  VARVE_ASSIGN(cursor, resumption.place(*cursor));
+  return cursor.has_value();
+}
+
+}  // namespace varve::exports

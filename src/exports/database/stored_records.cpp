@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What a keeper asks of the database while an exporter writes to it.
+#include <fmt/format.h>
+
+#include <string>
+#include <vector>
+
+#include "base/in_quotes.hpp"
+#include "base/interrupt.hpp"
+#include "exports/database/export_database.hpp"
+
+namespace varve::exports {
+
+Result<std::vector<std::string>> records_before(const Format& /*format*/, io::FileSystem& files,
+                                                const DatabaseOptions& options,
+                                                std::span<const AccountCut> cuts) {
+  std::vector<std::string> uris;
+  if (cuts.empty()) {
+    return uris;
+  }
+  VARVE_ASSIGN(const auto database,
+               options.sqlite_path.empty()
+                   ? open_postgres(options.postgres_url, options.prefix, Access::reader)
+                   : open_sqlite(files, options.sqlite_path, options.prefix, Access::reader));
+  VARVE_ASSIGN(const StoredTables tables, read_stored_tables(*database, options.prefix));
+  std::string scratch;
+  for (const auto& [table, collection] : tables) {
+    for (const AccountCut& cut : cuts) {
+      base::interruption_point();
+      VARVE_ASSIGN(
+          const auto found,
+          database->run(
+              fmt::format("select uri from {} where did = $1 and witnessed_at < {}",
+                          base::in_quotes(table),
+                          fmt::format(fmt::runtime(database->dialect().time_of), cut.time_us)),
+              {std::string(stored_key(cut.did, scratch))}));
+      uris.insert(uris.end(), found.begin(), found.end());
+    }
+  }
+  return uris;
+}
+
+}  // namespace varve::exports

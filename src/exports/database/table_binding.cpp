@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "exports/database/table_binding.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <string>
+#include <vector>
+
+#include "model/table_names.hpp"
+
+namespace varve::exports {
+
+namespace {
+
+struct BoundTable {
+  std::string name;    // in the database, without the prefix
+  std::string source;  // in the store
+};
+
+std::string whole_table_name(std::string nsid) {
+  std::ranges::transform(nsid, nsid.begin(), [](unsigned char c) {
+    return std::isalnum(c) != 0 ? static_cast<char>(std::tolower(c)) : '_';
+  });
+  return nsid;
+}
+
+// `sources`: the store's tables of the collection, at least one.
+BoundTable bind_collection(const std::string& collection, const std::vector<std::string>& sources,
+                           const StoredTables& stored, const DatabaseOptions& options) {
+  for (const std::string& source : sources) {
+    const auto found = stored.find(stored_table_name(options.prefix, source));
+    if (found != stored.end() && found->second == collection) {
+      return {source, source};
+    }
+  }
+  for (const auto& [name, type] : stored) {
+    if (type == collection && name.starts_with(options.prefix)) {
+      return {name.substr(options.prefix.size()), sources.back()};
+    }
+  }
+  const bool is_taken = stored.contains(stored_table_name(options.prefix, sources.front()));
+  return {is_taken ? whole_table_name(collection) : sources.front(), sources.front()};
+}
+
+}  // namespace
+
+Result<store::TableChoice> bind_tables(const Format& format, const DatabaseOptions& options,
+                                       Database& database) {
+  VARVE_ASSIGN(const StoredTables stored, read_stored_tables(database, options.prefix));
+  store::TableChoice choice = options.choice;
+  for (std::string& name : choice.tables) {
+    const bool is_nsid = model::is_collection_name(name);
+    const auto known = stored.find(stored_table_name(options.prefix, name));
+    if (!is_nsid && known == stored.end()) {
+      continue;
+    }
+    VARVE_ASSIGN(const auto sources,
+                 model::tables_of_collection(format, is_nsid ? name : known->second,
+                                             options.source.open.options));
+    if (sources.empty() || std::ranges::count(sources, name) != 0) {
+      continue;
+    }
+    // A built-in table never loses its name, so a displaced one is a lexicon's.
+    const BoundTable bound = is_nsid ? bind_collection(name, sources, stored, options)
+                                     : BoundTable{name, sources.back()};
+    name = bound.name;
+    choice.sources[bound.name] = bound.source;
+  }
+  return choice;
+}
+
+}  // namespace varve::exports

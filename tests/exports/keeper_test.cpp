@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// An exporter with a keeper: what it misses, where it continues, and which fetched rows it takes.
+#include <gmock/gmock.h>
+
+#include <filesystem>
+#include <fstream>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/bytes.hpp"
+#include "exports/database/export_database.hpp"
+#include "jss/codec/layout.hpp"
+#include "jss/format.hpp"
+#include "tests/support.hpp"
+#include "varve/jss.hpp"
+
+namespace varve::test {
+namespace {
+
+using exports::MissedTime;
+using testing::ElementsAre;
+using testing::IsEmpty;
+
+constexpr std::int64_t keeper_time(std::int64_t second) {
+  return 1'783'000'000'000'000 + second * 1'000'000;
+}
+
+class KeptDatabase : public testing::Test,
+                     public exports::ArchiveKeeper,
+                     public exports::DatabaseObserver {
+ protected:
+  struct Row {
+    std::uint64_t seq = 0;
+    std::int64_t second = 0;
+    const char* key = "";
+    jss::Kind kind = jss::Kind::create;
+    std::optional<std::int64_t> first_second = {};  // of a fetched row
+  };
+
+  KeptDatabase() {
+    options_.source.path = archive_;
+    options_.source.idle_exit = std::chrono::seconds(0);
+    options_.resync_wait = {};
+    options_.choice.tables = {"posts"};
+    options_.sqlite_path = (scratch_.path() / "app.db").string();
+    options_.keeper = this;
+  }
+
+  // Each call makes one segment.
+  void append(const std::vector<Row>& rows) {
+    if (!std::filesystem::exists(archive_)) {
+      ASSERT_TRUE(jss::Writer::create(files_, archive_));
+    }
+    const auto writer = jss::Writer::open(files_, archive_, {}).value();
+    for (const Row& row : rows) {
+      const bool is_sync = row.kind == jss::Kind::sync;
+      const std::string_view empty_map = row.kind == jss::Kind::remove ? "" : "\xa0";
+      ASSERT_TRUE(writer->append(
+          {row.seq, keeper_time(row.second), row.first_second ? keeper_time(*row.first_second) : 0,
+           static_cast<std::uint8_t>(row.kind), "did:web:a", is_sync ? "" : "app.bsky.feed.post",
+           row.key, "", base::as_bytes(empty_map)}));
+    }
+    ASSERT_TRUE(writer->seal() && writer->close());
+  }
+  void lose_segment(int number) {
+    std::filesystem::remove(archive_ + "/seg_000000000" + std::to_string(number) + ".jss");
+  }
+  void list_gap(const std::string& line) {
+    std::ofstream(archive_ + "/varve-gaps.jsonl", std::ios::app) << line << '\n';
+  }
+
+  Result<Verdict> run() {
+    exports::DatabaseCounters counters;
+    return exports::keep_database(jss::format(), files_, options_, *this, counters);
+  }
+  std::vector<std::string> sql(const std::string& text) {
+    return exports::open_sqlite(files_, options_.sqlite_path, "", exports::Access::reader)
+        .value()
+        ->run(text)
+        .value();
+  }
+  // The keys of the posts after another run, joined.
+  std::string keys() {
+    const auto done = run();
+    EXPECT_TRUE(done) << done.error().text();
+    std::string joined;
+    for (const std::string& uri : sql("select uri from posts order by 1")) {
+      joined += uri.substr(uri.rfind('/') + 1);
+    }
+    return joined;
+  }
+
+  std::optional<std::int64_t> complete_us() override { return complete_us_; }
+  std::uint64_t history_seq() override { return history_seq_; }
+  void lacks(const std::vector<MissedTime>& missed, bool is_new) override {
+    if (is_new || missed != missed_) {
+      fetched_.reset();
+    }
+    missed_ = missed;
+  }
+  std::optional<exports::FetchedTimes> fetched() override { return fetched_; }
+  void warn(const std::string& text) override { warnings_.push_back(text); }
+  void say(const std::string&) override {}
+  void would_remove(const std::string&, const std::string&) override {}
+  void add(Finding) override {}
+
+  ScratchDirectory scratch_;
+  io::FileSystem& files_ = io::posix_file_system();
+  const std::string archive_ = (scratch_.path() / "feed").string();
+  exports::DatabaseOptions options_;
+  std::optional<std::int64_t> complete_us_ = keeper_time(1000);
+  std::uint64_t history_seq_ = 0;
+  std::vector<MissedTime> missed_;
+  std::optional<exports::FetchedTimes> fetched_;
+  std::vector<std::string> warnings_;
+};
+
+constexpr jss::Kind k_fetched = jss::Kind::create_resync;
+
+TEST_F(KeptDatabase, TakesOnlyWhatALostArchiveHasMissedAndThenClosesTheGap) {
+  append({{1, 10, "a"}, {2, 20, "b"}, {3, 20, "c"}});
+  EXPECT_EQ(keys(), "abc");
+  sql("delete from posts where uri like '%a' or uri like '%c'");
+  std::filesystem::remove_all(archive_);
+  append({{9, 50, "f"}});
+  EXPECT_EQ(keys(), "bf");
+  EXPECT_THAT(missed_, ElementsAre(MissedTime{keeper_time(20), keeper_time(50)}));
+  EXPECT_EQ(warnings_.size(), 1U);
+  EXPECT_EQ(sql("select 1 from varve_gaps").size(), 1U);
+
+  // "d" has the time of the last event that was read.
+  fetched_ = {missed_, INT64_MIN, 14};
+  append(
+      {{10, 50, "a", k_fetched, 10}, {11, 50, "c", k_fetched, 20}, {12, 50, "d", k_fetched, 20}});
+  EXPECT_EQ(keys(), "bdf");
+  EXPECT_EQ(missed_.size(), 1U);
+  append({{13, 50, "e", k_fetched, 30}, {14, 50, "b", jss::Kind::remove}});
+  EXPECT_EQ(keys(), "def");
+  EXPECT_THAT(missed_, IsEmpty());
+  EXPECT_THAT(sql("select 1 from varve_gaps"), IsEmpty());
+
+  history_seq_ = 15;
+  append({{15, 50, "g", k_fetched, 5}, {16, 50, "h", k_fetched, 6}});
+  EXPECT_EQ(keys(), "defg");
+}
+
+TEST_F(KeptDatabase, WaitsForARenumberedTailAndRepeatsNothing) {
+  append({{1, 10, "a"}});
+  append({{2, 20, "b"}, {3, 30, "c"}});
+  EXPECT_EQ(keys(), "abc");
+  sql("delete from posts where uri not like '%a'");
+  complete_us_.reset();
+  lose_segment(1);
+  append({{5, 20, "b"}});
+  EXPECT_EQ(keys(), "a");
+  append({{6, 30, "c"}, {7, 40, "d"}});
+  EXPECT_EQ(keys(), "ad");
+  EXPECT_THAT(missed_, IsEmpty());
+  EXPECT_THAT(warnings_, IsEmpty());
+}
+
+TEST_F(KeptDatabase, StopsAtAMissingSegmentUntilItIsListed) {
+  append({{1, 10, "a"}});
+  EXPECT_EQ(keys(), "a");
+  append({{2, 20, "b"}});
+  append({{3, 30, "c"}});
+  lose_segment(1);
+  EXPECT_EQ(run().error().code, ErrorCode::damaged);
+  list_gap(R"({"first":2,"last":2})");
+  EXPECT_EQ(keys(), "ac");
+  EXPECT_THAT(missed_, ElementsAre(MissedTime{keeper_time(10), keeper_time(30)}));
+  fetched_ = {missed_, keeper_time(15), 3};
+  EXPECT_EQ(keys(), "ac");
+  EXPECT_THAT(missed_, ElementsAre(MissedTime{keeper_time(10), keeper_time(15)}));
+  EXPECT_EQ(sql("select 1 from varve_gaps").size(), 1U);
+}
+
+TEST_F(KeptDatabase, ListsExpiredEventsButNoLossThatItHadRead) {
+  append({{1, 10, "a"}});
+  append({{2, 20, "b"}});
+  append({{3, 30, "c"}});
+  EXPECT_EQ(keys(), "abc");
+  lose_segment(1);
+  list_gap(R"({"first":2,"last":2})");
+  EXPECT_EQ(keys(), "abc");
+  EXPECT_THAT(missed_, IsEmpty());
+  append({{4, 40, "d"}});
+  append({{5, 50, "e"}});
+  for (const int number : {0, 2, 3}) {
+    lose_segment(number);
+  }
+  EXPECT_EQ(keys(), "abce");
+  EXPECT_THAT(missed_, ElementsAre(MissedTime{keeper_time(30), keeper_time(50)}));
+  EXPECT_EQ(sql("select 1 from varve_gaps").size(), 1U);
+}
+
+TEST_F(KeptDatabase, EndsAnInterruptedResyncOnlyAfterTheFetch) {
+  append({{1, 10, "a"}, {2, 11, "b"}, {3, 12, "c"}});
+  EXPECT_EQ(keys(), "abc");
+  append({{4, 20, "", jss::Kind::sync}, {5, 20, "a", k_fetched}});
+  append({{6, 20, "b", k_fetched}});
+  append({{7, 90, "d"}});
+  lose_segment(2);
+  list_gap(R"({"first":6,"last":6})");
+  EXPECT_EQ(keys(), "abcd");
+  append({{8, 90, "b", k_fetched, 20}});
+  fetched_ = {missed_, INT64_MIN, 8};
+  EXPECT_TRUE(run());
+  EXPECT_EQ(keys(), "abd");
+}
+
+TEST_F(KeptDatabase, NamesAnAccountsRecordsBeforeATime) {
+  append({{1, 10, "a"}, {2, 20, "b"}});
+  EXPECT_EQ(keys(), "ab");
+  const std::vector<exports::AccountCut> cuts{{"did:web:a", keeper_time(20)},
+                                              {"did:web:b", keeper_time(20)}};
+  EXPECT_THAT(exports::records_before(jss::format(), files_, options_, cuts).value(),
+              ElementsAre("at://did:web:a/app.bsky.feed.post/a"));
+}
+
+}  // namespace
+}  // namespace varve::test

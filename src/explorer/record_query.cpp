@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/article.hpp"
 #include "base/time_text.hpp"
 #include "base/words.hpp"
 #include "explorer/record_pages.hpp"
@@ -33,9 +34,9 @@ Result<void> take_term(const Format& format, const std::string& name, const std:
                        RecordQuery& query) {
   const FilterSpec* filter = find_filter(format, query.face, name);
   if (filter == nullptr) {
-    return bad_parameter(name,
-                         fmt::format("the {} of a {} store has no filter with that name",
-                                     query.face == Face::log ? "log" : "state", format.name()));
+    return bad_parameter(name, fmt::format("the {} of {} store has no filter with that name",
+                                           query.face == Face::log ? "log" : "state",
+                                           base::with_article(format.name())));
   }
   if (value.empty() || value.size() > k_longest_value ||
       (!filter->choices.empty() && !base::lists_word(filter->choices, value))) {

@@ -12,6 +12,7 @@
 #include "arena/read/findings.hpp"
 #include "arena/read/walker.hpp"
 #include "base/reasons.hpp"
+#include "base/shell_word.hpp"
 #include "engine/pinning_view.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
@@ -20,16 +21,6 @@ namespace varve::arena {
 
 namespace {
 
-// So that the advised command can be pasted into a shell.
-std::string quoted_path(const std::string& path) {
-  std::string out = path.starts_with('-') ? "./" : "";
-  for (const char c : path) {
-    out += c == '\'' ? "'\\''" : std::string(1, c);
-  }
-  const bool is_plain = path.find_first_of(" \t\n!\"#$&'()*;<>?[\\`{|~") == std::string::npos;
-  return is_plain ? out : '\'' + out + '\'';
-}
-
 std::unexpected<Error> unusable_place(const PlaceFile& file, const std::string& path,
                                       std::string_view why) {
   return fail(
@@ -37,7 +28,7 @@ std::unexpected<Error> unusable_place(const PlaceFile& file, const std::string& 
       fmt::format("consumer {0} cannot continue, because {1}; if `varve verify` finds an error, "
                   "repair the log first, and otherwise run `varve recover "
                   "--rewind-consumer={0} {2}` to continue at the log's first record",
-                  file.name, why, quoted_path(path)),
+                  file.name, why, base::shell_word(path)),
       io::join(path, file.path()));
 }
 

@@ -12,6 +12,7 @@
 #include <set>
 #include <utility>
 
+#include "base/article.hpp"
 #include "exports/dataset/deletion_set.hpp"
 #include "exports/dataset/part.hpp"
 #include "model/descriptor.hpp"
@@ -58,8 +59,8 @@ Result<void> clean_files(const ExportJob& job, const output::DatasetLayout& layo
 
 Result<void> check_deletable(const ExportJob& job, const output::DatasetLayout& layout) {
   if (job.format.descriptor().scan_deletions == nullptr) {
-    return usage_error(
-        fmt::format("--apply-deletes does not apply to a {} store", job.format.name()));
+    return usage_error(fmt::format("--apply-deletes does not apply to {} store",
+                                   base::with_article(job.format.name())));
   }
   const Schema& schema = job.view.schema(job.face);
   const std::vector<std::string> names = uri_columns(schema);

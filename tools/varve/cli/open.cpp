@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/article.hpp"
 #include "base/bytes.hpp"
 #include "base/text_decoder.hpp"
 #include "cli/remedy.hpp"
@@ -48,8 +49,8 @@ Result<void> take_format_option(const Session& session, const std::string& name,
   const std::vector<Option> offered = format_options(format, session.command().name);
   const auto option = std::ranges::find(offered, name, &Option::name);
   if (option == offered.end()) {
-    return usage(name, fmt::format("--{} does not apply to a {} store (only to: {}){}", name,
-                                   format.name(), offered_by(session, name),
+    return usage(name, fmt::format("--{} does not apply to {} store (only to: {}){}", name,
+                                   base::with_article(format.name()), offered_by(session, name),
                                    name == "from" && format.has_seq()
                                        ? "; --seq N.. starts at a sequence number"
                                        : ""));

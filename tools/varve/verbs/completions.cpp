@@ -2,6 +2,7 @@
 // `varve completions`: completion scripts for shells.
 #include <fmt/format.h>
 
+#include "base/shell_word.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/session.hpp"
 
@@ -24,8 +25,7 @@ std::string replace_all(std::string text, std::string_view from, std::string_vie
   return text;
 }
 
-// Text within single quotes of a POSIX shell, and of fish.
-std::string in_single_quotes(const std::string& text) { return replace_all(text, "'", "'\\''"); }
+// Text within single quotes of fish.
 std::string in_fish_quotes(const std::string& text) {
   return replace_all(replace_all(text, "\\", "\\\\"), "'", "\\'");
 }
@@ -34,7 +34,7 @@ std::string in_zsh_spec(std::string text) {
   for (const char* special : {"\\", "[", "]", ":"}) {
     text = replace_all(std::move(text), special, std::string("\\") + special);
   }
-  return in_single_quotes(text);
+  return base::within_single_quotes(text);
 }
 
 // What the first operand of a verb can be besides a file.

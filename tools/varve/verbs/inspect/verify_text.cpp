@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 
+#include "base/shell_word.hpp"
 #include "cli/store_entries.hpp"
 #include "encoders/report_json.hpp"
 #include "engine/fill/fill.hpp"
@@ -304,23 +305,7 @@ std::string fill_advice(const Session& session) {
 }
 
 std::string shell_word(const std::string& text) {
-  constexpr std::string_view k_plain =
-      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./+,:@%=";
-  if (!text.empty() && text.find_first_not_of(k_plain) == std::string::npos) {
-    return text.front() == '-' ? "./" + text : text;
-  }
-  const bool plain_text = printable(text) == text;
-  std::string out = plain_text ? "'" : "$'";
-  for (const char c : text) {
-    if (plain_text) {
-      out += c == '\'' ? "'\\''" : std::string(1, c);
-    } else if (c < 0x20 || c >= 0x7F) {
-      out += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-    } else {
-      out += c == '\'' || c == '\\' ? std::string{'\\', c} : std::string(1, c);
-    }
-  }
-  return out + "'";
+  return base::shell_word(text, printable(text) == text);
 }
 
 std::string place_of(const Finding& finding) {

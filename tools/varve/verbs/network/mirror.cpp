@@ -8,6 +8,7 @@
 #include <chrono>
 #include <thread>
 
+#include "base/article.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
@@ -137,7 +138,8 @@ Result<void> check_place(const Session& session, const std::string& directory) {
   if (there && there->confidence == Confidence::by_content &&
       there->format->name() != serve::remote_format().name()) {
     Error error = fail_errno(EEXIST, "mirror", directory).error();
-    error.message = fmt::format("this is a {} store; nothing was changed", there->format->name());
+    error.message = fmt::format("this is {} store; nothing was changed",
+                                base::with_article(there->format->name()));
     return std::unexpected(std::move(error));
   }
   return keep_segments_apart(session, directory, there);

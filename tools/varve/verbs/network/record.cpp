@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "base/article.hpp"
 #include "base/whole_number.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
@@ -124,7 +125,8 @@ Result<void> check_archive_place(const Session& session, const std::string& path
   const auto found = store::locate(session.context().formats, session.context().files, path);
   if (found && found->format->name() != serve::remote_format().name()) {
     Error error = fail_errno(EEXIST, "record", path).error();
-    error.message = fmt::format("this is a {} store, not an archive", found->format->name());
+    error.message =
+        fmt::format("this is {} store, not an archive", base::with_article(found->format->name()));
     return std::unexpected(std::move(error));
   }
   return keep_segments_apart(session, path, found);

@@ -172,10 +172,13 @@ class SalvageWalk : public ScratchHandler {
     if (!committed || !is_dropped(damage.resume.value_or(UINT64_MAX))) {
       lost_frame_ = loss.records;
       report_.unknown_records += loss.exact ? 0 : 1;
-      numbers.lost = numbers.lost || (loss.any() && damage.kind != Damage::Kind::torn);
+      account_for(loss);
     }
     if (damage.kind == Damage::Kind::torn) {
-      judge_torn_tail(context, damage.at);
+      numbers.torn = true;
+      if (auto durable = committed_end_finding(context, damage.at.offset)) {
+        early_end(*std::move(durable));
+      }
     }
     if (damage.resume) {
       VARVE_TRY(lose(*damage.resume));
@@ -189,7 +192,6 @@ class SalvageWalk : public ScratchHandler {
     const std::uint64_t file_end = context.file().file_bytes;
     if (file_end == 0) {
       report_.verdict = worse(report_.verdict, Verdict::torn);
-      numbers.lost = numbers.lost || !context.map.committed_end;
     }
     // A trimmed copy ends after its last frame, but a file that was cut ends anywhere.
     if (file_end == 0 || (end.kind == Kind::damaged &&
@@ -226,7 +228,7 @@ class SalvageWalk : public ScratchHandler {
         ++report_.unknown_records;
       }
       if (continues_) {
-        numbers.lost = true;
+        account_for(LossJudge::before_frames_behind_end());
         return lose(behind->frame->offset);
       }
       VARVE_TRY(take_behind(*behind, scanner));
@@ -239,8 +241,8 @@ class SalvageWalk : public ScratchHandler {
     rebuild(file_end, "zeros");
     VARVE_ASSIGN(const Loss loss, judge_of(context).at_end(end));
     report_.lost.records += loss.records;  // no range has their bytes
+    account_for(loss);
     if (loss.any() && context.map.store_is_arena) {
-      numbers.lost = true;
       numbers.uncounted = numbers.uncounted || !loss.exact;
       report_.verdict = worse(report_.verdict, Verdict::torn);  // only a salvage lets it count on
     }
@@ -261,19 +263,7 @@ class SalvageWalk : public ScratchHandler {
     return LogPlace{context_->file().number, end} <= context_->map.start.place;
   }
 
-  // A crash tears a frame, but it does not cut the file, whose length is durable beforehand.
-  void judge_torn_tail(const SegmentContext& context, const RunEnd& at) {
-    if (auto durable = committed_end_finding(context, at.offset)) {
-      numbers.lost = true;
-      return early_end(*std::move(durable));
-    }
-    const bool has_length = is_frame_header(at.header, context.image.logical_bytes() - at.offset);
-    const std::uint64_t end = at.offset + (has_length ? at.header.frame_bytes() : k_header_bytes);
-    numbers.lost =
-        numbers.lost || (end > context.file().file_bytes &&
-                         context.map.committed_end != LogPlace{context.file().number, at.offset});
-    numbers.torn = true;
-  }
+  void account_for(const Loss& loss) { numbers.lost = numbers.lost || loss.burns_numbers; }
 
   void tell(Finding finding) {
     report_.verdict = model::verdict_after(report_.verdict, finding);

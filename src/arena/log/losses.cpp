@@ -12,36 +12,7 @@ namespace varve::arena {
 
 namespace {
 
-constexpr std::uint64_t k_min_frame_bytes = k_header_bytes + 1;
-constexpr std::uint32_t k_backwards_seqs = std::uint32_t{1} << 31;
 constexpr std::size_t k_max_holes = 4096;  // that are in memory at a time
-constexpr Loss k_some_records{1, false};
-
-// The number of frames from one seq up to another, if there are any and they fit into `bytes`.
-std::optional<std::uint64_t> frames_from(std::uint32_t seq, std::uint32_t seq_after,
-                                         std::uint64_t bytes) {
-  const std::uint32_t count = seq_after - seq;
-  return count != 0 && count <= bytes / k_min_frame_bytes ? std::optional(count) : std::nullopt;
-}
-
-// Whether one run follows the other. A single odd seq on either side is outvoted.
-bool is_continued(const SeqRun& before, const SeqRun& after) {
-  const auto follows = [&](std::uint32_t seq) {
-    return seq == before.last + 1 || seq == before.settled;
-  };
-  return before.frames != 0 && after.frames != 0 &&
-         (follows(after.first) || (after.frames > 1 && follows(after.second - 1)));
-}
-
-// Whether one flipped bit explains the gap between two runs. It can only be in a seq that no
-// neighbour confirms, and the last seq before the gap may be one that a salvage has let jump.
-bool is_one_bit_apart(const SeqRun& before, const SeqRun& after) {
-  const bool is_last_alone =
-      before.frames == 1 ? before.last != 0 : before.last + 1 != before.settled;
-  return (after.frames == 1 && (std::has_single_bit(after.first ^ before.settled) ||
-                                std::has_single_bit(after.first ^ (before.last + 1)))) ||
-         (is_last_alone && std::has_single_bit(before.last ^ (after.first - 1)));
-}
 
 Result<FrameHeader> stored_header(const SegmentImage& image, std::uint64_t offset) {
   std::array<std::byte, k_header_bytes> raw{};
@@ -94,13 +65,11 @@ Result<bool> ends_with_seq(const SegmentImage& image, std::uint64_t end, std::ui
   return false;
 }
 
-}  // namespace
-
 // The handler of a walk that only notes the seqs between the holes.
-class LossJudge::Survey : public ScratchHandler {
+class SeqSurvey : public ScratchHandler {
  public:
   struct Output {};
-  explicit Survey(std::vector<Hole>& holes) : ScratchHandler(1), holes_(holes) {}
+  explicit SeqSurvey(std::vector<Hole>& holes) : ScratchHandler(1), holes_(holes) {}
 
   SeqRun head;  // before the first hole
   SeqRun& last_run() { return holes_.empty() ? head : holes_.back().after; }
@@ -117,179 +86,92 @@ class LossJudge::Survey : public ScratchHandler {
   std::vector<Hole>& holes_;
 };
 
-// Counts by the bad frame's own lengths, or else by the seqs on both sides.
-void LossJudge::count(Hole& hole, const SeqRun& before) const {
-  const std::uint64_t bytes = *hole.end - hole.at.offset;
-  const FrameHeader& bad = hole.at.header;
-  const SeqRun& after = hole.after;
-  hole.loss.records = hole.at.kind == UnitKind::marker ? 0 : 1;
-  if (hole.at.kind != UnitKind::marker &&
-      (bytes == bad.frame_bytes() || bytes == k_header_bytes + bad.raw_len ||
-       bytes < 2 * k_min_frame_bytes)) {
-    return;
-  }
-  // A salvage lets the seq of a closed segment's last frame jump, so that one confirms nothing.
-  const bool confirmed = before.last + 1 == before.settled &&
-                         (after.frames > 1 ? after.second == after.first + 1 : !is_closed());
-  const bool may_have_restarted = hole.at.offset == 0 && frames_from(0, after.first, bytes);
-  const auto between = before.frames != 0 && after.frames != 0 && (!evidence_.bare || confirmed) &&
-                               (!may_have_restarted || before.settled == 0)
-                           ? frames_from(before.last + 1, after.first, bytes)
-                           : std::nullopt;
-  hole.by_seqs = between.has_value();
-  hole.loss.records = between.value_or(hole.loss.records);
-  hole.loss.exact = between || (after.frames != 0 && after.first == bad.seq + 1);
+UnitKind unit_at_end(const SegmentEnd& end) {
+  return end.kind == SegmentEnd::Kind::marker        ? UnitKind::marker
+         : end.kind == SegmentEnd::Kind::zero_header ? UnitKind::zero_header
+                                                     : UnitKind::short_end;
 }
 
-// Seqs prove a loss here but do not count it, because a salvage may have let them jump.
-Loss LossJudge::judge_end(const RunEnd& end, const SeqRun& before, const SeqRun& after) const {
-  // No corrupt end marker looks like the header of the next frame.
-  const bool is_next_frame = end.kind == UnitKind::invalid && end.header.seq == before.last + 1 &&
-                             is_frame_header(end.header, image_.logical_bytes() - end.offset);
-  if (is_next_frame) {
-    return {1, false, true};
-  }
-  if (is_continued(before, after)) {
-    return {};
-  }
-  const bool restarts = after.frames != 0 && after.first == 0;  // as in an empty last segment
-  const bool has_gap = before.frames != 0 && after.frames != 0 && !restarts &&
-                       after.first - before.settled < k_backwards_seqs;
-  const bool early = is_early(end.offset);
-  if (end.kind == UnitKind::marker || end.kind == UnitKind::short_end) {
-    if (end.offset != 0 &&
-        (before.frames == 0 || after.frames == 0 || restarts || is_one_bit_apart(before, after))) {
-      return {};
-    }
-    const bool confirmed = before.frames > 1 && before.last + 1 == before.settled &&
-                           after.frames > 1 && after.second == after.first + 1;
-    return has_gap && confirmed ? Loss{1, false, true} : Loss{0, !early, early};
-  }
-  const bool is_bad = end.kind == UnitKind::invalid;
-  const bool was_durable =
-      evidence_.durable_end.segment == image_.index() && evidence_.durable_end.offset > end.offset;
-  // A writer begins a segment only after a frame in the one before.
-  if (has_gap || was_durable || end.offset == 0 ||
-      (is_bad && is_frame_header(end.header, image_.logical_bytes() - end.offset))) {
-    return {1, false, true};
-  }
-  return {0, !is_bad && (restarts || !early), early};
-}
+}  // namespace
 
-// The next segment's ordinal counts one hole that nothing else has, and checks the others.
-void LossJudge::apply_counts(std::optional<std::uint64_t> at_first_hole) {
-  auto next = evidence_.start_of(image_.index() + 1);
-  const auto is_open = [](const Hole& hole) { return !hole.loss.exact; };
-  const auto counted = [&] {
-    std::uint64_t sum = at_first_hole.value_or(0);
-    for (const Hole& hole : holes_) {
-      sum += hole.after.frames + (hole.loss.exact ? hole.loss.records : 0);
-    }
-    return sum;
-  };
-  if (next && at_first_hole && std::ranges::none_of(holes_, is_open) && counted() != *next) {
-    for (Hole& hole : holes_) {
-      hole.loss.exact = !hole.by_seqs;
-      hole.loss.records = hole.by_seqs ? 1 : hole.loss.records;
-    }
-    holes_.back().loss.exact = std::ranges::any_of(holes_, is_open);
-  }
-  if (!next || counted() > *next) {
-    return;
-  }
-  if (at_first_hole && std::ranges::count_if(holes_, is_open) == 1) {
-    Loss& loss = std::ranges::find_if(holes_, is_open)->loss;
-    loss.records = *next - counted();
-    loss.exact = true;
-    loss.unplanned = loss.records != 0;
-  }
-  for (auto hole = holes_.rbegin(); hole != holes_.rend() && next; ++hole) {
-    hole->loss.next = *next - hole->after.frames;
-    next = hole->loss.exact ? std::optional(*hole->loss.next - hole->loss.records) : std::nullopt;
-  }
-}
-
-Result<void> LossJudge::survey(std::uint64_t from, std::uint64_t asked, const Known& known) {
-  ++surveys_;
-  holes_.clear();
-  const bool judges_end = evidence_.bare && is_closed();
-  VARVE_ASSIGN(const SeqRun next, judges_end ? first_seqs(run_, image_.index() + 1) : SeqRun());
-  Survey walk(holes_);
+Result<LossJudge::FoundHoles> LossJudge::find_holes(std::uint64_t from, const SeqRun& next) const {
+  FoundHoles found;
+  std::vector<Hole>& holes = found.holes;
+  SeqSurvey walk(holes);
   TailScanner scanner(image_);
   const auto note = [&](const Damage& damage) -> Result<bool> {
     const bool has_proof = !damage.resume && damage.proof;
-    holes_.push_back({damage.at, has_proof ? damage.proof->offset : damage.resume});
-    holes_.back().loss.resume = damage.resume;
-    return holes_.size() < k_max_holes;
+    holes.push_back({damage.at, has_proof ? damage.proof->offset : damage.resume});
+    holes.back().loss.resume = damage.resume;
+    return holes.size() < k_max_holes;
   };
-  SegmentEnd end;
   for (std::optional start = from; start;) {
-    VARVE_ASSIGN(end,
+    VARVE_ASSIGN(const SegmentEnd end,
                  walk_segment(image_, !is_closed(), *std::exchange(start, std::nullopt),
                               {.policy = Policy::report, .settle_ms = 0}, walk, note, scanner));
-    if (!judges_end || end.kind == SegmentEnd::Kind::damaged ||
-        end.kind == SegmentEnd::Kind::stopped) {
+    found.are_all = end.kind != SegmentEnd::Kind::stopped;
+    if (!judges_end() || end.kind == SegmentEnd::Kind::damaged || !found.are_all) {
       break;
     }
     std::optional<BehindEnd> behind;
     if (!is_continued(walk.last_run(), next)) {
       VARVE_ASSIGN(behind, look_behind(image_, end, scanner));
     }
-    Hole& hole = holes_.emplace_back();
+    Hole& hole = holes.emplace_back();
     hole.at.offset = end.offset;
-    hole.at.kind = end.kind == SegmentEnd::Kind::marker        ? UnitKind::marker
-                   : end.kind == SegmentEnd::Kind::zero_header ? UnitKind::zero_header
-                                                               : UnitKind::short_end;
+    hole.at.kind = unit_at_end(end);
     if (behind && behind->frame) {
       hole.end = hole.loss.resume = behind->frame->offset;
-      start = holes_.size() < k_max_holes ? hole.end : std::nullopt;
+      start = holes.size() < k_max_holes ? hole.end : std::nullopt;
     }
   }
-  if (holes_.size() == k_max_holes) {
-    holes_.pop_back();  // the frames after it were not seen
-    end.kind = SegmentEnd::Kind::stopped;
+  if (holes.size() == k_max_holes) {
+    holes.pop_back();  // the frames after it were not seen
+    found.are_all = false;
   }
+  found.head = walk.head;
+  return found;
+}
 
-  SeqRun before = walk.head;
-  if (before.frames == 0 && from != 0 && known.seq_before) {
+// The seqs before a walk from `from` whose first unit is a hole.
+SeqRun LossJudge::seqs_before(std::uint64_t from, const Known& known) const {
+  SeqRun before;
+  if (from != 0 && known.seq_before) {
     before.add(*known.seq_before);
-  } else if (before.frames == 0 && from == 0 && evidence_.bare && image_.index() != 0) {
+  } else if (from == 0 && evidence_.bare && image_.index() != 0) {
     before = closing_seqs(run_, image_.index() - 1);
   }
-  for (Hole& hole : holes_) {
-    if (hole.end) {
-      count(hole, before);
-    } else {
-      hole.loss = judges_end ? judge_end(hole.at, before, next) : k_some_records;
-    }
-    if (hole.loss.exact && !hole.by_seqs && hole.loss.records == 1) {
-      before.add(hole.at.header.seq);
-    } else {
-      before = {};
-    }
-    if (hole.after.frames > 1 || before.frames == 0) {
-      before = hole.after;
-    } else if (hole.after.frames == 1) {
-      before.add(hole.after.first);
-    }
+  return before;
+}
+
+Result<void> LossJudge::survey(std::uint64_t from, std::uint64_t asked, const Known& known) {
+  ++surveys_;
+  holes_.clear();
+  const LogPlace durable = evidence_.durable_end;
+  SegmentFacts facts{.bare = evidence_.bare,
+                     .closed = is_closed(),
+                     .logical_bytes = image_.logical_bytes(),
+                     .early_bytes = evidence_.early_bytes,
+                     .durable_bytes = durable.segment == image_.index() ? durable.offset : 0};
+  if (judges_end()) {
+    VARVE_ASSIGN(facts.next, first_seqs(run_, image_.index() + 1));
   }
-  // Frames between two holes may lie inside a lost payload, unless the seqs lead on from them.
-  for (std::size_t i = holes_.size(); evidence_.bare && i-- > 1;) {
-    if (holes_[i - 1].by_seqs && holes_[i].end && !holes_[i].loss.exact) {
-      holes_[i - 1].loss.records = 1;
-      holes_[i - 1].loss.exact = false;
-    }
-  }
-  if (judges_end && end.kind != SegmentEnd::Kind::stopped) {
+  VARVE_ASSIGN(FoundHoles found, find_holes(from, facts.next));
+  facts.before = found.head.frames != 0 ? found.head : seqs_before(from, known);
+  if (judges_end() && found.are_all && !found.holes.empty()) {
     const auto start = from == 0 ? evidence_.start_of(image_.index()) : std::nullopt;
-    apply_counts(known.ordinal && holes_.front().at.offset == asked ? known.ordinal
-                 : start ? std::optional(*start + walk.head.frames)
-                         : std::nullopt);
+    if (known.ordinal && found.holes.front().at.offset == asked) {
+      facts.at_first_hole = known.ordinal;
+    } else if (start) {
+      facts.at_first_hole = *start + found.head.frames;
+    }
+    facts.at_next_segment = evidence_.start_of(image_.index() + 1);
   }
+  holes_ = judge_holes(facts, std::move(found.holes));
   return {};
 }
 
-std::vector<LossJudge::Hole>::const_iterator LossJudge::hole_at(std::uint64_t offset) const {
+std::vector<Hole>::const_iterator LossJudge::hole_at(std::uint64_t offset) const {
   const auto offset_of = [](const Hole& hole) { return hole.at.offset; };
   const auto hole = std::ranges::lower_bound(holes_, offset, {}, offset_of);
   return hole != holes_.end() && hole->at.offset == offset ? hole : holes_.end();
@@ -313,20 +195,32 @@ Result<Loss> LossJudge::at(std::uint64_t offset, const Known& known) {
   return hole != holes_.end() ? hole->loss : Loss{0, false, true};
 }
 
+TailLoss LossJudge::at_torn_frame(const RunEnd& torn) const {
+  const bool has_length = is_frame_header(torn.header, image_.logical_bytes() - torn.offset);
+  const std::uint64_t end = torn.offset + (has_length ? torn.header.frame_bytes() : k_header_bytes);
+  return judge_tail({{image_.index(), torn.offset},
+                     evidence_.committed_end,
+                     evidence_.durable_end,
+                     end > evidence_.file_bytes});
+}
+
 Result<Loss> LossJudge::at_damage(const Damage& damage, const Known& known) {
   if (damage.kind == Damage::Kind::in_progress) {
     return Loss();
   }
   if (damage.kind != Damage::Kind::committed && damage.kind != Damage::Kind::earlier) {
-    return Loss{0, false};
+    const bool is_unfinished =
+        damage.kind == Damage::Kind::torn && at_torn_frame(damage.at) == TailLoss::none;
+    return Loss{.exact = false, .burns_numbers = !is_unfinished};
   }
   VARVE_ASSIGN(Loss loss, at(damage.at.offset, known));
   if (loss.resume != damage.resume && damage.resume) {  // the file has changed in between
-    return k_some_records;
+    loss = k_some_records;
   }
   if (!is_closed() && !damage.resume && evidence_.durable_end.segment > image_.index()) {
     loss.exact = false;
   }
+  loss.burns_numbers = loss.any();
   return loss;
 }
 
@@ -342,6 +236,13 @@ Result<bool> LossJudge::is_whole(const SegmentEnd& end, const Known& known) cons
 }
 
 Result<Loss> LossJudge::at_end(const SegmentEnd& end, const Known& known) {
+  VARVE_ASSIGN(Loss loss, count_at_end(end, known));
+  // A crash can leave a new segment empty, but only committed_end shows that it had no record.
+  loss.burns_numbers = loss.any() || (evidence_.file_bytes == 0 && !evidence_.committed_end);
+  return loss;
+}
+
+Result<Loss> LossJudge::count_at_end(const SegmentEnd& end, const Known& known) {
   if (end.kind == SegmentEnd::Kind::damaged) {
     return Loss();  // at_damage() has counted it
   }
@@ -376,12 +277,17 @@ LossJudge& judge_of(const SegmentContext& segment) {
     const std::uint64_t segment_bytes =
         std::min(map.geometry.segment_bytes, map.manifest ? UINT64_MAX : k_step_bytes);
     const auto start_of = [&map](std::uint32_t number) { return stored_start_of(map, number); };
-    segment.judge =
-        std::make_shared<LossJudge>(map.run(), segment.image,
-                                    LossJudge::Evidence{map.store_is_arena, map.durable_end(),
-                                                        start_of, early_bytes_of(segment_bytes)});
+    segment.judge = std::make_shared<LossJudge>(
+        map.run(), segment.image,
+        LossJudge::Evidence{map.store_is_arena, map.durable_end(), start_of,
+                            early_bytes_of(segment_bytes), map.committed_end,
+                            segment.file().file_bytes});
   }
   return *segment.judge;
+}
+
+TailLoss loss_at_tail(const StoreMap& map, std::uint64_t end) {
+  return judge_tail({{map.segments.back().number, end}, map.committed_end, map.durable_end()});
 }
 
 Result<std::uint32_t> seq_to_continue(const SegmentRun& run, std::uint64_t frames,

@@ -1,31 +1,18 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The one judge of what a log has lost, for every reader, command and writer. It is asked at each
-// bad frame and at each segment's end. docs/internals/log.md lists its evidence.
+// bad frame and at each segment's end. docs/internals/log.md lists its evidence, and
+// loss_rules.hpp decides.
 #pragma once
 
 #include <functional>
 #include <optional>
 #include <vector>
 
+#include "arena/log/loss_rules.hpp"
 #include "arena/read/header_walk.hpp"
 #include "arena/read/log_walk.hpp"
 
 namespace varve::arena {
-
-struct Loss {
-  std::uint64_t records = 0;  // that are proven to be gone
-  bool exact = true;          // else there may be more
-  bool unplanned = false;     // the segment ends where its writer had no reason to end it
-  std::uint64_t hidden = 0;   // intact frames after the end, which a walk does not reach
-  std::optional<std::uint64_t> resume = {};  // where the segment continues, if it does
-  std::optional<std::uint64_t> next = {};    // the ordinal there, if the stored counts give it
-
-  bool any() const { return records != 0 || !exact; }
-  // The ordinal of the first record after it, from that of the place where it begins.
-  std::optional<std::uint64_t> ordinal_after(std::optional<std::uint64_t> before) const {
-    return next || !exact || !before ? next : *before + records + hidden;
-  }
-};
 
 // Judges one segment. At its first damage it reads all of the segment, so that the answers do not
 // depend on who asks, or from where. Not thread-safe.
@@ -37,6 +24,8 @@ class LossJudge {
     // The ordinal of a segment's first record, if that is known without counting.
     std::function<std::optional<std::uint64_t>(std::uint32_t segment)> start_of = nullptr;
     std::uint64_t early_bytes = 0;  // any frame would have fitted at an end up to here
+    std::optional<LogPlace> committed_end = {};
+    std::uint64_t file_bytes = UINT64_MAX;
   };
   // What the caller knows about the place that it asks for.
   struct Known {
@@ -53,25 +42,26 @@ class LossJudge {
   Result<Loss> at_end(const SegmentEnd& end, const Known& known = {});
   // The loss that begins at this bad frame, or at this end of a closed segment, up to `resume`.
   Result<Loss> at(std::uint64_t offset, const Known& known = {});
+  // The bytes between an end and the valid frames after it, if the caller keeps those frames.
+  // Nothing shows how many records there were, or that the frames are not those of an older log.
+  static Loss before_frames_behind_end() { return {.exact = false, .burns_numbers = true}; }
 
  private:
-  // Bytes without a valid frame, and the frames that follow them.
-  struct Hole {
-    RunEnd at;
-    std::optional<std::uint64_t> end = {};  // of the bytes, if something valid stands there
-    SeqRun after = {};
-    Loss loss = {};
-    bool by_seqs = false;  // only the seqs on its sides have counted it
+  struct FoundHoles {
+    SeqRun head;  // the frames before the first
+    std::vector<Hole> holes;
+    bool are_all = true;
   };
-  class Survey;
 
   bool is_closed() const { return image_.index() < run_.last_segment; }
+  bool judges_end() const { return evidence_.bare && is_closed(); }
   bool is_early(std::uint64_t end) const { return end < evidence_.early_bytes; }
   Result<bool> is_whole(const SegmentEnd& end, const Known& known) const;
+  Result<FoundHoles> find_holes(std::uint64_t from, const SeqRun& next) const;
+  SeqRun seqs_before(std::uint64_t from, const Known& known) const;
   Result<void> survey(std::uint64_t from, std::uint64_t asked, const Known& known);
-  void count(Hole& hole, const SeqRun& before) const;
-  Loss judge_end(const RunEnd& end, const SeqRun& before, const SeqRun& after) const;
-  void apply_counts(std::optional<std::uint64_t> at_first_hole);
+  Result<Loss> count_at_end(const SegmentEnd& end, const Known& known);
+  TailLoss at_torn_frame(const RunEnd& torn) const;
   std::vector<Hole>::const_iterator hole_at(std::uint64_t offset) const;
 
   SegmentRun run_;
@@ -90,6 +80,9 @@ inline std::uint64_t early_bytes_of(std::uint64_t segment_bytes) {
 
 // The judge of a segment that is being walked.
 LossJudge& judge_of(const SegmentContext& segment);
+
+// For a writer that would continue the last segment at the offset `end`. The log must have one.
+TailLoss loss_at_tail(const StoreMap& map, std::uint64_t end);
 
 // The seq for the next frame of a log of short segments, the last of which has `frames` frames.
 // Unlike `by_format`, which follows the largest one, it continues the sequence past a corrupt seq

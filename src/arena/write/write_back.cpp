@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "arena/log/losses.hpp"
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
 #include "engine/aside.hpp"
@@ -92,15 +93,20 @@ Result<bool> has_unwritten_sector(const SegmentImage& image, const TailState& ta
 // Lets the plan cut valid frames off, unless there is evidence that they were acknowledged.
 Result<void> allow_cut(const StoreMap& map, const SegmentImage& image, WriteBackPlan& plan) {
   const TailState& tail = plan.tail;
-  if (map.committed_end > LogPlace{final_segment(map).number, tail.end}) {
+  const bool would_cut = tail.waived || plan.needs_consent;
+  // If only `first_record` lies further on and no frame follows, opening warns and loses no more.
+  if (const TailLoss loss = loss_at_tail(map, tail.end);
+      loss == TailLoss::before_committed_end || (loss != TailLoss::none && would_cut)) {
     auto error = fail(ErrorCode::damaged, "corrupt-committed",
-                      "the valid records end here, but committed_end shows that later ones were "
-                      "durable; `varve verify` names the repair",
+                      fmt::format("the valid records end here, but {} shows that later ones were "
+                                  "durable; `varve verify` names the repair",
+                                  loss == TailLoss::before_committed_end ? k_committed_end_name
+                                                                         : k_first_record_name),
                       image.file().path());
     error.error().offset = tail.end;
     return error;
   }
-  if (!tail.waived && !plan.needs_consent) {
+  if (!would_cut) {
     return {};
   }
   // An interrupted cut leaves its marker, or the start or the end of it.

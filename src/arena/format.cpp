@@ -203,7 +203,7 @@ Result<model::Succession> compare_copies(const model::CopyPair& pair) {
   const bool is_bare = !pair.files.identity_of(io::join(pair.later, k_schema_name));
   return is_bare && !pair.now.predecessor && pair.now.first >= pair.then.first + k_renumbering_jump
              ? model::Succession::renumbered
-             : model::Succession::plausible;
+             : model::Succession::undecided;
 }
 
 class ArenaFormat final

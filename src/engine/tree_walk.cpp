@@ -8,10 +8,9 @@
 #include <utility>
 
 #include "engine/replace/inner_swap.hpp"
-#include "io/disk_reserve.hpp"
 #include "io/file_pins.hpp"
 #include "io/join.hpp"
-#include "model/job_queue_format.hpp"
+#include "model/common_entries.hpp"
 
 namespace varve::model {
 
@@ -69,10 +68,8 @@ class Surveyor {
   }
 
   Result<void> visit(const TreeEntry& entry, int depth, bool inside_aside) {
-    // The note's name is also that of a socket, in a job store's `epochs`.
-    if ((entry.is_file() && entry.name == io::k_reserve_name) ||
-        (!entry.is_directory() && entry.name == k_socket_note_name)) {
-      return {};  // holds no data, and the copy's writer makes its own
+    if (!entry.is_directory() && rule_for(k_uncopied_entries, entry.name) != nullptr) {
+      return {};
     }
     if (entry.is_file() && is_removed_but_open(entry.name)) {
       return leave(entry, "temporary");

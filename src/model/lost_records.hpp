@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Marks the findings that stand for lost records, although their verdict is torn or clean.
+// Marks the findings that stand for lost records, although their verdict is torn or clean. Shared
+// code decides by these kinds, and never by a format's codes.
 #pragma once
 
 #include "varve/finding.hpp"
@@ -7,6 +8,9 @@
 namespace varve::model {
 
 inline constexpr const char* k_lost_records_kind = "lost-records";
+// Whole files are gone from that end of the log. An operator may have meant to delete them.
+inline constexpr const char* k_lost_start_kind = "lost-start";
+inline constexpr const char* k_lost_end_kind = "lost-end";
 
 // Whether records are missing, or probably missing, that no crash explains.
 inline bool shows_lost_records(const Finding& finding) {

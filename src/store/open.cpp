@@ -1,10 +1,17 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/open.hpp"
 
+#include <algorithm>
 #include <cerrno>
+#include <optional>
+#include <tuple>
 #include <utility>
+#include <vector>
 
+#include "base/shell_word.hpp"
+#include "engine/backup/backup_name.hpp"
 #include "engine/replace/inner_swap.hpp"
+#include "io/join.hpp"
 #include "remote/remote_http.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/remote_store.hpp"
@@ -64,6 +71,27 @@ Result<void> refuse_lost_store(io::FileSystem& files, const std::string& path) {
       ErrorCode::damaged, "catalogue-missing",
       "backup.json lists this store, but it is missing or unrecognisable; use another backup",
       path);
+}
+
+// What to do with a directory that `backup --into` fills; empty for any other path.
+std::string advice_on_nightly_backups(io::FileSystem& files, const std::string& path) {
+  const auto directory = files.open_directory(path);
+  if (!directory) {
+    return {};
+  }
+  std::optional<std::tuple<bool, std::uint64_t, std::string>> best;  // verified, then newest
+  for (const auto& entry : (*directory)->list().value_or(std::vector<io::DirectoryEntry>())) {
+    if (const auto name = model::parse_backup_name(entry.name);
+        name && entry.identity.type == io::FileType::directory) {
+      best = std::max(best, std::optional(std::tuple(name->verified, name->number, entry.name)));
+    }
+  }
+  if (!best) {
+    return {};
+  }
+  return ", but nightly backups; name one of them, such as " +
+         base::shell_word(io::join(path, std::get<std::string>(*best))) +
+         ", or run `varve restore " + base::shell_word(path) + " --latest -o STORE`";
 }
 
 }  // namespace
@@ -133,7 +161,8 @@ Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& f
   const bool is_emptied = identity.type == io::FileType::regular && identity.size_bytes == 0;
   return fail(ErrorCode::not_a_store, "not_a_store",
               std::string(what) + " of a known format (" + format_names(formats) + ")" +
-                  (is_emptied ? "; it is empty, so if it was a store, restore a backup" : ""),
+                  (is_emptied ? "; it is empty, so if it was a store, restore a backup" : "") +
+                  advice_on_nightly_backups(files, path),
               path);
 }
 

@@ -2,6 +2,7 @@
 // What each name in a store, or in a server's data directory, is.
 #pragma once
 
+#include "model/common_entries.hpp"
 #include "model/entries.hpp"
 
 namespace varve::arena {
@@ -27,10 +28,12 @@ inline constexpr model::EntryRule k_entries[] = {
     {"key.check", model::EntryKind::metadata},
     {".hms.lock", model::EntryKind::lock},
     {".CURRENT.*.tmp", model::EntryKind::saved},  // shows that a generation was never published
+    {".*.????????????????.tmp", model::EntryKind::temporary},  // of io::publish_bytes()
     {"KEEP", model::EntryKind::saved},
     {".compact-*", model::EntryKind::temporary},
     {".varve-stale-*", model::EntryKind::temporary},
-    model::side_file(".varve-reserve", model::SideRole::disposable),
+    model::k_reserve_entry,
+    model::k_history_entry,
     model::side_file(".varve-counts", model::SideRole::disposable),
     model::side_file("consumers/*.place", model::SideRole::progress,
                      model::SideLifetime::removable),

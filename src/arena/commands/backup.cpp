@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "arena/codec/entries.hpp"
 #include "arena/commands/append.hpp"
 #include "arena/commands/store_entries.hpp"
 #include "arena/commands/tenants.hpp"
@@ -397,6 +398,7 @@ Result<WriteReport> copy_once(io::FileSystem& files, const std::string& path,
     VARVE_TRY(plan_tenants(files, tenants, request, attempt, copy, plans));
   }
   copy.format = "arena";
+  copy.entries = k_entries;
   copy.source_path = path;
   copy.store_name = model::copy_name(copy.source_directory);
   copy.target = target;

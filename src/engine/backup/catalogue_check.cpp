@@ -12,6 +12,7 @@
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/replacement_marks.hpp"
 #include "engine/tree_copy.hpp"
 #include "io/join.hpp"
 
@@ -241,7 +242,8 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
   return out;
 }
 
-std::optional<Placement> read_placement(io::FileSystem& files, const std::string& directory) {
+std::optional<ReplacementMarks> read_recorded_marks(io::FileSystem& files,
+                                                    const std::string& directory) {
   const auto text = catalogue_bytes(files, directory);
   simdjson::ondemand::parser parser;
   simdjson::ondemand::document document;
@@ -250,11 +252,12 @@ std::optional<Placement> read_placement(io::FileSystem& files, const std::string
       document["created_us"].get_uint64().get(created_us) != simdjson::SUCCESS) {
     return std::nullopt;
   }
-  Placement out;
+  ReplacementMarks out;
   if (document["origin_birth"].get_uint64().get(out.birth) != simdjson::SUCCESS) {
-    return Placement{.created_us = created_us};
+    return ReplacementMarks{.created_us = created_us};
   }
   out.last_repair = catalogue_string(document["origin_last_repair"]);
+  out.last_lossless_repair = catalogue_string(document["origin_last_lossless_repair"]);
   return out;
 }
 

@@ -49,15 +49,14 @@ struct Catalogue {
 // a store. The text is not trusted: its size is limited, and no path leads out of the store.
 std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string& directory);
 
-// What shows whether other files were put in a store's place between two of its backups.
-struct Placement {
-  std::uint64_t birth = 0;       // io::birth_of() the store; 0 if unknown
-  std::string last_repair = {};  // the TIME in the name of its newest kept original, if any
-  // Set instead of these for a backup that has not recorded them: when it was made.
-  std::optional<std::uint64_t> created_us = {};
-};
-// Of the backup in `directory`; nullopt if its catalogue cannot be read.
-std::optional<Placement> read_placement(io::FileSystem& files, const std::string& directory);
+// From a catalogue down to the deepest store that it can list: STORE/tenants/TENANT.
+inline constexpr int k_max_levels_in_backup = 3;
+
+struct ReplacementMarks;  // replacement_marks.hpp
+// Those that the store had when the backup in `directory` was made; nullopt if its catalogue cannot
+// be read.
+std::optional<ReplacementMarks> read_recorded_marks(io::FileSystem& files,
+                                                    const std::string& directory);
 
 struct Difference {
   enum Kind : std::uint8_t {

@@ -9,7 +9,9 @@
 
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
+#include "engine/backup/backup_name.hpp"
 #include "engine/backup/earlier_backup.hpp"
+#include "engine/backup/replacement_marks.hpp"
 #include "engine/replace/staging_directory.hpp"
 #include "io/access.hpp"
 #include "io/join.hpp"
@@ -35,6 +37,10 @@ struct Sharing {
   std::optional<EarlierBackup> earlier;
   Reusable reusable;
 };
+
+bool is_nightly(const CopyRequest& request) {
+  return parse_backup_name(io::split_path(request.target).name).has_value();
+}
 
 std::string target_path_of(const CopyRequest& request, const CopyMember& member) {
   return request.single_file ? request.store_name : request.store_name + '/' + member.path;
@@ -74,8 +80,7 @@ Json access_json(const CopyRequest& request, const AccessByPath& known) {
 
 std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
                            const std::vector<CataloguedFile>& copied, const Omissions& omissions,
-                           const AccessByPath& access, std::int64_t now_us,
-                           const WriteRequest& write) {
+                           const AccessByPath& access, std::int64_t now_us) {
   Json entries = Json::array();
   std::uint64_t total = 0;
   for (const CataloguedFile& file : copied) {
@@ -101,6 +106,8 @@ std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
   }
   Json detail = request.detail;
   omissions.add_to(detail);
+  const std::string origin =
+      absolute_origin(files, request.single_file ? request.source_path : request.source_directory);
   Json json = Json::object();
   json.set("schema", "varve.backup/1")
       .set("format", request.format)
@@ -111,13 +118,15 @@ std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
       .set("bytes", total)
       .set("files", std::move(entries))
       .set("detail", std::move(detail))
-      .set("origin", absolute_origin(files, request.single_file ? request.source_path
-                                                                : request.source_directory))
+      .set("origin", origin)
       .set("access", access_json(request, access));
-  if (write.options.contains(k_birth_option) && write.options.contains(k_last_repair_option)) {
-    json.set("origin_birth",
-             base::whole_number<std::uint64_t>(write.options.at(k_birth_option)).value_or(0))
-        .set("origin_last_repair", write.options.at(k_last_repair_option));
+  if (is_nightly(request)) {
+    // Without them, pruning goes by the time of the backup.
+    if (const auto marks = read_marks(request.entries, files, origin)) {
+      json.set("origin_birth", marks->birth)
+          .set("origin_last_repair", marks->last_repair)
+          .set("origin_last_lossless_repair", marks->last_lossless_repair);
+    }
   }
   std::string text;
   json.write_pretty(text);
@@ -242,7 +251,7 @@ Result<std::vector<CataloguedFile>> fill(io::FileSystem& files, CopyRequest& req
   add_access(files, request, access);
   VARVE_TRY(tree.write("SHA256SUMS", checksum_text(copied)));
   VARVE_TRY(tree.write(std::string(k_backup_catalogue_name),
-                       catalogue_text(files, request, copied, omissions, access, now_us, write)));
+                       catalogue_text(files, request, copied, omissions, access, now_us)));
   VARVE_TRY(tree.sync());
   VARVE_TRY(root.sync());
   return copied;
@@ -269,7 +278,7 @@ Result<Sharing> open_sharing(io::FileSystem& files, const CopyRequest& request,
                              Json& detail) {
   const auto since = write.options.find(k_since_option);
   const auto reuse = write.options.find(k_reuse_compacted_option);
-  const bool checks = write.options.contains(k_check_earlier_option);
+  const bool checks = is_nightly(request);
   VARVE_ASSIGN(const std::uint64_t max_age_ms,
                reuse == write.options.end()
                    ? 0

@@ -8,6 +8,9 @@
 //
 // The catalogue lies outside the copy, which thus holds the store's own files and nothing else.
 // TARGET appears under its name only when all of it is durable.
+//
+// A TARGET with the name of a nightly backup (backup_name.hpp) is one. It reads each file before it
+// shares it, and its catalogue has the marks that pruning needs (replacement_marks.hpp).
 #pragma once
 
 #include <cstdint>
@@ -18,6 +21,7 @@
 #include <vector>
 
 #include "engine/tree_copy.hpp"
+#include "model/entries.hpp"
 #include "varve/file_system.hpp"
 #include "varve/json.hpp"
 #include "varve/store.hpp"
@@ -32,14 +36,8 @@ inline constexpr std::string_view k_staged_backup = "backup";
 
 // The option of a WriteRequest that names an earlier backup (earlier_backup.hpp).
 inline constexpr const char* k_since_option = "since";
-// The option to read each file of that backup before it is linked.
-inline constexpr const char* k_check_earlier_option = "check-earlier";
 // The option with the time for which its copies may stand in for files that were compacted since.
 inline constexpr const char* k_reuse_compacted_option = "reuse-compacted";
-
-// The options that state the store's Placement (catalogue_check.hpp) for the catalogue.
-inline constexpr const char* k_birth_option = "origin-birth";
-inline constexpr const char* k_last_repair_option = "origin-last-repair";
 
 class EarlierBackup;
 
@@ -75,6 +73,7 @@ struct CopyRequest {
   // `add_later` may set it.
   std::function<Result<Reusable>(const EarlierBackup& earlier, const WriteRequest& write)>
       find_reusable = {};
+  EntryRules entries = {};  // of the format; they say where repairs keep originals
 
   // Adds what a survey of `source_directory` found, foreign files first, before the other members.
   void add(TreeSurvey survey);

@@ -147,6 +147,49 @@ class HistoryComparison {
   SharedHistory shared_;
 };
 
+// A damaged store may have lost its identity.
+bool are_of_different_stores(const LogExtent& one, const LogExtent& other) {
+  return one.store != 0 && other.store != 0 && one.store != other.store;
+}
+
+Result<Kinship> compare_ends(const Format& format, StoreView& copy, StoreView& store,
+                             const OpenOptions& options) {
+  constexpr std::uint64_t k_few_numbers = 16;
+  constexpr std::uint64_t k_many_numbers = 4096;
+  VARVE_ASSIGN(const LogExtent then, read_extent(copy));
+  VARVE_ASSIGN(const LogExtent now, read_extent(store));
+  if (are_of_different_stores(then, now)) {
+    return Kinship::other_store;
+  }
+  if (then.epoch != now.epoch) {
+    return Kinship::unknown;
+  }
+  VARVE_ASSIGN(const auto copy_end, cursor_up_to(UINT64_MAX, then, format, copy));
+  VARVE_ASSIGN(const auto store_end, cursor_up_to(UINT64_MAX, now, format, store));
+  if (!copy_end || !store_end) {
+    return Kinship::unknown;
+  }
+  const std::uint64_t last = std::min(copy_end->last, store_end->last).value_or(0);
+  for (const std::uint64_t numbers : {k_few_numbers, k_many_numbers}) {
+    // Only a record with a time cannot be a repeat of one outside a short window.
+    if (numbers == k_few_numbers && !copy_end->time_us) {
+      continue;
+    }
+    VARVE_ASSIGN(const auto shared, shared_history(format, copy, store,
+                                                   {.first = last - std::min(last, numbers - 1),
+                                                    .last = last,
+                                                    .threads = options.threads,
+                                                    .max_memory_bytes = options.max_memory_bytes}));
+    if (shared && shared->parted_at) {
+      return Kinship::parted;
+    }
+    if (shared && shared->proven_to) {
+      return store_end->last >= copy_end->last ? Kinship::continued : Kinship::ahead;
+    }
+  }
+  return Kinship::unknown;
+}
+
 }  // namespace
 
 Result<std::optional<SharedHistory>> shared_history(const Format& format, StoreView& earlier,
@@ -157,10 +200,8 @@ Result<std::optional<SharedHistory>> shared_history(const Format& format, StoreV
   NumberedCopy now{later, request, {format, later.schema(Face::log)}, {}, true};
   VARVE_ASSIGN(then.extent, read_extent(earlier));
   VARVE_ASSIGN(now.extent, read_extent(later));
-  // A damaged store may have lost its identity.
-  const bool is_other_store =
-      then.extent.store != 0 && now.extent.store != 0 && then.extent.store != now.extent.store;
-  if (is_other_store || then.extent.epoch != now.extent.epoch || then.maker.counts_rows()) {
+  if (are_of_different_stores(then.extent, now.extent) || then.extent.epoch != now.extent.epoch ||
+      then.maker.counts_rows()) {
     return std::nullopt;
   }
   std::optional<Cursor> end;
@@ -173,6 +214,12 @@ Result<std::optional<SharedHistory>> shared_history(const Format& format, StoreV
   VARVE_ASSIGN(SharedHistory shared, comparison.finish());
   std::ranges::sort(shared.lacking);
   return shared;
+}
+
+Result<Kinship> kinship_of(const Format& format, StoreView& copy, StoreView& store,
+                           const OpenOptions& options) {
+  const Result<Kinship> found = compare_ends(format, copy, store, options);
+  return !found && is_caused_by_damage(found.error()) ? Kinship::unknown : found;
 }
 
 }  // namespace varve::model

@@ -46,4 +46,28 @@ Result<std::optional<SharedHistory>> shared_history(const Format& format, StoreV
                                                     StoreView& later,
                                                     const HistoryRequest& request);
 
+// What a copy is to a store.
+enum class Kinship : std::uint8_t {
+  continued,  // the store has the copy's history up to the copy's end
+  ahead,      // the copy has the store's history up to the store's end, and more
+  unknown,    // they have no witness in common, as after a compaction
+  parted,     // they have different records under one number
+  other_store,
+};
+
+constexpr bool is_refuted(Kinship kinship) {
+  return kinship == Kinship::parted || kinship == Kinship::other_store;
+}
+
+// By shared_history() of at most the last 4,096 numbers that both have reached. Damage that hides
+// the answer gives `unknown`. The options matter only for their threads and memory.
+Result<Kinship> kinship_of(const Format& format, StoreView& copy, StoreView& store,
+                           const OpenOptions& options);
+
+// Whether a comparison has failed for what a copy contains, and not for the system or a limit.
+inline bool is_caused_by_damage(const Error& error) {
+  return error.code == ErrorCode::damaged || error.code == ErrorCode::torn ||
+         error.code == ErrorCode::not_a_store;
+}
+
 }  // namespace varve::model

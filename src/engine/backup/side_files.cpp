@@ -79,4 +79,31 @@ Result<std::set<std::string>> damaged_side_files(const Format& format, StoreView
   return damaged;
 }
 
+SideFill fill_of_side_file(const FoundSideFile& copied, SideCondition in_store, Kinship kinship) {
+  const EntryRule& rule = *copied.rule;
+  // One that a writer may remove could bring back what was removed on purpose.
+  const bool is_needed = in_store == SideCondition::reported ||
+                         (in_store == SideCondition::absent && copied.must_remain());
+  if (!is_needed || !is_worth_keeping(rule.role) || is_refuted(kinship)) {
+    return SideFill::leave;
+  }
+  // A place in another history could skip records. Without a place, the reader only repeats more.
+  if (rule.role == SideRole::progress) {
+    return kinship == Kinship::continued ? SideFill::take : SideFill::leave;
+  }
+  // An older version may lack a hold or a drop, so that jobs run or records return.
+  if (rule.lifetime == SideLifetime::removable) {
+    return SideFill::unproven;
+  }
+  // An old pause or limit does less harm than none, whatever has become of the records.
+  return rule.role == SideRole::intent || kinship == Kinship::continued ? SideFill::take
+                                                                        : SideFill::unproven;
+}
+
+std::string effect_of_older_copy(const EntryRule& rule, const std::string& file) {
+  return file + " is that of the copy, so " +
+         (rule.role == SideRole::progress ? "its reader repeats the records that it has had since"
+                                          : "any later change to it is lost");
+}
+
 }  // namespace varve::model

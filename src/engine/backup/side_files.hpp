@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 
+#include "engine/backup/shared_history.hpp"
 #include "model/entries.hpp"
 #include "varve/store.hpp"
 
@@ -34,5 +35,24 @@ bool shows_damaged_side_file(EntryRules rules, const Finding& finding);
 
 // The paths of all such files, by a quick `verify`.
 Result<std::set<std::string>> damaged_side_files(const Format& format, StoreView& view);
+
+// What a store has of a side file that a copy has intact.
+enum class SideCondition : std::uint8_t {
+  intact,
+  reported,  // see shows_damaged_side_file()
+  absent,    // and `verify` says nothing
+};
+
+enum class SideFill : std::uint8_t {
+  leave,
+  take,
+  unproven,  // it may be out of date in a way that does harm, so the operator has to consent
+};
+
+// What a fill does with the copy's file: the second column of the table in model/entries.hpp.
+SideFill fill_of_side_file(const FoundSideFile& copied, SideCondition in_store, Kinship kinship);
+
+// What follows if a store gets the older `file` of a copy: a clause for the report.
+std::string effect_of_older_copy(const EntryRule& rule, const std::string& file);
 
 }  // namespace varve::model

@@ -171,6 +171,7 @@ Result<model::CopyRequest> copy_request_of(io::FileSystem& files, const std::str
   VARVE_ASSIGN(const auto archive, Archive::open(files, path));
   model::CopyRequest copy;
   copy.format = "jss";
+  copy.entries = k_entries;
   copy.source_path = path;
   copy.single_file = !archive->is_directory();
   copy.source_directory = copy.single_file ? io::split_path(path).parent : path;
@@ -254,9 +255,10 @@ Result<void> explain_backup_differences(model::ChangedBackup& backup) {
     // A compaction or a mirror may update its notes without changing a segment. Varve 0.4 copied
     // the side index into its backups.
     if (!is_segment(path)) {
-      difference.by_writer = written || path.ends_with(k_compaction_note_name) ||
-                             path.starts_with(".varve-mirror/") ||
-                             model::kind_of(k_entries, path) == model::EntryKind::cache;
+      const model::EntryRule* const rule = model::rule_for(k_entries, path);
+      const bool is_disposable = rule != nullptr && (rule->role == model::SideRole::disposable ||
+                                                     rule->kind == model::EntryKind::cache);
+      difference.by_writer = written || is_disposable || path.ends_with(k_compaction_note_name);
     }
   }
   return {};

@@ -111,7 +111,7 @@ Result<model::Succession> judge_removed_rows(const model::CopyPair& pair) {
   // Without a row in common, the note and the tombstones may be those of another history.
   const model::SharedHistory* const shared = pair.shared;
   if (shared == nullptr || !shared->proven_to || shared->lacking.size() != shared->lacking_count) {
-    return model::Succession::plausible;
+    return model::Succession::undecided;
   }
   bool is_explained = true;
   if (shared->removed_to) {
@@ -120,7 +120,7 @@ Result<model::Succession> judge_removed_rows(const model::CopyPair& pair) {
   if (is_explained && !shared->lacking.empty()) {
     VARVE_ASSIGN(is_explained, were_compacted(pair, shared->lacking));
   }
-  return is_explained ? model::Succession::contained : model::Succession::plausible;
+  return is_explained ? model::Succession::contained : model::Succession::unexplained;
 }
 
 }  // namespace varve::jss

@@ -16,6 +16,7 @@
 #include "jss/write/compaction_note.hpp"
 #include "jss/write/record_note.hpp"
 #include "model/consequences.hpp"
+#include "model/lost_records.hpp"
 
 namespace varve::jss {
 
@@ -287,6 +288,7 @@ Result<std::vector<Finding>> missing_ends(Archive& log) {
           "earlier segments are missing, and the recorder's --keep has not removed them; unless "
           "that is intended, `varve salvage --fill-from COPY` puts them back",
           expected, number));
+      out.back().kind = model::k_lost_start_kind;
     }
   }
   const std::uint64_t seen =
@@ -305,6 +307,7 @@ Result<std::vector<Finding>> missing_ends(Archive& log) {
                                "the newest rows are missing, since a compaction has seen a "
                                "higher seq; run `varve salvage`, if possible with --fill-from COPY",
                                seen, *last));
+  out.back().kind = model::k_lost_end_kind;
   return out;
 }
 

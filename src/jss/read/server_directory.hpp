@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "model/common_entries.hpp"
 #include "model/entries.hpp"
 #include "varve/file_system.hpp"
 
@@ -20,6 +21,7 @@ inline constexpr model::EntryRule k_entries[] = {
     {"*lost+found", model::EntryKind::saved},
     {"*.before-*", model::EntryKind::saved, model::EntryRule::unchecked},
     {"varve-record.lock", model::EntryKind::lock},
+    {"varve-feed.lock", model::EntryKind::lock},
     {"varve-index", model::EntryKind::cache},
     model::side_file("varve-gaps.jsonl", model::SideRole::evidence),
     model::side_file("varve-record.json", model::SideRole::evidence),
@@ -29,6 +31,11 @@ inline constexpr model::EntryRule k_entries[] = {
     // A compaction purges it, so an older copy may have deleted records.
     model::side_file("varve-record-rejected.jsonl", model::SideRole::evidence,
                      model::SideLifetime::removable),
+    model::side_file("varve-feed.json", model::SideRole::intent),
+    // Directories: the damaged bytes that a feed keeps for a time, and a mirror's work.
+    {"varve-damaged", model::EntryKind::saved, model::EntryRule::unchecked},
+    model::side_file(".varve-mirror", model::SideRole::disposable),
+    model::k_history_entry,
     {"varve-*", model::EntryKind::saved},
     {".varve-*", model::EntryKind::saved},
 

@@ -214,7 +214,7 @@ Result<model::Succession> compare_flushes(const CopyHistory& then, const CopyHis
       descends = descends || old->epoch == then.epoch;
     }
   }
-  return descends ? model::Succession::contained : model::Succession::plausible;
+  return descends ? model::Succession::contained : model::Succession::undecided;
 }
 
 }  // namespace
@@ -228,14 +228,14 @@ Result<model::Succession> compare_copies(const model::CopyPair& pair) {
       std::ranges::mismatch(then.transactions, now.transactions).in1 == then.transactions.end();
   if (flushes == lost || now.epoch < then.epoch || (now.epoch == then.epoch && !is_journal_kept) ||
       (now.count.since_epoch == then.count.since_epoch && now.count.records < then.count.records)) {
-    return pair.replaced ? plausible : lost;  // a salvage starts a new history, loss or no loss
+    return pair.replaced ? undecided : lost;  // a salvage starts a new history, loss or no loss
   }
   if (flushes == contained && is_journal_kept &&
       (now.epoch == then.epoch || then.transactions.empty())) {
     return contained;
   }
   // A purge or a migration begins its file, and so its count, after the old file's last epoch.
-  return now.count.since_epoch > then.epoch ? rewritten : plausible;
+  return now.count.since_epoch > then.epoch ? rewritten : undecided;
 }
 
 Result<void> explain_backup_differences(model::ChangedBackup& backup) {

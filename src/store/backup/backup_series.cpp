@@ -12,6 +12,8 @@
 #include "base/ensure.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/replacement_marks.hpp"
+#include "engine/backup/shared_history.hpp"
 #include "engine/replace/staging_directory.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/read_meter.hpp"
@@ -53,13 +55,15 @@ class SeriesBackup {
     // A missing parent may be a disk that is not mounted.
     VARVE_TRY(files_.open_directory(io::split_path(series_.directory).parent));
     if (request_.dry_run && !files_.identity_of(series_.directory)) {
-      return format_.backup(files_, path_, series_.directory, request_);
+      WriteRequest first = request_;
+      first.options.erase(model::k_reuse_compacted_option);  // there is nothing to reuse yet
+      return format_.backup(files_, path_, series_.directory, first);
     }
     VARVE_ASSIGN(home_, files_.make_directories(series_.directory));
     VARVE_TRY(list());
-    const std::string above = io::split_path(origin_).parent;
-    const bool is_inner = names_log() && format_.detect(files_, above) != Confidence::none;
-    placement_ = placement_of(format_, files_, is_inner ? above : origin_);
+    if (!earlier_.empty()) {
+      marks_ = model::read_marks(format_.descriptor().entries, files_, earlier_.front().origin);
+    }
     const std::string name = fmt::format("{}-{:06}-{}", stem_, last_number_ + 1,
                                          model::time_in_name(environment_.now_us()));
     const std::string unverified = name + std::string(model::k_unverified_suffix);
@@ -117,14 +121,9 @@ class SeriesBackup {
 
   Result<WriteReport> copy(const std::string& name) const {
     WriteRequest copying = request_;
-    if (placement_) {
-      copying.options[model::k_birth_option] = std::to_string(placement_->birth);
-      copying.options[model::k_last_repair_option] = placement_->last_repair;
-    }
     if (!earlier_.empty()) {
       copying.options[model::k_since_option] = place_of(earlier_.front().name);
     }
-    copying.options[model::k_check_earlier_option] = "1";
     io::read_meter().expect_passes(2);  // the copy's records, and its hashes
     auto report = format_.backup(files_, path_, place_of(name), copying);
     if (!report && io::is_out_of_space(report.error()) && series_.keep_last) {
@@ -153,9 +152,7 @@ class SeriesBackup {
     whole.threads = request_.threads;
     FindingList findings;
     VARVE_ASSIGN(const VerifyReport report, view->verify(whole, findings));
-    const bool lost = std::ranges::any_of(findings.findings(), [](const Finding& finding) {
-      return model::shows_lost_records(finding) || finding.code == "incomplete_segment_header";
-    });
+    const bool lost = std::ranges::any_of(findings.findings(), model::shows_lost_records);
     if (!lost && (report.verdict == Verdict::clean || report.verdict == Verdict::torn)) {
       return {};
     }
@@ -201,28 +198,49 @@ class SeriesBackup {
                                                                                     : unused;
   }
 
-  // Compares `earlier_[index]` with the copy or store at `later`, which has the placement `now`.
-  Result<void> compare(std::size_t index, const std::string& later,
-                       const std::optional<model::Placement>& now, bool is_due,
-                       BackupFacts& facts) const {
-    const std::string place = place_of(earlier_[index].name);
-    auto then = model::read_placement(files_, place);
-    if (!then || !now) {
+  Result<model::Replacements> replacements_since(std::size_t index,
+                                                 const model::ReplacementMarks& now) const {
+    VARVE_ASSIGN(auto then, recorded_marks(place_of(earlier_[index].name)));
+    return model::replacements_between(std::move(then), now);
+  }
+
+  Result<model::ReplacementMarks> recorded_marks(const std::string& place) const {
+    auto marks = model::read_recorded_marks(files_, place);
+    if (!marks) {
       return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
     }
-    if (then->created_us) {
-      then->last_repair =
-          model::time_in_name(static_cast<std::int64_t>(*then->created_us) - 1'000'000);
+    return *std::move(marks);
+  }
+
+  // Whether unverified backups follow the verified `earlier_[index]`, and no repair that lost
+  // nothing has ended them. Somebody has then repaired the store in a way that leaves no mark.
+  bool precedes_unknown_repair(std::size_t index, const model::ReplacementMarks& now) const {
+    std::size_t last = index;
+    while (last > 0 && !earlier_[last - 1].verified) {
+      --last;
     }
-    facts.reborn = then->created_us
-                       ? now->birth > *then->created_us
-                       : now->birth != 0 && then->birth != 0 && now->birth != then->birth;
-    facts.repaired = now->last_repair > then->last_repair ||
-                     (facts.verified && index > 0 && !earlier_[index - 1].verified);
-    VARVE_ASSIGN(
-        facts.succession,
-        compare_copies(format_, files_, store_path(files_, place), store_path(files_, later),
-                       open_options(), {facts.reborn || facts.repaired || facts.held, is_due}));
+    return earlier_[index].verified && last != index &&
+           !replacements_since(last, now).value_or(model::Replacements()).repaired_losslessly;
+  }
+
+  // Compares `earlier_[index]` with the copy or store at `later`, which has the marks `marks`.
+  Result<void> compare(std::size_t index, const std::string& later,
+                       const Result<model::ReplacementMarks>& marks, bool is_due,
+                       BackupFacts& facts) const {
+    VARVE_ASSIGN(const model::ReplacementMarks now, marks);
+    VARVE_ASSIGN(const model::Replacements since, replacements_since(index, now));
+    facts.recreated = since.recreated;
+    facts.repaired = since.repaired || precedes_unknown_repair(index, now);
+    const bool replaced =
+        facts.recreated || facts.repaired || facts.held || since.repaired_losslessly;
+    auto found = compare_copies(format_, files_, store_path(files_, place_of(earlier_[index].name)),
+                                store_path(files_, later), open_options(), {replaced, is_due});
+    // It is a copy of the very damage that the repair has undone, so it has nothing of its own.
+    if (!found && !facts.verified && since.repaired_losslessly &&
+        model::is_caused_by_damage(found.error())) {
+      found = model::Succession::undecided;
+    }
+    VARVE_ASSIGN(facts.succession, std::move(found));
     return {};
   }
 
@@ -245,13 +263,11 @@ class SeriesBackup {
         }
         // A backup that has rotted since its verification cannot answer for the one before it.
         for (const std::string& next : verified | std::views::reverse) {
-          if (!facts.held &&
-              compare(i, next, model::read_placement(files_, next), i >= due, facts)) {
+          if (!facts.held && compare(i, next, recorded_marks(next), i >= due, facts)) {
             return {};
           }
         }
-        VARVE_TRY(placement_);
-        return compare(i, newest, *placement_, i >= due, facts);
+        return compare(i, newest, marks_, i >= due, facts);
       };
       if (const auto checked = check(); !checked) {
         out.errors[i] = checked.error().text();
@@ -342,7 +358,9 @@ class SeriesBackup {
     // Oldest first, so that after a crash each backup that is left still has its successor.
     for (std::size_t i = plan.size(); i-- > 0;) {
       if (plan[i] == BackupFate::remove && may_remove) {
-        VARVE_TRY(request_.dry_run ? Result<void>() : remove(earlier_[i].name));
+        if (!request_.dry_run) {
+          VARVE_TRY(remove(earlier_[i].name));
+        }
         report.actions.push_back({place_of(earlier_[i].name), "remove", 0, 0});
       }
     }
@@ -367,8 +385,8 @@ class SeriesBackup {
   std::unique_ptr<io::Directory> home_;
   std::vector<SeriesEntry> earlier_;  // newest first
   std::uint64_t last_number_ = 0;
-  Result<model::Placement> placement_;  // of the store
-  std::string former_origin_;           // of backups of this name whose store is no longer there
+  Result<model::ReplacementMarks> marks_;  // of the store
+  std::string former_origin_;              // of backups of this name whose store is no longer there
 };
 
 }  // namespace

@@ -6,9 +6,8 @@
 
 #include "engine/backup/shared_history.hpp"
 #include "engine/function_sink.hpp"
-#include "engine/replace/swap_note.hpp"
-#include "io/access.hpp"
 #include "io/join.hpp"
+#include "model/descriptor.hpp"
 #include "model/gap_list.hpp"
 
 namespace varve::store {
@@ -42,7 +41,7 @@ class CopyComparison {
     }
     const std::uint64_t cut = pair_.now.truncations.lowest_since(pair_.then.truncations.count());
     if (cut <= pair_.then.first) {
-      return Succession::plausible;
+      return Succession::undecided;
     }
     const bool was_cut = cut != UINT64_MAX;
     VARVE_ASSIGN(const auto end,
@@ -52,7 +51,7 @@ class CopyComparison {
       return Succession::contained;
     }
     VARVE_ASSIGN(const Succession found, by_record(*end));
-    return was_cut ? std::max(found, Succession::plausible) : found;
+    return was_cut ? std::max(found, Succession::undecided) : found;
   }
 
  private:
@@ -60,14 +59,14 @@ class CopyComparison {
     const auto compare = format_.descriptor().compare_copies;
     model::CopyPair pair = pair_;
     pair.shared = shared;
-    return compare != nullptr ? compare(pair) : Succession::plausible;
+    return compare != nullptr ? compare(pair) : Succession::undecided;
   }
 
   // The answer if the later log has another record under a number of the earlier one.
   Succession after_parting() const {
     const bool may_be_cut =
         pair_.now.truncations.count() > pair_.then.truncations.count() + k_max_known_truncations;
-    return may_be_cut ? Succession::plausible : Succession::lost;
+    return may_be_cut ? Succession::undecided : Succession::lost;
   }
 
   Result<Succession> by_record(const model::Cursor& end) const {
@@ -102,7 +101,7 @@ class CopyComparison {
       return Succession::contained;
     }
     VARVE_ASSIGN(const bool fewer, has_fewer({last, last}));
-    return fewer ? Succession::plausible : Succession::contained;
+    return fewer ? Succession::undecided : Succession::contained;
   }
 
   Result<Succession> by_every_record(std::uint64_t last) const {
@@ -128,7 +127,7 @@ class CopyComparison {
       return Succession::lost;
     }
     // A drop has removed the start, and the rest may be repeated records of another history.
-    return shared->proven_to ? Succession::contained : Succession::plausible;
+    return shared->proven_to ? Succession::contained : Succession::undecided;
   }
 
   // Whether the later copy has a gap in place of records up to this number.
@@ -193,46 +192,6 @@ class CopyComparison {
 };
 
 }  // namespace
-
-Result<model::Placement> placement_of(const Format& format, io::FileSystem& files,
-                                      const std::string& origin) {
-  constexpr std::string_view k_kept = ".before-";
-  model::Placement out;
-  // An original is kept as NAME.before-VERB-TIME.
-  const auto find_originals = [&](const std::string& path,
-                                  const std::string& prefix) -> Result<void> {
-    const auto directory = files.open_directory(path);
-    const auto entries = directory ? (*directory)->list() : std::unexpected(directory.error());
-    if (!entries) {
-      const int number = entries.error().system_errno;
-      return number == ENOENT || number == ENOTDIR ? Result<void>()
-                                                   : std::unexpected(entries.error());
-    }
-    for (const io::DirectoryEntry& entry : *entries) {
-      if (const std::size_t at = entry.name.find(k_kept);
-          at != std::string::npos && entry.name.starts_with(prefix)) {
-        const std::size_t time = entry.name.find_first_of("0123456789", at);
-        if (time != std::string::npos && !entry.name.ends_with(model::k_lost_and_found_suffix)) {
-          out.last_repair = std::max(out.last_repair, entry.name.substr(time));
-        }
-      }
-    }
-    return {};
-  };
-  const io::SplitPath split = io::split_path(origin);
-  VARVE_TRY(find_originals(split.parent, split.name + std::string(k_kept)));
-  for (const model::EntryRule& rule : format.descriptor().entries) {
-    if (rule.scope == model::EntryRule::folder) {
-      VARVE_TRY(find_originals(io::join(origin, rule.pattern), ""));
-    } else if (std::string_view(rule.pattern).contains(k_kept)) {
-      VARVE_TRY(find_originals(io::join(origin, io::split_path(rule.pattern).parent), ""));
-    }
-  }
-  if (const auto parent = files.open_directory(split.parent)) {
-    out.birth = io::birth_of(**parent, split.name);
-  }
-  return out;
-}
 
 Result<Succession> compare_copies(const Format& format, io::FileSystem& files,
                                   const std::string& earlier, const std::string& later,

@@ -14,14 +14,9 @@
 
 #include <string>
 
-#include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/succession.hpp"
 
 namespace varve::store {
-
-// Of the live store at `origin`, which has no links in it. Fails if it cannot look for repairs.
-Result<model::Placement> placement_of(const Format& format, io::FileSystem& files,
-                                      const std::string& origin);
 
 // With either, the answer `contained` vouches for every record, which can take a scan of both.
 struct CopyOccasion {

@@ -19,7 +19,8 @@ BackupFate fate_of(const BackupFacts& facts, bool is_due) {
   }
   // After a repair, a drop or a compaction can hide what was lost.
   const bool replaced = facts.repaired || facts.succession == renumbered ||
-                        (facts.reborn && facts.succession != rewritten);
+                        facts.succession == unexplained ||
+                        (facts.recreated && facts.succession != rewritten);
   if (facts.succession != contained && (replaced || facts.held)) {
     return BackupFate::before_replacement;
   }

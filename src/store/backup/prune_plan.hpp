@@ -24,8 +24,8 @@ struct BackupFacts {
 
   // How the next verified backup follows it; for a held one, how the newest does.
   std::optional<model::Succession> succession = {};
-  bool repaired = false;  // between the two, a backup was damaged or a repair kept an original
-  bool reborn = false;    // the store's file or directory is another one
+  bool repaired = false;   // between the two, and that repair may have lost records
+  bool recreated = false;  // the store's file or directory is another one
 
   // A part of the store that it is the last to have intact, such as a consumer's place.
   std::string intact_part = {};

@@ -34,8 +34,6 @@ namespace varve::store {
 
 namespace {
 
-constexpr int k_max_levels_in_backup = 3;  // STORE/tenants/TENANT
-
 enum class Health : std::uint8_t { sound, not_understood, damaged };
 
 // A torn tail and a reader's limit do not count, nor does a key, which may be kept elsewhere.
@@ -136,7 +134,7 @@ class Restorer {
     directory_ = request_.backup;
     auto catalogue = model::read_catalogue(files_, directory_);
     std::string below;  // from the catalogue to what was named, with a final slash
-    for (int level = 0; !catalogue && level < k_max_levels_in_backup; ++level) {
+    for (int level = 0; !catalogue && level < model::k_max_levels_in_backup; ++level) {
       const auto file = files_.open_file(io::join(directory_, model::k_backup_catalogue_name),
                                          io::OpenMode::read);
       if (!file && file.error().system_errno == EACCES) {

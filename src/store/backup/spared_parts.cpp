@@ -6,6 +6,8 @@
 #include "engine/backup/side_files.hpp"
 #include "engine/function_sink.hpp"
 #include "io/join.hpp"
+#include "model/descriptor.hpp"
+#include "model/lost_records.hpp"
 #include "store/backup/backup_directory.hpp"
 
 namespace varve::store {
@@ -20,8 +22,9 @@ Result<SparedParts::Parts> SparedParts::damaged_parts(const std::string& copy) c
   model::FindingTap findings(nullptr, [&](const Finding& finding) {
     if (model::shows_damaged_side_file(format_.descriptor().entries, finding)) {
       parts[finding.file] = finding.file;
-    } else if (finding.code == "missing-start" || finding.code == "missing-end") {
-      parts[finding.code.substr(finding.code.find('-') + 1) + " of the archive"] = ".";
+    } else if (finding.kind == model::k_lost_start_kind || finding.kind == model::k_lost_end_kind) {
+      const bool at_start = finding.kind == model::k_lost_start_kind;
+      parts[at_start ? "start of the archive" : "end of the archive"] = ".";
       parts["segment next to " + finding.file] = ".";  // in case of a second loss
     }
   });

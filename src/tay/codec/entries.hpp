@@ -3,6 +3,7 @@
 // other name as damage.
 #pragma once
 
+#include "model/common_entries.hpp"
 #include "model/entries.hpp"
 
 namespace varve::tay {
@@ -20,8 +21,9 @@ inline constexpr model::EntryRule k_entries[] = {
     {".tay-owner.lock", model::EntryKind::lock},
     {".tay-*", model::EntryKind::temporary},
     {"lost+found", model::EntryKind::saved},
-    model::side_file(".varve-reserve", model::SideRole::disposable),
-    model::side_file(".varve-socket", model::SideRole::disposable),
+    model::k_reserve_entry,
+    model::k_socket_entry,
+    model::k_history_entry,
     model::side_file(".varve-errors", model::SideRole::disposable),
     model::side_file(".varve-errors.tmp", model::SideRole::disposable,
                      model::SideLifetime::removable, model::EntryKind::temporary),

@@ -7,6 +7,7 @@
 #include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/succession.hpp"
+#include "tay/codec/entries.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/format_options.hpp"
 #include "tay/read/examine.hpp"
@@ -124,6 +125,7 @@ Result<WriteReport> backup_once(io::FileSystem& files, const std::string& path,
                                 bool expects_owner) {
   model::CopyRequest copy;
   copy.format = "tay";
+  copy.entries = k_entries;
   copy.source_path = path;
   copy.source_directory = path;
   copy.store_name = model::copy_name(path);
@@ -184,7 +186,7 @@ Result<model::Succession> compare_copies(const model::CopyPair& pair) {
     by_old_retention->captured_at = now.manifest->captured_at;
   }
   // A damaged copy may have events that its replay did not reach.
-  auto worst = then.intact ? model::Succession::contained : model::Succession::plausible;
+  auto worst = then.intact ? model::Succession::contained : model::Succession::undecided;
   for (std::size_t i = 0; i < then.jobs.size(); ++i) {
     Job job = then.jobs.jobs()[i];
     const Job* const later = now.jobs.find(job.id);
@@ -200,7 +202,7 @@ Result<model::Succession> compare_copies(const model::CopyPair& pair) {
                            (by_old_retention && has_expired(job, *by_old_retention)))) {
       return model::Succession::lost;
     }
-    worst = model::Succession::plausible;
+    worst = model::Succession::undecided;
   }
   return worst;
 }

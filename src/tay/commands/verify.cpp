@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/verify_progress.hpp"
+#include "model/lost_records.hpp"
 #include "model/make_finding.hpp"
 #include "tay/commands/repair_impact.hpp"
 #include "tay/commands/verify_since.hpp"
@@ -57,6 +58,20 @@ void warn_of_sealed_end(const Snapshot& snapshot, const Examination& found, Find
       "missing with an unknown number of records, so compare the store with a backup"));
 }
 
+// The format calls this torn, but a segment gets its name only when its header is durable. The
+// refusal's own finding cannot say so, because its kind is the format's.
+void mark_cut_header(const Refusal& refusal, FindingSink& findings) {
+  if (refusal.verdict != Verdict::torn || refusal.word != "incomplete_segment_header") {
+    return;
+  }
+  Finding finding = model::warning_finding(
+      "cut_segment", refusal.file,
+      "no crash leaves a segment without its header, so any records that it had are lost");
+  finding.severity = Severity::note;
+  finding.kind = model::k_lost_records_kind;
+  findings.add(std::move(finding));
+}
+
 }  // namespace
 
 Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& findings) {
@@ -76,6 +91,7 @@ Result<VerifyReport> View::verify(const VerifyRequest& request, FindingSink& fin
     Finding finding = finding_of(refusal, memory_limited);
     explain_damaged_version(snapshot_, refusal, finding);
     findings.add(std::move(finding));
+    mark_cut_header(refusal, findings);
   };
   examine_with.warned = [&](const Finding& finding) { findings.add(finding); };
   examine_with.progress = model::VerifyProgress(request, snapshot_.segment_bytes());

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/backup/store_backups.hpp"
+
+#include <cerrno>
+#include <cstddef>
+#include <optional>
+#include <utility>
+
+#include "engine/backup/backup_name.hpp"
+#include "engine/backup/catalogue_check.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/replacement_marks.hpp"
+#include "engine/fill/fill_copies.hpp"
+#include "engine/other_reading.hpp"
+#include "io/join.hpp"
+#include "model/cursor.hpp"
+#include "model/descriptor.hpp"
+#include "store/backup/compare_copies.hpp"
+
+namespace varve::store {
+
+namespace {
+
+// Adds what the catalogue above the copy says, if there is one.
+void add_catalogue_facts(const Format& format, io::FileSystem& files, const std::string& origin,
+                         StoreBackup& backup) {
+  std::string directory = backup.path;
+  for (int level = 0; level < model::k_max_levels_in_backup; ++level) {
+    const io::SplitPath split = io::split_path(directory);
+    directory = split.parent;
+    const auto catalogue = model::read_catalogue(files, directory);
+    if (!catalogue || catalogue->store != split.name) {
+      continue;
+    }
+    backup.created_us = catalogue->created_us;
+    backup.is_of_this_path =
+        !catalogue->origin.empty() && (origin + '/').starts_with(catalogue->origin + '/');
+    const auto then = model::read_recorded_marks(files, directory);
+    if (then && !catalogue->origin.empty()) {
+      const auto now = model::read_marks(format.descriptor().entries, files, catalogue->origin);
+      backup.replaced_since =
+          now && model::replacements_between(*then, *now).may_have_lost_records();
+    }
+    return;
+  }
+}
+
+// A backup that has lost its catalogue is of no use, which is no error.
+Result<void> require_readable_catalogue(io::FileSystem& files, const std::string& backup) {
+  const auto file =
+      files.open_file(io::join(backup, model::k_backup_catalogue_name), io::OpenMode::read);
+  if (!file) {
+    const int number = file.error().system_errno;
+    return number == ENOENT || number == ENOTDIR ? Result<void>() : std::unexpected(file.error());
+  }
+  std::byte first{};
+  VARVE_TRY((*file)->read_at({&first, 1}, 0));
+  return {};
+}
+
+// A search passes over what it may not read, and would then miss the best backup.
+Result<void> require_readable_backups(io::FileSystem& files, const std::string& place,
+                                      const std::string& stem) {
+  VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(place));
+  if (identity.type != io::FileType::directory) {
+    return {};
+  }
+  VARVE_TRY(require_readable_catalogue(files, place));
+  VARVE_ASSIGN(const auto directory, files.open_directory(place));
+  VARVE_ASSIGN(const auto entries, directory->list());
+  for (const io::DirectoryEntry& entry : entries) {
+    if (const auto name = model::parse_backup_name(entry.name); name && name->stem == stem) {
+      VARVE_TRY(require_readable_catalogue(files, io::join(place, entry.name)));
+    }
+  }
+  return {};
+}
+
+// For a format whose records have no numbers. Damage can make one of the two look older, but it
+// cannot make each lack records of the other.
+Result<model::Kinship> kinship_by_format(const Format& format, io::FileSystem& files,
+                                         const std::string& store, const std::string& copy,
+                                         const OpenOptions& options) {
+  using enum model::Succession;
+  VARVE_ASSIGN(const auto forwards, compare_copies(format, files, copy, store, options, {}));
+  if (forwards != lost) {
+    return forwards == contained ? model::Kinship::continued : model::Kinship::unknown;
+  }
+  VARVE_ASSIGN(const auto backwards, compare_copies(format, files, store, copy, options, {}));
+  if (backwards == lost) {
+    return model::Kinship::parted;
+  }
+  return backwards == contained ? model::Kinship::ahead : model::Kinship::unknown;
+}
+
+}  // namespace
+
+Result<std::vector<StoreBackup>> backups_of(const Format& format, io::FileSystem& files,
+                                            const std::string& store, const std::string& place) {
+  const std::string origin = model::absolute_origin(files, store);
+  VARVE_TRY(require_readable_backups(files, place, model::copy_name(origin)));
+  VARVE_ASSIGN(const auto copies, model::find_copies(format, files, store, place));
+  std::vector<StoreBackup> backups;
+  for (const model::FillCopy& copy : copies) {
+    backups.push_back({copy.store, !copy.is_unverified});
+    add_catalogue_facts(format, files, origin, backups.back());
+  }
+  return backups;
+}
+
+Result<model::Kinship> kinship_of(const Format& format, io::FileSystem& files,
+                                  const std::string& store, const StoreBackup& backup,
+                                  const OpenOptions& options) {
+  const auto copy = format.open(files, backup.path, options);
+  const auto own = format.open(files, store, options);
+  for (const auto* const view : {&copy, &own}) {
+    if (!*view && model::is_inconclusive(view->error())) {
+      return std::unexpected(view->error());
+    }
+  }
+  if (!copy || !own) {
+    return model::Kinship::unknown;
+  }
+  if (!model::CursorMaker(format, (*copy)->schema(Face::log)).counts_rows()) {
+    return model::kinship_of(format, **copy, **own, options);
+  }
+  const auto found = kinship_by_format(format, files, store, backup.path, options);
+  return !found && model::is_caused_by_damage(found.error()) ? model::Kinship::unknown : found;
+}
+
+Result<bool> has_lost_records(const Format& format, io::FileSystem& files, const std::string& store,
+                              const StoreBackup& backup, const OpenOptions& options) {
+  VARVE_ASSIGN(const model::Succession found,
+               compare_copies(format, files, backup.path, store, options,
+                              {.replaced = backup.replaced_since}));
+  return found == model::Succession::lost;
+}
+
+}  // namespace varve::store

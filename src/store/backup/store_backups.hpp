@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The backups that a repair can use, and what each has to do with the store as it is now.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "engine/backup/shared_history.hpp"
+#include "varve/store.hpp"
+
+namespace varve::store {
+
+struct StoreBackup {
+  std::string path;      // of the copied store; also what RestoreRequest::backup takes
+  bool verified = true;  // false if `backup --into` found it damaged
+  std::uint64_t created_us =
+      0;  // 0 for a plain copy, which has no catalogue and cannot be restored
+  // A restore or a lossy salvage may have given up some of its records on purpose.
+  bool replaced_since = false;
+  bool is_of_this_path = false;  // its catalogue says that it was made from the store's path
+};
+
+// The copies of `store` at `place`, the newest first. `place` is a directory of backups, one backup
+// or a plain copy. Reads only catalogues. ErrorCode::not_a_store if there is none of this store,
+// and ErrorCode::io if the system refuses to read one of them.
+Result<std::vector<StoreBackup>> backups_of(const Format& format, io::FileSystem& files,
+                                            const std::string& store, const std::string& place);
+
+// See model::kinship_of(); a document is compared by its pages. The answer is `unknown` if damage
+// keeps either from opening.
+Result<model::Kinship> kinship_of(const Format& format, io::FileSystem& files,
+                                  const std::string& store, const StoreBackup& backup,
+                                  const OpenOptions& options);
+
+// Whether a store that verifies is known to lack records of the backup, which no drop, truncation,
+// retention or compaction explains. Fails if damage to either leaves the answer open.
+Result<bool> has_lost_records(const Format& format, io::FileSystem& files, const std::string& store,
+                              const StoreBackup& backup, const OpenOptions& options);
+
+}  // namespace varve::store

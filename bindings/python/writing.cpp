@@ -10,6 +10,7 @@
 #include "requests.hpp"
 #include "store/backup/restore.hpp"
 #include "store/output_place.hpp"
+#include "store/repair/repair.hpp"
 #include "store/repair/salvage.hpp"
 
 namespace varve::python {
@@ -141,6 +142,19 @@ std::pair<RawText, RawText> salvage(const std::string& path, const std::string& 
   return {{to_json(salvaged.report).text()}, {std::move(salvaged.warning)}};
 }
 
+// `consent` has the members of RepairConsent, in their order.
+RawText repair(const std::string& path, const std::string& backups, const std::string& format,
+               unsigned threads, bool dry_run, const std::tuple<bool, bool, bool>& consent,
+               const Words& words) {
+  RepairRequest request;
+  request.backups = backups;
+  request.dry_run = dry_run;
+  request.consent = {std::get<0>(consent), std::get<1>(consent), std::get<2>(consent)};
+  request.threads = threads;
+  request.options.insert(words.begin(), words.end());
+  return {to_json(unwrap(store::repair(formats(), path, request, format))).text()};
+}
+
 RawText restore(const std::string& backup, const std::string& target, bool replace, bool dry_run) {
   store::RestoreRequest request{backup, target, replace};
   request.write.dry_run = dry_run;
@@ -160,6 +174,7 @@ void define_writing(py::module_& module) {
       .def("abandon", &Writer::abandon, Handled());
   const py::call_guard<WithoutGil> without_gil;
   module.def("salvage", &salvage, without_gil);
+  module.def("repair", &repair, without_gil);
   module.def("restore", &restore, without_gil);
   module.def("keep_up", &keep_up, without_gil);
 }

@@ -49,13 +49,13 @@ constexpr OptionSpec k_options[] = {
      "FILE",
      "read and write an encrypted store with the passphrase in FILE",
      "info verify cat state get explain stats map export sql follow diff serve append compact "
-     "salvage",
+     "salvage repair",
      {}},
     {"key-file",
      "FILE",
      "the master key of an encrypted store, if it is not the store's own master.key",
      "info verify cat state get explain stats export sql follow map diff append recover "
-     "compact backup salvage serve",
+     "compact backup salvage repair serve",
      {}},
     {"from",
      "POSITION",

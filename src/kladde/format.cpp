@@ -30,7 +30,7 @@ constexpr FilterSpec k_filters[] = {
 constexpr OptionSpec k_options[] = {
     {"dialect", "D", "the revision of the address table (default a); the file does not record it",
      "info verify cat state get explain stats export sql init append recover compact backup "
-     "salvage convert diff follow",
+     "salvage repair convert diff follow",
      "a b"},
     {"world", "W", "read the state that the newer or the older header describes (default newer)",
      "info verify cat state get explain stats export sql salvage diff follow", "newer older"},

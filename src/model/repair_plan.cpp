@@ -2,7 +2,6 @@
 #include "model/repair_plan.hpp"
 
 #include <array>
-#include <vector>
 
 #include "base/assert.hpp"
 #include "base/words.hpp"
@@ -89,12 +88,12 @@ RepairChoice choose_repair(std::span<const RepairFacts> ways) {
   return {any.value_or(0), false};
 }
 
-RepairChoice choose_repair(std::span<const Way> ways) {
-  std::vector<RepairFacts> facts;
-  for (const Way& way : ways) {
-    facts.push_back(facts_of(way.consequences));
-  }
-  return choose_repair(facts);
+RepairConsent consent_needed(const RepairFacts& way) {
+  const bool does_harm = weight_of_harm(way) != std::array<std::uint64_t, 4>{};
+  return {.harm = does_harm || !way.is_counted || way.may_invent || way.discards_newer ||
+                  way.is_unproven,
+          .discard_newer = way.discards_newer,
+          .unproven = way.is_unproven};
 }
 
 }  // namespace varve::model

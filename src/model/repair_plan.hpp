@@ -11,7 +11,8 @@
 //   5. any other salvage                                               no
 //
 // Classes 2 and 3 are tried only if the least harmful counted way that invents no value keeps
-// nothing, or if there is none.
+// nothing, or if there is none. A recovery, a fill, a salvage and a restore all have the same
+// facts.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +20,7 @@
 #include <span>
 
 #include "model/consequences.hpp"
+#include "varve/repair.hpp"
 
 namespace varve::model {
 
@@ -38,6 +40,8 @@ struct RepairFacts {
   bool keeps_nothing = false;  // of the user's data
   // False if the amounts leave out what the way discards, or takes from an unproven history.
   bool is_counted = true;
+  bool discards_newer = false;  // intact data
+  bool is_unproven = false;     // it takes bytes that may be of another history
 };
 
 // The facts that the consequences of a dry run state.
@@ -52,12 +56,11 @@ struct RepairChoice {
 
 // Of equally harmful ways it takes the first. `ways` has at least one that is counted.
 RepairChoice choose_repair(std::span<const RepairFacts> ways);
-// The same for ways of which only the consequences are known.
-RepairChoice choose_repair(std::span<const Way> ways);
 
-// An option for a format's salvage, with the path of a copy. A format that can count what a restore
-// of that copy would change, compared with this salvage, adds two consequences with these codes.
-inline constexpr const char* k_compare_restore_option = "compare-restore";
+RepairConsent consent_needed(const RepairFacts& way);
+
+// A format that can count what a restore of SalvageContext::compared_backup would change, compared
+// with its salvage, adds two consequences with these codes.
 inline constexpr const char* k_restore_undoes = "restore_undoes";
 inline constexpr const char* k_restore_regains = "entries_regained";
 

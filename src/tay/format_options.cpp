@@ -12,21 +12,22 @@ namespace varve::tay {
 namespace {
 
 constexpr std::string_view k_replaying =
-    "info verify state get export sql recover append seal salvage compact convert job";
+    "info verify state get export sql recover append seal salvage repair compact convert job";
 
 constexpr std::array k_options = {
     OptionSpec{"full", "", "replay the jobs regardless of the store's size", "info"},
     OptionSpec{"schedules", "", "the schedules of a Store v2 instead of its jobs", "state export"},
-    OptionSpec{"payload-budget", "SIZE", "maximum payload size to decode (16777216)",
-               "info verify cat state get stats export sql recover append seal salvage compact "
-               "convert job"},
+    OptionSpec{
+        "payload-budget", "SIZE", "maximum payload size to decode (16777216)",
+        "info verify cat state get stats export sql recover append seal salvage repair compact "
+        "convert job"},
     OptionSpec{"event-depth", "N", "maximum nesting depth of a payload (64)", k_replaying},
     OptionSpec{"event-nodes", "N", "maximum nodes per payload (100000)", k_replaying},
     OptionSpec{"event-bytes", "SIZE", "maximum text and opaque bytes per payload (16777216)",
                k_replaying},
     OptionSpec{"directory-entries", "N", "maximum entries per directory (100000)",
                "info verify cat state get explain map stats diff follow export sql serve recover "
-               "append seal salvage compact convert job"},
+               "append seal salvage repair compact convert job"},
     OptionSpec{"total-segment-bytes", "SIZE", "maximum total size of the segments (no limit)",
                "recover append seal compact convert job"},
     OptionSpec{"replay-records", "N", "maximum records to replay (no limit)",

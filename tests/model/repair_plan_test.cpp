@@ -46,6 +46,20 @@ TEST(RepairPlan, ChoosesByItsTable) {
   }
 }
 
+TEST(RepairPlan, AsksForTheConsentThatAWayNeeds) {
+  const std::vector<std::pair<RepairFacts, RepairConsent>> table = {
+      {{}, {}},
+      {{.lost = {0, 1}}, {.harm = true}},
+      {{.delayed = {1, 0}}, {.harm = true}},
+      {{.is_counted = false}, {.harm = true}},
+      {{.discards_newer = true}, {.harm = true, .discard_newer = true}},
+      {{.is_unproven = true}, {.harm = true, .unproven = true}},
+  };
+  for (const auto& [way, consent] : table) {
+    EXPECT_EQ(consent_needed(way), consent);
+  }
+}
+
 TEST(RepairPlan, TakesItsFactsFromTheConsequences) {
   const RepairFacts facts =
       facts_of(std::vector<Consequence>{{"entries_lost", Harm::lost, Bound::exact, 3},

@@ -1,4 +1,9 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
+if(TARGET varve_tool AND VARVE_PYTHON)
+  add_test(NAME repair.command
+           COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/command_test.py")
+  set_tests_properties(repair.command PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
+endif()
 if(TARGET varve_tool AND TARGET varve_python)
   add_test(NAME repair.nightly
            COMMAND "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_LIST_DIR}/nightly_test.py")

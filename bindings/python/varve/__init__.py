@@ -35,7 +35,7 @@ __all__ = ["Error", "Log", "LogReader", "Position", "Record", "Scan", "Store", "
            "Writer", "backup", "compact", "create", "formats", "open", "recover", "salvage", "seal",
            "version", "writer"]
 __all__ += ["DamageWarning", "Job", "JobClient", "JobStore", "NumberedRecord", "Schedule"]
-__all__ += ["Batch", "Consumer", "JobFailure", "SqlResult", "extension_path", "restore"]
+__all__ += ["Batch", "Consumer", "JobFailure", "SqlResult", "extension_path", "repair", "restore"]
 __version__ = _varve.version()
 
 for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, "length": 0,
@@ -327,6 +327,23 @@ def open(path, format="", **options):
 def writer(path, format="", **options):
     """Opens a store for appending: takes its lock, and recovers it, which may write."""
     return Writer(path, format, **options)
+
+
+def repair(path, backups=None, *, yes=False, discard_newer=False, accept_unproven=False,
+           dry_run=False, format="", threads=0, **options):
+    """Repairs the store in the way that does the least harm, as `varve repair` does, and keeps the
+    original. `backups` is a directory of nightly backups, or one backup. A healthy store is left
+    alone, and one that a writer has open raises varve.Error.
+
+    A plan that loses, holds or renumbers something needs `yes`. One that gives up intact, newer
+    data also needs `discard_newer`, and one that takes records which may be of another history also
+    needs `accept_unproven`. Without them nothing is changed, and report["outcome"] is
+    "needs_consent"; otherwise it is "healthy", "repaired" or, with `dry_run`, "planned".
+    report["summary"] says what was lost and what to do next. Returns the report, schema
+    varve.repair/1."""
+    return json.loads(_varve.repair(
+        os.fsencode(path), os.fsencode(backups or ""), format, threads, bool(dry_run),
+        (bool(yes), bool(discard_newer), bool(accept_unproven)), _words(options)))
 
 
 def salvage(path, target=None, format="", threads=0, *, max_loss=None, replace=False,

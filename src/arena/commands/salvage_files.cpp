@@ -113,6 +113,28 @@ Finding choice_finding(const StoreMap& map, const std::vector<std::string>& name
                              (others.empty() ? "" : "; --generation selects another: " + others));
 }
 
+void state_lost_records(bool may_be_more, SalvageReport& report) {
+  const std::uint64_t gone = report.lost.records + report.set_aside.records;
+  if (gone != 0 || may_be_more) {
+    model::add_consequence(
+        report, {"records_lost", model::Harm::lost,
+                 may_be_more ? model::Bound::at_least : model::Bound::exact, gone,
+                 "the new log lacks " + (gone == 0 ? "an unknown number of records"
+                                                   : (may_be_more ? "at least " : "") +
+                                                         model::count_of(gone, "record"))});
+  }
+}
+
+// Only the note of the durable end proves that a torn frame was never acknowledged.
+void state_unfinished_end(const StoreMap& map, NumberFate numbers, SalvageReport& report) {
+  if (numbers.torn && !map.committed_end) {
+    model::add_consequence(
+        report, {"end_unfinished", model::Harm::none, model::Bound::at_least, 0,
+                 "the log ends as after a crash, and has no note of its durable end; if something "
+                 "else shortened it, later records are lost"});
+  }
+}
+
 }  // namespace
 
 Result<StoreMap> map_for_salvage(io::FileSystem& files, const std::string& path,
@@ -227,7 +249,11 @@ bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& repo
   using model::Bound;
   using model::Harm;
   if (!map.store_is_arena) {
-    return report.verdict == Verdict::damaged || report.set_aside.records != 0;
+    const bool is_damaged = report.verdict == Verdict::damaged;
+    state_lost_records(report.absent_unknown || (report.unknown_records != 0 && is_damaged),
+                       report);
+    state_unfinished_end(map, numbers, report);
+    return is_damaged || report.set_aside.records != 0;
   }
   // Of the files around the segments, only the manifest says nothing about which records there are.
   const bool may_lack_files = std::ranges::any_of(map.findings, [](const Finding& finding) {
@@ -250,13 +276,7 @@ bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& repo
   const bool may_be_more =
       moved && (report.unknown_records != 0 || (report.absent_unknown && gone == 0) ||
                 numbers.uncounted || map.lacks_segments || may_be_superseded);
-  if (gone != 0 || may_be_more) {
-    model::add_consequence(
-        report, {"records_lost", Harm::lost, may_be_more ? Bound::at_least : Bound::exact, gone,
-                 "the new log lacks " + (gone == 0 ? "an unknown number of records"
-                                                   : (may_be_more ? "at least " : "") +
-                                                         model::count_of(gone, "record"))});
-  }
+  state_lost_records(may_be_more, report);
   if (moved) {
     const std::string name = salvaged_generation_name(map.live_name, report);
     model::add_consequence(
@@ -276,6 +296,7 @@ bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& repo
                  "all records keep their numbers" +
                      (numbers.torn ? "; the number " + next + " of the unfinished one is used again"
                                    : "")});
+    state_unfinished_end(map, numbers, report);
   }
   return moved;
 }

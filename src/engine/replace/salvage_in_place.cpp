@@ -2,25 +2,27 @@
 #include "engine/replace/salvage_in_place.hpp"
 
 #include <algorithm>
-#include <map>
-#include <optional>
+#include <memory>
 #include <set>
 #include <tuple>
 #include <utility>
 #include <vector>
 
 #include "base/bytes.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/replacement_marks.hpp"
 #include "engine/fill/fill.hpp"
+#include "engine/function_sink.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/replace/inner_swap.hpp"
 #include "engine/replace/replace_whole.hpp"
 #include "engine/replace/staging_directory.hpp"
 #include "engine/replace/store_guard.hpp"
+#include "engine/salvage_context.hpp"
 #include "engine/salvage_output.hpp"
 #include "io/access.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
-#include "model/beyond_salvage.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
 
@@ -38,82 +40,45 @@ bool needs_no_salvage(const SalvageReport& report) {
          std::ranges::count(report.consequences, Harm::delayed, &Consequence::harm) == 0;
 }
 
-// Passes findings on, and sorts the errors by what repairs them.
-class SortedFaults final : public FindingSink {
- public:
-  SortedFaults(FindingSink* next, std::string_view key_file) : next_(next), key_file_(key_file) {}
-  void add(Finding finding) override {
-    if (finding.severity != Severity::note) {
-      files.insert(finding.file);
-    }
-    if (is_beyond_salvage(finding)) {
-      beyond_salvage.try_emplace(finding.code, finding.message);
-    } else if (finding.severity == Severity::error) {
-      (!key_file_.empty() && finding.file == key_file_ ? of_key : of_others_) = true;
-    }
-    if (next_ != nullptr) {
-      next_->add(std::move(finding));
+// The request without the options that select another state than a writer would open.
+SalvageRequest as_opened(const Format& format, SalvageRequest request) {
+  for (const OtherReading& other : format.descriptor().other_readings) {
+    if (other.value.empty()) {
+      request.options.erase(std::string(other.option));
     }
   }
-  // Whether the faults below are all that is wrong.
-  bool explain(const SalvageReport& report) const {
-    return (of_key || !beyond_salvage.empty()) && !of_others_ && report.missing_bytes() == 0;
-  }
+  return request;
+}
 
-  bool of_key = false;                                // which may be kept elsewhere
-  std::map<std::string, std::string> beyond_salvage;  // the first message of each code
-  std::set<std::string> files;                        // with an error or a warning
-
- private:
-  FindingSink* next_;
-  std::string_view key_file_;
-  bool of_others_ = false;
-};
-
+// Steps 3 to 5.
 class InPlaceSalvage {
  public:
-  InPlaceSalvage(const Format& format, io::FileSystem& files, const std::string& path,
-                 SalvageRequest request)
+  InPlaceSalvage(const Format& format, io::FileSystem& files, std::string path,
+                 const SalvageTrial& trial)
       : format_(format),
         files_(files),
-        path_(io::resolve_last_component(files, path)),
-        request_(std::move(request)) {
-    request_.target.clear();
+        path_(std::move(path)),
+        request_(trial.request),
+        source_(trial.source),
+        faults_(trial.faults),
+        report_(trial.report) {
+    request_.max_loss = {};  // the dry run has checked it
   }
 
-  Result<SalvageReport> run(FindingSink& findings, const ApproveSalvage& approve) {
-    VARVE_TRY(check_place());
-    VARVE_ASSIGN(StoreGuard guard,
-                 StoreGuard::take(format_, files_, path_,
-                                  {request_.environment, request_.threads,
-                                   request_.max_memory_bytes, true, request_.options}));
-    VARVE_ASSIGN(source_, SalvageSource::open(format_, files_, path_, request_));
-    ReadingJudge given(&findings);
-    SortedFaults faults(&given, format_.descriptor().outside_key.file);
-    VARVE_ASSIGN(report_, source_->salvage(request_, faults));
-    if (needs_no_salvage(report_) && as_opened().options != request_.options) {
-      // An intact older state was chosen, which says nothing about the current one.
-      FindingList ignored(0);
-      const auto current = source_->salvage(as_opened(), ignored);
-      if (current && current->verdict == Verdict::damaged) {
-        report_.verdict = Verdict::damaged;
-      }
-    }
-    if (needs_no_salvage(report_)) {
-      return std::move(report_);
-    }
-    request_.max_loss = {};  // the dry run has checked it
-    VARVE_TRY(source_->is_copied_exactly() ? Result<void>() : check_damage(faults, given));
-    if (approve) {
-      VARVE_TRY(approve(report_, *source_));
-    }
-    find_intact_files(faults);
+  Result<SalvagedInPlace> run(StoreGuard& guard) {
+    VARVE_ASSIGN(const io::FileIdentity store, files_.identity_of(path_));
+    VARVE_ASSIGN(const auto volume, files_.open_directory(store.type == io::FileType::directory
+                                                              ? path_
+                                                              : io::split_path(path_).parent));
+    find_intact_files();
+    const auto marks =
+        read_marks(format_.descriptor().entries, files_, absolute_origin(files_, path_));
     Replacement replacement{.target = path_,
                             .old = OldTarget::keep,
                             .verb = "salvage",
                             .format = &format_.descriptor()};
     replacement.build = [this](const std::string& staged) { return build(staged); };
-    replacement.verify = [&](const std::string& staged) { return verify(staged, faults); };
+    replacement.verify = [this](const std::string& staged) { return verify(staged); };
     replacement.confirm = [&](const std::string& staged, const std::string& kept) -> Result<void> {
       VARVE_TRY(rewrite_receipt(staged, kept));
       VARVE_TRY(guard.share_access(staged, log_files()));
@@ -124,111 +89,23 @@ class InPlaceSalvage {
         replacement);
     if (!replaced) {
       return std::unexpected(io::explain_full_disk(
-          std::move(replaced).error(), *volume_,
+          std::move(replaced).error(), *volume,
           guard.allocated_bytes() - std::min(guard.allocated_bytes(), shared_bytes())));
     }
-    return std::move(report_);
+    if (marks && is_lossless()) {  // without the note, more backups are kept
+      std::ignore = note_lossless_repair(files_, path_, replaced->kept, *marks);
+    }
+    return SalvagedInPlace{std::move(report_), replaced->kept};
   }
 
  private:
-  // The request without the options that select another state than a writer would open.
-  SalvageRequest as_opened() const {
-    SalvageRequest reading = request_;
-    for (const OtherReading& other : format_.descriptor().other_readings) {
-      if (other.value.empty()) {
-        reading.options.erase(std::string(other.option));
-      }
-    }
-    return reading;
-  }
-
-  Result<void> check_place() {
-    const io::SplitPath split = io::split_path(path_);
-    if (split.name.empty() || split.name == "." || split.name == "..") {
-      return cannot_replace(path_, "give a path that ends in the store's own name");
-    }
-    VARVE_TRY(refuse_part_of_store(format_, files_, path_));
-    StagingDirectory::clear_abandoned(files_, path_);
-    VARVE_TRY(finish_inner_swap(files_, path_));
-    VARVE_ASSIGN(const io::FileIdentity store, files_.identity_of(path_));
-    VARVE_ASSIGN(volume_, files_.open_directory(
-                              store.type == io::FileType::directory ? path_ : split.parent));
-    return {};
-  }
-
-  // Refuses a store that may only look damaged because of how it was read.
-  Result<void> check_damage(const SortedFaults& faults, const ReadingJudge& given) const {
-    if (report_.verdict == Verdict::unknown) {
-      return fail(ErrorCode::unsupported, "replace",
-                  "the store holds data that this build does not understand, so it is not "
-                  "replaced; salvage it into a new store with -o",
-                  path_);
-    }
-    if (faults.explain(report_) && !faults.of_key) {
-      return fail(ErrorCode::damaged, "replace",
-                  "nothing was replaced, because a copy would have the same fault: " +
-                      faults.beyond_salvage.begin()->second,
-                  path_);
-    }
-    if (faults.explain(report_)) {
-      const OutsideKey& key = format_.descriptor().outside_key;
-      return cannot_replace(path_, "its records are intact, and only " + std::string(key.file) +
-                                       " is missing or wrong; restore that file, or pass --" +
-                                       std::string(key.option));
-    }
-    for (const OtherReading& reading : format_.descriptor().other_readings) {
-      VARVE_TRY(refuse_if_better(reading, given));
-    }
-    return {};
-  }
-
-  Result<void> refuse_if_better(const OtherReading& reading, const ReadingJudge& given) const {
-    const std::string option(reading.option);
-    SalvageRequest other = request_;
-    const bool chosen = other.options.erase(option) != 0;
-    if (!reading.value.empty()) {
-      other.options[option] = reading.value;
-    }
-    if (other.options == request_.options || (reading.value.empty() && !chosen)) {
-      return {};
-    }
-    ReadingJudge judge;
-    const auto report = source_->salvage(other, judge);
-    if (!report) {
-      return is_inconclusive(report.error()) ? std::unexpected(report.error()) : Result<void>();
-    }
-    // Both states of a store are in one dialect, so the current one can refute it too.
-    if (SalvageRequest current = as_opened();
-        !reading.value.empty() && current.options != request_.options) {
-      current.options[option] = reading.value;
-      std::ignore = source_->salvage(current, judge);
-    }
-    if (judge.refuted(reading)) {
-      return {};
-    }
-    const std::string how =
-        reading.value.empty() ? "without --" + option : "with " + option_text(reading);
-    if (needs_no_salvage(*report)) {
-      return cannot_replace(path_, "it is clean " + how +
-                                       "; read it that way, or salvage it into "
-                                       "a new store with -o");
-    }
-    if (given.refuted(reading)) {
-      return cannot_replace(path_, "it parses only " + how + "; pass that option");
-    }
-    if (given.ambiguous(reading)) {
-      return cannot_replace(path_, "it has other contents " + how + "; choose with --" + option);
-    }
-    // A wrong reading loses less if it merely overlooks what refers to the damage.
-    if (!chosen && report->missing_bytes() < report_.missing_bytes() &&
-        report->kept.bytes > report_.kept.bytes) {
-      return cannot_replace(path_, "less is lost " + how + "; choose with --" + option);
-    }
-    return {};
+  bool is_lossless() const {
+    return loses_no_record(report_) && source_->outcome().unproven_bytes == 0 &&
+           as_opened(format_, request_).options == request_.options;
   }
 
   // The last file of a log can still change.
-  void find_intact_files(const SortedFaults& faults) {
+  void find_intact_files() {
     const std::vector<std::string> logs = log_files();
     if (logs.empty()) {
       return;
@@ -236,7 +113,7 @@ class InPlaceSalvage {
     intact_.insert(logs.begin(), logs.end() - 1);
     std::erase_if(intact_, [this](const std::string& file) { return source_->alters(file); });
     for (const SalvageRange& range : report_.ranges) {
-      if (range.fate == Fate::lost || !range.reason.empty() || faults.files.contains(range.file)) {
+      if (range.fate == Fate::lost || !range.reason.empty() || faults_.files.contains(range.file)) {
         intact_.erase(range.file);
       }
     }
@@ -264,6 +141,19 @@ class InPlaceSalvage {
     const Verdict verdict = report_.verdict;
     VARVE_ASSIGN(report_, source_->salvage(writing, reported));
     report_.verdict = worse(report_.verdict, verdict);
+    return faults_.drops_settings ? remove_damaged_settings(staged) : Result<void>();
+  }
+
+  // The original keeps them.
+  Result<void> remove_damaged_settings(const std::string& staged) const {
+    for (const auto& [file, code] : faults_.damaged_settings) {
+      const io::SplitPath place = io::split_path(io::join(staged, file));
+      VARVE_ASSIGN(const auto folder, files_.open_directory(place.parent));
+      if (folder->identity_of(place.name)) {
+        VARVE_TRY(folder->remove_file(place.name));
+        VARVE_TRY(folder->sync());
+      }
+    }
     return {};
   }
 
@@ -277,7 +167,7 @@ class InPlaceSalvage {
     return out;
   }
 
-  Result<void> verify(const std::string& staged, const SortedFaults& before) const {
+  Result<void> verify(const std::string& staged) const {
     // A program that opens the store must find the log where it was.
     std::set<std::string> tops;
     for (const SalvageRange& range : report_.ranges) {
@@ -301,8 +191,9 @@ class InPlaceSalvage {
         return cannot_replace(path_, "it is only a part of a store; name the directory above it");
       }
     }
-    SortedFaults faults(nullptr, format_.descriptor().outside_key.file);
-    auto read_back = format_.salvage(files_, staged, as_opened(), faults);
+    SalvageFaults faults(format_);
+    FindingTap tap(nullptr, [&faults](const Finding& finding) { faults.add(finding); });
+    auto read_back = format_.salvage(files_, staged, as_opened(format_, request_), tap);
     if (!read_back && !is_inconclusive(read_back.error())) {
       read_back.error().path = path_;
       read_back.error().message.insert(0,
@@ -310,7 +201,7 @@ class InPlaceSalvage {
     }
     VARVE_ASSIGN(const SalvageReport copy, std::move(read_back));
     const bool none_is_new = std::ranges::all_of(faults.beyond_salvage, [&](const auto& fault) {
-      return before.beyond_salvage.contains(fault.first);
+      return faults_.beyond_salvage.contains(fault.first);
     });
     if (!needs_no_salvage(copy) && !(faults.explain(copy) && none_is_new)) {
       return fail(ErrorCode::damaged, "replace",
@@ -342,19 +233,143 @@ class InPlaceSalvage {
   const Format& format_;
   io::FileSystem& files_;
   std::string path_;
-  SalvageRequest request_;                 // without a target
-  std::unique_ptr<io::Directory> volume_;  // on the store's file system
+  SalvageRequest request_;  // without a target
   std::shared_ptr<SalvageSource> source_;
+  const SalvageFaults& faults_;
   SalvageReport report_;
   std::set<std::string> intact_;
 };
 
 }  // namespace
 
+Result<HeldStore> HeldStore::take(const Format& format, io::FileSystem& files,
+                                  const std::string& path, const WriteRequest& request) {
+  std::string store = io::resolve_last_component(files, path);
+  const std::string name = io::split_path(store).name;
+  if (name.empty() || name == "." || name == "..") {
+    return cannot_replace(store, "give a path that ends in the store's own name");
+  }
+  VARVE_TRY(refuse_part_of_store(format, files, store));
+  if (!request.dry_run) {
+    StagingDirectory::clear_abandoned(files, store);
+    VARVE_TRY(finish_inner_swap(files, store));
+  }
+  VARVE_TRY(files.identity_of(store));
+  VARVE_ASSIGN(StoreGuard guard, StoreGuard::take(format, files, store, request));
+  return HeldStore(format, files, std::move(store), std::move(guard));
+}
+
+Result<void> HeldStore::check(const SalvageTrial& trial) const {
+  const SalvageFaults& faults = trial.faults;
+  if (trial.source->is_copied_exactly()) {
+    return {};
+  }
+  if (trial.report.verdict == Verdict::unknown) {
+    return fail(ErrorCode::unsupported, "replace",
+                "the store holds data that this build does not understand, so it is not "
+                "replaced; salvage it into a new store with -o",
+                path_);
+  }
+  if (faults.explain(trial.report) && !faults.of_key) {
+    return fail(ErrorCode::damaged, "replace",
+                "nothing was replaced, because a copy would have the same fault: " +
+                    faults.beyond_salvage.begin()->second,
+                path_);
+  }
+  if (faults.explain(trial.report)) {
+    const OutsideKey& key = format_->descriptor().outside_key;
+    return cannot_replace(path_, "its records are intact, and only " + std::string(key.file) +
+                                     " is missing or wrong; restore that file, or pass --" +
+                                     std::string(key.option));
+  }
+  for (const OtherReading& reading : format_->descriptor().other_readings) {
+    VARVE_TRY(refuse_if_better(trial, reading));
+  }
+  return {};
+}
+
+Result<void> HeldStore::refuse_if_better(const SalvageTrial& trial,
+                                         const OtherReading& reading) const {
+  const std::string option(reading.option);
+  const ReadingJudge& given = trial.faults.reading;
+  SalvageRequest other = trial.request;
+  other.max_loss = {};
+  SalvageRequest current = as_opened(*format_, other);
+  const bool chosen = other.options.erase(option) != 0;
+  if (!reading.value.empty()) {
+    other.options[option] = reading.value;
+  }
+  if (other.options == trial.request.options || (reading.value.empty() && !chosen)) {
+    return {};
+  }
+  ReadingJudge judge;
+  const auto report = trial.source->salvage(other, judge);
+  if (!report) {
+    return is_inconclusive(report.error()) ? std::unexpected(report.error()) : Result<void>();
+  }
+  // Both states of a store are in one dialect, so the current one can refute it too.
+  if (!reading.value.empty() && current.options != trial.request.options) {
+    current.options[option] = reading.value;
+    std::ignore = trial.source->salvage(current, judge);
+  }
+  if (judge.refuted(reading)) {
+    return {};
+  }
+  const std::string how =
+      reading.value.empty() ? "without --" + option : "with " + option_text(reading);
+  if (needs_no_salvage(*report)) {
+    return cannot_replace(path_, "it is clean " + how +
+                                     "; read it that way, or salvage it into "
+                                     "a new store with -o");
+  }
+  if (given.refuted(reading)) {
+    return cannot_replace(path_, "it parses only " + how + "; pass that option");
+  }
+  if (given.ambiguous(reading)) {
+    return cannot_replace(path_, "it has other contents " + how + "; choose with --" + option);
+  }
+  // A wrong reading loses less if it merely overlooks what refers to the damage.
+  if (!chosen && report->missing_bytes() < trial.report.missing_bytes() &&
+      report->kept.bytes > trial.report.kept.bytes) {
+    return cannot_replace(path_, "less is lost " + how + "; choose with --" + option);
+  }
+  return {};
+}
+
+Result<SalvagedInPlace> HeldStore::replace(const SalvageTrial& trial) {
+  return InPlaceSalvage(*format_, *files_, path_, trial).run(guard_);
+}
+
 Result<SalvageReport> salvage_in_place(const Format& format, io::FileSystem& files,
                                        const std::string& path, const SalvageRequest& request,
                                        FindingSink& findings, const ApproveSalvage& approve) {
-  return InPlaceSalvage(format, files, path, request).run(findings, approve);
+  VARVE_ASSIGN(HeldStore store,
+               HeldStore::take(format, files, path,
+                               {request.environment, request.threads, request.max_memory_bytes,
+                                false, request.options}));
+  SalvageRequest dry_run = request;
+  dry_run.target.clear();
+  remember_intact_files(dry_run);
+  VARVE_ASSIGN(auto source, SalvageSource::open(format, files, store.path(), dry_run));
+  VARVE_ASSIGN(SalvageTrial trial, try_salvage(format, std::move(source), dry_run, &findings));
+  if (const SalvageRequest opened = as_opened(format, dry_run);
+      needs_no_salvage(trial.report) && opened.options != dry_run.options) {
+    // An intact older state was chosen, which says nothing about the current one.
+    FindingList ignored(0);
+    const auto current = trial.source->salvage(opened, ignored);
+    if (current && current->verdict == Verdict::damaged) {
+      trial.report.verdict = Verdict::damaged;
+    }
+  }
+  if (needs_no_salvage(trial.report)) {
+    return std::move(trial.report);
+  }
+  VARVE_TRY(store.check(trial));
+  if (approve) {
+    VARVE_TRY(approve(trial));
+  }
+  VARVE_ASSIGN(SalvagedInPlace done, store.replace(trial));
+  return std::move(done.report);
 }
 
 }  // namespace varve::model

@@ -12,17 +12,50 @@
 
 #include <functional>
 #include <string>
+#include <utility>
 
+#include "engine/replace/salvage_trial.hpp"
+#include "engine/replace/store_guard.hpp"
 #include "varve/salvage.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {
 
-class SalvageSource;  // fill.hpp
+struct SalvagedInPlace {
+  SalvageReport report;  // its target is the store's path, and its detail names the "original"
+  std::string original;
+};
 
-// Sees the report of the dry run, and its source for more of them. An error stops the replacement.
+// The steps one by one, for a caller that tries several salvages before it takes one. The format
+// and the file system outlive the object.
+class HeldStore {
+ public:
+  // Step 1. Unless `request.dry_run` is set, it first completes a swap that was killed.
+  static Result<HeldStore> take(const Format& format, io::FileSystem& files,
+                                const std::string& path, const WriteRequest& request);
+
+  const std::string& path() const { return path_; }  // does not end in a link
+  StoreGuard& guard() { return guard_; }
+
+  // The end of step 2: refuses a store that may only look damaged because of how it was read.
+  Result<void> check(const SalvageTrial& trial) const;
+  // Steps 3 to 5.
+  Result<SalvagedInPlace> replace(const SalvageTrial& trial);
+
+ private:
+  HeldStore(const Format& format, io::FileSystem& files, std::string path, StoreGuard guard)
+      : format_(&format), files_(&files), path_(std::move(path)), guard_(std::move(guard)) {}
+  Result<void> refuse_if_better(const SalvageTrial& trial, const OtherReading& reading) const;
+
+  const Format* format_;
+  io::FileSystem* files_;
+  std::string path_;
+  StoreGuard guard_;
+};
+
+// Sees the dry run. An error stops the replacement.
 // May be empty.
-using ApproveSalvage = std::function<Result<void>(const SalvageReport&, SalvageSource&)>;
+using ApproveSalvage = std::function<Result<void>(const SalvageTrial&)>;
 
 // `request.target` is ignored. The report's target is `path`, and its detail names the "original".
 // A clean store that a salvage would keep completely is left alone, and the target is empty.

@@ -160,11 +160,12 @@ Result<void> refuse_other_level(const Format& format, io::FileSystem& files,
 Result<StoreGuard> StoreGuard::take(const Format& format, io::FileSystem& files,
                                     const std::string& path, WriteRequest probe) {
   probe.dry_run = true;
-  if (auto probed = format.recover(files, path, probe);
-      !probed && probed.error().code == ErrorCode::locked) {
+  auto probed = format.recover(files, path, probe);
+  if (!probed && probed.error().code == ErrorCode::locked) {
     return std::unexpected(std::move(probed).error());
   }
   StoreGuard guard(files, path);
+  guard.is_recoverable_ = probed.has_value();
   VARVE_ASSIGN(guard.parent_, files.open_directory(io::split_path(path).parent));
   VARVE_ASSIGN(guard.entries_, list_with_root(*guard.parent_, guard.name_));
   VARVE_TRY(guard.lock_files());

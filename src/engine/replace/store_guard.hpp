@@ -30,6 +30,8 @@ class StoreGuard {
   static Result<StoreGuard> take(const Format& format, io::FileSystem& files,
                                  const std::string& path, WriteRequest probe);
 
+  // Whether a dry run of the format's own recovery succeeded. It cannot run while this exists.
+  bool is_recoverable() const { return is_recoverable_; }
   // What the store occupies.
   std::uint64_t allocated_bytes() const;
 
@@ -54,6 +56,7 @@ class StoreGuard {
   std::unique_ptr<io::Directory> parent_;
   std::vector<TreeEntry> entries_;  // the store itself first; paths are below `parent_`
   std::vector<std::unique_ptr<io::File>> locks_;
+  bool is_recoverable_ = false;
 };
 
 }  // namespace varve::model

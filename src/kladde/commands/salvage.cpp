@@ -230,7 +230,8 @@ class Salvage {
     if (typed) {
       VARVE_TRY(examine_value(state, journal, unnamed_loss(unproven), cut, sink));
     }
-    state_consequences(source_, request_, {hurt, unproven || cut, damage_ ? &*damage_ : nullptr},
+    state_consequences(source_, request_,
+                       {hurt, unproven || cut, damage_ ? &*damage_ : nullptr, allocations == 0},
                        report_);
     if (damage_ && is_compared()) {
       compare_with_restore(files_, model::context_of(request_).compared_backup, source_, *damage_,

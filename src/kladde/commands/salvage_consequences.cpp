@@ -137,6 +137,10 @@ void state_consequences(const SalvageSource& source, const SalvageRequest& reque
     add_unknown("changes_undone", "an unknown number of the latest changes may be lost");
   }
   if (!report.consequences.empty()) {
+    if (found.is_empty && (found.damage == nullptr || !found.damage->examined)) {
+      model::add_consequence(report,
+                             {"entries_kept", Harm::none, Bound::exact, 0, "the copy is empty"});
+    }
     offer_other_ways(source, request, found.damage != nullptr, report);
   }
 }

@@ -14,6 +14,7 @@ struct SalvageFindings {
   std::uint64_t zeroed_allocations = 0;
   bool may_lack_latest = false;         // a header or the journal's end is lost
   const ValueDamage* damage = nullptr;  // of a typed file whose value was examined
+  bool is_empty = false;                // no allocation is left
 };
 
 void state_consequences(const SalvageSource& source, const SalvageRequest& request,

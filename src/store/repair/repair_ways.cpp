@@ -2,232 +2,336 @@
 #include "store/repair/repair_ways.hpp"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
-#include "engine/backup/backup_name.hpp"
+#include "base/assert.hpp"
+#include "base/words.hpp"
 #include "engine/fill/fill.hpp"
+#include "engine/salvage_context.hpp"
 #include "model/descriptor.hpp"
-#include "model/repair_plan.hpp"
-#include "store/backup/backup_directory.hpp"
 
 namespace varve::store {
 
 namespace {
 
-using model::Consequence;
+using model::Bound;
+using model::Harm;
 using model::RepairFacts;
-using model::Way;
-using model::WayOptions;
+using WayKind = RepairWay::Kind;
+
+// The facts of a way that cannot be taken. Every other way is preferred.
+constexpr RepairFacts k_no_way = {
+    .wrong = {UINT32_MAX, 0}, .may_invent = true, .keeps_nothing = true};
+
+constexpr const char* k_hold_option = "hold";
+constexpr const char* k_unproven_end_code = "end_unproven";
+
+bool have_same_counts(const RepairWay& one, const RepairWay& other) {
+  return std::ranges::equal(one.consequences, other.consequences,
+                            [](const Consequence& a, const Consequence& b) {
+                              return a.code == b.code && a.bound == b.bound && a.count == b.count;
+                            });
+}
+
+// Records that kept ones follow are not the leftovers of a crash or of an older log.
+bool sets_aside_inner_records(const SalvageReport& report) {
+  const auto has_fate = [](Fate fate) {
+    return [fate](const SalvageRange& range) { return range.fate == fate && range.records != 0; };
+  };
+  return std::any_of(std::ranges::find_if(report.ranges, has_fate(Fate::set_aside)),
+                     report.ranges.end(), has_fate(Fate::kept));
+}
+
+}  // namespace
 
 std::uint64_t count_with_code(const std::vector<Consequence>& all, std::string_view code) {
   const auto found = std::ranges::find(all, code, &Consequence::code);
   return found != all.end() ? found->count : 0;
 }
 
-// Null unless a restore may keep what no fill can.
-const Json* offered_restore(const Json& detail) {
-  const Json* const fill = detail.find("fill");
-  const Json* const restore = fill != nullptr ? fill->find("restore") : nullptr;
-  return restore != nullptr && !restore->is_null() ? restore : nullptr;
+bool has_code(const std::vector<Consequence>& all, std::string_view code) {
+  return std::ranges::find(all, code, &Consequence::code) != all.end();
 }
 
-struct TriedWay {
-  Way way;
-  RepairFacts facts;
-};
-
-TriedWay tried_way(const WayOptions& added, const SalvageReport& report) {
-  TriedWay out{{added, report.consequences}, {}};
-  for (Consequence& one : out.way.consequences) {
-    one.items.clear();
-  }
-  out.facts = model::facts_of(out.way.consequences);
-  // A document's state is in its allocations, and a queue may have jobs from a backup.
-  if (const Json* const allocations = report.detail.find("allocations")) {
-    out.facts.keeps_nothing = out.facts.keeps_nothing || *allocations->as_uint64() == 0;
-  } else {
-    out.facts.keeps_nothing =
-        report.kept.records == 0 && count_with_code(out.way.consequences, "jobs_recovered") == 0;
-  }
-  return out;
+bool is_clean_by_itself(const model::SalvageTrial& trial) {
+  const model::FillOutcome& fill = trial.source->outcome();
+  const Verdict verdict = fill.copies.empty() ? trial.report.verdict : fill.verdict;
+  return verdict == Verdict::clean && !fill.is_filled && !fill.has_unreadable &&
+         trial.report.missing_bytes() == 0 && !trial.faults.hides_records;
 }
 
-class RepairRanking {
- public:
-  RepairRanking(const Format& format, io::FileSystem& files, const SalvageRequest& request,
-                const SalvageReport& requested, const DryRun& dry_run)
-      : format_(format),
-        files_(files),
-        request_(request),
-        requested_(requested),
-        dry_run_(dry_run) {}
-
-  RankedRepairs run() {
-    compare_salvages();
-    try_unproven_fill();
-    RankedRepairs out;
-    out.prefers_restore = is_restore_better(out.restore_counts);
-    if (ways_.size() > 1) {
-      ways_[choice_.index].recommended = choice_.is_recommended;
-      out.ways = std::move(ways_);
-    }
-    return out;
-  }
-
- private:
-  void compare_salvages() {
-    const TriedWay first = tried_way({}, requested_);
-    ways_ = {first.way};
-    facts_ = {first.facts};
-    for (const WayOptions& added : requested_.other_ways) {
-      const auto report = dry_run_(added);
-      if (!report) {
-        continue;
-      }
-      const TriedWay tried = tried_way(added, *report);
-      const auto is_same = [&tried](const Way& earlier) {
-        return std::ranges::equal(earlier.consequences, tried.way.consequences,
-                                  [](const Consequence& a, const Consequence& b) {
-                                    return a.code == b.code && a.bound == b.bound &&
-                                           a.count == b.count;
-                                  });
-      };
-      if (std::ranges::none_of(ways_, is_same)) {
-        ways_.push_back(tried.way);
-        facts_.push_back(tried.facts);
-      }
-    }
-    choice_ = model::choose_repair(facts_);
-  }
-
-  // The records of another history do no harm to a queue that holds its jobs: their runs have
-  // really taken place, and nothing else starts unasked. Elsewhere the harm cannot be counted.
-  void try_unproven_fill() {
-    const std::uint64_t untaken = untaken_records(requested_);
-    const bool is_queue = format_.descriptor().job_queue != nullptr;
-    const bool is_empty = facts_[choice_.index].keeps_nothing && requested_.set_aside.records == 0;
-    // A clean store that is shorter than its copy may have been restored on purpose.
-    if (untaken == 0 || requested_.verdict == Verdict::clean || !(is_queue || is_empty)) {
-      return;
-    }
-    WayOptions added = ways_[choice_.index].added;
-    added.emplace(model::k_fill_unproven_option, "1");
-    if (is_queue && !request_.options.contains("hold")) {
-      added.emplace("hold", "1");
-    }
-    const auto report = dry_run_(added);
-    if (!report) {
-      return;
-    }
-    TriedWay tried = tried_way(added, *report);
-    tried.facts.wrong.count -= count_with_code(tried.way.consequences, "unproven_fill");
-    tried.facts.is_counted = is_queue;
-    RepairFacts best = facts_[choice_.index];
-    best.lost.count += untaken - std::min(untaken, untaken_records(*report));
-    // A schedule that goes back is still better than none at all.
-    if (best.keeps_nothing) {
-      best.wrong.count += count_with_code(tried.way.consequences, "schedules_go_back");
-    }
-    if (model::choose_repair(std::vector{best, tried.facts}) == model::RepairChoice{1, true}) {
-      choice_ = {ways_.size(), true};
-      ways_.push_back(std::move(tried.way));
-      facts_.push_back(tried.facts);
-      facts_.back().is_counted = true;  // it has been accepted
-    }
-  }
-
-  // `varve restore` takes only a backup, and refuses one that is damaged.
-  bool is_verified_backup(const std::string& copy) const {
-    const std::string place = io::split_path(copy).parent;
-    return store_in_backup(files_, place) && !place.ends_with(model::k_unverified_suffix);
-  }
-
-  bool is_restore_better(std::vector<Consequence>& counts) const {
-    const Json* const offer = offered_restore(requested_.detail);
-    // Other stores may keep newer data outside their records, such as a checkpoint.
-    const bool is_document = requested_.detail.find("damaged_values") != nullptr;
-    if (offer == nullptr || !is_document || requested_.verdict != Verdict::damaged ||
-        !is_verified_backup(*offer->find("from")->as_text())) {
-      return false;
-    }
-    WayOptions added = ways_[choice_.index].added;
-    added.emplace(model::k_compare_restore_option, *offer->find("from")->as_text());
-    const auto report = dry_run_(added);
-    for (Consequence one : report ? report->consequences : std::vector<Consequence>()) {
-      if (one.code == model::k_restore_undoes) {
-        one.code = "changes_undone";
-        counts.push_back(std::move(one));
-      } else if (one.code == model::k_restore_regains) {
-        counts.push_back(std::move(one));
-      }
-    }
-    RepairFacts salvage = facts_[choice_.index];
-    RepairFacts restore = model::facts_of(model::consequences_in(*offer));
-    restore.is_counted = !counts.empty();
-    if (restore.is_counted) {
-      // The backup shows how large an unknown loss is at least. The restore shares the rest of it.
-      const std::uint64_t regained = count_with_code(counts, "entries_regained");
-      salvage.lost.count = std::max(salvage.lost.count, regained);
-      restore.lost = salvage.lost;
-      restore.lost.count += count_with_code(counts, "changes_undone");
-      restore.lost.count -= regained;
-    }
-    return model::choose_repair(std::vector{salvage, restore}).index == 1;
-  }
-
-  const Format& format_;
-  io::FileSystem& files_;
-  const SalvageRequest& request_;
-  const SalvageReport& requested_;
-  const DryRun& dry_run_;
-  std::vector<Way> ways_;           // the requested one first
-  std::vector<RepairFacts> facts_;  // of each of them
-  model::RepairChoice choice_;
-};
-
-}  // namespace
-
-RankedRepairs rank_repairs(const Format& format, io::FileSystem& files,
-                           const SalvageRequest& request, const SalvageReport& requested,
-                           const DryRun& dry_run) {
-  return RepairRanking(format, files, request, requested, dry_run).run();
-}
-
-void add_ranking(const RankedRepairs& ranked, Json& detail) {
-  model::set_ways(detail, ranked.ways);
-  const Json* const offer = offered_restore(detail);
-  if (offer == nullptr) {
+RepairWays::RepairWays(const Format& format, io::FileSystem& files, std::string path,
+                       SalvageRequest request, std::optional<model::SalvageTrial> first,
+                       UnfinishedEnd end)
+    : format_(format),
+      files_(files),
+      path_(std::move(path)),
+      request_(std::move(request)),
+      end_(end) {
+  request_.target.clear();
+  request_.max_loss = {};
+  if (!first) {
+    ways_.push_back({.facts = k_no_way});
+    add_unproven_way();
     return;
   }
-  Json restore = *offer;
-  for (const Consequence& one : ranked.restore_counts) {
-    if (one.count != 0) {
-      model::add_consequence(restore, one);
+  has_unproven_end_ =
+      end_ == UnfinishedEnd::is_unknown && has_code(first->report.consequences, "end_unfinished");
+  ways_.push_back(way_of(WayKind::salvage, {}, *std::move(first)));
+  if (has_unproven_end_ && format_.descriptor().job_queue != nullptr) {
+    // Any job may then have run, so no way is left that holds none.
+    request_.options.emplace(k_hold_option, "1");
+    if (auto holding = try_way(WayKind::salvage, {})) {
+      ways_.front() = *std::move(holding);
     }
   }
-  restore.set("recommended", ranked.prefers_restore);
-  Json fill = *detail.find("fill");
-  model::remove_member(fill, "restore");
-  fill.set("restore", std::move(restore));
-  model::remove_member(detail, "fill");
-  detail.set("fill", std::move(fill));
+  add_offered_ways();
+  add_thorough_ways();
+  add_unproven_way();
 }
 
-bool recommends_restore(const SalvageReport& report) {
-  const Json* const offer = offered_restore(report.detail);
-  const Json* const mark = offer != nullptr ? offer->find("recommended") : nullptr;
-  return mark != nullptr && *mark->as_bool();
+RepairWay RepairWays::way_of(WayKind kind, model::WayOptions added,
+                             model::SalvageTrial trial) const {
+  RepairWay way{.kind = kind, .added = std::move(added), .consequences = trial.report.consequences};
+  if (has_unproven_end_) {
+    std::erase_if(way.consequences,
+                  [](const Consequence& one) { return one.code == "end_unfinished"; });
+    way.consequences.push_back(
+        {k_unproven_end_code, Harm::lost, Bound::at_least, 0,
+         "the log ends as after a crash, which loses nothing that was acknowledged; if something "
+         "else shortened it, an unknown amount is lost"});
+  }
+  const bool is_document = format_.descriptor().entries.empty();
+  // No record goes without a word, whatever the format has said.
+  if (const std::uint64_t gone = trial.report.lost.records + trial.report.set_aside.records;
+      gone != 0 && !is_document && format_.descriptor().job_queue == nullptr &&
+      !has_code(way.consequences, "records_lost")) {
+    way.consequences.push_back({"records_lost", Harm::lost, Bound::exact, gone,
+                                "the new store lacks " + model::count_of(gone, "record")});
+  }
+  way.facts = model::facts_of(way.consequences);
+  // A document says itself what it keeps, and a queue may have jobs from a backup.
+  if (!is_document && trial.report.kept.records == 0) {
+    way.facts.keeps_nothing = count_with_code(way.consequences, "jobs_recovered") == 0;
+  }
+  // A store that was empty anyway needs nothing from a backup.
+  way.facts.keeps_nothing =
+      way.facts.keeps_nothing && way.facts.lost.count + way.facts.lost.unknown_parts != 0;
+  // Another state than the one that a writer opens is an older one.
+  way.facts.discards_newer =
+      has_code(way.consequences, "changes_undone") &&
+      std::ranges::any_of(format_.descriptor().other_readings, [&](const model::OtherReading& one) {
+        return way.added.contains(std::string(one.option));
+      });
+  way.trial = std::move(trial);
+  return way;
 }
 
-std::uint64_t untaken_records(const SalvageReport& report) {
-  std::uint64_t count = 0;
-  if (const Json* const fill = report.detail.find("fill")) {
-    for (const Json& one : *fill->find("unfilled")->as_array()) {
-      count += *one.find("offered")->as_bool() ? *one.find("records")->as_uint64() : 0;
+std::optional<RepairWay> RepairWays::try_way(WayKind kind, model::WayOptions added) const {
+  SalvageRequest request = request_;
+  request.options.insert(added.begin(), added.end());
+  const auto& first = ways_.front().trial;
+  auto source = kind != WayKind::unproven && first
+                    ? first->source
+                    : model::SalvageSource::open(format_, files_, path_, request).value_or(nullptr);
+  if (!source) {
+    return std::nullopt;
+  }
+  auto trial = model::try_salvage(format_, std::move(source), std::move(request), nullptr);
+  if (!trial) {
+    return std::nullopt;
+  }
+  return way_of(kind, std::move(added), *std::move(trial));
+}
+
+void RepairWays::add_offered_ways() {
+  const auto& first = ways_.front().trial;
+  const auto offers = first ? first->report.other_ways : std::vector<model::WayOptions>();
+  for (const model::WayOptions& added : offers) {
+    auto way = try_way(WayKind::salvage, added);
+    if (way && std::ranges::none_of(ways_, [&](const RepairWay& earlier) {
+          return have_same_counts(earlier, *way);
+        })) {
+      ways_.push_back(*std::move(way));
     }
   }
-  return count;
+}
+
+void RepairWays::add_thorough_ways() {
+  const auto& first = ways_.front().trial;
+  if (!first || first->report.set_aside.records == 0 || !first->report.other_ways.empty()) {
+    return;
+  }
+  const std::uint64_t kept = first->report.kept.records;
+  // Otherwise they may never have been acknowledged, or be left from an older log.
+  const bool are_committed =
+      sets_aside_inner_records(first->report) || first->report.absent_unknown;
+  for (const OptionSpec& flag : format_.options()) {
+    const std::string name(flag.name);
+    if (!flag.value_name.empty() || !base::lists_word(flag.verbs, "salvage") ||
+        request_.options.contains(name)) {
+      continue;
+    }
+    auto way = try_way(WayKind::thorough, {{name, "1"}});
+    const std::uint64_t now = way && way->trial ? way->trial->report.kept.records : 0;
+    if (!way || now <= kept) {
+      continue;
+    }
+    if (!are_committed) {
+      way->facts.is_unproven = true;
+      way->consequences.push_back(
+          {"unproven_records", Harm::changed, Bound::at_most, now - kept,
+           "the new log keeps " + model::count_of(now - kept, "intact record") +
+               " from after its end, which may be of a batch that was never acknowledged"});
+    }
+    ways_.push_back(*std::move(way));
+  }
+}
+
+void RepairWays::add_unproven_way() {
+  if (!request_.options.contains(model::k_fill_from_option) ||
+      request_.options.contains(model::k_fill_unproven_option)) {
+    return;
+  }
+  const RepairWay& best = ways_[choice_of_salvage().index];
+  std::uint64_t untaken = 0;
+  if (best.trial) {
+    const model::FillOutcome& proven = best.trial->source->outcome();
+    // `salvage` leaves a clean store alone, which may have been restored on purpose.
+    const bool is_left_alone = end_ == UnfinishedEnd::is_crash && is_clean_by_itself(*best.trial);
+    if (proven.untaken_bytes == 0 || is_left_alone) {
+      return;
+    }
+    untaken = proven.untaken_records;
+  }
+  model::WayOptions added = best.added;
+  added.emplace(model::k_fill_unproven_option, "1");
+  if (format_.descriptor().job_queue != nullptr && !request_.options.contains(k_hold_option)) {
+    added.emplace(k_hold_option, "1");
+  }
+  auto way = try_way(WayKind::unproven, std::move(added));
+  if (!way || !way->trial) {
+    return;
+  }
+  const model::FillOutcome& taken = way->trial->source->outcome();
+  const std::uint64_t regained = untaken - std::min(untaken, taken.untaken_records);
+  RepairFacts& facts = way->facts;
+  // The doubt is no amount of harm. It needs its own consent, and only lost records are worth it.
+  facts.wrong.count -= count_with_code(way->consequences, "unproven_fill");
+  facts.is_unproven = true;
+  facts.is_counted = regained != 0 && !taken.has_contradicted_bytes;
+  if (best.facts.keeps_nothing) {  // a schedule that goes back is better than none at all
+    facts.wrong.count -= count_with_code(way->consequences, "schedules_go_back");
+  }
+  if (facts.is_counted) {
+    for (RepairWay& other : ways_) {
+      other.facts.lost.count += regained;
+    }
+  }
+  ways_.push_back(*std::move(way));
+}
+
+std::vector<Consequence> RepairWays::count_restore(const RepairWay& best,
+                                                   const std::string& backup) const {
+  std::vector<Consequence> counts;
+  if (!best.trial || !has_code(best.consequences, "entries_kept")) {
+    return counts;
+  }
+  SalvageRequest request = best.trial->request;
+  request.target.clear();
+  request.max_loss = {};
+  model::change_context(request).compared_backup = backup;
+  FindingList ignored(0);
+  const auto report = best.trial->source->salvage(request, ignored);
+  for (Consequence one : report ? report->consequences : std::vector<Consequence>()) {
+    if (one.code == model::k_restore_undoes) {
+      one.code = "changes_undone";
+      counts.push_back(std::move(one));
+    } else if (one.code == model::k_restore_regains) {
+      counts.push_back(std::move(one));
+    }
+  }
+  return counts;
+}
+
+void RepairWays::weigh_restore(const std::string& backup) {
+  withdraw_restore();
+  const RepairWay& best = ways_[choice_of_salvage().index];
+  if (!model::consent_needed(best.facts).harm) {
+    return;
+  }
+  RepairWay restore{.kind = WayKind::restore, .consequences = count_restore(best, backup)};
+  RepairFacts& facts = restore.facts;
+  facts.is_counted = !restore.consequences.empty();
+  if (facts.is_counted) {
+    // The backup shows how large an unknown loss is at least. The restore shares the rest of it.
+    const std::uint64_t regained = count_with_code(restore.consequences, model::k_restore_regains);
+    const std::uint64_t undone = count_with_code(restore.consequences, "changes_undone");
+    unseen_loss_ = regained - std::min(regained, best.facts.lost.count);
+    facts.lost = best.facts.lost;
+    facts.lost.count += unseen_loss_ + undone;
+    facts.lost.count -= regained;
+    facts.discards_newer = undone != 0;
+    // The damage may hide later changes, so even a restore that undoes nothing may lose some.
+    facts.delayed.unknown_parts = 1;
+  } else {
+    facts.lost.unknown_parts = 1;
+    facts.discards_newer = !best.trial || !best.facts.keeps_nothing ||
+                           best.trial->report.set_aside.records != 0 || best.facts.may_invent;
+  }
+  ways_.push_back(std::move(restore));
+}
+
+void RepairWays::weigh_restore_of_superset() {
+  withdraw_restore();
+  unseen_loss_ = 1;
+  ways_.push_back({.kind = WayKind::restore, .facts = {.is_unproven = true}});
+}
+
+void RepairWays::withdraw_restore() {
+  std::erase_if(ways_, [](const RepairWay& way) { return way.kind == WayKind::restore; });
+  unseen_loss_ = 0;
+}
+
+void RepairWays::rule_out(std::size_t index) {
+  VARVE_ASSERT(index < ways_.size() && ways_[index].kind != WayKind::restore);
+  ways_[index].facts = k_no_way;
+}
+
+model::RepairChoice RepairWays::choice() const {
+  const bool has_restore = ways_.back().kind == WayKind::restore;
+  std::vector<RepairFacts> facts;
+  for (const RepairWay& way : ways_) {
+    RepairFacts& one = facts.emplace_back(way.facts);
+    if (way.kind != WayKind::restore) {
+      one.lost.count += unseen_loss_;
+      // A program cannot tell such bytes from its own, so they are accepted only without a backup.
+      one.may_invent =
+          one.may_invent || (has_restore && (has_code(way.consequences, "allocations_zeroed") ||
+                                             has_code(way.consequences, "values_outdated")));
+    }
+  }
+  return model::choose_repair(facts);
+}
+
+model::RepairChoice RepairWays::choice_of_salvage() const {
+  std::vector<RepairFacts> facts;
+  for (const RepairWay& way : ways_) {
+    if (way.kind != WayKind::restore) {
+      facts.push_back(way.facts);
+    }
+  }
+  return model::choose_repair(facts);
+}
+
+bool RepairWays::is_recovery(const RepairWay& way) const {
+  const auto is_as_in_recovery = [](const Consequence& one) {
+    return one.harm == Harm::none || one.code == k_unproven_end_code;
+  };
+  return way.kind == WayKind::salvage && way.added.empty() && way.trial &&
+         way.trial->report.verdict == Verdict::torn && format_.recovers_torn() &&
+         !way.trial->source->outcome().is_filled &&
+         std::ranges::all_of(way.consequences, is_as_in_recovery);
 }
 
 }  // namespace varve::store

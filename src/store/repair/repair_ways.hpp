@@ -1,40 +1,93 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Gathers the facts of the ways to repair a store, for the planner (model/repair_plan.hpp).
+// Gathers the facts of every way to repair a store, for the planner (model/repair_plan.hpp).
 //
-//   1. Make a dry run of each way to salvage that the format offers.
-//   2. If a copy has records that only `--fill-unproven` takes, make a dry run of that too.
-//   3. If a document's backup may have what no fill can take, count what its restore would undo and
-//   regain.
+//   1. Make a dry run of each way to salvage that the format offers, after any proven fill.
+//   2. If a copy has more than can be proven, make a dry run that takes that too. What it regains
+//   is
+//      a loss of every other way.
+//   3. If the best of these does harm, add the restore of a backup. A document counts what that
+//      would undo and regain; for other stores the harm of a restore is not counted.
+//   4. If only an unfinished write is to be removed, the format's own recovery does that in place.
 #pragma once
 
-#include <functional>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
 #include <vector>
 
+#include "engine/replace/salvage_trial.hpp"
 #include "model/consequences.hpp"
-#include "varve/salvage.hpp"
+#include "model/repair_plan.hpp"
+#include "varve/repair.hpp"
 
 namespace varve::store {
 
-// Makes a dry run of the requested salvage with these options added.
-using DryRun = std::function<Result<SalvageReport>(const model::WayOptions& added)>;
-
-struct RankedRepairs {
-  // As model::compare_ways(). At most one is recommended, as the best salvage.
-  std::vector<model::Way> ways = {};
-  bool prefers_restore = false;  // to any of them
-  std::vector<model::Consequence> restore_counts = {};
+struct RepairWay {
+  enum class Kind : std::uint8_t {
+    salvage,   // the requested one, or one that the format offers
+    thorough,  // a salvage with a flag that keeps records which would be set aside
+    unproven,  // a salvage that takes more from a copy
+    restore,
+  };
+  Kind kind = Kind::salvage;
+  model::WayOptions added = {};                   // to the request
+  std::optional<model::SalvageTrial> trial = {};  // unset for a restore, and if no salvage works
+  std::vector<Consequence> consequences = {};     // of a restore, only those that were counted here
+  model::RepairFacts facts = {};
 };
 
-// `requested` is the report of `request`. A dry run that fails is no way.
-RankedRepairs rank_repairs(const Format& format, io::FileSystem& files,
-                           const SalvageRequest& request, const SalvageReport& requested,
-                           const DryRun& dry_run);
+// How the planner takes a log that ends as after a crash.
+enum class UnfinishedEnd : std::uint8_t {
+  is_crash,    // as a writer does, and `salvage`
+  is_unknown,  // nothing proves that no more is missing, so it is a loss of unknown size
+};
 
-// Puts the ranking into the detail of a report: "ways", and "recommended" in "fill.restore".
-void add_ranking(const RankedRepairs& ranked, Json& detail);
-bool recommends_restore(const SalvageReport& report);
+// The format and the file system outlive the object. A dry run that fails is no way.
+class RepairWays {
+ public:
+  // Steps 1 and 2. `first` is the dry run of `request`, unless that has failed.
+  RepairWays(const Format& format, io::FileSystem& files, std::string path, SalvageRequest request,
+             std::optional<model::SalvageTrial> first, UnfinishedEnd end);
 
-// How many records only --fill-unproven would take from the copies.
-std::uint64_t untaken_records(const SalvageReport& report);
+  // Step 3, for the store at `backup`. Replaces the restore of an earlier call.
+  void weigh_restore(const std::string& backup);
+  // The same for a backup that is known to have all of the store's records, and more.
+  void weigh_restore_of_superset();
+  void withdraw_restore();
+  // Takes a way out of the choice.
+  void rule_out(std::size_t index);
+
+  const std::vector<RepairWay>& all() const { return ways_; }  // the requested one first
+  model::RepairChoice choice() const;
+  model::RepairChoice choice_of_salvage() const;  // as if there were no backup to restore
+  // Step 4: whether this way does no more than a recovery.
+  bool is_recovery(const RepairWay& way) const;
+
+ private:
+  RepairWay way_of(RepairWay::Kind kind, model::WayOptions added, model::SalvageTrial trial) const;
+  std::optional<RepairWay> try_way(RepairWay::Kind kind, model::WayOptions added) const;
+  void add_offered_ways();
+  void add_thorough_ways();
+  void add_unproven_way();
+  std::vector<Consequence> count_restore(const RepairWay& best, const std::string& backup) const;
+
+  const Format& format_;
+  io::FileSystem& files_;
+  std::string path_;
+  SalvageRequest request_;  // of a dry run
+  UnfinishedEnd end_;
+  bool has_unproven_end_ = false;
+  std::vector<RepairWay> ways_;
+  std::uint64_t unseen_loss_ = 0;  // of each salvage, which only the restore's backup shows
+};
+
+// Whether nothing is wrong with the store, unless a copy shows that its end is missing.
+bool is_clean_by_itself(const model::SalvageTrial& trial);
+
+// 0 if there is none with that code.
+std::uint64_t count_with_code(const std::vector<Consequence>& all, std::string_view code);
+bool has_code(const std::vector<Consequence>& all, std::string_view code);
 
 }  // namespace varve::store

@@ -3,18 +3,110 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <charconv>
+#include <iterator>
+#include <utility>
 
 #include "base/size_text.hpp"
+#include "engine/backup/backup_name.hpp"
+#include "engine/backup/intent.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/replace/inner_swap.hpp"
 #include "engine/replace/salvage_in_place.hpp"
 #include "engine/replace/staging_directory.hpp"
 #include "model/repair_plan.hpp"
+#include "store/backup/backup_directory.hpp"
 #include "store/repair/repair_ways.hpp"
 
 namespace varve::store {
+
+namespace {
+
+// `varve restore` takes only a backup, and refuses one that is damaged.
+bool is_verified_backup(io::FileSystem& files, const std::string& copy) {
+  const std::string place = io::split_path(copy).parent;
+  return store_in_backup(files, place) && !place.ends_with(model::k_unverified_suffix);
+}
+
+std::vector<Consequence> without_items(std::vector<Consequence> all) {
+  for (Consequence& one : all) {
+    one.items.clear();
+  }
+  return all;
+}
+
+void take_ways(const RepairWays& ways, Salvaged& out) {
+  const model::RepairChoice choice = ways.choice_of_salvage();
+  for (std::size_t i = 0; i < ways.all().size(); ++i) {
+    const RepairWay& way = ways.all()[i];
+    const bool is_best = i == choice.index;
+    if (way.kind == RepairWay::Kind::thorough && way.trial) {
+      out.thorough.push_back({way.added.begin()->first, way.trial->report.kept.records,
+                              is_best && !way.facts.is_unproven});
+    } else if (way.kind == RepairWay::Kind::salvage || is_best) {
+      out.best_way = is_best ? out.ways.size() : out.best_way;
+      out.ways.push_back(
+          {way.added, without_items(way.consequences), is_best && choice.is_recommended});
+    }
+  }
+  if (out.ways.size() == 1) {
+    out.ways.clear();
+  }
+}
+
+void take_advice(const Format& format, io::FileSystem& files, const std::string& path,
+                 const model::SalvageTrial& requested, Salvaged& out) {
+  const model::FillOutcome& fill = requested.source->outcome();
+  RepairWays ways(format, files, path, requested.request, requested, UnfinishedEnd::is_crash);
+  take_ways(ways, out);
+  out.untaken_records = fill.untaken_records;
+  if (fill.restore_from.empty()) {
+    return;
+  }
+  OfferedRestore& restore = out.restore.emplace(fill.restore_from);
+  restore.consequences = model::restore_consequences(format, files, restore.copy, path, false);
+  for (const model::IntentChange& change :
+       model::intent_changes(format, files, restore.copy, path)) {
+    restore.consequences.push_back(model::consequence_of_intent(change));
+  }
+  if (requested.report.verdict != Verdict::damaged || !is_verified_backup(files, restore.copy)) {
+    return;
+  }
+  ways.weigh_restore(restore.copy);
+  if (const RepairWay& last = ways.all().back(); last.kind == RepairWay::Kind::restore) {
+    std::ranges::copy_if(last.consequences, std::back_inserter(restore.consequences),
+                         [](const Consequence& one) { return one.count != 0; });
+    // Without --hold, which only `repair` has, a queue's restore would run jobs again.
+    restore.is_recommended = ways.choice().index + 1 == ways.all().size() &&
+                             model::facts_of(restore.consequences).wrong.count == 0;
+  }
+}
+
+// Sets "ways", and "restore" in "fill".
+void add_advice_to_detail(Salvaged& salvaged) {
+  Json& detail = salvaged.report.detail;
+  model::set_ways(detail, salvaged.ways);
+  if (detail.find("fill") == nullptr) {
+    return;
+  }
+  Json restore;
+  if (salvaged.restore) {
+    restore.set("from", salvaged.restore->copy);
+    for (const Consequence& one : salvaged.restore->consequences) {
+      model::add_consequence(restore, one);
+    }
+    restore.set("recommended", salvaged.restore->is_recommended);
+  }
+  Json fill = *detail.find("fill");
+  model::remove_member(fill, "restore");
+  fill.set("restore", std::move(restore));
+  model::remove_member(detail, "fill");
+  detail.set("fill", std::move(fill));
+}
+
+}  // namespace
 
 Result<MaxLoss> parse_max_loss(const std::string& text) {
   MaxLoss out;
@@ -43,48 +135,28 @@ Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std:
                          const SalvageRequest& request, bool replace, FindingSink& findings,
                          const AnnounceSalvage& announce) {
   Salvaged out;
-  const auto rank = [&](const SalvageReport& requested, model::SalvageSource& source) {
-    const auto dry_run = [&](const model::WayOptions& added) -> Result<SalvageReport> {
-      SalvageRequest other = request;
-      other.target.clear();
-      other.max_loss = {};
-      other.options.insert(added.begin(), added.end());
-      if (auto compared = other.options.extract(model::k_compare_restore_option)) {
-        model::change_context(other).compared_backup = std::move(compared.mapped());
-      }
-      FindingList ignored(0);
-      if (!added.contains(model::k_fill_unproven_option)) {
-        return source.salvage(other, ignored);
-      }
-      VARVE_ASSIGN(const auto filled, model::SalvageSource::open(format, files, path, other));
-      return filled->salvage(other, ignored);
-    };
-    return rank_repairs(format, files, request, requested, dry_run);
-  };
-  RankedRepairs ranked;
   if (replace) {
-    const auto before_acting = [&](const SalvageReport& dry_run,
-                                   model::SalvageSource& source) -> Result<void> {
+    const auto before_acting = [&](const model::SalvageTrial& dry_run) -> Result<void> {
       if (announce) {
-        announce(dry_run);
+        announce(dry_run.report);
       }
-      ranked = rank(dry_run, source);
+      take_advice(format, files, path, dry_run, out);
       return {};
     };
     VARVE_ASSIGN(out.report,
                  model::salvage_in_place(format, files, path, request, findings, before_acting));
-    add_ranking(ranked, out.report.detail);
-    out.ways = std::move(ranked.ways);
+    add_advice_to_detail(out);
     return out;
   }
-  model::ReadingJudge given(&findings);
-  VARVE_ASSIGN(out.source, model::SalvageSource::open(format, files, path, request));
-  VARVE_ASSIGN(out.report, out.source->salvage(request, given));
-  ranked = rank(out.report, *out.source);
-  add_ranking(ranked, out.report.detail);
-  out.ways = std::move(ranked.ways);
+  VARVE_ASSIGN(auto source, model::SalvageSource::open(format, files, path, request));
+  VARVE_ASSIGN(model::SalvageTrial done,
+               model::try_salvage(format, std::move(source), request, &findings));
+  take_advice(format, files, path, done, out);
+  out.report = std::move(done.report);
+  add_advice_to_detail(out);
   if (const auto* const required =
-          model::required_reading(format, files, path, request, given).value_or(nullptr)) {
+          model::required_reading(format, files, path, request, done.faults.reading)
+              .value_or(nullptr)) {
     out.warning = path + ": " + model::advice_to_use(*required);
   }
   return out;

@@ -58,8 +58,8 @@ Result<std::string> replace_torn_store(io::FileSystem& files, const std::string&
                      {"event-bytes", std::to_string(options.budgets.event.bytes)},
                      {"directory-entries", std::to_string(options.budgets.directory_entries)}};
   FindingList findings(0);
-  const auto only_the_tail = [&](const SalvageReport& report,
-                                 model::SalvageSource&) -> Result<void> {
+  const auto only_the_tail = [&](const model::SalvageTrial& trial) -> Result<void> {
+    const SalvageReport& report = trial.report;
     if (findings.errors() == 1 && report.set_aside.records == 0 && report.lost.records == 0 &&
         !report.absent_unknown) {
       return {};

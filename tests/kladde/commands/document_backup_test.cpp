@@ -81,14 +81,14 @@ class AgedDocument : public ::testing::Test {
   // Empty if no way is recommended.
   std::optional<Addresses> after_recommended(model::WayOptions options) {
     const store::Salvaged plan = salvage(options);
-    if (store::recommends_restore(plan.report)) {
+    if (plan.recommends_restore()) {
       ++restores_;
       return saved_;
     }
     const auto best = std::ranges::find_if(plan.ways, &model::Way::recommended);
     if (best != plan.ways.end()) {
       options.insert(best->added.begin(), best->added.end());
-    } else if (model::facts_of(model::consequences_in(plan.report.detail)).may_invent) {
+    } else if (model::facts_of(plan.report.consequences).may_invent) {
       return std::nullopt;
     }
     std::ignore = files_.erase("/new");

@@ -10,6 +10,7 @@
 #include "io/disk_reserve.hpp"
 #include "model/cursor.hpp"
 #include "model/descriptor.hpp"
+#include "model/repair_advice.hpp"
 #include "remote/remote_http.hpp"
 #include "store/open.hpp"
 #include "verbs/inspect/verify_text.hpp"
@@ -22,7 +23,7 @@ namespace {
 constexpr std::string_view k_with_own_remedy =
     "frames-behind-end committed-end-ahead log-shorter-than-index key-missing key-mismatch "
     "decrypt-failed corrupt-transaction engine-refuses replace catalogue-missing "
-    "catalogue-mismatch catalogue-invalid damaged_policies";
+    "catalogue-mismatch catalogue-invalid damaged_policies repair";
 // The library checks the values of these options, and its messages know no command line.
 constexpr std::string_view k_checked_by_library =
     "did collection partition id table lexicon passphrase-file";
@@ -33,6 +34,10 @@ std::string command_on(const Session& session, const char* verb, const std::stri
                        const char* flag = "") {
   return fmt::format("`varve {}{}{} {}`", verb, flag, carried_options(session, *find_command(verb)),
                      shell_word(store));
+}
+
+std::string advice_to_repair(const Session& session, const std::string& store) {
+  return model::repair_advice(store, carried_options(session, *find_command("repair")));
 }
 
 // A rewrite never takes more than the store occupies now.
@@ -90,7 +95,8 @@ std::string next_step(const Session& session, const Error& error, const std::str
   if (model::is_unreadable(error) && error.path.starts_with(store)) {
     return fmt::format(
         "check the disk first (dmesg, smartctl), and if it is failing, copy it with ddrescue; then "
-        "{} treats unreadable sectors as lost, and with --fill-from COPY takes them from a backup",
+        "{}; {} treats unreadable sectors as lost",
+        advice_to_repair(session, store),
         command_on(session, "salvage", store, " --skip-unreadable"));
   }
   if (broken && lists_word("state export sql", verb.name) && !session.has("partial") &&
@@ -103,17 +109,17 @@ std::string next_step(const Session& session, const Error& error, const std::str
   }
   if (error.code == ErrorCode::torn && verb.name == "job" &&
       error.reason.starts_with("incomplete_")) {
-    return fmt::format("`varve salvage --replace {}` repairs the store and keeps the original",
-                       shell_word(store));
+    return fmt::format(
+        "{}; after a crash, `varve salvage --replace {}` repairs the store and keeps the original",
+        advice_to_repair(session, store), shell_word(store));
   }
-  if (broken && verb.group == Group::write && verb.name != "salvage") {
+  if (broken && verb.group == Group::write && !lists_word("salvage repair", verb.name)) {
     if (std::string other = other_reading_remedy(session, store); !other.empty()) {
       return other;
     }
-    return fmt::format(
-        "{} lists the faults, and {} shows what can be recovered; if you have a "
-        "backup, add --fill-from COPY to take the lost bytes from it",
-        command_on(session, "verify", store), command_on(session, "salvage", store));
+    return fmt::format("{} lists the faults, and {} shows what can be recovered; {}",
+                       command_on(session, "verify", store), command_on(session, "salvage", store),
+                       advice_to_repair(session, store));
   }
   if (verb.name == "job" && lacks_pointer(session, error, store)) {
     return command_on(session, "verify", store) + " names the repair";
@@ -135,7 +141,7 @@ std::string next_step(const Session& session, const Error& error, const std::str
     return "stop the other writer, or try again later";
   }
   if (io::is_out_of_space(error) && !io::names_space_to_free(error) &&
-      lists_word("backup compact convert salvage", verb.name)) {
+      lists_word("backup compact convert salvage repair", verb.name)) {
     return space_remedy(session, store);
   }
   return {};

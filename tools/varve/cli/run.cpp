@@ -72,10 +72,8 @@ std::string unknown_verb(const std::string& word) {
   std::string message = fmt::format("unknown verb '{}'", word);
   if (lists_word("check fsck validate test", word)) {
     message += "; `varve verify STORE` checks a store";
-  } else if (lists_word("repair fix rescue", word)) {
-    message +=
-        "; `varve verify STORE` says what is wrong, and `varve salvage STORE` shows what can be "
-        "recovered; neither writes";
+  } else if (lists_word("fix rescue", word)) {
+    message += "; `varve verify STORE` says what is wrong, and `varve repair STORE` repairs it";
   } else if (const std::string meant = verb_meant_by(word); !meant.empty()) {
     message += fmt::format("; did you mean `varve {}`?", meant);
   }

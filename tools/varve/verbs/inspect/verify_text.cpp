@@ -13,6 +13,7 @@
 #include "io/join.hpp"
 #include "model/beyond_salvage.hpp"
 #include "remote/remote_view.hpp"
+#include "store/repair/repair_backups.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 
@@ -149,6 +150,15 @@ bool may_salvage_help(const FindingList& findings) {
   return beyond == 0 || static_cast<std::uint64_t>(beyond) < findings.errors();
 }
 
+bool may_be_repaired(const Session& session, const VerifyReport& report,
+                     const FindingList& findings) {
+  const bool is_broken = report.verdict == Verdict::torn || report.verdict == Verdict::damaged ||
+                         (report.verdict == Verdict::clean &&
+                          std::ranges::any_of(findings.findings(), model::hides_records));
+  return is_broken && !serve::is_remote(report.path) &&
+         !store::is_backup_or_its_store(session.context().files, report.path);
+}
+
 std::string advice_lines(const Session& session, std::string_view advice) {
   return "  " + terminal::wrap_words(advice, session.width(), 2) + '\n';
 }
@@ -186,23 +196,28 @@ std::string next_steps(const Session& session, const Format& format, const Verif
                        says});
     }
   };
-  // Each tenant of a data directory is salvaged by itself.
-  const auto suggest_salvage = [&](const char* says) {
+  // Each tenant of a data directory is repaired by itself.
+  const auto suggest_for_each = [&](const char* verb, const char* says) {
     const std::size_t before = steps.size();
     for (const SegmentVerdict& part : report.segments) {
       const std::string path = io::join(report.path, part.name);
       if (part.verdict == Verdict::damaged && !serve::is_remote(path) &&
           session.context().files.open_directory(path)) {
         steps.push_back(
-            {fmt::format("varve salvage{} {}", carried_options(session, *find_command("salvage")),
+            {fmt::format("varve {}{} {}", verb, carried_options(session, *find_command(verb)),
                          shell_word(path)),
              says});
       }
     }
     if (steps.size() == before) {
-      suggest("salvage", "", says);
+      suggest(verb, "", says);
     }
   };
+  // The planner chooses the repair. The other steps are for those who want to see for themselves.
+  if (may_be_repaired(session, report, findings)) {
+    suggest_for_each("repair", "the least harmful repair; add --backups DIR if you can");
+  }
+  const std::size_t repairs = steps.size();
   std::string advice = printable(format.advice(report.verdict));
   if (report.verdict != Verdict::damaged &&
       std::ranges::any_of(findings.findings(), model::hides_records)) {
@@ -229,17 +244,13 @@ std::string next_steps(const Session& session, const Format& format, const Verif
                        "return to a backup, without the later records; the original is kept"});
     }
     if (may_salvage_help(findings)) {
-      suggest_salvage("dry run: show what can be recovered and what is lost");
+      suggest_for_each("salvage", "dry run: show what can be recovered and what is lost");
     }
     if (report.intact_records != 0) {
       suggest("cat", " > intact.jsonl", "print every intact record");
     }
     if (advice.empty()) {
       advice = "Stop all writers and work on a copy (cp -a).";
-    }
-    if (has_finding(findings, "damaged_policies")) {
-      suggest("salvage --replace", " --fill-from COPY", "take the policies from a backup");
-      advice += " Deleting the policies ends every pause and limit.";
     }
   } else if (report.verdict == Verdict::unknown && advice.empty() && steps.empty()) {
     advice =
@@ -251,7 +262,7 @@ std::string next_steps(const Session& session, const Format& format, const Verif
   }
   std::string out = session.style().bold("next") + '\n';
   if (has_finding(findings, model::k_unreadable_code)) {
-    steps.clear();
+    steps.resize(repairs);
     suggest("salvage --skip-unreadable", "", "dry run: treat the unreadable sectors as lost");
     advice.clear();
     out += advice_lines(session,

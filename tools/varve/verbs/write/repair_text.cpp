@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 
 #include "store/backup/backup_directory.hpp"
-#include "store/repair/repair_ways.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
 #include "verbs/inspect/verify_text.hpp"
@@ -60,24 +59,26 @@ std::string offers_text(const Session& session, const char* heading, const Json&
   return out.empty() ? out : session.style().bold(heading) + '\n' + out;
 }
 
-std::string restore_text(const Session& session, const SalvageReport& report) {
-  const Json& restore = *report.detail.find("fill")->find("restore");
-  if (restore.is_null()) {
+std::string restore_text(const Session& session, const store::Salvaged& salvaged) {
+  const SalvageReport& report = salvaged.report;
+  if (!salvaged.restore) {
     return fmt::format(
         "A restore would bring back nothing more than {} can, and lose all that is newer.\n",
-        store::untaken_records(report) != 0 ? "--fill-unproven" : "a fill");
+        salvaged.untaken_records != 0 ? "--fill-unproven" : "a fill");
   }
-  const std::string& copy = *restore.find("from")->as_text();
+  const std::string& copy = salvaged.restore->copy;
   const bool is_backup =
       store::store_in_backup(session.context().files, io::split_path(copy).parent).has_value();
   return "A restore may keep what cannot be filled, but loses all that is newer than the copy:\n" +
          ways_text(session,
-                   {{{}, model::consequences_in(restore), store::recommends_restore(report)}},
+                   {{{}, salvaged.restore->consequences, salvaged.restore->is_recommended}},
                    (is_backup ? "varve restore --replace " : "cp -a ") + shell_word(copy),
                    is_backup ? "-o " + shell_word(report.path) : "NEW");
 }
 
 }  // namespace
+
+std::string affected_item_line(const Json& item) { return "  " + affected_item_text(item) + '\n'; }
 
 std::string consequences_text(const Session& session, const Json& detail) {
   std::string out;
@@ -87,7 +88,7 @@ std::string consequences_text(const Session& session, const Json& detail) {
     has_items = has_items || !consequence.items.empty();
     if (session.has("list")) {
       for (const Json& item : consequence.items) {
-        out += "  " + affected_item_text(item) + '\n';
+        out += affected_item_line(item);
       }
     }
   }
@@ -138,7 +139,8 @@ std::string ways_text(const Session& session, const std::vector<model::Way>& way
   return out;
 }
 
-std::string fill_text(const Session& session, const SalvageReport& report) {
+std::string fill_text(const Session& session, const store::Salvaged& salvaged) {
+  const SalvageReport& report = salvaged.report;
   std::string out;
   if (const Json* const unreadable = report.detail.find("unreadable")) {
     out += session.style().bold("unreadable") + " (check the disk before you use it again)\n";
@@ -150,7 +152,7 @@ std::string fill_text(const Session& session, const SalvageReport& report) {
     out += offers_text(session, "filled", *fill->find("filled"), report.path) +
            offers_text(session, "not filled", *fill->find("unfilled"), report.path);
     if (*fill->find("complete")->as_bool()) {
-      out += store::untaken_records(report) != 0
+      out += salvaged.untaken_records != 0
                  ? "The damage is filled, but the store lacks the records under `not filled`.\n"
                  : "Nothing is lost, and every record keeps its number.\n";
     } else if (fill->find("filled")->as_array()->empty()) {
@@ -158,7 +160,7 @@ std::string fill_text(const Session& session, const SalvageReport& report) {
     }
     if (!*fill->find("complete")->as_bool() && report.verdict == Verdict::damaged &&
         !fill->find("unfilled")->as_array()->empty()) {
-      out += restore_text(session, report);
+      out += restore_text(session, salvaged);
     }
   }
   return out.empty() ? out : out + '\n';

@@ -8,9 +8,12 @@
 
 #include "cli/session.hpp"
 #include "model/consequences.hpp"
-#include "varve/salvage.hpp"
+#include "store/repair/salvage.hpp"
 
 namespace varve::cli {
+
+// One line, indented, for what a consequence affects.
+std::string affected_item_line(const Json& item);
 
 // Empty if `detail` has none. With --list, each is followed by what it affects.
 std::string consequences_text(const Session& session, const Json& detail);
@@ -28,6 +31,6 @@ std::string ways_text(const Session& session, const std::vector<model::Way>& way
                       const model::Way* last_resort = nullptr);
 
 // Empty without --fill-from and without an unreadable sector.
-std::string fill_text(const Session& session, const SalvageReport& report);
+std::string fill_text(const Session& session, const store::Salvaged& salvaged);
 
 }  // namespace varve::cli

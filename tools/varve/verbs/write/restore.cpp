@@ -2,13 +2,32 @@
 // `varve restore`: a store from a backup, checked against its catalogue.
 #include "store/backup/restore.hpp"
 
+#include "base/shell_word.hpp"
 #include "cli/exit_codes.hpp"
+#include "model/repair_advice.hpp"
+#include "store/repair/repair.hpp"
 #include "verbs/write/repair_text.hpp"
 #include "verbs/write/write_report.hpp"
 
 namespace varve::cli {
 
 namespace {
+
+// Says so if the planner would repair the store in another way. It is asked only in a dry run,
+// because it reads the whole store.
+void advise_better_repair(Session& session, const store::RestoreRequest& restore) {
+  RepairRequest request;
+  request.backups = restore.backup;
+  request.dry_run = true;
+  request.files = &session.context().files;
+  request.environment = &session.context().environment;
+  const auto plan = store::repair(session.context().formats, restore.target, request);
+  if (plan && plan->method != RepairMethod::none && plan->method != RepairMethod::restore) {
+    session.message("a repair without a restore keeps the newer data; `" +
+                    model::repair_command(restore.target) + " --backups " +
+                    base::shell_word(restore.backup) + " --dry-run` shows it");
+  }
+}
 
 Result<int> run_restore(Session& session, const std::string& path) {
   const Context& context = session.context();
@@ -27,6 +46,9 @@ Result<int> run_restore(Session& session, const std::string& path) {
   target.path = path;
   omit_announced(session, restored.report.detail);
   print_write_report(session, target, restored.report);
+  if (request.replace && request.write.dry_run && !session.json()) {
+    advise_better_repair(session, request);
+  }
   return k_done;
 }
 
@@ -42,7 +64,8 @@ const Registration k_restore({
         "With --replace, the copy replaces an existing store and keeps its owners and modes; the "
         "old store is renamed to STORE.before-restore-TIME, or kept inside a STORE that cannot be "
         "renamed. This is refused while a writer has the "
-        "store open.",
+        "store open. A restore gives up all that is newer than the backup, so for a damaged store "
+        "try `varve repair` first.",
     .operands = {{"BACKUP", "a directory that `varve backup` wrote"}},
     .examples = {{"restore copy -o events", "make a new store"},
                  {"restore copy -o events --replace", "replace a store, and keep the old one"},

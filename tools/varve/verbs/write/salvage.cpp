@@ -9,10 +9,9 @@
 #include "cli/open.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/fill_rules.hpp"
-#include "model/repair_plan.hpp"
+#include "model/repair_advice.hpp"
 #include "model/table_options.hpp"
-#include "store/backup/backup_directory.hpp"
-#include "store/repair/repair_ways.hpp"
+#include "store/repair/repair_backups.hpp"
 #include "store/repair/salvage.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/style.hpp"
@@ -128,16 +127,17 @@ std::string damaged_values_text(const Session& session, const SalvageReport& rep
 }
 
 // The commands for what only the operator can know: the copy's history, and whether a crash came.
-std::string doubt_hints(const Session& session, const Format& format, const SalvageReport& report,
-                        const std::string& command, const std::string& operands) {
+std::string doubt_hints(const Session& session, const Format& format,
+                        const store::Salvaged& salvaged, const std::string& command,
+                        const std::string& operands) {
   const bool may_hold = format.descriptor().job_queue != nullptr && !session.has("hold");
-  if (const std::uint64_t count = store::untaken_records(report); count != 0) {
+  if (const std::uint64_t count = salvaged.untaken_records; count != 0) {
     return fmt::format(
         "{} --fill-unproven{} {}\n    takes {} more from the copy; choose it unless the store was "
         "restored or truncated since\n",
         command, may_hold ? " --hold" : "", operands, counted(count, "record"));
   }
-  if (may_hold && std::ranges::count(model::consequences_in(report.detail), "end_unfinished",
+  if (may_hold && std::ranges::count(salvaged.report.consequences, "end_unfinished",
                                      &model::Consequence::code) != 0) {
     return fmt::format(
         "{} --hold {}\n    holds every unfinished job; choose it unless a crash explains the end\n",
@@ -155,76 +155,58 @@ std::string marked_ways_text(const Session& session, const store::Salvaged& salv
                              const std::string& command) {
   std::vector<model::Way> ways = salvaged.ways;
   const std::string operand = shell_word(salvaged.report.path);
-  if (store::recommends_restore(salvaged.report)) {
+  if (salvaged.recommends_restore()) {
     for (model::Way& way : ways) {
       way.recommended = false;
     }
   } else if (std::ranges::none_of(ways, &model::Way::recommended)) {
-    return ways_text(session, ways, command, operand, &ways[model::choose_repair(ways).index]) +
+    return ways_text(session, ways, command, operand, &ways[salvaged.best_way]) +
            "  No way is recommended, because each may give wrong values or keeps nothing.\n";
   }
   return ways_text(session, ways, command, operand);
 }
 
-// The commands that lead to a working store at the same path. If intact data is left out, the
-// format's other ways to salvage are tried, and named if they keep more. A backup is not replaced.
-std::string replace_hints(const Session& session, const Format& format, SalvageRequest request,
+// The commands that lead to a working store at the same path. A backup is not replaced.
+std::string replace_hints(const Session& session, const Format& format,
                           const store::Salvaged& salvaged) {
   const SalvageReport& report = salvaged.report;
   if (report.verdict == Verdict::unknown ||
       (report.verdict == Verdict::clean && report.missing_bytes() == 0)) {
     return {};
   }
-  io::FileSystem& files = session.context().files;
-  const io::SplitPath place = io::split_path(report.path);
-  if (const auto saved = store::store_in_backup(files, place.parent);
-      saved && io::split_path(*saved).name == place.name) {
+  if (store::is_backup_or_its_store(session.context().files, report.path)) {
     return {};
   }
   const std::string command = "  varve salvage --replace" + repeated_options(session);
   std::string doubts;
   if (std::ranges::none_of(salvaged.ways, takes_unproven)) {
-    doubts = doubt_hints(session, format, report, command, shell_word(report.path));
+    doubts = doubt_hints(session, format, salvaged, command, shell_word(report.path));
   } else {
     doubts = "  Omit --fill-unproven if the store was restored or truncated since the copy.\n";
   }
-  // The restore of a document is ranked instead.
-  const Json* const fill = report.detail.find("fill");
-  const bool is_unranked = fill != nullptr && !fill->find("restore")->is_null() &&
-                           zeroed_allocations(report) != 0 && report.verdict == Verdict::damaged &&
-                           report.detail.find("damaged_values") == nullptr;
-  if (is_unranked || store::recommends_restore(report)) {
+  if (salvaged.recommends_restore()) {
     doubts += "  Prefer the restore above, unless you need what is newer than the copy.\n";
   }
+  doubts +=
+      "  " +
+      terminal::wrap_words(
+          model::repair_advice(report.path, carried_options(session, *find_command("repair"))),
+          session.width(), 2) +
+      ".\n";
   if (!salvaged.ways.empty()) {
     return marked_ways_text(session, salvaged, command.substr(2)) + doubts;
   }
-  // Records that kept ones follow are not the leftovers of a crash.
-  const auto has_fate = [](Fate fate) {
-    return [fate](const SalvageRange& range) { return range.fate == fate && range.records != 0; };
-  };
-  const bool is_inside = std::any_of(std::ranges::find_if(report.ranges, has_fate(Fate::set_aside)),
-                                     report.ranges.end(), has_fate(Fate::kept));
   std::string out = fmt::format("{} {}  # repair it here; the original is kept\n", command,
                                 shell_word(report.path));
-  request.target.clear();
-  request.max_loss = {};
-  for (const OptionSpec& flag : format.options()) {
-    SalvageRequest other = request;
-    if (report.set_aside.records == 0 || !flag.value_name.empty() ||
-        !lists_word(flag.verbs, "salvage") || !other.options.emplace(flag.name, "1").second) {
-      continue;
-    }
-    FindingList ignored(0);
-    const auto more = salvaged.source->salvage(other, ignored);
-    if (more && more->kept.records > report.kept.records) {
-      out += fmt::format(
-          "{} --{} {}  # the same, but keep {}\n    {}\n", command, flag.name,
-          shell_word(report.path), counted(more->kept.records, "record"),
-          terminal::wrap_words(fmt::format("--{}: {}", flag.name, flag.help), session.width(), 4));
-      if (is_inside && flag.name == "keep-frames-behind-end") {
-        out += "    recommended, because the log continues after these records\n";
-      }
+  const auto options = format.options();
+  for (const store::ThoroughSalvage& way : salvaged.thorough) {
+    const std::string_view help = std::ranges::find(options, way.flag, &OptionSpec::name)->help;
+    out += fmt::format(
+        "{} --{} {}  # the same, but keep {}\n    {}\n", command, way.flag, shell_word(report.path),
+        counted(way.kept_records, "record"),
+        terminal::wrap_words(fmt::format("--{}: {}", way.flag, help), session.width(), 4));
+    if (way.is_recommended) {
+      out += "    recommended, because the log continues after these records\n";
     }
   }
   return out + doubts;
@@ -238,15 +220,15 @@ std::string better_way_hint(const Session& session, const Format& format,
   if (original == nullptr) {
     return {};
   }
-  if (store::recommends_restore(salvaged.report)) {
+  if (salvaged.recommends_restore()) {
     return "The restore above does less harm. To take it, run it before you start the writer.\n";
   }
   const std::string command = "varve salvage" + repeated_options(session);
   const std::string operands = shell_word(*original->as_text()) + " -o NEW";
   const bool is_better = best != salvaged.ways.end() && !best->added.empty();
-  const std::string way =
-      is_better ? ways_text(session, {*best}, command, operands)
-                : doubt_hints(session, format, salvaged.report, "  " + command, operands);
+  const std::string way = is_better
+                              ? ways_text(session, {*best}, command, operands)
+                              : doubt_hints(session, format, salvaged, "  " + command, operands);
   if (way.empty()) {
     return {};
   }
@@ -254,7 +236,9 @@ std::string better_way_hint(const Session& session, const Format& format,
          way + "To take it, put NEW in the store's place before you start its writer.\n";
 }
 
-std::string report_text(const Session& session, const Format& format, const SalvageReport& report) {
+std::string report_text(const Session& session, const Format& format,
+                        const store::Salvaged& salvaged) {
+  const SalvageReport& report = salvaged.report;
   const auto total = [](const SalvageTotals& totals) {
     return fmt::format("{} in {}", counted(totals.records, "record"),
                        counted(totals.bytes, "byte"));
@@ -266,7 +250,7 @@ std::string report_text(const Session& session, const Format& format, const Salv
                   : replaces(session)    ? "nothing to salvage; the store is unchanged"
                                          : "dry run, nothing was written");
   out += '\n' + ranges_text(session, report) + '\n';
-  out += fill_text(session, report);
+  out += fill_text(session, salvaged);
   if (const std::string others = file_lists_text(report.detail, session.width()); !others.empty()) {
     out += others + '\n';
   }
@@ -366,10 +350,10 @@ Result<int> run_salvage(Session& session, const std::string& path) {
   if (session.json()) {
     session.print_json(to_json(report));
   } else {
-    session.print_report(report_text(session, *target.format, report));
+    session.print_report(report_text(session, *target.format, *salvaged));
     if (replace) {
       session.print_report(better_way_hint(session, *target.format, *salvaged));
-    } else if (const std::string hints = replace_hints(session, *target.format, request, *salvaged);
+    } else if (const std::string hints = replace_hints(session, *target.format, *salvaged);
                !hints.empty()) {
       session.print_report((report.target.empty() ? "" : session.style().bold("next") + '\n') +
                            hints);

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "engine/replace/salvage_trial.hpp"
+
+#include <utility>
+
+#include "engine/fill/fill.hpp"
+#include "engine/function_sink.hpp"
+#include "model/beyond_salvage.hpp"
+#include "model/descriptor.hpp"
+
+namespace varve::model {
+
+void SalvageFaults::add(const Finding& finding) {
+  const FormatDescriptor& format = format_->descriptor();
+  reading.add(finding);
+  hides_records = hides_records || model::hides_records(finding);
+  if (finding.severity != Severity::note) {
+    files.insert(finding.file);
+  }
+  if (is_beyond_salvage(finding)) {
+    beyond_salvage.try_emplace(finding.code, finding.message);
+    if (const EntryRule* const rule = rule_for(format.entries, finding.file);
+        rule != nullptr && rule->role == SideRole::intent) {
+      damaged_settings.emplace(finding.file, finding.code);
+    }
+  } else if (finding.severity == Severity::error) {
+    const std::string_view key_file = format.outside_key.file;
+    (!key_file.empty() && finding.file == key_file ? of_key : of_others_) = true;
+  }
+}
+
+bool SalvageFaults::explain(const SalvageReport& report) const {
+  return (of_key || !beyond_salvage.empty()) && !of_others_ && report.missing_bytes() == 0;
+}
+
+void SalvageFaults::drop_damaged_settings() {
+  drops_settings = true;
+  for (const auto& [file, code] : damaged_settings) {
+    beyond_salvage.erase(code);
+  }
+}
+
+Result<SalvageTrial> try_salvage(const Format& format, std::shared_ptr<SalvageSource> source,
+                                 SalvageRequest request, FindingSink* findings) {
+  SalvageFaults faults(format);
+  FindingTap tap(findings, [&faults](const Finding& finding) { faults.add(finding); });
+  VARVE_ASSIGN(SalvageReport report, source->salvage(request, tap));
+  return SalvageTrial{std::move(source), std::move(request), std::move(report), std::move(faults)};
+}
+
+}  // namespace varve::model

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/repair/repair_backups.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+#include "engine/backup/catalogue_check.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/fill/overlay.hpp"
+#include "io/join.hpp"
+#include "store/backup/backup_directory.hpp"
+
+namespace varve::store {
+
+namespace {
+
+// Whether the backup is of a store of this name that is no longer where it was.
+bool is_of_moved_store(io::FileSystem& files, const std::string& store, const StoreBackup& backup) {
+  const auto catalogue = model::read_catalogue(files, io::split_path(backup.path).parent);
+  if (!catalogue || catalogue->store != model::copy_name(model::absolute_origin(files, store))) {
+    return false;
+  }
+  if (catalogue->origin.empty()) {  // an earlier release made it
+    return true;
+  }
+  const auto former = files.identity_of(catalogue->origin);
+  return !former && former.error().system_errno == ENOENT;
+}
+
+// Whether more than half of the pages that are not blank in `one` are the same in `other`.
+Result<bool> share_most_pages(io::FileSystem& files, const std::string& one,
+                              const std::string& other) {
+  constexpr std::size_t k_page_bytes = 4096;
+  // Unrelated documents of one type can share the pages that describe it.
+  constexpr std::uint64_t k_min_shared_pages = 3;
+  model::Overlay tolerant(files);  // of unreadable sectors
+  VARVE_ASSIGN(const auto ours, tolerant.open_file(one, io::OpenMode::read));
+  VARVE_ASSIGN(const auto theirs, tolerant.open_file(other, io::OpenMode::read));
+  std::array<std::byte, k_page_bytes> page{};
+  std::array<std::byte, k_page_bytes> counterpart{};
+  std::uint64_t used = 0;
+  std::uint64_t shared = 0;
+  for (std::uint64_t at = 0;; at += k_page_bytes) {
+    VARVE_ASSIGN(const std::size_t count, ours->read_at(page, at));
+    VARVE_ASSIGN(const std::size_t other_count, theirs->read_at(counterpart, at));
+    if (std::min(count, other_count) < k_page_bytes) {
+      return shared >= k_min_shared_pages && 2 * shared > used;
+    }
+    if (page != std::array<std::byte, k_page_bytes>{}) {
+      ++used;
+      shared += page == counterpart ? 1U : 0U;
+    }
+  }
+}
+
+// Whether the store is a copy of the one that was backed up, as from a failing disk.
+bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::string& store,
+                       const StoreBackup& backup, const OpenOptions& options) {
+  const auto catalogue = model::read_catalogue(files, io::split_path(backup.path).parent);
+  if (!catalogue || catalogue->origin.empty()) {
+    return false;
+  }
+  const model::Kinship kinship = kinship_of(format, files, store, {catalogue->origin}, options)
+                                     .value_or(model::Kinship::unknown);
+  return kinship == model::Kinship::continued || kinship == model::Kinship::ahead ||
+         share_most_pages(files, store, catalogue->origin).value_or(false) ||
+         share_most_pages(files, store, backup.path).value_or(false);
+}
+
+}  // namespace
+
+bool is_backup_or_its_store(io::FileSystem& files, const std::string& path) {
+  const io::SplitPath place = io::split_path(path);
+  const auto around = store_in_backup(files, place.parent);
+  return store_in_backup(files, path) || (around && io::split_path(*around).name == place.name);
+}
+
+std::unexpected<Error> refuse_foreign_backups(const std::string& store,
+                                              const std::string& directory) {
+  return fail(ErrorCode::not_a_store, "backups",
+              "there is no backup here that is known to be of " + store +
+                  ", so nothing was changed; check that the volume is mounted, and name a "
+                  "directory of `varve backup --into` or one backup",
+              directory);
+}
+
+Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& files,
+                                         const std::string& store, const std::string& directory,
+                                         const OpenOptions& options) {
+  auto found = backups_of(format, files, store, directory);
+  if (!found && found.error().code == ErrorCode::not_a_store) {
+    return refuse_foreign_backups(store, directory);
+  }
+  VARVE_ASSIGN(std::vector<StoreBackup> backups, std::move(found));
+  if (std::ranges::any_of(backups, &StoreBackup::is_of_this_path)) {
+    return RepairBackups{std::move(backups)};
+  }
+  // The store may have been moved or copied, which only its contents can show.
+  const std::string id = store_id_of(format, files, store);
+  bool is_refuted = false;
+  for (const StoreBackup& backup : backups) {
+    VARVE_ASSIGN(const model::Kinship kinship, kinship_of(format, files, store, backup, options));
+    if (kinship == model::Kinship::continued || kinship == model::Kinship::ahead ||
+        (!id.empty() && id == store_id_of(format, files, backup.path))) {
+      return RepairBackups{std::move(backups)};
+    }
+    is_refuted = is_refuted || model::is_refuted(kinship);
+  }
+  if (is_refuted || backups.empty()) {
+    return refuse_foreign_backups(store, directory);
+  }
+  const bool is_doubtful = !is_of_moved_store(files, store, backups.front()) &&
+                           !is_copy_of_origin(format, files, store, backups.front(), options);
+  return RepairBackups{std::move(backups), is_doubtful};
+}
+
+const Format* format_of_backups(std::span<const Format* const> formats, io::FileSystem& files,
+                                const std::string& store, const std::string& directory) {
+  const auto found = std::ranges::find_if(formats, [&](const Format* format) {
+    const auto backups = backups_of(*format, files, store, directory);
+    return backups && std::ranges::any_of(*backups, [&](const StoreBackup& one) {
+             return one.is_of_this_path || is_of_moved_store(files, store, one);
+           });
+  });
+  return found != formats.end() ? *found : nullptr;
+}
+
+bool is_restored_on_purpose(const Format& format, io::FileSystem& files, const std::string& store,
+                            std::span<const StoreBackup> backups, const OpenOptions& options) {
+  const auto equals_store = [&](const StoreBackup& backup) {
+    return !has_lost_records(format, files, store, backup, options).value_or(true) &&
+           !has_lost_records(format, files, backup.path, {store}, options).value_or(true);
+  };
+  return !backups.empty() && backups.front().replaced_since &&
+         std::ranges::any_of(backups, equals_store);
+}
+
+}  // namespace varve::store

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The backups that a repair may use. Those of another store are never among them.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "store/backup/store_backups.hpp"
+#include "varve/store.hpp"
+
+namespace varve::store {
+
+struct RepairBackups {
+  std::vector<StoreBackup> all;  // the newest first
+  // They were made from another path, and nothing shows whether from this store. Only bytes that
+  // the store itself proves may then be taken.
+  bool is_doubtful = false;
+};
+
+// Fails if `directory` cannot be read, or has no backup that may be of this store.
+Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& files,
+                                         const std::string& store, const std::string& directory,
+                                         const OpenOptions& options);
+
+// Neither is ever repaired in place.
+bool is_backup_or_its_store(io::FileSystem& files, const std::string& path);
+
+std::unexpected<Error> refuse_foreign_backups(const std::string& store,
+                                              const std::string& directory);
+
+// For a store that is too damaged to be detected: the format of the backups that were made from its
+// path, or null.
+const Format* format_of_backups(std::span<const Format* const> formats, io::FileSystem& files,
+                                const std::string& store, const std::string& directory);
+
+// Whether the store was put back to an older one of `backups`, and has not changed since. What the
+// newer ones have beyond that was then given up on purpose.
+bool is_restored_on_purpose(const Format& format, io::FileSystem& files, const std::string& store,
+                            std::span<const StoreBackup> backups, const OpenOptions& options);
+
+}  // namespace varve::store

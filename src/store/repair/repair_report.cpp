@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A RepairReport as one line, as an exit code and as JSON.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <array>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/json_writer.hpp"
+#include "base/shell_word.hpp"
+#include "base/words.hpp"
+#include "model/consequences.hpp"
+#include "varve/repair.hpp"
+
+namespace varve {
+
+namespace {
+
+using model::Bound;
+using model::Harm;
+
+// How the summary names an amount. Codes are separated by spaces.
+struct CountedNoun {
+  std::string_view codes;
+  std::string_view one;
+  std::string_view many;
+};
+
+constexpr CountedNoun k_lost_nouns[] = {
+    {"jobs_vanish", "unfinished job", "unfinished jobs"},
+    {"ended_jobs_vanish", "ended job", "ended jobs"},
+    {"jobs_may_vanish", "unlisted job", "unlisted jobs"},
+    {"results_vanish", "result", "results"},
+    {"records_lost copy_has_more", "record", "records"},
+    {"entries_lost unnamed_entries_lost entries_of_other_state", "entry", "entries"},
+    {"fields_lost", "field", "fields"},
+    {"allocations_zeroed", "allocation", "allocations"},
+    {"changes_undone", "change", "changes"},
+};
+
+// What the summary says about a consequence. STORE stands for the store's path.
+struct Phrase {
+  std::string_view codes;
+  std::string_view text;
+};
+
+constexpr Phrase k_uncounted_losses[] = {
+    {"nothing_kept", "all of its contents"},
+    {"newer_changes_lost", "whatever is newer than the backup"},
+    {"unproven_fill", "anything that followed the backup's records"},
+    {"end_unproven", "nothing if a crash explains its end"},
+    {"start_lost", "the rows before its first segment"},
+    {"settings_lost", "its policies"},
+    {"retention_lost", "its retention"},
+    {"numbers_change", "the records' numbers"},
+};
+
+constexpr Phrase k_next_steps[] = {
+    {"bad_sectors", "check the disk"},
+    {"fault_remains", "run `varve verify STORE` for the fault that remains"},
+    {"jobs_held", "review `varve job list STORE --held`"},
+    {"settings_lost policy_changes", "check `varve job policy STORE`"},
+    {"schedules_go_back", "check `varve job schedules STORE`"},
+    {"retention_lost", "run `varve compact STORE --retention TIME`"},
+    {"gaps", "let a recorder refetch the gaps, or pass --allow-gap to readers"},
+    {"records_repeat consumer_kept", "expect consumers to repeat records"},
+    {"follow_up", "read the notes above"},
+};
+
+std::vector<std::string> phrases_for(const RepairReport& report, std::span<const Phrase> table) {
+  std::vector<std::string> out;
+  for (const Phrase& phrase : table) {
+    if (std::ranges::any_of(report.consequences, [&](const Consequence& one) {
+          return base::lists_word(phrase.codes, one.code);
+        })) {
+      std::string& text = out.emplace_back(phrase.text);
+      if (const std::size_t at = text.find("STORE"); at != std::string::npos) {
+        text.replace(at, std::string_view("STORE").size(), base::shell_word(report.path));
+      }
+    }
+  }
+  return out;
+}
+
+// Empty if none of these is lost.
+std::string amount_lost(const RepairReport& report, const CountedNoun& noun) {
+  std::uint64_t count = 0;
+  Bound bound = Bound::exact;
+  for (const Consequence& one : report.consequences) {
+    if (base::lists_word(noun.codes, one.code)) {
+      count += one.count;
+      bound = std::max(bound, one.bound);
+    }
+  }
+  if (count == 0) {
+    return bound == Bound::at_least ? "an unknown number of " + std::string(noun.many) : "";
+  }
+  constexpr std::array k_bounds{"", "up to ", "at least "};
+  return k_bounds[std::to_underlying(bound)] + model::count_of(count, noun.one, noun.many);
+}
+
+// "Lost: 3 unfinished jobs. Held: 12 jobs."
+std::string harm_text(const RepairReport& report, bool is_done) {
+  std::vector<std::string> losses;
+  for (const CountedNoun& noun : k_lost_nouns) {
+    if (std::string amount = amount_lost(report, noun); !amount.empty()) {
+      losses.push_back(std::move(amount));
+    }
+  }
+  for (std::string& loss : phrases_for(report, k_uncounted_losses)) {
+    losses.push_back(std::move(loss));
+  }
+  if (losses.empty() && report.harm() >= Harm::lost) {
+    losses.emplace_back("an unknown amount");
+  }
+  std::string out = is_done ? "Nothing was lost." : "The repair loses nothing.";
+  if (!losses.empty()) {
+    out = fmt::format("{} {}.", is_done ? "Lost:" : "The repair loses", fmt::join(losses, ", "));
+  }
+  const auto held = std::ranges::find(report.consequences, "jobs_held", &Consequence::code);
+  if (held != report.consequences.end()) {
+    out +=
+        fmt::format(" {} {}.", is_done ? "Held:" : "It holds", model::count_of(held->count, "job"));
+  }
+  return out;
+}
+
+Json text_or_null(const std::string& text) { return text.empty() ? Json() : Json(text); }
+
+}  // namespace
+
+Consequence::Harm RepairReport::harm() const {
+  Harm worst = Harm::none;
+  for (const Consequence& one : consequences) {
+    worst = std::max(worst, one.harm);
+  }
+  return worst;
+}
+
+std::string_view to_text(RepairMethod method) {
+  constexpr std::array k_names{"none", "recover", "fill", "salvage", "restore"};
+  return k_names[std::to_underlying(method)];
+}
+
+std::string_view to_text(RepairOutcome outcome) {
+  constexpr std::array k_names{"healthy", "planned", "needs_consent", "repaired"};
+  return k_names[std::to_underlying(outcome)];
+}
+
+std::string summary(const RepairReport& report) {
+  if (report.outcome == RepairOutcome::healthy) {
+    return report.consequences.empty()
+               ? report.path + " is healthy. Nothing is lost, and nothing was changed."
+               : fmt::format("{} is healthy, apart from {}. Nothing was changed.", report.path,
+                             model::count_of(report.consequences.size(), "warning"));
+  }
+  if (report.outcome != RepairOutcome::repaired) {
+    return fmt::format("Nothing was changed. {} To carry it out, run: {}", harm_text(report, false),
+                       report.command);
+  }
+  std::vector<std::string> steps = phrases_for(report, k_next_steps);
+  steps.emplace_back(steps.empty() ? "start its writer" : "then start its writer");
+  return fmt::format("{} is repaired. {} Next, {}.", report.path, harm_text(report, true),
+                     fmt::join(steps, "; "));
+}
+
+int exit_code(const RepairReport& report) {
+  if (report.outcome == RepairOutcome::healthy) {
+    return 0;
+  }
+  if (report.outcome == RepairOutcome::repaired) {
+    return report.harm() == Harm::none ? 0 : 1;
+  }
+  return exit_code(Verdict::damaged);
+}
+
+Json to_json(const RepairReport& report) {
+  Json consequences = Json::array();
+  for (const Consequence& one : report.consequences) {
+    consequences.push(model::consequence_json(one));
+  }
+  std::string backup_time;
+  if (report.backup_time_us) {
+    base::append_rfc3339(backup_time, *report.backup_time_us);
+  }
+  Json out = Json::object();
+  out.set("schema", "varve.repair/1")
+      .set("path", report.path)
+      .set("format", report.format)
+      .set("verdict", to_text(report.verdict))
+      .set("outcome", to_text(report.outcome))
+      .set("method", to_text(report.method))
+      .set("harm", model::harm_name(report.harm()))
+      .set("needs", Json::object()
+                        .set("harm", report.needs.harm)
+                        .set("discard_newer", report.needs.discard_newer)
+                        .set("unproven", report.needs.unproven))
+      .set("consequences", std::move(consequences))
+      .set("backups_found", report.backups_found)
+      .set("backups_used", Json::Array(report.backups_used.begin(), report.backups_used.end()))
+      .set("backup_time", text_or_null(backup_time))
+      .set("command", text_or_null(report.command))
+      .set("original", text_or_null(report.original))
+      .set("lost_and_found", text_or_null(report.lost_and_found))
+      .set("summary", summary(report));
+  return out;
+}
+
+}  // namespace varve

@@ -1,0 +1,210 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""`varve repair` as an operator uses it."""
+
+import json
+import os
+import pty
+import shlex
+import shutil
+import subprocess
+import unittest
+
+from stores import RECORDS, StoreTest
+
+LOGS = ("arena", "jss", "tay1", "tay2")
+ALL = set(range(RECORDS))
+
+
+def contents(path):
+    """Of a log, whose segment is mostly a hole, only the start."""
+    found = {}
+    for one in [path, *path.rglob("*")]:
+        if one.is_file():
+            with one.open("rb") as file:
+                found[one] = file.read(1 << 16)
+    return found
+
+
+class Repair(StoreTest):
+    def backed_up(self, kind):
+        store = self.work / kind
+        extents = self.make(kind, store)
+        self.varve("backup", store, "--into", "backups")
+        return store, extents
+
+    def damage(self, store, extent):
+        with open(store / extent.file if store.is_dir() else store, "r+b") as file:
+            os.pwrite(file.fileno(), b"damaged!", extent.begin + 100)
+
+    def repair(self, store, *words, expect):
+        lines = self.varve("repair", store, *words, expect=expect).stdout.splitlines()
+        self.assertLessEqual(len(lines), 15, lines)
+        return lines
+
+    def plan(self, store, *words):
+        return json.loads(self.varve("repair", store, "--json", "--dry-run", *words,
+                                     expect=None).stdout)
+
+    def consent(self, lines):
+        """Runs the command of the last line."""
+        return self.repair(*shlex.split(lines[-1].split("run: varve repair ")[1]), expect=1)
+
+    def assert_left_alone(self, store, *words):
+        before = contents(self.work)
+        self.assertIn("is healthy", self.repair(store, *words, expect=0)[-1])
+        self.assertEqual(contents(self.work), before)
+
+    def held(self, store):
+        return self.varve("job", "list", store, "--held").stdout.count("available")
+
+    def test_what_a_backup_has_comes_back_at_once(self):
+        for kind in (*LOGS, "kladde"):
+            with self.subTest(kind):
+                store, extents = self.backed_up(kind)
+                self.add(kind, store, RECORDS)
+                self.damage(store, extents[1])
+                self.assertIn("varve repair", self.varve("verify", store, expect=2).stdout)
+                before = contents(self.work)
+                self.repair(store, "--backups", "backups", "--dry-run", expect=2)
+                self.assertEqual(contents(self.work), before)
+                self.assertIn("Nothing was lost",
+                              self.repair(store, "--backups", "backups", expect=0)[-1])
+                self.assertEqual(self.records_in(kind, store), ALL | {RECORDS})
+                self.assertEqual(len(list(self.work.glob(kind + ".before-*Z"))), 1)
+                self.assert_left_alone(store, "--backups", "backups")
+
+    def test_a_loss_needs_consent(self):
+        for kind in LOGS:
+            with self.subTest(kind):
+                store = self.work / kind
+                self.damage(store, self.make(kind, store)[4])
+                before = contents(self.work)
+                lines = self.repair(store, expect=2)
+                self.assertIn("A backup may avoid", lines[0])
+                self.assertEqual(contents(self.work), before)
+                self.assertRegex(self.consent(lines)[-1], r"Lost: .*1 (record|unlisted job)")
+                self.assertEqual(self.records_in(kind, store), ALL - {4})
+                self.assert_left_alone(store)
+
+    def test_a_deleted_last_segment_is_found_and_needs_more_than_yes(self):
+        for kind in ("jss", "tay2"):
+            with self.subTest(kind):
+                store, extents = self.backed_up(kind)
+                (store / extents[-1].file).unlink()
+                self.varve("verify", store)
+                lines = self.repair(store, "--backups", "backups", "--yes", expect=2)
+                self.assertTrue(lines[-1].endswith("--yes --accept-unproven"), lines)
+                self.consent(lines)
+                self.assertEqual(self.records_in(kind, store), ALL)
+                self.assert_left_alone(store, "--backups", "backups")
+        self.assertEqual(self.held(store), RECORDS)
+
+    def test_a_store_that_was_restored_on_purpose_is_healthy(self):
+        store, _ = self.backed_up("jss")
+        older = next((self.work / "backups").iterdir())
+        self.add("jss", store, RECORDS)
+        self.varve("backup", store, "--into", "backups")
+        self.varve("restore", older, "-o", store, "--replace")
+        self.assert_left_alone(store, "--backups", "backups")
+
+    def test_a_cut_end_proves_nothing(self):
+        for kind, method in (("jss", "recover"), ("tay2", "salvage")):
+            with self.subTest(kind):
+                store = self.work / kind
+                last = self.make(kind, store)[-1]
+                os.truncate(store / last.file, last.end - 20)
+                self.assertEqual(self.plan(store)["method"], method)
+                self.consent(self.repair(store, expect=2))
+                self.assertEqual(self.records_in(kind, store), ALL - {RECORDS - 1})
+                self.assert_left_alone(store)
+        self.assertEqual(self.held(store), RECORDS - 1)
+
+    def test_a_restored_queue_holds_its_jobs_and_keeps_its_settings(self):
+        store, _ = self.backed_up("tay2")
+        self.varve("job", "pause", store, "default")
+        self.varve("compact", store, "--retention", "5h")
+        for segment in store.rglob("*.tay"):
+            segment.unlink()
+        self.repair(store, "--backups", "backups", "--yes", "--discard-newer", "--accept-unproven",
+                    expect=1)
+        self.assertEqual((self.records_in("tay2", store), self.held(store)), (ALL, RECORDS))
+        self.assertIn('"paused":true', self.varve("job", "policy", store, "--json").stdout)
+        self.assertIn('"5h"', self.varve("compact", store, "--dry-run", "--json").stdout)
+        self.assert_left_alone(store, "--backups", "backups")
+
+    def test_a_restore_that_discards_intact_data_needs_more_than_yes(self):
+        store, _ = self.backed_up("kladde")
+        for number in range(RECORDS, RECORDS + 3):
+            self.add("kladde", store, number)
+        at = store.read_bytes().index(b"record-%d-" % RECORDS)
+        with store.open("r+b") as file:
+            os.pwrite(file.fileno(), b"damaged!", at)
+        lines = self.repair(store, "--backups", "backups", "--yes", expect=2)
+        self.assertRegex(" ".join(lines), r"discards intact data: .* backup of +20")
+        self.assertTrue(lines[-1].endswith("--yes --discard-newer"), lines)
+        self.consent(lines)
+        self.assertEqual(self.records_in("kladde", store), ALL)
+
+    def test_damaged_policies_without_a_backup_are_given_up(self):
+        store = self.work / "jobs"
+        self.make("tay2", store, 2)
+        self.varve("job", "pause", store, "default")
+        (store / ".varve-policies").write_bytes(b"damaged")
+        self.assertIn("its policies", self.consent(self.repair(store, expect=2))[-1])
+        self.assert_left_alone(store)
+
+    def test_backups_that_are_missing_or_another_stores_are_refused(self):
+        (self.work / "empty").mkdir()
+        for kind in ("jss", "tay2", "kladde"):
+            with self.subTest(kind):
+                other = self.work / "elsewhere" / kind
+                other.parent.mkdir(exist_ok=True)
+                self.make(kind, other, 1)
+                for number in range(50, 53):
+                    self.add(kind, other, number)
+                self.varve("backup", other, "--into", "theirs")
+                store = self.work / kind
+                self.damage(store, self.make(kind, store, 3)[1])
+                before = contents(store)
+                for backups in ("theirs", "empty", "absent"):
+                    self.repair(store, "--backups", backups, "--yes", "--discard-newer",
+                                "--accept-unproven", expect=66)
+                self.assertEqual(contents(store), before)
+
+    def test_a_moved_store_takes_one_backup(self):
+        store, extents = self.backed_up("jss")
+        moved = shutil.move(store, self.work / "moved")
+        self.damage(moved, extents[1])
+        backup = next((self.work / "backups").iterdir())
+        self.repair(backup, expect=64)
+        self.repair(moved, "--backups", backup, expect=0)
+        self.assertEqual(self.records_in("jss", moved), ALL)
+
+    def test_a_live_writer_is_refused(self):
+        store = self.work / "archive"
+        self.make("jss", store, 1)
+        line = self.varve("cat", store).stdout.replace('"seq":1,', "")
+        with subprocess.Popen([self.program, "append", store, "--ack", "--sync", "each"], text=True,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as writer:
+            print(line, end="", file=writer.stdin, flush=True)
+            writer.stdout.readline()
+            self.repair(store, "--yes", expect=75)
+            writer.communicate()
+
+    def test_a_terminal_is_asked(self):
+        store = self.work / "archive"
+        self.damage(store, self.make("jss", store, 3)[1])
+        for answer, code in ((b"\n", 2), (b"y\n", 1)):
+            ours, theirs = pty.openpty()
+            os.write(ours, answer)
+            done = subprocess.run([self.program, "repair", store], stdin=theirs, stdout=theirs,
+                                  stderr=subprocess.PIPE, timeout=120, check=False)
+            os.close(theirs)
+            os.close(ours)
+            self.assertIn(b"[y/N]", done.stderr)
+            self.assertEqual(done.returncode, code)
+        self.assertEqual(self.records_in("jss", store), {0, 2})
+
+
+if __name__ == "__main__":
+    unittest.main()

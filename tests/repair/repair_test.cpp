@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// varve::repair() on a simulated disk: crashes, bad sectors and what a restore carries over.
+#include "varve/repair.hpp"
+
+#include <gtest/gtest.h>
+
+#include "tests/exhaustive/every_call.hpp"
+#include "tests/repair/fill_stores.hpp"
+
+namespace varve::test {
+namespace {
+
+RepairRequest consenting_request(io::FileSystem& files, io::Environment& environment,
+                                 const char* backups = "/backups") {
+  RepairRequest request;
+  request.backups = backups;
+  request.consent = {true, true, true};
+  request.files = &files;
+  request.environment = &environment;
+  request.threads = 1;
+  return request;
+}
+
+std::vector<std::string> rows_on(const Format& format, io::FileSystem& files) {
+  std::vector<std::string> lines;
+  const Face face = format.name() == "kladde" ? Face::state : Face::log;
+  const auto view = done(format.open(files, FillStore::k_path, {.threads = 1, .options = {}}));
+  ScanRequest request;
+  request.threads = 1;
+  request.face = face;
+  LineSink sink(*view, face, lines);
+  FindingList findings(0);
+  done(view->scan(request, sink, findings));
+  return lines;
+}
+
+struct CrashedRepair {
+  const char* kind;
+  RepairMethod method;
+};
+
+class RepairCrashes : public ::testing::TestWithParam<CrashedRepair> {
+ protected:
+  // Damages the store so that the repair takes the method of the parameter.
+  void prepare() {
+    store.append_segment(6);
+    store.append(2);
+    store.back_up();
+    const std::string first = store.segment(0);
+    const std::string last = store.segment(SIZE_MAX);
+    switch (GetParam().method) {
+      case RepairMethod::recover:
+        store.append(1);
+        done(store.disk.set_size(last, store.content(last).size() - 9));
+        break;
+      case RepairMethod::restore:
+        done(store.disk.put(first, base::as_bytes(std::string(20000, 'x'))));
+        break;
+      default:
+        store.overwrite(first, store.kind == "kladde" ? store.content(first).find("-text") : 512,
+                        "damaged");
+    }
+  }
+
+  Result<RepairReport> repair_on(io::FileSystem& files) const {
+    io::FixedEnvironment environment;
+    const bool has_backups = GetParam().method != RepairMethod::salvage;
+    return repair(FillStore::k_path,
+                  consenting_request(files, environment, has_backups ? "/backups" : ""));
+  }
+
+  FillStore store{GetParam().kind};
+};
+
+TEST_P(RepairCrashes, ARepairThatIsRunAgainEndsAsOneThatWasNeverKilled) {
+  prepare();
+  const io::simulated::Image image = store.disk.image();
+  ASSERT_EQ(done(repair_on(store.disk)).method, GetParam().method);
+  const std::vector<std::string> expected = rows_on(store.format, store.disk);
+  ASSERT_FALSE(expected.empty());
+  const auto run = [&](io::SimulatedFileSystem& files, Promises& promises) {
+    promises.acknowledge(repair_on(files) ? 1 : 0);
+  };
+  const auto check = [&](io::SimulatedFileSystem& files, const Claim& claim) -> std::string {
+    const auto again = repair_on(files);
+    if (!again) {
+      return again.error().text();
+    }
+    if (claim.owed() != 0 && again->outcome != RepairOutcome::healthy) {
+      return "a finished repair was undone: " + summary(*again);
+    }
+    return rows_on(store.format, files) == expected ? "" : "other records: " + summary(*again);
+  };
+  io::CrashOptions few;
+  few.max_candidates = 2;
+  const CrashOutcome crashes = every_crash(image, run, check, few);
+  EXPECT_EQ(crashes.problems, 0U) << crashes.first_problem;
+  EXPECT_TRUE(publish_row(
+      "all formats: repair",
+      std::string(GetParam().kind) + ' ' + std::string(to_text(GetParam().method)), crashes));
+}
+
+INSTANTIATE_TEST_SUITE_P(Methods, RepairCrashes,
+                         ::testing::Values(CrashedRepair{"jss", RepairMethod::recover},
+                                           CrashedRepair{"jss", RepairMethod::fill},
+                                           CrashedRepair{"log", RepairMethod::fill},
+                                           CrashedRepair{"tay2", RepairMethod::salvage},
+                                           CrashedRepair{"kladde", RepairMethod::restore}),
+                         [](const auto& one) {
+                           return std::string(one.param.kind) + '_' +
+                                  std::string(to_text(one.param.method));
+                         });
+
+TEST(RepairCall, AsksOnceAndChangesNothingWithoutConsent) {
+  FillStore store("jss");
+  store.append_segment(6);
+  store.zero(store.segment(0), 512, 64);
+  RepairRequest request = consenting_request(store.disk, store.environment, "");
+  request.consent = {};
+  int questions = 0;
+  request.confirm = [&](const RepairReport& plan) {
+    EXPECT_EQ(plan.harm(), Consequence::Harm::lost);
+    return ++questions == 2;
+  };
+  const auto before = store.files_of("/data");
+  EXPECT_EQ(done(repair(FillStore::k_path, request)).outcome, RepairOutcome::needs_consent);
+  EXPECT_EQ(store.files_of("/data"), before);
+  const RepairReport report = done(repair(FillStore::k_path, request));
+  EXPECT_EQ(report.outcome, RepairOutcome::repaired);
+  EXPECT_EQ(exit_code(report), 1);
+  EXPECT_FALSE(store.is_clean(store.disk, report.original));
+  EXPECT_EQ(done(repair(FillStore::k_path, request)).outcome, RepairOutcome::healthy);
+  EXPECT_EQ(questions, 2);
+}
+
+}  // namespace
+}  // namespace varve::test

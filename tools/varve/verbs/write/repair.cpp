@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `varve repair`: the one command for a store that is, or may be, damaged.
+#include "store/repair/repair.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "base/json_writer.hpp"
+#include "cli/open.hpp"
+#include "cli/text_input.hpp"
+#include "model/consequences.hpp"
+#include "remote/remote_view.hpp"
+#include "terminal/style.hpp"
+#include "verbs/write/repair_text.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+// With the place of the original and the last line, the whole output has at most 15 lines.
+constexpr std::size_t k_max_plan_lines = 13;
+
+std::string plan_line(const Session& session, const std::string& text, std::size_t indent = 0) {
+  return std::string(indent, ' ') +
+         terminal::wrap_words(terminal::printable(text), session.width() - indent, indent + 2) +
+         '\n';
+}
+
+std::size_t lines_in(const std::string& text) {
+  return static_cast<std::size_t>(std::ranges::count(text, '\n'));
+}
+
+// "the backup of 2026-07-04T03:00:00Z"
+std::string backup_words(const RepairReport& plan) {
+  constexpr std::int64_t k_second_us = 1'000'000;
+  std::string time;
+  base::append_rfc3339(time, plan.backup_time_us.value_or(0) / k_second_us * k_second_us);
+  time = time.substr(0, time.find_first_of(".Z")) + 'Z';
+  return plan.backups_used.size() == 1
+             ? "the backup of " + time
+             : fmt::format("{} backups, back to that of {}", plan.backups_used.size(), time);
+}
+
+std::string method_words(const RepairReport& plan) {
+  switch (plan.method) {
+    case RepairMethod::recover:
+      return "finish or remove the write that was cut short";
+    case RepairMethod::fill:
+      return "take what is damaged or missing from " + backup_words(plan);
+    case RepairMethod::restore:
+      return "restore " + backup_words(plan);
+    case RepairMethod::salvage:
+    case RepairMethod::none:
+      break;
+  }
+  return plan.backups_found != 0 && plan.needs.harm
+             ? "salvage what is intact, since no backup has the damaged bytes"
+             : "salvage what is intact";
+}
+
+// The risks that --yes alone does not accept. The consequences have the amounts.
+std::string risks_text(const Session& session, const RepairReport& plan) {
+  const bool has_backup = !plan.backups_used.empty();
+  std::string out;
+  if (plan.needs.discard_newer) {
+    out += plan_line(session, plan.method == RepairMethod::restore
+                                  ? "This discards intact data: all that is newer than " +
+                                        backup_words(plan) + '.'
+                                  : "This discards intact data: the changes since the last flush "
+                                    "but one.");
+  }
+  if (plan.needs.unproven && has_backup) {
+    out += plan_line(session,
+                     "Nothing proves that the store still had these records. Refuse if it "
+                     "was restored or truncated after " +
+                         backup_words(plan) + '.');
+  }
+  return out;
+}
+
+std::string plan_text(const Session& session, const RepairReport& plan) {
+  std::string out;
+  if (plan.method != RepairMethod::none) {
+    if (plan.needs.harm && !session.has("backups")) {
+      out +=
+          plan_line(session, "A backup may avoid this loss: if you have any, add --backups DIR.");
+    }
+    out += plan_line(session, fmt::format("{} is {}. Plan: {}.", plan.path, to_text(plan.verdict),
+                                          method_words(plan)));
+    out += risks_text(session, plan);
+  }
+  const bool lists = session.has("list");
+  std::size_t left = plan.consequences.size();
+  for (const Consequence& one : plan.consequences) {
+    const std::string line = plan_line(session, one.message, 2);
+    if (!lists && lines_in(out) + lines_in(line) + (left > 1 ? 1 : 0) > k_max_plan_lines) {
+      return out + fmt::format("  and {} more; --list shows all\n", left);
+    }
+    out += line;
+    --left;
+    if (lists) {
+      for (const Json& item : one.items) {
+        out += affected_item_line(item);
+      }
+    }
+  }
+  return out;
+}
+
+// A plan with a risk needs the whole word, so that no habit accepts it.
+bool ask_at_terminal(Session& session, const RepairReport& plan) {
+  const bool has_risk = plan.needs.discard_newer || plan.needs.unproven;
+  session.err().print(has_risk ? "Type yes to accept this: " : "Repair it? [y/N] ");
+  session.err().flush();
+  TextInput input("-", session.context().input);
+  std::string answer;
+  while (!answer.contains('\n')) {
+    const auto event = input.read(Deadline::max());
+    if (!event || event->status != InputStatus::data) {
+      session.err().print("\n");
+      session.err().flush();
+      return false;
+    }
+    answer += event->text;
+  }
+  std::erase_if(answer, [](char c) { return c == ' ' || c == '\r' || c == '\n'; });
+  return lists_word(has_risk ? "yes YES Yes" : "y Y yes YES Yes", answer) && !answer.empty();
+}
+
+Result<RepairRequest> repair_request(const Session& session) {
+  const Arguments& arguments = session.arguments();
+  RepairRequest request;
+  request.backups = arguments.value("backups");
+  if (session.has("backups") && request.backups.empty()) {
+    return usage_error("--backups: the directory's name is empty");
+  }
+  request.dry_run = session.has("dry-run");
+  request.consent = {session.has("yes"), session.has("discard-newer"),
+                     session.has("accept-unproven")};
+  request.files = &session.context().files;
+  request.environment = &session.context().environment;
+  VARVE_TRY(arguments.read("threads", parse_threads, request.threads));
+  VARVE_TRY(arguments.read("max-memory", parse_size, request.max_memory_bytes));
+  for (const Option& option : options_of(session.command(), session.context().formats)) {
+    if (option.from_formats && session.has(option.name)) {
+      request.options[option.name] = arguments.value(option.name);
+    }
+  }
+  return request;
+}
+
+Result<int> run_repair(Session& session, const std::string& path) {
+  if (serve::is_remote(path)) {  // it is refused as by every verb that writes
+    VARVE_ASSIGN(const Target target, locate_target(session, path));
+    VARVE_TRY(target.format->recover(session.context().files, target.path, {}));
+  }
+  VARVE_ASSIGN(RepairRequest request, repair_request(session));
+  bool is_shown = false;
+  const auto show = [&](const RepairReport& plan) {
+    if (!session.json() && !std::exchange(is_shown, true)) {
+      session.out().print(plan_text(session, plan));
+      session.out().flush();
+    }
+  };
+  request.announce = show;
+  const Context& context = session.context();
+  // With --yes nobody may be there to answer.
+  if (!session.has("yes") && !session.json() && terminal::is_terminal(context.input) &&
+      terminal::is_terminal(context.output)) {
+    request.confirm = [&](const RepairReport& plan) {
+      show(plan);
+      return ask_at_terminal(session, plan);
+    };
+  }
+  VARVE_ASSIGN(const RepairReport report,
+               store::repair(context.formats, path, request, session.arguments().value("format")));
+  if (session.json()) {
+    session.print_json(to_json(report));
+    return exit_code(report);
+  }
+  show(report);
+  if (!report.original.empty()) {
+    session.out().print("The original is kept as " + terminal::printable(report.original) + '\n');
+  }
+  // In one piece, so that it stays the last line and its command can be copied.
+  session.out().print(terminal::printable(summary(report)) + '\n');
+  return exit_code(report);
+}
+
+const Registration k_repair({
+    .name = "repair",
+    .group = Group::write,
+    .order = 3,
+    .summary = "repair a store in the way that does the least harm",
+    .description =
+        "Compares a recovery, a fill from the backups, a salvage and a restore, carries out the "
+        "least harmful one, and verifies the result. The damaged store is kept as "
+        "STORE.before-VERB-TIME. Jobs that could run again are held. A healthy store is left "
+        "alone, and a store that a writer has open is refused.\n\n"
+        "A repair that provably does no harm runs at once. Any other prints its plan, and needs "
+        "an answer at the terminal or --yes.\n\n"
+        "The exit code is 0 if the store is healthy, or was repaired with nothing lost or held. It "
+        "is 1 after any other repair, and 2 if the store still needs one.",
+    .operands = {{"STORE", "file or directory of any format"}},
+    .examples = {{"repair jobs --backups /mnt/backups", "repair it with the nightly backups"},
+                 {"repair jobs --dry-run --list", "show the plan and the jobs that it affects"},
+                 {"repair jobs --backups /mnt/backups --yes", "accept a loss without a question"}},
+    .options = {{"backups", "DIR", "a directory of `backup --into`, or one backup"},
+                {"yes", "", "accept a plan that loses, holds or renumbers something", 'y'},
+                {"discard-newer", "", "with --yes: also one that gives up intact, newer data"},
+                {"accept-unproven", "",
+                 "with --yes: also one that takes records which may be of another history"},
+                {"list", "", "show the whole plan, and name the jobs or entries that it affects"}},
+    .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
+    .run = run_repair,
+    .page = "docs/safety/recovery.md",
+});
+
+}  // namespace
+
+}  // namespace varve::cli

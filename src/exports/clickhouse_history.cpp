@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "base/bytes.hpp"
+#include "engine/function_sink.hpp"
 #include "exports/export_resume.hpp"
 
 namespace varve::exports {
@@ -146,6 +147,24 @@ Result<void> LoadHistory::pass(const model::Continuity& how) {
     VARVE_TRY(create_history());
   }
   return insert(how.gap.text());
+}
+
+Result<bool> LoadHistory::is_last_unreadable() const {
+  if (!last() || !job_.format.has_seq()) {
+    return false;
+  }
+  ScanRequest request;
+  request.threads = request_.threads;
+  request.max_memory_bytes = request_.max_memory_bytes;
+  request.predicate.seq_first = request.predicate.seq_last = last();
+  bool is_there = false;
+  model::FunctionSink sink([&](const Batch& batch) -> Result<bool> {
+    is_there = batch.rows != 0;
+    return !is_there;
+  });
+  FindingList findings(0);
+  VARVE_TRY(job_.view.scan(request, sink, findings));
+  return !is_there && findings.verdict() > Verdict::torn;
 }
 
 Result<void> LoadHistory::advance(const model::Cursor& cursor) {

@@ -50,11 +50,6 @@ std::string joined(const Printed::Command& command) {
   return text;
 }
 
-// The side files that nothing can make again, and that no writer removes.
-constexpr std::string_view k_files_that_stay[] = {
-    "varve-gaps.jsonl",     "varve-record.json", "varve-record-scope.json", "varve-compaction.json",
-    "varve-retention.json", ".varve-policies",   "varve-standalone"};
-
 }  // namespace
 
 Printed ProductLife::varve(const Printed::Command& command, const std::string& input) {
@@ -154,55 +149,6 @@ std::optional<std::uint64_t> number_at(const Json& json, std::string_view path) 
 std::string text_at(const Json& json, std::string_view path) {
   const std::string* const text = json_at(json, path).as_text();
   return text != nullptr ? *text : std::string();
-}
-
-Printed ProductLife::prune_backups(const std::string& store, const Printed::Command& back_up) {
-  // A part is named by its file, or by the code of the warning that it is missing.
-  const auto warned_of = [&](const std::string& copy) {
-    const Json report = varve({"verify", "--quick", "--json", copy}).json();
-    std::set<std::string> parts;
-    const auto* const findings = json_at(report, "findings").as_array();
-    for (const Json& finding : findings != nullptr ? *findings : Json::Array()) {
-      const std::string file = text_at(finding, "file");
-      const std::string code = text_at(finding, "code");
-      if (text_at(finding, "severity") == "warning" && code != "recorded-gap") {
-        const bool is_precious = std::ranges::count(k_files_that_stay, file) != 0 ||
-                                 file == "first_record" || file.ends_with(".place");
-        parts.insert(is_precious ? file : code == "missing-start" ? code : "");
-      }
-    }
-    parts.erase("");
-    return parts;
-  };
-  const auto has_content = [&](const std::string& path) {
-    const auto file = disk.identity_of(path);
-    return file && (file->size_bytes != 0 || path.ends_with("standalone"));
-  };
-  const auto has_intact_copy = [&](const std::string& part) {
-    return std::ranges::any_of(files_below("/backups"), [&](const std::string& path) {
-      const std::string copy = path.substr(0, path.rfind('/')) + store.substr(store.rfind('/'));
-      return path.ends_with("/backup.json") && !path.contains("/.") &&
-             !path.contains(".unverified") &&
-             (part == "missing-start" || has_content(copy + '/' + part)) &&
-             !warned_of(copy).contains(part);
-    });
-  };
-  std::set<std::string> wanted = warned_of(store);
-  for (const std::string_view name : k_files_that_stay) {
-    if (!disk.identity_of(store + '/' + std::string(name))) {
-      wanted.emplace(name);
-    }
-  }
-  std::erase_if(wanted, std::not_fn(has_intact_copy));
-  Printed done = varve(back_up);
-  for (const std::string& name : wanted) {
-    VARVE_RULE(copy_is_honest, has_intact_copy(name),
-               "the last intact " + name + " was pruned\n" + done.text());
-  }
-  if (done.says("has the last intact")) {
-    note("spared part");
-  }
-  return done;
 }
 
 }  // namespace varve::test

@@ -35,7 +35,8 @@ std::string rule_title(Rule rule) {
                                      "rule 2 (a loss is told)",
                                      "rule 3 (a copy never hides a loss)",
                                      "rule 4 (the advised repair works)",
-                                     "rule 5 (what follows is told beforehand)"};
+                                     "rule 5 (what follows is told beforehand)",
+                                     "rule 6 (trouble ends)"};
   return k_names[static_cast<std::size_t>(rule)];
 }
 
@@ -69,7 +70,8 @@ std::string name_of(DamageKind kind) {
 }
 
 ProductLife::ProductLife(std::uint64_t seed)
-    : random(seed),
+    : uses_repair(from_environment("VARVE_LIFE_REPAIR", seed % 3) != 0),
+      random(seed),
       environment(1'704'067'200'000'000'000, 1'000'000, seed),
       disk(io::SimulatedFileSystem::Options{&environment}),
       story_{"start:"} {
@@ -158,13 +160,17 @@ std::optional<Damage> ProductLife::damage(const std::string& path,
       must(disk.erase(path));
       break;
   }
+  count_damage(done);
+  return done;
+}
+
+void ProductLife::count_damage(const Damage& done) {
   disk.settle();
-  tell(name_of(kind) + " in " + path + " at " + std::to_string(done.begin));
-  note(name_of(kind));
+  tell(name_of(done.kind) + " in " + done.path + " at " + std::to_string(done.begin));
+  note(name_of(done.kind));
   note("damage");
   ++tally_["damages"];
   set_situation("damage", true);
-  return done;
 }
 
 void ProductLife::fill_disk(std::uint64_t most_free_bytes) {
@@ -206,7 +212,7 @@ class LifeRunner {
 
   // False if a rule was broken.
   bool run(std::uint64_t seed) {
-    std::vector<std::uint64_t> all(plan_.steps);
+    std::vector<std::uint64_t> all(plan_.story.empty() ? plan_.steps : plan_.story.size());
     std::iota(all.begin(), all.end(), 0);
     auto failure = play(seed, all, &tally);
     if (failure) {
@@ -237,7 +243,8 @@ class LifeRunner {
       for (const std::uint64_t index : chosen) {
         failure.steps.push_back(index);
         life->random.seed(seed << 20U | index);
-        take(*life, *life->one_of(lots), index);
+        take(*life, plan_.story.empty() ? *life->one_of(lots) : named(steps, plan_.story[index]),
+             index);
       }
       life->random.seed(~seed);
       life->story_.emplace_back("finish:");
@@ -262,6 +269,13 @@ class LifeRunner {
       failure.message += '\n' + life->state();
     }
     return failed ? std::optional(std::move(failure)) : std::nullopt;
+  }
+
+  static const ProductLife::Step& named(const std::vector<ProductLife::Step>& steps,
+                                        const std::string& name) {
+    const auto step = std::ranges::find(steps, name, &ProductLife::Step::name);
+    VARVE_RULE(model, step != steps.end(), "there is no step " + name);
+    return *step;
   }
 
   static void take(ProductLife& life, const ProductLife::Step& step, std::uint64_t index) {
@@ -336,7 +350,13 @@ void run_lives(const LifePlan& plan) {
 }
 
 void run_life(const LifePlan& plan, std::uint64_t seed, const std::string& must_occur) {
-  LifeRunner runner(plan);
+  LifePlan pinned = plan;
+  pinned.make = [&plan](std::uint64_t own_seed) {
+    std::unique_ptr<ProductLife> life = plan.make(own_seed);
+    life->uses_repair = false;
+    return life;
+  };
+  LifeRunner runner(pinned);
   if (runner.run(seed)) {
     EXPECT_TRUE(runner.tally.contains(must_occur)) << "seed " << seed << " lacks: " << must_occur;
   }

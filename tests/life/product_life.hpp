@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The core of the simulations that take one product through damage, repair and a full disk. A
-// product derives from ProductLife, offers its steps, and checks the five rules after each of them
+// product derives from ProductLife, offers its steps, and checks the six rules after each of them
 // (docs/internals/testing.md). archive/life_test.cpp is an example.
 //
 //   VARVE_LIFE_FIRST    the first seed
 //   VARVE_LIFE_SEEDS    how many lives; or VARVE_LIFE_STEPS: how many steps in all
 //   VARVE_LIFE_FAILURES how many failing seeds to report before stopping (1)
 //   VARVE_LIFE_SHORTEN  how many steps may be replayed to shorten a story (2000; 0: none)
+//   VARVE_LIFE_REPAIR   1 or 0: whether the operator runs `repair`, whatever the seed
 //   VARVE_LIFE_TRACE    1 prints each step, and each command with its output
 #pragma once
 
@@ -34,6 +35,7 @@ enum class Rule : std::uint8_t {
   copy_is_honest,  // 3. A copy never hides a loss, and pruning spares the last copy of a record.
   repair_works,    // 4. The advised repair ends in a working store, and loses no more than it must.
   told_beforehand,  // 5. What follows is told beforehand.
+  trouble_ends,     // 6. After a repair that loses nothing, warnings end and --keep-last holds.
 };
 
 // Ends the life, as any other exception does. Do not use gtest's macros in a life: it is replayed.
@@ -105,8 +107,8 @@ struct Damage {
 class ProductLife {
  public:
   struct Step {
-    std::string name;  // counted as an event each time it is chosen
-    unsigned weight = 1;
+    std::string name;     // counted as an event each time it is chosen
+    unsigned weight = 1;  // with 0, only a LifePlan::story takes it
     std::function<void()> run;
   };
   // Each step gets a random source of its own, so that a story can be replayed without some steps.
@@ -139,9 +141,6 @@ class ProductLife {
   Printed varve_on(io::FileSystem& files, const Printed::Command& command,
                    const std::string& input = {});
 
-  // Runs `back_up`, which must spare the last intact version of each part that `verify` warns of.
-  Printed prune_backups(const std::string& store, const Printed::Command& back_up);
-
   // The regular files below a path, or the file itself, as full paths.
   std::vector<std::string> files_below(const std::string& path);
   // Damages a file at a random place between `from` and `used_bytes` (0: its last byte that is not
@@ -150,6 +149,8 @@ class ProductLife {
   std::optional<Damage> damage(const std::string& path,
                                const std::vector<DamageKind>& kinds = k_all_damage,
                                std::uint64_t used_bytes = 0, std::uint64_t from = 0);
+  // The same bookkeeping for damage that the product has done to `disk` itself.
+  void count_damage(const Damage& done);
   // Another program takes all but at most `most_free_bytes`, or gives the space back. This is the
   // situation "full disk".
   void fill_disk(std::uint64_t most_free_bytes = 8192);
@@ -161,6 +162,9 @@ class ProductLife {
   bool crash(bool power_fails, std::uint64_t most_calls, const std::function<void()>& work,
              const std::function<void()>& drop_handles);
 
+  // Whether the operator runs `repair`, as in two of three lives, or what `verify` and `salvage`
+  // advise.
+  bool uses_repair;
   std::mt19937_64 random;
   io::FixedEnvironment environment;  // a millisecond passes each time it is asked
   io::SimulatedFileSystem disk;
@@ -181,12 +185,15 @@ struct LifePlan {
   std::vector<std::string> events = {};
   std::vector<std::string> impossible = {};  // pairs that are exempt: "EVENT during SITUATION"
   std::vector<std::string> also = {};        // further events or pairs that must have occurred
+  // If set, each life takes the steps of these names, and its seed decides only their details.
+  std::vector<std::string> story = {};
 };
 
 // Runs the lives, and prints the numbers of steps and damages, and the tally. A broken rule fails
 // the running test with its seed and a shortened story.
 void run_lives(const LifePlan& plan);
-// One life that is kept for a rare event or pair, and fails if that no longer occurs in it.
+// One life that is kept for a rare event or pair, and fails if that no longer occurs in it. Its
+// operator does not use `repair`.
 void run_life(const LifePlan& plan, std::uint64_t seed, const std::string& must_occur);
 
 }  // namespace varve::test

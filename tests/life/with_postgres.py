@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Runs the archive's life on a private PostgreSQL server. Its argument is the program test_life."""
+"""Runs a life on a private PostgreSQL server.
+
+Its arguments are the program test_life, and a filter unless the life is the archive's."""
 
 import os
 import pathlib
@@ -20,7 +22,8 @@ def main() -> int:
     try:
         database = server.database()
         database.run("create publication everything for all tables")
-        command = [sys.argv[1], "--gtest_filter=ArchiveLife.*Postgres"]
+        tests = sys.argv[2] if len(sys.argv) > 2 else "ArchiveLife.*Postgres"
+        command = [sys.argv[1], f"--gtest_filter={tests}"]
         return subprocess.call(
             command, env=os.environ | {"VARVE_LIFE_POSTGRES": database.url}
         )

@@ -4,8 +4,7 @@
 // - Each row is a true version of its record, and never returns to an earlier one.
 // - It is at least the version that the reader has passed in the archive.
 // - Once the recorder and the reader have caught up, it is the latest version, unless the reader
-// has
-//   told of a gap since that version came about.
+//   has told of a gap since that version came about.
 #pragma once
 
 #include "jss/payload/marker_body.hpp"
@@ -127,7 +126,8 @@ class KeptTable {
       const Repositories::Version& latest = versions.back();
       VARVE_RULE(loss_is_told,
                  !is_current || !has_finished || value == latest.value ||
-                     latest.time_us <= start_us_ || gaps > gaps_before_[latest.event],
+                     latest.time_us <= std::max(start_us_, truth_.unlisted_until_us) ||
+                     gaps > gaps_before_[latest.event],
                  what("and has told of no gap that hid", versions.size() - 1));
     }
   }

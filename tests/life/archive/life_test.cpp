@@ -5,7 +5,7 @@
 // What an archive cannot show, and the lives therefore do not ask:
 // - Its oldest segment is missing, which retention also causes.
 // - Its last rows are gone without a trace. The recorder fetches them again, or lists a gap.
-// - A line of its list of gaps is missing or has other numbers, since the list has no checksum.
+// - Its list of gaps is missing, or is still valid JSON after it lost lines or a digit changed.
 // - A resync was complete, although a gap follows it. The recorder keeps the account's earlier
 //   records then, and calls it incomplete.
 #include <fmt/ranges.h>
@@ -13,10 +13,13 @@
 
 #include "base/bytes.hpp"
 #include "engine/fill/fill_rules.hpp"
+#include "engine/get.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/write/record_note.hpp"
 #include "tests/life/archive/index.hpp"
 #include "tests/life/archive/readers.hpp"
+#include "tests/life/life_backups.hpp"
+#include "tests/life/life_repair.hpp"
 
 namespace varve::test {
 namespace {
@@ -72,8 +75,9 @@ class ArchiveLife final : public ProductLife {
                row.second.identity() == lost.second.row.identity();
       });
     });
-    set_situation("a listed gap", disk.identity_of(path_of("varve-gaps.jsonl")).has_value());
+    set_situation("a listed gap", disk.identity_of(path_of(k_gap_list)).has_value());
     index_.between_steps();
+    nightly_.check_names();
   }
 
   // The manual's recovery.
@@ -104,6 +108,13 @@ class ArchiveLife final : public ProductLife {
   }
 
  private:
+  static constexpr const char* k_gap_list = "varve-gaps.jsonl";
+
+  struct LostRow {
+    ArchiveRow row;
+    bool needs_no_gap = false;  // for example because an earlier salvage has listed it
+  };
+
   static std::string path_of(const std::string& name) {
     return std::string(k_life_archive) + '/' + name;
   }
@@ -218,6 +229,9 @@ class ArchiveLife final : public ProductLife {
     const bool power_fails = one_in(2);
     crash(power_fails, 12, [&] { std::ignore = run_recorder({}); }, [] {});
     reread();
+    if (power_fails) {
+      nightly_.note_loss();  // of what was not synced
+    }
     // A frame that has lost a sector, but not its end, cannot be distinguished from a damaged one.
     if (power_fails && varve({"verify", k_life_archive}).says("Decode")) {
       set_situation("damage", true);
@@ -279,12 +293,14 @@ class ArchiveLife final : public ProductLife {
     const std::string bytes(base::as_text(must(disk.get(path))));
     const bool is_segment = path.ends_with(".jss");
     const Printed log = is_segment ? varve({"cat", k_life_archive}) : Printed();
-    const auto done = damage(
-        path, path.contains("gaps") ? std::vector{DamageKind::overwritten_sector} : k_all_damage);
+    const auto done = nightly_.watch(path, [&] { return damage(path); });
     if (!done) {
       return;
     }
     damaged_[path] = bytes;
+    if (path == path_of(k_gap_list)) {
+      after_damage_to_gaps();
+    }
     has_lost_note_ = has_lost_note_ || path.ends_with("record.json");
     now_.is_current = false;
     const std::set<std::uint64_t> touched =
@@ -296,6 +312,9 @@ class ArchiveLife final : public ProductLife {
       const bool is_refetched_end =
           now_.rows.upper_bound(seq) == now_.rows.end() && record_note().is_unplaced(seq);
       (touched.contains(seq) ? destroyed_ : stranded_)[seq] = {row, is_refetched_end};
+    }
+    if (!gone.empty() && now_.rows.upper_bound(gone.rbegin()->first) == now_.rows.end()) {
+      nightly_.note_loss();  // the recorder may fetch the end again, under other seqs
     }
     const bool took_start =
         done->kind == DamageKind::missing_file && is_segment &&
@@ -312,15 +331,36 @@ class ArchiveLife final : public ProductLife {
     }
   }
 
-  std::vector<std::string> backups() {
-    std::vector<std::string> found;
-    for (const std::string& name : disk.paths("/backups")) {
-      if (name.ends_with("/backup.json")) {
-        found.push_back("/backups/" + name.substr(0, name.rfind('/')));
-      }
+  void after_damage_to_gaps() {
+    note("damage to the list of gaps");
+    const auto bytes = disk.get(path_of(k_gap_list)).value_or(std::vector<std::byte>());
+    const auto is_valid = [](const std::string& line) {
+      return model::parse_line(line, model::JsonNumbers::verbatim).as_object() != nullptr;
+    };
+    const auto file = disk.open_file(path_of(k_gap_list), io::OpenMode::read);
+    std::vector<std::byte> read(bytes.size());
+    const bool is_garbled =
+        file && (!(*file)->read_at(read, 0) ||
+                 !std::ranges::all_of(lines_of(std::string(base::as_text(bytes))), is_valid));
+    if (is_garbled) {
+      const Printed verified = varve({"verify", k_life_archive});
+      VARVE_RULE(loss_is_told, verified.says(k_gap_list), verified.text());
+    } else {
+      now_.truth.unlisted_until_us = environment.now_us();
     }
-    return found;
   }
+  // The newest backup has the list as it was, and the archive has none.
+  bool must_regain_gaps() {
+    const std::string path = path_of(k_gap_list);
+    if (damaged_.size() != 1 || !damaged_.contains(path) || keep_.age ||
+        nightly_.verified().empty() || nightly_.precedes_loss(nightly_.verified().back())) {
+      return false;
+    }
+    const auto copy = disk.get(nightly_.store_in(nightly_.verified().back()) + '/' + k_gap_list);
+    return copy && base::as_text(*copy) == damaged_.at(path) && !disk.identity_of(path);
+  }
+
+  std::vector<std::string> backups() const { return nightly_.all(); }
   // The rows that damage has destroyed, and that only backups still have.
   std::set<std::string> last_copies() {
     std::set<std::string> wanted;
@@ -342,9 +382,8 @@ class ArchiveLife final : public ProductLife {
   void back_up() {
     environment.advance_ns(2'000'000'000);
     const std::set<std::string> before = last_copies();
-    const Printed done = prune_backups(
-        k_life_archive, {"backup", k_life_archive, "--into", "/backups", "--keep-last", "2",
-                         "--reuse-compacted", ++backups_made_ % 4 == 0 ? "0" : "7d"});
+    const Printed done = nightly_.back_up(
+        !during("damage"), {"--reuse-compacted", ++backups_made_ % 4 == 0 ? "0" : "7d"});
     tell(fmt::format("-> {}", done.exit_code));
     if (done.says("  reuse ") && !during("damage")) {
       note("reused copy");
@@ -378,8 +417,11 @@ class ArchiveLife final : public ProductLife {
     }
     std::ignore = disk.erase(path_of("lost+found"));
     for (auto& [seq, lost] : destroyed_) {
-      lost.needs_no_gap = true;
+      if (!std::exchange(lost.needs_no_gap, true)) {
+        nightly_.note_loss();
+      }
     }
+    nightly_.end_damage();
     damaged_.clear();
     stranded_.clear();
     is_loss_visible_ = now_.is_current = false;
@@ -393,27 +435,78 @@ class ArchiveLife final : public ProductLife {
     tell(fmt::format("-> {}", done.exit_code));
     if (done.exit_code <= 1) {
       reread();
-      destroyed_.clear();
-      end_damage();
-      needs_key_ = true;
-      set_situation("a restored archive", true);
+      after_restore();
     }
+  }
+  void after_restore() {
+    destroyed_.clear();
+    nightly_.note_loss();
+    end_damage();
+    needs_key_ = true;
+    set_situation("a restored archive", true);
   }
 
   void repair() {
-    if (!during("damage")) {
-      return;
+    if (during("damage")) {
+      uses_repair ? run_the_command() : salvage();
     }
+  }
+  bool has_segment() {
+    return std::ranges::any_of(files_below(k_life_archive),
+                               [](const auto& path) { return path.ends_with(".jss"); });
+  }
+  void start_anew() {
+    must(disk.erase(k_life_archive));
+    must(jss::Writer::create(disk, k_life_archive));
+    has_lost_start_ = true;
+    nightly_.note_loss();
+    end_damage();
+  }
+
+  void run_the_command() {
+    const bool fills = !nightly_.verified().empty() && !one_in(3);
+    const bool must_fill = fills && has_whole_copy() && !could_revive() && !lacks_witness();
+    const bool regains_gaps = fills && must_regain_gaps();
+    const RepairRun run =
+        run_repair(*this, {k_life_archive, fills ? LifeBackups::k_directory : ""});
+    const Printed& done = run.printed;
+    if (run.end == RepairRun::End::refused) {
+      VARVE_RULE(repair_works, !has_segment(), done.text());
+      return start_anew();
+    }
+    const ArchiveRows before = now_.rows;
+    reread();
+    for (const auto& [seq, row] : before) {
+      VARVE_RULE(told_beforehand,
+                 run.discards_newer() ||
+                     (now_.rows.contains(seq) && now_.rows.at(seq).identity() == row.identity()),
+                 "the repair has lost " + row.identity() + '\n' + done.text());
+    }
+    if (run.is_by("restore")) {
+      return after_restore();
+    }
+    if (regains_gaps) {
+      VARVE_RULE(repair_works, disk.identity_of(path_of(k_gap_list)),
+                 "a backup has the list of gaps\n" + done.text());
+      note("list of gaps regained");
+    }
+    for (const auto& [seq, lost] : destroyed_) {
+      VARVE_RULE(loss_is_told, !run.claims_no_harm() || !needs_gap(seq, lost),
+                 fmt::format("row {} is lost, although the exit code was 0\n{}", seq, done.text()));
+    }
+    if (run.end == RepairRun::End::repaired) {
+      check_salvaged(must_fill, done);
+    }
+    end_damage();
+  }
+
+  void salvage() {
     const Printed verified = varve({"verify", k_life_archive});
     if (verified.exit_code <= 1) {
       return end_damage();
     }
-    if (std::ranges::none_of(files_below(k_life_archive),
-                             [](const auto& path) { return path.ends_with(".jss"); })) {
-      must(disk.erase(k_life_archive));
-      must(jss::Writer::create(disk, k_life_archive));
-      has_lost_start_ = true;
-      return end_damage();
+    if (!has_segment()) {
+      return start_anew();
     }
     Printed::Command salvage{"salvage", k_life_archive, "--json", "--skip-unreadable"};
     const bool fills = !backups().empty() && one_in(2);
@@ -447,6 +540,11 @@ class ArchiveLife final : public ProductLife {
     check_salvaged(must_fill, done);
     end_damage();
   }
+  // Whether the row is missing between two others, and no earlier repair has accounted for it.
+  bool needs_gap(std::uint64_t seq, const LostRow& lost) const {
+    return !lost.needs_no_gap && !now_.rows.empty() && !now_.rows.contains(seq) &&
+           seq > now_.rows.begin()->first && seq < now_.rows.rbegin()->first;
+  }
   void check_salvaged(bool must_fill, const Printed& done) {
     for (const auto& [seq, lost] : stranded_) {
       VARVE_RULE(repair_works, now_.rows.contains(seq) || keep_.age,
@@ -456,8 +554,7 @@ class ArchiveLife final : public ProductLife {
     for (const auto& [seq, lost] : destroyed_) {
       if (now_.rows.contains(seq)) {
         note("filled row");
-      } else if (!lost.needs_no_gap && !now_.rows.empty() && seq > now_.rows.begin()->first &&
-                 seq < now_.rows.rbegin()->first) {
+      } else if (needs_gap(seq, lost)) {
         const auto covers = [seq](const Json& gap) {
           return number_at(gap, "first") <= seq &&
                  seq <= number_at(gap, "last").value_or(UINT64_MAX);
@@ -471,9 +568,15 @@ class ArchiveLife final : public ProductLife {
     if (must_fill) {
       const auto& [path, bytes] = *damaged_.begin();
       const auto filled = disk.get(path);
-      VARVE_RULE(repair_works, !filled || base::as_text(*filled) == bytes,
+      const bool has_expired = !filled && keep_.age && !has_segment_before(path);
+      VARVE_RULE(repair_works, has_expired || (filled && base::as_text(*filled) == bytes),
                  "the backup had " + path + '\n' + done.text());
     }
+  }
+  bool has_segment_before(const std::string& path) {
+    return std::ranges::any_of(files_below(k_life_archive), [&](const std::string& other) {
+      return other.starts_with(path_of("seg_")) && other.ends_with(".jss") && other < path;
+    });
   }
   // Whether one segment is damaged, and the newest backup has it unchanged.
   bool has_whole_copy() {
@@ -507,13 +610,9 @@ class ArchiveLife final : public ProductLife {
            now_.rows.lower_bound(copy.begin()->first) == now_.rows.upper_bound(all.rbegin()->first);
   }
 
-  struct LostRow {
-    ArchiveRow row;
-    bool needs_no_gap = false;  // for example because an earlier salvage has listed it
-  };
-
   ArchiveNow now_{*this};
   LifeNetwork network_{*this, now_.truth};
+  LifeBackups nightly_{*this, "jss", k_life_archive, 2};
   LifeDatabase database_;
   LifeIndex index_;
   LifeFollower follower_{now_};
@@ -531,16 +630,18 @@ class ArchiveLife final : public ProductLife {
 };
 
 LifePlan archive_plan(const std::string& url) {
-  return {.make = [url](std::uint64_t seed) { return std::make_unique<ArchiveLife>(seed, url); },
-          .seeds = 48,
-          .steps = 125,
-          .situations = {"damage", "a listed gap", "a restored archive"},
-          .events = {"export", "reconcile", "new column", "new table", "follow", "backup",
-                     "refetch", "compact"},
-          .also = {"recorder's gap", "retention", "refetched row", "guarded reconcile",
-                   "foretold removal", "filled column during a listed gap", "salvage", "filled row",
-                   "spared last copy", "spared part", "follow starts again", "true database",
-                   "reused copy"}};
+  return {
+      .make = [url](std::uint64_t seed) { return std::make_unique<ArchiveLife>(seed, url); },
+      .seeds = 48,
+      .steps = 125,
+      .situations = {"damage", "a listed gap", "a restored archive"},
+      .events = {"export", "reconcile", "new column", "new table", "follow", "backup", "refetch",
+                 "compact"},
+      .also = {"recorder's gap", "retention", "refetched row", "guarded reconcile",
+               "foretold removal", "filled column during a listed gap", "salvage", "filled row",
+               "spared last copy", "spared part", "follow starts again", "true database",
+               "reused copy", "harmless repair", "harmful repair", "plan read", "repair by fill",
+               "damage to the list of gaps", "pruning after a repair without a loss"}};
 }
 
 TEST(ArchiveLife, KeepsTheRulesWithSqlite) {

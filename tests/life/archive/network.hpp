@@ -77,7 +77,8 @@ class Repositories {
   std::vector<Event> events;                             // the server's seq is the index plus 1
   std::map<std::string, std::vector<Version>> versions;  // each begins with the empty value
   bool has_tids_and_replies = false;
-  std::set<std::string> unjudged;  // accounts that the recorder has called incomplete
+  std::set<std::string> unjudged;      // accounts that the recorder has called incomplete
+  std::int64_t unlisted_until_us = 0;  // the list of gaps may have lost lines up to this time
 
  private:
   std::string status_of(const std::string& did) const { return latest(did); }
@@ -161,7 +162,7 @@ class Repositories {
 
 // Its stream replays the events from `window` on. Its archive has those from `kept` on, and needs a
 // key.
-class LifeNetwork final : public serve::RecordWorld {
+class LifeNetwork : public serve::RecordWorld {
  public:
   LifeNetwork(ProductLife& life, const Repositories& truth)
       : RecordWorld(life.disk, life.environment), life_(life), events_(truth.events) {}

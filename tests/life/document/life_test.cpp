@@ -13,6 +13,7 @@
 #include "base/bytes.hpp"
 #include "store/backup/backup_series.hpp"
 #include "tests/life/document/users.hpp"
+#include "tests/life/life_repair.hpp"
 
 namespace varve::test {
 namespace {
@@ -30,7 +31,6 @@ Announced announced_in(const Json& consequences) {
 class DocumentLife final : public DocumentUsers {
  public:
   explicit DocumentLife(std::uint64_t seed) : DocumentUsers(seed) {
-    keep_last_ = 1 + below(3);
     open_writer();
     for (std::uint64_t rounds = below(3); rounds > 0; --rounds) {
       change(40);
@@ -148,8 +148,7 @@ class DocumentLife final : public DocumentUsers {
 
   void back_up() {
     const auto held_before = std::ranges::count(list_backups(), true, &store::SeriesEntry::held);
-    const Printed night = varve({"backup", k_shop, "--into", k_nightly, "--keep-last",
-                                 std::to_string(keep_last_), "--json"});
+    const Printed night = nightly_->back_up(!is_damaged(), {"--json"});
     const auto listed = list_backups();
     if (!listed.empty() && listed.front().verified && !backups_.contains(listed.front().name)) {
       const std::string copy = k_nightly + ('/' + listed.front().name) + k_shop;
@@ -217,14 +216,60 @@ class DocumentLife final : public DocumentUsers {
       }
       free_disk();
     }
-    if (is_clean) {
+    if (uses_repair) {
+      run_the_command();
+    } else if (is_clean) {
       become(must(value_at(k_shop)), false);
     } else if (!(one_in(4) && restore()) && !salvage() && !restore()) {
-      note("given up");
-      std::ignore = disk.erase(k_shop);
-      open_writer();
+      give_up();
     }
     end_damage();
+  }
+
+  void give_up() {
+    note("given up");
+    std::ignore = disk.erase(k_shop);
+    open_writer();
+  }
+  bool is_one_flipped_bit() const {
+    return damages_.size() == 1 && damages_[0].kind == DamageKind::flipped_bit && !journal_hit_;
+  }
+
+  void run_the_command() {
+    const bool fills = !backups_.empty() && !one_in(3);
+    const auto readable = value_at(k_shop);
+    const RepairRun run = run_repair(*this, {k_shop, fills ? k_nightly : ""});
+    const Printed& done = run.printed;
+    if (run.end == RepairRun::End::refused) {
+      VARVE_RULE(repair_works, !is_one_flipped_bit(),
+                 "one flipped bit ends the document: " + done.text());
+      // A file that has lost both of its headers is no longer known to be a document.
+      const int verdict = varve({"verify", k_shop}).exit_code;
+      VARVE_RULE(repair_works, !fills || verdict > 2, "a restore would repair it: " + done.text());
+      return restore() ? void() : give_up();
+    }
+    const auto value = value_at(k_shop);
+    VARVE_RULE(repair_works, value,
+               "the repaired document does not open: " + value.error().text() + done.text());
+    const bool is_current = is_among(*value, possible_) || is_among(*value, hidden_);
+    VARVE_RULE(loss_is_told, is_current || journal_hit_ || !run.claims_no_harm(),
+               "changes are lost, although the exit code was 0: " + done.text());
+    check_values(*value, done);
+    if (readable && is_among(*readable, possible_) && !is_current) {
+      VARVE_RULE(told_beforehand, run.discards_newer() || journal_hit_,
+                 "the document was readable, and has lost changes: " + done.text());
+    }
+    if (run.is_by("restore")) {
+      VARVE_RULE(repair_works, value->payloads() == backups_.at(io::split_path(run.backup()).name),
+                 "the restore took another backup: " + done.text());
+      nightly_->note_loss();
+    } else if (run.end == RepairRun::End::repaired && !run.takes_unproven()) {
+      check_salvage(*value, announced_in(run.consequences()), done);
+    }
+    if (!run.claims_no_harm()) {
+      nightly_->note_loss();
+    }
+    become(*value, !text_at(run.report, "original").empty());
   }
 
   // A salvage without the comparison of ways may leave a document that only a backup replaces.
@@ -255,6 +300,7 @@ class DocumentLife final : public DocumentUsers {
     touched_.clear();
     hidden_.clear();
     journal_hit_ = false;
+    nightly_->end_damage();
     const Printed verified = varve({"verify", k_shop});
     VARVE_RULE(repair_works, verified.exit_code == 0, "after the repair: " + verified.text());
   }
@@ -271,6 +317,7 @@ class DocumentLife final : public DocumentUsers {
     VARVE_RULE(repair_works, value.payloads() == backups_.at(newest->name),
                "restore --latest took another backup");
     note("restored");
+    nightly_->note_loss();  // as far as the files show
     become(value, true);
     return true;
   }
@@ -282,6 +329,11 @@ class DocumentLife final : public DocumentUsers {
       command.insert(command.end(), {"--fill-from", k_nightly});
     }
     Printed dry_run = varve(command);
+    if (dry_run.exit_code == 66 && dry_run.says("repair the store without one")) {
+      VARVE_RULE(repair_works, backups_.empty(), "there is a backup: " + dry_run.text());
+      command.resize(3);
+      dry_run = varve(command);
+    }
     if (dry_run.advised("salvage", {"--skip-unreadable"})) {
       note("advised --skip-unreadable");
       command.push_back("--skip-unreadable");
@@ -310,8 +362,7 @@ class DocumentLife final : public DocumentUsers {
     VARVE_RULE(repair_works, !may_invent || !dry_run.says(R"("recommended":true)"),
                "a way with wrong values is recommended: " + dry_run.text());
     if (json_at(plan, "verdict").is_null() || may_invent) {
-      VARVE_RULE(repair_works,
-                 damages_.size() > 1 || damages_[0].kind != DamageKind::flipped_bit || journal_hit_,
+      VARVE_RULE(repair_works, !is_one_flipped_bit(),
                  "one flipped bit ends the document: " + dry_run.text());
       return false;
     }
@@ -328,23 +379,35 @@ class DocumentLife final : public DocumentUsers {
       VARVE_RULE(repair_works, is_among(*value, possible_) || journal_hit_,
                  "a complete fill has lost something: " + done.text());
     }
+    check_values(*value, done);
     check_salvage(*value, said, done);
     become(*value, !json_at(done.json(), "detail.original").is_null());
     return true;
+  }
+
+  // No repair invents a value.
+  void check_values(const Shop& value, const Printed& done) const {
+    for (const auto& entry : value.stock) {
+      const auto had_it = [&](const Shop& earlier) {
+        const auto found = earlier.stock.find(entry.first);
+        return found != earlier.stock.end() && found->second == entry.second;
+      };
+      VARVE_RULE(one_meaning, std::any_of(past_.rbegin(), past_.rend(), had_it),
+                 entry.first + " has a value that it never had: " + done.text());
+    }
+    for (const std::string& order : value.orders) {
+      const auto had_it = [&](const Shop& earlier) {
+        return std::ranges::count(earlier.orders, order) != 0;
+      };
+      VARVE_RULE(one_meaning, std::any_of(past_.rbegin(), past_.rend(), had_it),
+                 "there is an order that never was: " + done.text());
+    }
   }
 
   void check_salvage(const Shop& value, Announced said, const Printed& done) {
     VARVE_RULE(told_beforehand,
                !said.contains("entries_kept") || said["entries_kept"] == value.entries(),
                "the document has " + std::to_string(value.entries()) + " entries: " + done.text());
-    for (const auto& entry : value.stock) {
-      const auto had_it = [&](const Shop& earlier) {
-        const auto found = earlier.stock.find(entry.first);
-        return found != earlier.stock.end() && found->second == entry.second;
-      };
-      VARVE_RULE(one_meaning, std::ranges::any_of(past_, had_it),
-                 entry.first + " has a value that it never had: " + done.text());
-    }
     if (is_among(value, hidden_) && is_among(shown_instead_, undurable_)) {
       return note("salvaged what the writer had passed over");
     }
@@ -379,7 +442,6 @@ class DocumentLife final : public DocumentUsers {
                "entries are lost that the damage did not touch: " + done.text());
   }
 
-  std::uint64_t keep_last_ = 1;
   std::uint64_t unquiet_nights_ = 0;
   std::vector<Damage> damages_;  // since the last repair
   std::string touched_;          // the pages that they hit, as they were
@@ -395,10 +457,12 @@ LifePlan document_plan() {
           .impossible = {},
           .also = {"went back", "created", "restored", "salvaged with a loss", "backup held",
                    "advised --drop-damaged", "advised --world", "advised --skip-unreadable",
-                   "advised restore", "filled", "repair during full disk"}};
+                   "advised restore", "filled", "repair during full disk", "harmless repair",
+                   "harmful repair", "plan read", "repair by fill", "repair by restore",
+                   "pruning after a repair without a loss"}};
 }
 
-TEST(LifeOfADocument, KeepsTheFiveRules) { run_lives(document_plan()); }
+TEST(LifeOfADocument, KeepsTheRules) { run_lives(document_plan()); }
 
 TEST(RareDocumentLife, ASalvageRecoversALostHeaderAfterAWriterHasReusedItsPages) {
   run_life(document_plan(), 1829, "salvaged what the writer had passed over");

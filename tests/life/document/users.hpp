@@ -6,10 +6,13 @@
 #include <array>
 
 #include "io/disk_reserve.hpp"
-#include "tests/life/product_life.hpp"
+#include "tests/life/life_backups.hpp"
 #include "varve/kladde_document.hpp"
 
 namespace varve::test {
+
+// In some lives, many values are equal. They start with this tag.
+inline constexpr std::string_view k_common_tag = "<equal>";
 
 struct Shop {
   std::map<std::string, std::string> stock;
@@ -18,18 +21,20 @@ struct Shop {
   bool operator==(const Shop&) const = default;
 
   std::uint64_t entries() const { return stock.size() + orders.size(); }
+  // Those that are unique.
   std::set<std::string> payloads() const {
     std::set<std::string> out(orders.begin(), orders.end());
     for (const auto& [key, value] : stock) {
       out.insert(value);
     }
+    std::erase_if(out, [](const std::string& one) { return one.starts_with(k_common_tag); });
     return out;
   }
 };
 using ShopDocument = kladde::Document<Shop>;
 
 inline constexpr const char* k_shop = "/shop";
-inline constexpr const char* k_nightly = "/nightly";
+inline constexpr const char* k_nightly = LifeBackups::k_directory;
 inline constexpr std::uint64_t k_page = 4096;
 inline constexpr std::size_t k_tag_bytes = 7;
 
@@ -39,11 +44,13 @@ inline bool is_among(const Shop& shop, const std::vector<Shop>& states) {
 
 class DocumentUsers : public ProductLife {
  protected:
-  explicit DocumentUsers(std::uint64_t seed) : ProductLife(seed) {
+  explicit DocumentUsers(std::uint64_t seed) : ProductLife(seed), repeats_values_(seed % 4 == 0) {
     options_.journal_budget_pages = one_of(std::array{1U, 3U, 64U});
     options_.inline_bytes = one_of(std::array{0U, 64U, 64U});
     options_.punch_holes = one_in(4);
     options_.threads = 1;
+    keep_last_ = 1 + below(3);
+    nightly_.emplace(*this, "kladde", k_shop, keep_last_);
   }
 
   // The writer.
@@ -87,7 +94,9 @@ class DocumentUsers : public ProductLife {
 
   // Each payload repeats a tag of its own, so that any page that has a part of it shows that.
   std::string payload() {
-    const std::string tag = '<' + std::to_string(100'000 + ++payloads_).substr(1) + '>';
+    const std::string tag = repeats_values_ && one_in(2)
+                                ? std::string(k_common_tag)
+                                : '<' + std::to_string(100'000 + ++payloads_).substr(1) + '>';
     std::string out = tag;
     for (std::uint64_t repeats = one_in(3) ? below(one_in(20) ? 900 : 60) : below(5); repeats > 0;
          --repeats) {
@@ -189,6 +198,7 @@ class DocumentUsers : public ProductLife {
     if (power_fails) {
       possible_ = undurable_;
       is_quiet_ = false;
+      nightly_->note_loss();
     }
     if (!existed && disk.identity_of(k_shop) && !is_among({}, possible_)) {
       become({}, true);
@@ -219,6 +229,9 @@ class DocumentUsers : public ProductLife {
       owed_.erase(one);
       unless_overtaken_.erase(one);
       unless_purged_.erase(one);
+    }
+    if (possible_ != std::vector{value}) {
+      nightly_->note_loss();
     }
     is_quiet_ = is_quiet_ && !is_replaced && is_among(value, possible_);
     possible_ = undurable_ = {value};
@@ -258,7 +271,10 @@ class DocumentUsers : public ProductLife {
     }
   }
 
+  const bool repeats_values_;
   kladde::StoreOptions options_;
+  std::uint64_t keep_last_ = 1;
+  std::optional<LifeBackups> nightly_;  // always set
   std::uint64_t payloads_ = 0;
   std::optional<ShopDocument> writer_;
   std::optional<ShopDocument> reader_;

@@ -6,14 +6,17 @@
 namespace varve::test {
 namespace {
 
-class ConsumersLife final : public LogMishaps {
+class ConsumersLife final : public ProductLife {
  public:
-  explicit ConsumersLife(std::uint64_t seed) : LogMishaps(seed) { has_consumer_ = true; }
+  explicit ConsumersLife(std::uint64_t seed) : ProductLife(seed) { users_.consumer.is_used = true; }
 
   std::vector<Step> steps() override {
-    return {{"append", 20, [this] { append(); }},    {"truncate", 2, [this] { truncate(); }},
-            {"arrive", 6, [this] { arrive(); }},     {"take", 16, [this] { take(); }},
-            {"leave", 3, [this] { leave(); }},       {"drop", 8, [this] { drop_taken(); }},
+    return {{"append", 20, [this] { writer_.append(); }},
+            {"truncate", 2, [this] { writer_.truncate(); }},
+            {"arrive", 6, [this] { arrive(); }},
+            {"take", 16, [this] { take(); }},
+            {"leave", 3, [this] { leave(); }},
+            {"drop", 8, [this] { drop_taken(); }},
             {"crash", 3, [this] { crash_writer(); }}};
   }
 
@@ -47,7 +50,9 @@ class ConsumersLife final : public LogMishaps {
     }
     return number;
   }
-  bool may_be_overtaken(const Guest& guest) const { return guest.forced_drops != forced_drops_; }
+  bool may_be_overtaken(const Guest& guest) const {
+    return guest.forced_drops != writer_.forced_drops;
+  }
 
   // The start applies only to a consumer that is new.
   Result<std::unique_ptr<arena::Consumer>> open_guest(const std::string& name, bool at_end) {
@@ -58,14 +63,15 @@ class ConsumersLife final : public LogMishaps {
 
   void arrive() {
     const std::string name = one_of(k_names);
-    if (guests_.contains(name) || !open_writer()) {
+    if (guests_.contains(name) || !writer_.open_writer()) {
       return;
     }
     const bool at_end = one_in(2);
     const bool is_owed_nothing = at_end || log_.first == log_.end;
-    guests_[name] = {must(open_guest(name, at_end)),
-                     is_owed_nothing ? payloads_ + 1 : serial_of(log_.records.at(log_.first)),
-                     forced_drops_};
+    guests_[name] = {
+        must(open_guest(name, at_end)),
+        is_owed_nothing ? writer_.payloads_made + 1 : serial_of(log_.records.at(log_.first)),
+        writer_.forced_drops};
     if (at_end) {
       note(log_.durable_end < log_.end ? "start after unsynced records" : "start at the end");
       log_.durable_end = log_.end;
@@ -73,7 +79,7 @@ class ConsumersLife final : public LogMishaps {
   }
 
   void take() {
-    if (guests_.empty() || !open_writer()) {
+    if (guests_.empty() || !writer_.open_writer()) {
       return;
     }
     auto& [name, guest] = one_of(guests_);
@@ -85,7 +91,7 @@ class ConsumersLife final : public LogMishaps {
       note("overtaken consumer removed");
       return remove_by_command(name);
     }
-    guest.forced_drops = forced_drops_;
+    guest.forced_drops = writer_.forced_drops;
     std::vector<std::string> owed;
     for (std::uint64_t number = first_owed(guest); number < log_.end && owed.size() < limit;) {
       owed.push_back(log_.records.at(number++));
@@ -98,7 +104,7 @@ class ConsumersLife final : public LogMishaps {
     const std::uint64_t first = guest.handle->place();
     log_.durable_end = std::max(log_.durable_end, first + owed.size());
     if (one_in(2) && log_.end - log_.first <= 30) {  // a longer log would be dropped instead
-      append();
+      writer_.append();
       drop_taken();
       note(owed.size() < limit ? "retry of a short batch after an append" : "retry");
       VARVE_RULE(one_meaning, must(read_as(name, guest, limit)) == owed,
@@ -148,7 +154,7 @@ class ConsumersLife final : public LogMishaps {
 
   // The slowest of the present consumers decides, and one that has left no longer counts.
   void drop_taken() {
-    if (!open_writer()) {
+    if (!writer_.open_writer()) {
       return;
     }
     std::uint64_t taken_end = guests_.empty() ? log_.first : log_.end;
@@ -157,14 +163,15 @@ class ConsumersLife final : public LogMishaps {
       taken_end = std::min(taken_end, first_owed(guest));
       may_be_refused = may_be_refused || may_be_overtaken(guest);
     }
-    const arena::ConsumedRecords consumed = must(writer_->drop_consumed());
+    const arena::ConsumedRecords consumed = must(writer_.journal->drop_consumed());
     VARVE_RULE(model,
                consumed.obstacle ? may_be_refused && consumed.dropped == 0
                                  : log_.first + consumed.dropped == taken_end,
                fmt::format("{} records dropped from {}, although all consumers are at {}",
                            consumed.dropped, log_.first, taken_end));
     log_.first += consumed.dropped;
-    log_.generation = arena::valid_generation_name(pointer()) ? pointer() : log_.generation;
+    log_.generation =
+        arena::valid_generation_name(now_.pointer()) ? now_.pointer() : log_.generation;
   }
 
   void crash_writer() {
@@ -172,9 +179,14 @@ class ConsumersLife final : public LogMishaps {
     for (auto& [name, guest] : guests_) {
       guest.handle = power_fails ? nullptr : std::move(guest.handle);
     }
-    cut_off(power_fails, [this] { one_in(3) ? truncate() : append(); });
+    mishaps_.cut_off(power_fails, [this] { one_in(3) ? writer_.truncate() : writer_.append(); });
   }
 
+  LogUsers users_{*this};
+  LogNow& now_ = users_.now;
+  LogModel& log_ = now_.model;
+  LogWriter& writer_ = users_.writer;
+  LogMishaps mishaps_{users_};
   std::map<std::string, Guest> guests_;
 };
 

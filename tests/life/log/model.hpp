@@ -6,6 +6,8 @@
 //   - A corrupt first_record lets dropped records reappear, under their own numbers.
 //   - A corrupt format.json may name a later version. That is refused, and the file is restored.
 //   - A lost end marker next to a wrong seq looks like a loss in a backup, which has no counts.
+//   - The same holds in the log itself if its counts are damaged too. Nothing then shows where the
+//     segment ended, so `verify` calls the loss unknown, and its number may be too high.
 //   - A salvage may move records to other segments, so a backup from before it may prove no fill.
 #pragma once
 
@@ -35,6 +37,7 @@ struct LogModel {
   unsigned damages = 0;           // since the last repair
   unsigned harmless = 0;          // earlier damages that needed no salvage, and may still be there
   bool precedes_salvage = false;  // of a backup
+  bool may_lack_counts = false;   // .varve-counts was damaged, or was not copied
   bool crashed = false;           // no writer has looked at the end since it was cut off
 
   bool healthy() const { return damages == 0 && !crashed; }
@@ -261,9 +264,8 @@ class LogInspection {
     VARVE_RULE(loss_is_told, lost_.empty() || report->verdict != Verdict::clean, summary());
     VARVE_RULE(loss_is_told, report->lost_records >= lost_.size() || report->unknown_records != 0,
                "too few lost in " + summary());
-    // Three things show that a segment is complete: its end marker, the stored count and the next
-    // seq. Once all may be damaged, `verify` can only say that the extent of the loss is unknown.
-    const bool lacks_evidence = model_.damages >= 3 && report->unknown_records != 0;
+    const bool lacks_evidence =
+        model_.damages >= 3 && model_.may_lack_counts && report->unknown_records != 0;
     VARVE_RULE(loss_is_told,
                report->lost_records <= model_.hurt.size() || model_.crashed || lacks_evidence,
                "too many lost in " + summary());

@@ -4,12 +4,15 @@
 // The format cannot show two losses, so the rules make an exception for them:
 //   - The last segment is shortened, or missing after a sealed one, as a crash may leave it.
 //   - The file of policies or of holds is missing, as in a store that has none.
+// Nor can a backup show which of its jobs have ended and expired since. If a repair takes a lost
+// range of jobs from it, these return too, but only as ended or held jobs.
 // What a crash leaves under a name `.tay-*` gets no unreadable sector: a cold backup copies it, as
 // the format requires, and would fail until the operator deletes it.
 #pragma once
 
 #include "tay/codec/record.hpp"
 #include "tay/read/examine.hpp"
+#include "tests/life/life_backups.hpp"
 #include "tests/life/queue/work.hpp"
 
 namespace varve::test {
@@ -18,7 +21,7 @@ class FaultyQueue : public WorkingQueue {
  protected:
   explicit FaultyQueue(std::uint64_t seed) : WorkingQueue(seed) {}
 
-  static constexpr const char* k_backups = "/backups";
+  static constexpr const char* k_backups = LifeBackups::k_directory;
 
   bool has_live_jobs() const {
     return std::ranges::any_of(jobs_, [](const auto& job) { return job.second.is_live(); });
@@ -72,6 +75,7 @@ class FaultyQueue : public WorkingQueue {
       job.may_work = job.may_work || is_taken_back(job, stored);
       take_over(job, stored);
     }
+    nightly_.note_loss();
   }
 
   void take_over(ModelJob& job, const tay::Job* stored) {
@@ -103,6 +107,7 @@ class FaultyQueue : public WorkingQueue {
     crash(power_fails, work + 1 == works.size() ? 30 : 6, run, [this] { stop_server(); });
     if (power_fails) {
       may_have_garbage_ = true;
+      nightly_.note_loss();  // of what was not synced
       forget_chosen_retries();
     }
   }
@@ -127,7 +132,8 @@ class FaultyQueue : public WorkingQueue {
     if (path.contains("/.tay-")) {
       std::erase(kinds, DamageKind::unreadable_sector);
     }
-    const auto done = before ? damage(path, kinds) : std::nullopt;
+    const auto done =
+        before ? nightly_.watch(path, [&] { return damage(path, kinds); }) : std::nullopt;
     if (!done) {
       return;
     }
@@ -206,22 +212,11 @@ class FaultyQueue : public WorkingQueue {
     }
   }
 
-  std::vector<std::string> backups() {
-    std::vector<std::string> out;
-    if (const auto home = disk.open_directory(k_backups)) {
-      for (const io::DirectoryEntry& entry : must((*home)->list())) {
-        if (entry.name.ends_with('Z')) {
-          out.push_back(std::string(k_backups) + '/' + entry.name);
-        }
-      }
-    }
-    std::ranges::sort(out);
-    return out;
-  }
+  std::vector<std::string> backups() const { return nightly_.verified(); }
 
   void back_up() {
     const std::vector<std::string> before = backups();
-    const Printed done = varve({"backup", k_store, "--into", k_backups, "--keep-last", "2"});
+    const Printed done = nightly_.back_up(!may_fail() && !may_have_garbage_);
     tell("exit code " + std::to_string(done.exit_code));
     VARVE_RULE(model, done.exit_code == 0 || may_fail() || may_have_garbage_, done.text());
     if (done.exit_code != 0) {
@@ -230,6 +225,9 @@ class FaultyQueue : public WorkingQueue {
     }
     note(std::ranges::includes(backups(), before) ? "good backup" : "pruning");
     check_last_copies(before);
+    if (!during("damage") && !has_unsure_policies_) {
+      saved_policies_[backups().back()] = policies_;
+    }
     if (during("damage")) {
       const Printed verdict = varve({"verify", k_store});
       VARVE_RULE(copy_is_honest, verdict.exit_code <= 1, done.text() + '\n' + verdict.text());
@@ -255,6 +253,9 @@ class FaultyQueue : public WorkingQueue {
     }
   }
 
+  LifeBackups nightly_{*this, "tay", k_store, 2};
+  std::map<std::string, tay::QueuePolicies>
+      saved_policies_;                                  // of each backup, where they are known
   std::map<std::string, std::set<std::string>> saved_;  // the jobs of each backup
   base::Bytes proof_;                                   // see bytes_that_prove()
   std::vector<Damage> damages_;                         // since the last repair

@@ -4,6 +4,8 @@
 #include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
+#include "tay/queue/policy_file.hpp"
+#include "tests/life/life_repair.hpp"
 #include "tests/life/queue/faults.hpp"
 
 namespace varve::test {
@@ -28,6 +30,10 @@ struct Announcement {
   std::string text;
   std::map<std::string, std::uint64_t> count;
   std::map<std::string, std::string> code_of;  // by job
+  std::string backup = {};                     // that was restored
+  bool keeps_untouched = false;                // every job whose records are all intact
+  bool is_of_repair = false;                   // `repair`, which holds what could run again
+  bool claims_no_harm = false;
 };
 
 class QueueLife final : public FaultyQueue {
@@ -70,6 +76,7 @@ class QueueLife final : public FaultyQueue {
       }
       has_unsure_holds_ ? stop_server() : check_jobs();
     }
+    nightly_.check_names();
     set_situation("a hold", std::ranges::any_of(jobs_, [](const auto& job) {
                     return job.second.is_held && job.second.is_live();
                   }));
@@ -95,15 +102,48 @@ class QueueLife final : public FaultyQueue {
   std::string state() override { return varve({"verify", k_store}).text(); }
 
  private:
-  // Stops the server, and repairs the store until `verify` is content.
+  // Stops the server, and repairs the store.
   void operate() {
     if (!during("damage") && !may_have_garbage_ && (backups().empty() || !one_in(12))) {
       return;
     }
     stop_server();
     const bool was_clean = !during("damage") && !may_have_garbage_;
+    const std::optional<Announcement> told =
+        uses_repair && !was_clean ? run_the_command() : follow_verify(was_clean);
+    free_disk();
+    for (const std::string& name : disk.paths("/srv")) {
+      if (name.starts_with("jobs.")) {
+        std::ignore = disk.erase("/srv/" + name);
+      }
+    }
+    // The loss of the file of errors, or of bytes that nothing reads, needs no repair.
+    set_situation("damage", false);
+    may_have_garbage_ = false;
+    damages_.clear();
+    proof_.clear();
+    VARVE_RULE(repair_works, open_store(), "the server does not start");
+    if (told) {
+      judge_settings(*told);
+    }
+    if (told && !is_end_cut_) {
+      judge(*told);
+    } else if (is_end_cut_) {
+      accept_any_change();
+    }
+    for (auto& [id, job] : jobs_) {
+      job.is_touched = false;
+    }
+    is_end_cut_ = false;
+    nightly_.end_damage();
+    check_jobs();
+    has_unseen_starts_ = false;
+    commit();
+  }
+
+  // Does what `verify` says until it is content. A clean store is restored, as by mistake.
+  std::optional<Announcement> follow_verify(bool was_clean) {
     std::optional<Announcement> told;
-    bool keeps_untouched = true;
     for (Printed verdict = varve({"verify", k_store});
          verdict.exit_code != 0 || (was_clean && !told); verdict = varve({"verify", k_store})) {
       if (told && told->count.contains("backup_torn") && verdict.exit_code == 1) {
@@ -120,41 +160,66 @@ class QueueLife final : public FaultyQueue {
       VARVE_RULE(repair_works, !told, "after the repair: " + verdict.text());
       if (!backups().empty() && (was_clean || one_in(8))) {
         told = restore();
-        keeps_untouched = false;
       } else {
         VARVE_RULE(repair_works, verdict.says("salvage"), verdict.text());
-        told = salvage(keeps_untouched);
+        told = salvage();
       }
     }
-    free_disk();
-    for (const std::string& name : disk.paths("/srv")) {
-      if (name.starts_with("jobs.")) {
-        std::ignore = disk.erase("/srv/" + name);
-      }
+    return told;
+  }
+
+  std::optional<Announcement> run_the_command() {
+    const bool fills = !backups().empty() && !one_in(4);
+    const bool is_covered_by_copy = fills && is_covered();
+    const bool shows_cut = fills && has_longer_copy();
+    RepairRun run = run_repair(*this, {k_store, fills ? k_backups : "", true});
+    if (run.end == RepairRun::End::refused && !fills) {
+      VARVE_RULE(repair_works, run.printed.says("backup") && !backups().empty(),
+                 run.printed.text());
+      note("beyond salvage");
+      run = run_repair(*this, {k_store, k_backups});
     }
-    // The loss of the file of errors, or of bytes that nothing reads, needs no repair.
-    set_situation("damage", false);
-    may_have_garbage_ = false;
-    damages_.clear();
-    proof_.clear();
-    VARVE_RULE(repair_works, open_store(), "the server does not start");
-    if (told && !is_end_cut_) {
-      judge(*told, keeps_untouched);
-    } else if (is_end_cut_) {
-      accept_any_change();
+    VARVE_RULE(repair_works, run.end != RepairRun::End::refused, run.printed.text());
+    const Printed verdict = varve({"verify", k_store});
+    VARVE_RULE(repair_works, verdict.exit_code == 0, run.printed.text() + '\n' + verdict.text());
+    if (shows_cut) {
+      VARVE_RULE(loss_is_told, run.end == RepairRun::End::repaired,
+                 "a backup shows that the end is lost\n" + run.printed.text());
+      note("lost end found by a backup");
     }
-    for (auto& [id, job] : jobs_) {
-      job.is_touched = false;
+    if (run.end == RepairRun::End::healthy) {
+      return std::nullopt;
     }
-    is_end_cut_ = false;
-    check_jobs();
-    has_unseen_starts_ = false;
-    commit();
+    Announcement told(run.consequences());
+    told.is_of_repair = true;
+    told.claims_no_harm = run.claims_no_harm();
+    told.keeps_untouched = !run.discards_newer() && !run.takes_unproven();
+    VARVE_RULE(repair_works, !is_covered_by_copy || told.claims_no_harm,
+               "a backup has the bytes: " + run.printed.text());
+    if (run.is_by("restore")) {
+      after_restore(run.backup(), told);
+    }
+    return told;
+  }
+
+  // Whether the last segment has lost records at its end that the newest backup has.
+  bool has_longer_copy() {
+    if (!is_end_cut_ || damages_.size() != 1) {
+      return false;
+    }
+    const std::string& path = damages_[0].path;
+    const base::Bytes own = disk.get(path).value_or(base::Bytes());
+    const base::Bytes copy =
+        disk.get(backups().back() + path.substr(path.find("/jobs"))).value_or(base::Bytes());
+    return disk.identity_of(io::split_path(path).parent) &&
+           copy.size() >
+               std::max<std::size_t>(own.size(), tay::k_header_bytes) + tay::k_footer_bytes &&
+           std::equal(own.begin(), own.end(), copy.begin());
   }
 
   // Runs a repair, which a full disk or a crash may make the operator repeat. Returns the
   // consequences that it stated last.
-  Announcement run_repair(const Printed::Command& command, const Printed& plan) {
+  Announcement run_advised(const Printed::Command& command, const Printed& plan) {
     const Announcement told(json_at(plan.json(), "detail.consequences"));
     tell(fmt::format("{}", fmt::join(command, " ")));
     if (one_in(8)) {
@@ -181,8 +246,8 @@ class QueueLife final : public FaultyQueue {
     return told;
   }
 
-  // `keeps_untouched`: whether this way keeps every job whose records are all intact.
-  Announcement salvage(bool& keeps_untouched) {
+  Announcement salvage() {
+    bool keeps_untouched = true;
     Printed::Command command = {"salvage", k_store, "--json"};
     const bool fills = !backups().empty() && !one_in(3);
     if (fills) {
@@ -198,10 +263,6 @@ class QueueLife final : public FaultyQueue {
     const bool is_filled = json_at(plan.json(), "detail.fill.complete").text() == "true";
     VARVE_RULE(repair_works, is_filled || !fills || !is_covered(),
                "a backup has the bytes: " + plan.text());
-    if (json_at(plan.json(), "detail.consequences").text().contains("varve job policy")) {
-      note("policies put back");
-      has_unsure_policies_ = true;
-    }
     if (is_filled) {
       note("complete fill");
       for (auto& [id, job] : jobs_) {
@@ -211,7 +272,6 @@ class QueueLife final : public FaultyQueue {
     if (text_at(plan.json(), "schema") != "varve.salvage/1") {
       VARVE_RULE(repair_works, plan.says("backup"), plan.text());
       note("beyond salvage");
-      keeps_untouched = false;
       return restore();
     }
     if (const Json ways = json_at(plan.json(), "detail.ways"); !ways.is_null()) {
@@ -235,10 +295,9 @@ class QueueLife final : public FaultyQueue {
     }
     command.emplace_back("--replace");
     note("salvage");
-    if (json_at(plan.json(), "detail.consequences").text().contains("jobs_recovered")) {
-      note("jobs recovered");
-    }
-    return run_repair(command, plan);
+    Announcement told = run_advised(command, plan);
+    told.keeps_untouched = keeps_untouched;
+    return told;
   }
 
   Announcement restore() {
@@ -248,18 +307,63 @@ class QueueLife final : public FaultyQueue {
     const Printed plan = varve(command);
     VARVE_RULE(repair_works, plan.exit_code == 0, plan.text());
     command.pop_back();
-    Announcement told = run_repair(command, plan);
+    Announcement told = run_advised(command, plan);
+    after_restore(command[1], told);
+    return told;
+  }
+  void after_restore(const std::string& backup, Announcement& told) {
     note("restore");
-    has_unsure_policies_ = true;
+    told.backup = backup;
     is_end_cut_ = is_end_cut_ && told.count["jobs_may_vanish"] != UINT64_MAX;
     forget_chosen_retries();
-    is_restored_ = true;
-    return told;
+    nightly_.note_loss();
+  }
+
+  // The retention stays, and so does each pause and limit that the repair has not named.
+  void judge_settings(const Announcement& told) {
+    if (is_v2_) {
+      const Printed info = varve({"info", "--json", k_store});
+      VARVE_RULE(trouble_ends,
+                 info.out.contains(fmt::format(R"("terminal_retention":{{"minutes":{}}})",
+                                               k_retention_ms / k_minute_ms)) ||
+                     (!told.is_of_repair && told.text.contains("retention")),
+                 "the retention has changed; the repair said " + told.text + '\n' + info.text());
+    }
+    tay::QueuePolicies stored = server_->engine.policies();
+    // A policy file that was damaged cannot be compared, so one sentence has to do.
+    const bool names_all =
+        told.text.contains("varve job policy") || told.count.contains("settings_lost");
+    for (const char* const queue : {"a", "b"}) {
+      const Json before = tay::policy_json(policies_[queue]);
+      const Json after = tay::policy_json(stored[queue]);
+      for (const auto& [setting, value] : *before.as_object()) {
+        if (value.text() == json_at(after, setting).text()) {
+          continue;
+        }
+        const bool is_named =
+            setting == "paused"
+                ? told.text.contains(fmt::format("queue {} is paused", queue)) ||
+                      told.text.contains(fmt::format("pause of queue {} ends", queue))
+                : told.text.contains(fmt::format("queue {} changes: {} ", queue, setting));
+        VARVE_RULE(
+            told_beforehand, is_named || names_all,
+            fmt::format("{} of queue {} changes; the repair said {}", setting, queue, told.text));
+        note(told.backup.empty() ? "policies put back" : "policy changed by a restore");
+      }
+      if (!told.is_of_repair && saved_policies_.contains(told.backup)) {
+        VARVE_RULE(repair_works, stored[queue] == saved_policies_[told.backup][queue],
+                   "the restored policies are not the backup's");
+      }
+    }
+    policies_ = std::move(stored);
   }
 
   // Compares each job of the repaired store with the model and the announcement.
-  void judge(Announcement told, bool keeps_untouched) {
-    const bool is_restored = std::exchange(is_restored_, false);
+  void judge(Announcement told) {
+    const bool is_restored = !told.backup.empty();
+    if (told.count.contains("jobs_recovered")) {
+      note("jobs recovered");
+    }
     for (auto& [id, job] : jobs_) {
       const tay::Job* const stored = server_->engine.jobs().find(job.id);
       const std::string code = told.code_of[id];
@@ -275,17 +379,25 @@ class QueueLife final : public FaultyQueue {
       const auto why = [&](const char* what) {
         return fmt::format("job {} {} ({}); the repair said {}", id, what, how, told.text);
       };
-      // A backup does not show which of its jobs have expired since, but they must not run.
+      // The exception for expired jobs (faults.hpp).
       const bool returns_harmlessly = is_regained && told.count.contains("jobs_recovered") &&
                                       (is_held || tay::is_terminal(stored->state));
-      VARVE_RULE(
-          repair_works,
-          !keeps_untouched || job.is_touched || returns_harmlessly || (how.empty() && !runs_again),
-          why("changed although its records are intact"));
+      VARVE_RULE(repair_works,
+                 !told.keeps_untouched || job.is_touched || returns_harmlessly ||
+                     (how.empty() && !runs_again),
+                 why("changed although its records are intact"));
       VARVE_RULE(told_beforehand,
                  is_held == (code == "jobs_held") || (is_held && (job.is_held || is_restored)),
                  why("is held, or is not"));
+      VARVE_RULE(loss_is_told,
+                 !told.claims_no_harm ||
+                     ((how.empty() || is_regained) && !runs_again && (!is_held || job.is_held)),
+                 why("is lost or held, although the exit code was 0"));
+      if (!how.empty() || runs_again || job.is_unsure || !code.empty()) {
+        nightly_.note_loss();
+      }
       if (runs_again && !is_held) {
+        VARVE_RULE(repair_works, !told.is_of_repair, why("runs again, and is not held"));
         VARVE_RULE(told_beforehand,
                    code == "jobs_run_again" || (code == "jobs_may_run_again" && told.allows(code)),
                    why("runs again"));
@@ -310,8 +422,6 @@ class QueueLife final : public FaultyQueue {
       }
     }
   }
-
-  bool is_restored_ = false;
 };
 
 LifePlan queue_plan() {
@@ -322,11 +432,32 @@ LifePlan queue_plan() {
           .events = {"first run", "later run", "RetryLater", "cancellation", "restart", "kill",
                      "power failure", "backup", "compact", "salvage"},
           .impossible = {},
-          .also = {"at_most_once refusal", "timeout", "manual retry", "release", "pruning",
-                   "restore", "salvage --hold", "salvage --renumber", "interrupted repair",
-                   "repair on a full disk", "job repeated by a repair", "job lost in a repair",
-                   "policies deleted", "complete fill", "salvage --skip-unreadable",
-                   "last copy kept", "jobs recovered", "salvage --fill-unproven"}};
+          .also = {"at_most_once refusal",
+                   "timeout",
+                   "manual retry",
+                   "release",
+                   "pruning",
+                   "restore",
+                   "salvage --hold",
+                   "salvage --renumber",
+                   "interrupted repair",
+                   "repair on a full disk",
+                   "job repeated by a repair",
+                   "job lost in a repair",
+                   "policies deleted",
+                   "complete fill",
+                   "salvage --skip-unreadable",
+                   "last copy kept",
+                   "jobs recovered",
+                   "salvage --fill-unproven",
+                   "harmless repair",
+                   "harmful repair",
+                   "plan read",
+                   "repair by fill",
+                   "consent to unproven data",
+                   "policy changed by a restore",
+                   "lost end found by a backup",
+                   "pruning after a repair without a loss"}};
 }
 
 TEST(QueueLives, KeepTheRules) { run_lives(queue_plan()); }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The exports of a life. Each runs first without --allow-gap and then, if that fails, with it.
+// While the store is damaged, the operator waits for the repair instead.
 #pragma once
 
 #include "exports/dataset/directory.hpp"
@@ -16,9 +17,14 @@ class ExportingReader : public LifeReader, protected exports::ExportObserver {
  protected:
   using Outcome = std::expected<exports::ExportReport, output::OutputError>;
 
-  // Adds what the export said to `got`.
-  Outcome run(exports::ExportOptions options, CaughtUp& got) {
+  // Adds what the export said to `got`. Returns nullopt if it has met damage.
+  std::optional<Outcome> run(exports::ExportOptions options, CaughtUp& got) {
+    errors_ = 0;
     Outcome done = run_once(options);
+    if (has_met_damage(!done || done->verdict != Verdict::clean)) {
+      has_finished_ = done.has_value();
+      return std::nullopt;
+    }
     const std::string refusal = done ? "" : done.error().error.message;
     if (refusal.contains("numbers restart")) {
       got.breaks.push_back({BreakKind::restarted});
@@ -29,27 +35,36 @@ class ExportingReader : public LifeReader, protected exports::ExportObserver {
       for (const model::Gap& gap : done->gaps) {
         got.breaks.push_back({BreakKind::missing, gap});
       }
-      EXPECT_EQ(refusal.empty(), got.breaks.empty()) << refusal;
-      EXPECT_EQ(done->verdict, Verdict::clean);
+      VARVE_RULE(loss_is_told, refusal.empty() == got.breaks.empty(),
+                 "the gaps of an export are not what stopped it: " + refusal);
+      VARVE_RULE(model, done->verdict == Verdict::clean, "an export calls the store damaged");
     }
+    VARVE_RULE(model, errors_ == 0, "an export finds an error in an intact store");
     return done;
   }
   // Returns false, for catch_up().
   bool expect_refusal(const Outcome& done, bool is_justified) {
     oracle.note("refused");
-    EXPECT_EQ(done.error().error.reason, "store_changed");
-    EXPECT_TRUE(is_justified) << done.error().error.text();
+    VARVE_RULE(model, done.error().error.reason == "store_changed" && is_justified,
+               done.error().error.text());
     return false;
   }
 
+  bool has_finished_ = false;  // the run that met damage did not end in an error
+
  private:
   Outcome run_once(const exports::ExportOptions& options) {
-    const auto view = store_.format.open(store_.files, store_.path, {}).value();
-    return exports::run_export({store_.format, *view, store_.path}, request_, options, nullptr,
-                               *this, store_.files, io::system_environment());
+    const auto view = store_.format.open(store_.files, store_.path, {});
+    if (!view) {
+      return std::unexpected(output::OutputError{view.error()});
+    }
+    return exports::run_export({store_.format, **view, store_.path}, request_, options, nullptr,
+                               *this, store_.files, store_.life.environment);
   }
-  void add(Finding finding) override { EXPECT_NE(finding.severity, Severity::error); }
+  void add(Finding finding) override { errors_ += finding.severity == Severity::error ? 1 : 0; }
   void warn(const std::string&) override {}
+
+  int errors_ = 0;  // among the findings of this run
 };
 
 class GrowingDataset final : public ExportingReader {
@@ -61,11 +76,15 @@ class GrowingDataset final : public ExportingReader {
     const std::map<std::string_view, const char*> keys = {
         {"arena", "raw_len"}, {"jss", "kind"}, {"kladde", "op"}, {"tay", "schema"}};
     CaughtUp got;
-    const Outcome done =
+    const auto outcome =
         run({.output = path_,
              .partition_by = keys.at(store_.format.name()),
              .installation = fs::path(VARVE_TEST_TOOL).parent_path().parent_path()},
             got);
+    if (!outcome) {
+      return oracle.wait_for_repair(got, false);
+    }
+    const Outcome& done = *outcome;
     if (!done && done.error().error.reason == "duckdb_missing") {
       if (!std::exchange(lacks_duckdb, true)) {
         std::puts("skipped: a dataset needs DuckDB's library");
@@ -78,7 +97,9 @@ class GrowingDataset final : public ExportingReader {
     const output::DatasetSummary dataset =
         output::read_dataset_summary(store_.files, path_).value();
     for (const model::Gap& gap : done->gaps) {
-      EXPECT_NE(std::ranges::count(dataset.gaps, gap.first, &model::Gap::first), 0);
+      VARVE_RULE(copy_is_honest,
+                 std::ranges::count(dataset.gaps, gap.first, &model::Gap::first) != 0,
+                 "the dataset does not list " + gap.text());
     }
     got.count = dataset.state.rows - std::exchange(rows_, dataset.state.rows);
     oracle.judge(std::move(got));
@@ -94,26 +115,32 @@ class InterruptedExport final : public ExportingReader {
  public:
   using ExportingReader::ExportingReader;
   bool catch_up() override {
-    batches_left_ = written_.empty() ? 1 + store_.below(6) : UINT64_MAX;
+    batches_left_ = written_.empty() ? 1 + store_.life.below(6) : UINT64_MAX;
     CaughtUp got;
-    const Outcome done = run({.to = "jsonl", .output = path_, .resume = true}, got);
+    const auto outcome = run({.to = "jsonl", .output = path_, .resume = true}, got);
+    if (!outcome) {
+      oracle.wait_for_repair(got, true);
+      return false;  // its file is marked as damaged for good
+    }
+    const Outcome& done = *outcome;
     if (!done) {
       // It promises the file of an uninterrupted run, which a rewrite of its rows makes impossible.
       return expect_refusal(done, !oracle.continues() || !is_unchanged());
     }
-    const std::vector<std::string> lines = lines_of(
-        read_file(done->complete ? fs::path(path_) : store_.scratch / ('.' + name_ + ".partial")));
+    const std::vector<std::string> lines = lines_of(std::string(base::as_text(
+        must(store_.files.get(done->complete ? path_ : "/data/." + name_ + ".partial")))));
+    const auto [earlier, added] = std::ranges::mismatch(written_, lines);
+    VARVE_RULE(one_meaning, earlier == written_.end(), "a resumed export has changed its rows");
     if (lines.empty()) {
-      EXPECT_TRUE(written_.empty());
       return false;
     }
-    const auto [earlier, added] = std::ranges::mismatch(written_, lines);
-    EXPECT_EQ(earlier, written_.end());
-    EXPECT_EQ(fs::exists(path_ + ".gaps.json"), !done->gaps.empty());
+    VARVE_RULE(copy_is_honest,
+               store_.files.identity_of(path_ + ".gaps.json").has_value() == !done->gaps.empty(),
+               "the list of gaps of a resumed export is not what it reported");
     if (!oracle.continues() && got.breaks.empty()) {
       // The rewrite kept the rows that were written, so this is the file of an uninterrupted run.
-      EXPECT_FALSE(written_.empty());
-      EXPECT_EQ(lines, wanted_lines());
+      VARVE_RULE(one_meaning, !written_.empty() && lines == wanted_lines(),
+                 "a resumed export differs from an uninterrupted one");
       return false;
     }
     // The list of gaps covers the whole file, including what the store lacked at the first run.
@@ -132,7 +159,7 @@ class InterruptedExport final : public ExportingReader {
  private:
   bool wants_stop() override { return --batches_left_ == 0; }
   std::vector<std::string> wanted_lines() const {
-    std::vector<std::string> lines = store_.read(store_.path);
+    std::vector<std::string> lines = store_.present_lines();
     std::erase_if(lines, [&](const std::string& line) { return !oracle.wants({.line = line}); });
     return lines;
   }
@@ -166,18 +193,24 @@ class ClickHouseLoad final : public ExportingReader {
   using ExportingReader::ExportingReader;
   bool catch_up() override {
     CaughtUp got;
-    const Outcome done =
+    const auto outcome =
         run({.to = "clickhouse", .url = server_.url(), .table = name_, .create = true}, got);
     const FakeTable table = server_.table(name_);
-    EXPECT_EQ(table.overwritten, 0);
+    VARVE_RULE(one_meaning, table.overwritten == 0, "a load has replaced another record's row");
+    VARVE_RULE(model, table.needless_query.empty(),
+               "a load that has a cursor asks " + table.needless_query);
+    if (!outcome) {
+      return oracle.wait_for_repair(got, has_finished_);
+    }
+    const Outcome& done = *outcome;
     if (!done) {
       // Without sequence numbers the key is a record's place, which a later record can take.
       return expect_refusal(done, !oracle.continues() || removed() != removed_);
     }
     gaps_ += std::ssize(done->gaps);
-    EXPECT_EQ(
-        std::ranges::count_if(table.loads, [](const auto& row) { return !row.at(4).empty(); }),
-        gaps_);
+    const auto has_gap = [](const auto& row) { return !row.at(4).empty(); };
+    VARVE_RULE(copy_is_honest, std::ranges::count_if(table.loads, has_gap) == gaps_,
+               "the table of loads does not list the gaps that were reported");
     // Each load sends all rows, and so also adds the old ones that a restore has brought back.
     std::size_t revived = 0;
     for (const LifeRecord& record : store_.log.records) {

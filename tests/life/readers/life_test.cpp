@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Readers pause and resume while their store lives its life (store.hpp). Each must deliver
-// every record once or report exactly what it missed, and report nothing else.
-//
-// VARVE_LIFE_SEEDS sets the number of lives per kind of store, and VARVE_LIFE_FIRST the first seed.
+// Readers pause and resume while a store of any format lives its life (store.hpp). Each must
+// deliver every record once or report exactly what it missed, and report nothing else.
+#include <gtest/gtest.h>
+
 #include "store/view_pool.hpp"
 #include "tests/life/readers/exports.hpp"
 #include "tests/life/readers/local.hpp"
@@ -45,114 +45,168 @@ std::vector<ReaderSlot> readers_of(const LifeStore& store) {
   return slots;
 }
 
-// A store that a binding holds open shows the log as it is now.
-void expect_current(store::ViewPool& views, const LifeLog& log) {
-  const auto view = views.take().value();
-  LineCollector rows(*view);
-  FindingList findings;
-  EXPECT_TRUE(view->scan({}, rows, findings));
-  EXPECT_EQ(std::ssize(rows.lines),
-            std::ranges::count(log.records, LifeRecord::Fate::present, &LifeRecord::fate));
-}
+class ReadersLife final : public ProductLife {
+ public:
+  // In a story, a reader runs only in the step of its name, and after the repair that it waits for.
+  ReadersLife(std::uint64_t seed, const std::string& kind, bool is_story)
+      : ProductLife(seed), store_(*this, kind), is_story_(is_story) {}
 
-// The reader named `idle` never reads, which gives the seed another life.
-void live(const std::string& kind, std::uint64_t seed, LifeTally& tally,
-          std::string_view idle = {}) {
-  constexpr int k_steps = 60;
-  LifeStore store(kind, seed);
-  LifeServer server(store);
-  store::ViewPool held({&store.format, &store.files, store.path, {}, true});
-  std::vector<ReaderSlot> slots = readers_of(store);
-  std::string story = "seed " + std::to_string(seed) + ":";
-  for (int step = 0; step < k_steps && !testing::Test::HasFailure(); ++step) {
-    story += " " + store.step();
-    server.poll();
-    expect_current(held, store.log);
-    for (ReaderSlot& slot : slots) {
-      if (store.below(slot.mean_pause) != 0 || testing::Test::HasFailure()) {
-        continue;
-      }
-      story += " [" + slot.name + (slot.filtered ? " with filter]" : "]");
-      if (!slot.reader || slot.reader->oracle.lost_its_witness()) {
-        slot.reader = slot.make({store, server, tally, slot.name, slot.filtered});
-      }
-      if (slot.name != idle && !slot.reader->catch_up()) {
+  std::vector<Step> steps() override {
+    std::vector<Step> all = store_.steps();
+    for (ReaderSlot& slot : slots_) {
+      all.push_back({slot.name + (slot.filtered ? " with filter" : ""), 0, [&] { run(slot); }});
+    }
+    return all;
+  }
+
+  void check() override {
+    server_.poll();
+    check_held_view();
+    const bool is_restored =
+        std::exchange(restores_, store_.done("restore")) != store_.done("restore");
+    for (ReaderSlot& slot : slots_) {
+      const bool waits = slot.reader && slot.reader->oracle.is_waiting();
+      if (waits && is_restored) {
         slot.reader.reset();
+      } else if ((waits && !store_.is_damaged()) ||
+                 (!is_story_ && one_in(slot.mean_pause / (store_.is_damaged() ? 2 : 1)))) {
+        run(slot);
       }
     }
   }
-  EXPECT_FALSE(testing::Test::HasFailure()) << story << '\n' << store.text();
-}
 
-// A change to the simulation gives each seed another life, which may lack what it was kept for.
-void live_through(const std::string& situation, const std::string& kind, std::uint64_t seed,
-                  std::string_view idle = {}) {
-  if (testing::Test::HasFailure()) {
-    return;
+  std::string state() override { return store_.text(); }
+
+ private:
+  void run(ReaderSlot& slot) {
+    tell('[' + slot.name + (slot.filtered ? " with filter]" : "]"));
+    if (!slot.reader || slot.reader->oracle.lost_its_witness()) {
+      slot.reader = slot.make({store_, server_, slot.name, slot.filtered});
+    }
+    if (!slot.reader->catch_up()) {
+      slot.reader.reset();
+    }
   }
-  LifeTally tally;
-  live(kind, seed, tally, idle);
-  if (!GrowingDataset::lacks_duckdb) {  // otherwise this was another life
-    EXPECT_THAT(tally, testing::Contains(testing::Key(situation))) << "seed " << seed;
+
+  // A store that a binding holds open shows the log as it is now.
+  void check_held_view() {
+    if (store_.is_damaged()) {
+      return;
+    }
+    const auto view = must(held_.take());
+    LineCollector rows(*view);
+    FindingList findings;
+    must(view->scan({}, rows, findings), "reading a held view");
+    VARVE_RULE(model, rows.lines.size() == store_.present_lines().size(), "a held view is stale");
   }
-}
 
-TEST(RareLife, ARecorderRewindsAfterARestore) {
-  live_through("record: went back", "feed", 51);
-  live_through("record: went back", "feed", 60);
-}
-
-TEST(RareLife, ARecorderNamesALossBeforeTheFirstRowOfItsSource) {
-  live_through("record: gap before the first row", "feed", 70);
-}
-
-TEST(RareLife, ASecondSalvageDoesNotNameRowsThatAMirrorHas) {
-  live_through("mirror: gap after a second salvage", "jss", 131);
-  live_through("mirror: gap after a second salvage", "feed", 51, "dataset");
-}
-
-TEST(RareLife, AMirrorReportsARestoreBeforeTheGapsAroundIt) {
-  live_through("mirror: went back among gaps", "jss", 403);
-  live_through("mirror: went back among gaps", "feed", 749);
-}
-
-TEST(RareLife, AFollowerNoticesThatAnEarlierSegmentGrewPastItsRecord) {
-  live_through("follow: went back and grew", "feed", 193, "dataset");
-}
+  LifeStore store_;
+  const bool is_story_;
+  LifeServer server_{store_};
+  store::ViewPool held_{{&store_.format, &disk, store_.path, {}, true}};
+  std::vector<ReaderSlot> slots_ = readers_of(store_);
+  int restores_ = 0;  // at the last check
+};
 
 class Life : public testing::TestWithParam<std::string> {};
 
 TEST_P(Life, EveryReaderGetsEachRecordOnceOrNamesWhatItMissed) {
-  const auto setting = [](const char* name, std::uint64_t otherwise) -> std::uint64_t {
-    const char* const text = std::getenv(name);
-    return text != nullptr ? std::stoull(text) : otherwise;
-  };
-  const std::uint64_t first = setting("VARVE_LIFE_FIRST", 1);
-  const std::uint64_t end = first + setting("VARVE_LIFE_SEEDS", 4);
-  LifeTally tally;
-  for (std::uint64_t seed = first; seed < end && !HasFailure(); ++seed) {
-    live(GetParam(), seed, tally);
-  }
-  for (const auto& [what, count] : tally) {
-    std::printf("%s %d; ", what.c_str(), count);
-  }
-  std::puts("");
-  // The lives must have contained what the test is about.
   const std::map<std::string, std::vector<std::string>> expected = {
-      {"arena", {"cursor: compacted unread", "position: stale", "clickhouse: refused"}},
+      {"arena",
+       {"cursor: compacted unread", "position: stale", "clickhouse: refused",
+        "cursor: met damage"}},
       {"kladde", {"follow: gap", "follow: continued"}},
-      {"tay", {"follow: went back", "resume: continued"}},
+      {"tay", {"follow: went back", "resume: continued", "clickhouse: met damage"}},
       {"tay2", {"follow: compacted unread", "clickhouse: refused"}},
-      {"jss", {"follow: gap", "stream: gap", "mirror: gap", "record: gap"}},
+      {"jss",
+       {"follow: gap", "stream: gap", "mirror: gap", "record: gap", "clickhouse: met damage"}},
       {"feed", {"follow: gap", "stream: continued", "mirror: continued", "record: continued"}}};
-  for (const std::string& what : expected.at(GetParam())) {
-    EXPECT_TRUE(first != 1 || tally.contains(what)) << what;
-  }
+  const auto make = [](std::uint64_t seed) {
+    return std::make_unique<ReadersLife>(seed, GetParam(), false);
+  };
+  run_lives({.make = make, .seeds = 4, .steps = 60, .also = expected.at(GetParam())});
 }
 
 INSTANTIATE_TEST_SUITE_P(EveryFormat, Life,
                          testing::Values("arena", "kladde", "tay", "tay2", "jss", "feed"),
                          [](const auto& one) { return one.param; });
+
+// Situations that random steps reach in fewer than one of fifty lives. `steps` has commas between
+// the names.
+void tell_story(const std::string& kind, std::uint64_t seeds, const std::string& steps,
+                const std::vector<std::string>& must_occur) {
+  LifePlan plan{
+      .make = [&](std::uint64_t seed) { return std::make_unique<ReadersLife>(seed, kind, true); },
+      .seeds = seeds,
+      .also = must_occur};
+  std::istringstream names(steps);
+  for (std::string name; std::getline(names >> std::ws, name, ',');) {
+    plan.story.push_back(name);
+  }
+  run_lives(plan);
+}
+
+TEST(RareLife, EveryReaderMeetsDamageAndContinuesAfterItsRepair) {
+  const std::string all = "cursor, follow, dataset, clickhouse, stream, mirror, ";
+  for (const char* const kind : {"jss", "feed"}) {
+    tell_story(kind, 3,
+               "append, seal, " + all +
+                   "mark the next record, append, append, seal, append, append, "
+                   "backup, harm the mark, " +
+                   all + "append, " + all + "repair",
+               {"follow: continued after a repair", "clickhouse: continued after a repair",
+                "stream: continued after a repair", "mirror: continued after a repair"});
+  }
+}
+
+TEST(RareLife, ALoadReplacesNoRowWhileDamageHidesARestore) {
+  for (const char* const kind : {"tay", "jss"}) {
+    tell_story(kind, 1,
+               "append, backup, append, append, clickhouse, mark the last record, restore, append, "
+               "append, append, append, append, append, append, append, harm the mark, clickhouse",
+               {"clickhouse: met damage"});
+  }
+}
+
+TEST(RareLife, ARecorderRewindsAfterARestore) {
+  tell_story("feed", 4,
+             "append, append, seal, backup, append, append, record, restore, "
+             "append, append, append, append, append, record",
+             {"record: went back"});
+}
+
+TEST(RareLife, ARecorderNamesALossBeforeTheFirstRowOfItsSource) {
+  tell_story("feed", 2,
+             "append, seal, record, mark the next record, append, append, seal, append, seal, "
+             "append, harm the mark, repair, retain, record",
+             {"record: gap before the first row"});
+}
+
+TEST(RareLife, ASecondSalvageDoesNotNameRowsThatAMirrorHas) {
+  for (const char* const kind : {"jss", "feed"}) {
+    tell_story(kind, 2,
+               "append, append, seal, mirror, mark the last record, append, append, seal, append, "
+               "append, harm the mark, repair, harm the mark, repair, mirror",
+               {"mirror: gap after a second salvage"});
+  }
+}
+
+TEST(RareLife, AMirrorReportsARestoreBeforeTheGapsAroundIt) {
+  for (const char* const kind : {"jss", "feed"}) {
+    tell_story(
+        kind, 1,
+        "append, append, seal, append, append, backup, seal, append, seal, append, seal, append, "
+        "retain, retain, retain, mirror, restore, harm the mark, repair, mirror",
+        {"mirror: went back among gaps"});
+  }
+}
+
+TEST(RareLife, AFollowerNoticesThatAnEarlierSegmentGrewPastItsRecord) {
+  tell_story("feed", 12,
+             "append, backup, seal, append, follow, restore, append, append, append, append, seal, "
+             "append, follow",
+             {"follow: went back and grew"});
+}
 
 }  // namespace
 }  // namespace varve::test

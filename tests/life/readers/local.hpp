@@ -18,19 +18,31 @@ class KilledReader final : public LifeReader {
   using LifeReader::LifeReader;
   bool catch_up() override {
     CaughtUp got;
+    bool told = false;
     for (const bool one_batch : {true, true, false}) {
       store::ContinuedScan scan(store_.format, model::Cursor::parse(cursor_).value(),
                                 [&](const model::Continuity& how) {
                                   got.breaks.push_back(how);
                                   return Result<void>();
                                 });
-      const auto view = store_.format.open(store_.files, store_.path, {}).value();
-      LineCollector rows(*view);
+      const auto view = store_.format.open(store_.files, store_.path, {});
+      if (!view && store_.is_damaged()) {
+        return oracle.wait_for_repair(got, true);
+      }
+      VARVE_RULE(model, view, view.error().text());
+      LineCollector rows(**view);
       rows.one_batch = one_batch;
       FindingList findings;
-      EXPECT_EQ(scan.run(*view, request_, rows, findings).value().verdict, Verdict::clean);
+      const auto summary = scan.run(**view, request_, rows, findings);
+      const bool is_clean = summary && summary->verdict == Verdict::clean;
+      VARVE_RULE(model, is_clean || store_.is_damaged(),
+                 summary ? "the cursor meets damage" : summary.error().text());
+      told = told || !is_clean;
       got.lines.insert(got.lines.end(), rows.lines.begin(), rows.lines.end());
       cursor_ = scan.cursor().text();
+    }
+    if (has_met_damage(told || !got.breaks.empty())) {
+      return oracle.wait_for_repair(got, true);
     }
     oracle.judge(std::move(got));
     return true;
@@ -55,16 +67,20 @@ class PausedFollower final : public LifeReader, private store::FollowOutput {
       thread_ = std::jthread([this] { run(); });
     }
     polled_.acquire();
+    const bool told = std::exchange(errors_, findings_.errors()) != findings_.errors() || ended_;
+    if (has_met_damage(told || !got_.breaks.empty())) {
+      return oracle.wait_for_repair(std::exchange(got_, {}), true) && !ended_;
+    }
+    VARVE_RULE(model, !told, "follow fails or meets damage in an intact store: " + failure_);
     oracle.judge(std::exchange(got_, {}));
-    return !ended_;
+    return true;
   }
 
  private:
   void run() {
-    FindingList findings;
     const auto verdict = store::follow(store_.format, store_.files,
-                                       {store_.path, {}, request_, {}, {}, true}, *this, findings);
-    EXPECT_TRUE(verdict == Verdict::clean) << (verdict ? "damage" : verdict.error().text());
+                                       {store_.path, {}, request_, {}, {}, true}, *this, findings_);
+    failure_ = verdict ? "" : verdict.error().text();
     ended_ = true;
     polled_.release();
   }
@@ -80,7 +96,11 @@ class PausedFollower final : public LifeReader, private store::FollowOutput {
     return !ended_;
   }
 
+  // The semaphores let only one thread at a time use these four.
   CaughtUp got_;
+  FindingList findings_;
+  std::uint64_t errors_ = 0;  // among them, at the last poll
+  std::string failure_;
   std::atomic<bool> ended_ = false;
   std::counting_semaphore<> poll_{0};
   std::counting_semaphore<> polled_{0};
@@ -92,15 +112,19 @@ class PositionKeeper final : public LifeReader {
  public:
   using LifeReader::LifeReader;
   bool catch_up() override {
-    const auto reader = arena::LogReader::open(store_.files, store_.path, {}).value();
+    if (store_.is_damaged()) {
+      return check_despite_damage();
+    }
+    const auto reader = must(arena::LogReader::open(store_.files, store_.path, {}));
     // A position has no fingerprint, so it cannot show that a restore has reused it.
     if (!payload_.empty() && restores_ == store_.done("restore")) {
       const auto record = reader->read(position_);
       const bool moved = moves_ != store_.done("compact retain salvage");
       if (record) {
-        EXPECT_EQ(base::as_text(record->payload), payload_);
+        check_meaning(record->payload);
       } else {
-        EXPECT_TRUE(moved && record.error().reason == "stale-position") << record.error().text();
+        VARVE_RULE(model, moved && record.error().reason == "stale-position",
+                   record.error().text());
       }
       oracle.note(record ? "continued" : "stale");
     }
@@ -116,6 +140,19 @@ class PositionKeeper final : public LifeReader {
   }
 
  private:
+  void check_meaning(base::ByteSpan payload) const {
+    VARVE_RULE(one_meaning, base::as_text(payload) == payload_, "a position names another record");
+  }
+  bool check_despite_damage() const {
+    const auto reader = arena::LogReader::open(store_.files, store_.path, {});
+    if (reader && !payload_.empty() && restores_ == store_.done("restore")) {
+      if (const auto record = (*reader)->read(position_)) {
+        check_meaning(record->payload);
+      }
+    }
+    return true;
+  }
+
   arena::Position position_;
   std::string payload_;
   int restores_ = 0;

@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Knows which records of a life a reader has passed, and judges what it does next.
+//
+// A reader that meets damage must say so. What it has got by then is judged together with its first
+// run after the repair.
 #pragma once
+
+#include <fmt/ranges.h>
 
 #include "model/cursor.hpp"
 #include "model/descriptor.hpp"
@@ -9,8 +14,6 @@
 namespace varve::test {
 
 using BreakKind = model::Continuity::Kind;
-// How often each thing happened, as "READER: WHAT".
-using LifeTally = std::map<std::string, int>;
 
 // What a reader got and said while it caught up.
 struct CaughtUp {
@@ -24,8 +27,8 @@ struct CaughtUp {
 class ReaderOracle {
  public:
   // `wanted`: text in each row that passes the reader's filter.
-  ReaderOracle(const LifeStore& store, std::string reader, std::string wanted, LifeTally& tally)
-      : store_(store), reader_(std::move(reader)), wanted_(std::move(wanted)), tally_(tally) {}
+  ReaderOracle(const LifeStore& store, std::string reader, std::string wanted)
+      : store_(store), reader_(std::move(reader)), wanted_(std::move(wanted)) {}
 
   // Whether the log went back, and then removed, compacted or sealed the place where that would
   // show. docs/safety/gaps.md states these limits.
@@ -53,9 +56,38 @@ class ReaderOracle {
   }
   bool has_passed(const LifeRecord& record) const { return passed_.contains(record.id); }
   bool wants(const LifeRecord& record) const { return record.line.contains(wanted_); }
-  void note(const std::string& what) { ++tally_[reader_ + ": " + what]; }
+  void note(const std::string& what) { store_.life.note(reader_ + ": " + what); }
+
+  // The reader has told of damage. `skips`: it goes on after the hurt records, and so need neither
+  // deliver nor name them later. Returns false if the model cannot follow it any further.
+  bool wait_for_repair(const CaughtUp& got, bool skips) {
+    VARVE_RULE(model, store_.is_damaged(), reader_ + " calls an intact store damaged");
+    note("met damage");
+    for (const std::string& line : got.lines) {
+      const auto is_it = [&](const LifeRecord& one) {
+        return content_of(one.line) == content_of(line);
+      };
+      VARVE_RULE(one_meaning, std::ranges::any_of(store_.log.records, is_it),
+                 reader_ + " invents " + line);
+    }
+    waiting_ = waiting_.value_or(CaughtUp());
+    add(*waiting_, got);
+    if (skips) {
+      excused_.insert(store_.hurt().begin(), store_.hurt().end());
+    }
+    // Only an archive's records keep their numbers through a repair.
+    return store_.is_jss() && continues();
+  }
+  bool is_waiting() const { return waiting_.has_value(); }
 
   void judge(CaughtUp got) {
+    if (auto earlier = std::exchange(waiting_, std::nullopt)) {
+      note("continued after a repair");
+      add(*earlier, got);
+      got.lines = std::move(earlier->lines);
+      got.breaks = std::move(earlier->breaks);
+      got.by_payload = true;  // a repair may have moved the rows
+    }
     const LifeLog& log = store_.log;
     std::span<const model::Continuity> gaps = got.breaks;
     const bool is_new = !numbering_;
@@ -72,33 +104,18 @@ class ReaderOracle {
       gaps = gaps.subspan(1);
     } else if (went_back()) {
       // Only a filter that none of the undone records matched leaves nothing to report.
-      EXPECT_TRUE(last_delivered_ == 0 ||
-                  std::ranges::count(log.records, last_delivered_, &LifeRecord::id) != 0)
-          << "the log went back, and the reader said nothing";
+      VARVE_RULE(loss_is_told,
+                 last_delivered_ == 0 ||
+                     std::ranges::count(log.records, last_delivered_, &LifeRecord::id) != 0,
+                 "the log went back, and " + reader_ + " said nothing");
     }
     const auto reached = std::span(log.records).first(std::min(got.end, log.records.size()));
     judge_gaps(reached, gaps, is_new || gaps.size() != got.breaks.size());
-    std::vector<std::string> expected;
-    for (const LifeRecord& record : reached) {
-      if (passed_.insert(record.id).second && record.fate == Fate::present &&
-          record.line.contains(wanted_)) {
-        expected.push_back(got.by_payload ? payload_of(record.line) : record.line);
-        last_delivered_ = record.id;
-        last_delivered_number_ = record.number;
-      }
-    }
-    if (got.by_payload) {
-      std::ranges::transform(got.lines, got.lines.begin(), payload_of);
-    }
-    if (got.count) {
-      EXPECT_EQ(got.count, expected.size());
-    } else {
-      EXPECT_EQ(got.lines, expected);
-    }
-    if (!is_new && !expected.empty()) {
+    if (judge_rows(reached, std::move(got.lines), got) && !is_new) {
       note("continued");
     }
     move_past(gaps);
+    excused_.clear();
   }
 
   // What distinguishes a jss row in every form.
@@ -109,6 +126,41 @@ class ReaderOracle {
 
  private:
   using Fate = LifeRecord::Fate;
+
+  static void add(CaughtUp& all, const CaughtUp& more) {
+    all.lines.insert(all.lines.end(), more.lines.begin(), more.lines.end());
+    all.breaks.insert(all.breaks.end(), more.breaks.begin(), more.breaks.end());
+  }
+  // Without the place, which a reader may not know after damage.
+  static std::string_view content_of(std::string_view line) {
+    return line.substr(0, line.rfind("\"at\":"));
+  }
+
+  // Returns whether any row was due.
+  bool judge_rows(std::span<const LifeRecord> reached, std::vector<std::string> lines,
+                  const CaughtUp& how) {
+    if (how.by_payload) {
+      std::ranges::transform(lines, lines.begin(), payload_of);
+    }
+    std::vector<std::string> expected;
+    for (const LifeRecord& record : reached) {
+      if (!passed_.insert(record.id).second || record.fate != Fate::present || !wants(record)) {
+        continue;
+      }
+      std::string line = how.by_payload ? payload_of(record.line) : record.line;
+      if (how.count || !excused_.contains(record.id) || std::ranges::count(lines, line) != 0) {
+        expected.push_back(std::move(line));
+        last_delivered_ = record.id;
+        last_delivered_number_ = record.number;
+      }
+    }
+    VARVE_RULE(one_meaning, how.count ? how.count == expected.size() : lines == expected,
+               fmt::format("{} got {} rows:\n{}\ninstead of these {}:\n{}", reader_,
+                           how.count.value_or(lines.size()), fmt::join(lines, "\n"),
+                           expected.size(), fmt::join(expected, "\n")));
+    return !expected.empty();
+  }
+  std::string said(const model::Continuity& how) const { return reader_ + " said: " + how.text(); }
 
   bool went_back() const {
     return numbering_ == store_.log.numbering && last_ != 0 &&
@@ -160,18 +212,21 @@ class ReaderOracle {
     passed_.clear();
     last_delivered_ = 0;
     if (breaks.empty()) {
-      EXPECT_EQ(last_, 0U) << "the log was rewritten, and the reader said nothing";
+      VARVE_RULE(loss_is_told, last_ == 0,
+                 "the log was rewritten, and " + reader_ + " said nothing");
       return {};
     }
     const model::Continuity& how = breaks.front();
     note("rewritten");
     if (is_successor && unread == 0) {
       note("restarted");
-      EXPECT_EQ(how.kind, BreakKind::restarted) << how.text();
+      VARVE_RULE(model, how.kind == BreakKind::restarted, said(how));
     } else if (is_successor) {
       note("compacted unread");
-      EXPECT_EQ(how.kind, BreakKind::missing) << how.text();
-      EXPECT_EQ(how.gap.last.value_or(0) + 1 - how.gap.first.value_or(0), unread) << how.text();
+      VARVE_RULE(loss_is_told,
+                 how.kind == BreakKind::missing &&
+                     how.gap.last.value_or(0) + 1 - how.gap.first.value_or(0) == unread,
+                 said(how));
     }
     return breaks.subspan(1);
   }
@@ -181,14 +236,15 @@ class ReaderOracle {
                   bool starts_over) {
     std::vector<std::uint64_t> lost;
     for (const LifeRecord& record : reached) {
-      if (!has_passed(record) && record.fate == Fate::lost && record.line.contains(wanted_)) {
+      if (!has_passed(record) && record.fate == Fate::lost && wants(record) &&
+          !excused_.contains(record.id)) {
         lost.push_back(record.number);
       }
     }
     std::uint64_t reported = 0;
     for (const model::Continuity& how : gaps) {
       note("gap");
-      ASSERT_TRUE(how.kind == BreakKind::missing || how.kind == BreakKind::hole) << how.text();
+      VARVE_RULE(model, how.kind == BreakKind::missing || how.kind == BreakKind::hole, said(how));
       reported += how.gap.last.value_or(0) + 1 - how.gap.first.value_or(0);
       if (store_.format.has_seq()) {
         std::erase_if(lost, [&](std::uint64_t number) { return how.gap.overlaps(number, number); });
@@ -197,10 +253,10 @@ class ReaderOracle {
       }
     }
     if (!starts_over && store_.format.has_seq()) {
-      EXPECT_THAT(lost, testing::IsEmpty()) << "skipped silently";
+      VARVE_RULE(loss_is_told, lost.empty(), fmt::format("{} skips {} silently", reader_, lost));
     } else if (!starts_over) {
-      EXPECT_EQ(reported, lost.size());
-      EXPECT_EQ(gaps.empty(), lost.empty());
+      VARVE_RULE(loss_is_told, reported == lost.size() && gaps.empty() == lost.empty(),
+                 fmt::format("{} reports {} of {} lost records", reader_, reported, lost.size()));
     }
   }
 
@@ -209,15 +265,17 @@ class ReaderOracle {
     bool names_one = false;
     for (const LifeRecord& record : store_.log.records) {
       if (gap.overlaps(record.number, record.number)) {
-        EXPECT_NE(record.fate, Fate::present) << gap.text();
-        EXPECT_FALSE(has_passed(record) && record.id <= last_delivered_) << gap.text();
+        VARVE_RULE(loss_is_told, record.fate != Fate::present || excused_.contains(record.id),
+                   reader_ + " names a record that is there: " + gap.text());
+        VARVE_RULE(loss_is_told, !has_passed(record) || record.id > last_delivered_,
+                   reader_ + " names a record that it has had: " + gap.text());
         names_one = names_one || !has_passed(record);
       } else if (record.lost_unindexed && record.number < gap.first) {
         // Between sparse numbers, only an index shows where the lost block ended.
         names_one = names_one || (store_.is_sparse() && is_last_before(record, gap));
       }
     }
-    EXPECT_TRUE(names_one) << "false alarm: " << gap.text();
+    VARVE_RULE(loss_is_told, names_one, reader_ + " raises a false alarm: " + gap.text());
   }
   bool is_last_before(const LifeRecord& record, const model::Gap& gap) const {
     return &record == &store_.log.records.back() || std::next(&record)->number > gap.first;
@@ -226,7 +284,8 @@ class ReaderOracle {
   const LifeStore& store_;
   std::string reader_;
   std::string wanted_;
-  LifeTally& tally_;
+  std::optional<CaughtUp> waiting_;  // what it has got since it met damage
+  std::set<std::uint64_t> excused_;  // ids
   std::optional<std::uint64_t> numbering_;
   std::set<std::uint64_t> passed_;  // ids, as are the next two
   std::uint64_t last_ = 0;
@@ -242,7 +301,6 @@ class LifeServer;
 struct ReaderSetting {
   LifeStore& store;
   LifeServer& server;
-  LifeTally& tally;
   std::string name;
   bool filtered = false;
 };
@@ -250,7 +308,7 @@ struct ReaderSetting {
 class LifeReader {
  public:
   explicit LifeReader(const ReaderSetting& setting)
-      : oracle(setting.store, setting.name, setting.filtered ? "did:plc:a" : "", setting.tally),
+      : oracle(setting.store, setting.name, setting.filtered ? "did:plc:a" : ""),
         store_(setting.store),
         server_(setting.server) {
     request_.threads = 1;
@@ -264,11 +322,16 @@ class LifeReader {
   ReaderOracle oracle;
 
  protected:
+  // Whether the run is to be judged after the repair.
+  bool has_met_damage(bool told) const {
+    return store_.is_damaged() && (told || oracle.is_waiting());
+  }
+
   LifeStore& store_;
   LifeServer& server_;
   ScanRequest request_;
-  const std::string name_ = "to_" + std::to_string(store_.random());  // of its destination
-  const std::string path_ = store_.scratch / name_;
+  const std::string name_ = "to_" + std::to_string(store_.life.random());  // of its destination
+  const std::string path_ = "/data/" + name_;
 };
 
 }  // namespace varve::test

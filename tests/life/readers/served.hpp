@@ -26,6 +26,9 @@ class PausedSubscriber final : public LifeReader, private serve::WebSocket {
       if (thread_.joinable()) {
         resume_.release();
       } else if (!connect()) {
+        if (is_unreadable()) {
+          return oracle.wait_for_repair({}, false);
+        }
         continue;
       }
       idle_.acquire();
@@ -36,21 +39,26 @@ class PausedSubscriber final : public LifeReader, private serve::WebSocket {
         return true;
       }
       thread_.join();
+      if (is_unreadable() && replacements_ == store_.done("restore salvage")) {
+        return oracle.wait_for_repair({}, false);
+      }
       // A paused stream may still have the file open that was corrupted before its salvage.
       if (last_frame_.contains("the archive was replaced") ||
           last_frame_.contains("the archive cannot be read")) {
         oracle.note("refused");
-        EXPECT_NE(replacements_, store_.done("restore salvage"));
+        VARVE_RULE(model, replacements_ != store_.done("restore salvage"), last_frame_);
         return false;
       }
-      EXPECT_THAT(last_frame_, testing::HasSubstr(R"("error":"CursorTooOld")"));
+      VARVE_RULE(model, last_frame_.contains(R"("error":"CursorTooOld")"), last_frame_);
       pass(gap_in(last_frame_));
     }
-    ADD_FAILURE() << "the stream does not advance: " << last_frame_;
-    return false;
+    break_rule(Rule::model, "the stream does not advance: " + last_frame_);
   }
 
  private:
+  bool is_unreadable() const {
+    return store_.is_damaged() && last_frame_.contains("the archive cannot be read");
+  }
   static model::Gap gap_in(const std::string& frame) {
     std::istringstream words(frame.substr(frame.find("\"record")));
     std::string word;
@@ -76,8 +84,12 @@ class PausedSubscriber final : public LifeReader, private serve::WebSocket {
     request.parameters.emplace("cursor", std::to_string(cursor_));
     auto accepted = server_.streams->routes().front().accept(request);
     if (const auto* refusal = std::get_if<serve::HttpResponse>(&accepted)) {
-      const std::string& text = std::get<std::string>(refusal->body.at(0));
-      pass({cursor_, std::stoull(text.substr(text.find("replayed is ") + 12)) - 1});
+      last_frame_ = std::get<std::string>(refusal->body.at(0));
+      if (!is_unreadable()) {
+        const std::size_t at = last_frame_.find("replayed is ");
+        VARVE_RULE(model, at != std::string::npos, last_frame_);
+        pass({cursor_, std::stoull(last_frame_.substr(at + 12)) - 1});
+      }
       return false;
     }
     open_ = true;
@@ -94,6 +106,7 @@ class PausedSubscriber final : public LifeReader, private serve::WebSocket {
     last_frame_ = data;
     if (data.contains("{\"id\":")) {
       got_.lines.push_back(last_frame_);
+      cursor_ = std::stoull(last_frame_.substr(data.find("\"seq\":") + 6)) + 1;
     }
     return {};
   }
@@ -151,6 +164,10 @@ class PausedMirror final : public CopyingReader {
       return true;  // the server lists nothing
     }
     const Result<void> first = round(false);
+    if (has_met_damage(!first)) {
+      check_copy_is_intact();
+      return oracle.wait_for_repair({}, false);
+    }
     if (!first && first.error().reason != model::k_gap_reason) {
       // After a restore, a segment that the copy has can be active again.
       oracle.note("refused");
@@ -158,14 +175,19 @@ class PausedMirror final : public CopyingReader {
           std::ranges::count(store_.log.records, LifeRecord::Fate::lost, &LifeRecord::fate) != 0) {
         oracle.note("went back among gaps");
       }
-      EXPECT_TRUE(first.error().reason == model::k_went_back_reason ||
-                  first.error().system_errno == EEXIST);
-      EXPECT_NE(replacements_, store_.done("restore salvage")) << first.error().text();
+      VARVE_RULE(model,
+                 (first.error().reason == model::k_went_back_reason ||
+                  first.error().system_errno == EEXIST) &&
+                     replacements_ != store_.done("restore salvage"),
+                 first.error().text());
       return false;
     }
-    EXPECT_TRUE(first || round(true));
+    if (!first) {
+      must(round(true), "mirror --allow-gap");
+    }
     CaughtUp got{.breaks = new_gaps(), .end = end};
-    EXPECT_TRUE(first.has_value() == got.breaks.empty() || (first && last_seq_ == 0));
+    VARVE_RULE(loss_is_told, first.has_value() == got.breaks.empty() || (first && last_seq_ == 0),
+               "the gaps of a mirror are not what stopped it");
     // A restore can bring back segments from before the copy's first, with their gaps.
     std::erase_if(got.breaks, [&](const model::Continuity& how) {
       return store_.done("restore") != 0 && how.gap.last < first_seq_;
@@ -179,9 +201,9 @@ class PausedMirror final : public CopyingReader {
     }
     for (const LifeRecord& record : store_.log.records) {
       const std::string payload = ReaderOracle::payload_of(record.line);
-      EXPECT_TRUE(payloads.contains(payload) || !payloads_.contains(payload) ||
-                  record.was_compacted)
-          << "the copy has lost " << record.line;
+      VARVE_RULE(copy_is_honest,
+                 payloads.contains(payload) || !payloads_.contains(payload) || record.was_compacted,
+                 "the copy has lost " + record.line);
     }
     oracle.judge(std::move(got));
     payloads_ = std::move(payloads);
@@ -194,6 +216,19 @@ class PausedMirror final : public CopyingReader {
   }
 
  private:
+  // A segment that fails its check stays out of the copy, which may then have a hole.
+  void check_copy_is_intact() const {
+    const auto view = store_.format.open(store_.files, path_, {});
+    FindingList findings;
+    if (view && (*view)->verify({}, findings)) {
+      for (const Finding& finding : findings.findings()) {
+        VARVE_RULE(copy_is_honest,
+                   finding.severity != Severity::error || finding.code == model::k_hole_reason,
+                   "the mirror has taken damage: " + to_error(finding).text());
+      }
+    }
+  }
+
   Result<void> round(bool allow_gap) {
     serve::MirrorOptions options;
     options.allow_gap = allow_gap;
@@ -202,6 +237,11 @@ class PausedMirror final : public CopyingReader {
                  serve::Mirror::open(store_.files, io::system_environment(), server_.url(), path_,
                                      remote_options(), std::move(options)));
     VARVE_ASSIGN(const serve::MirrorReport report, mirror->round());
+    for (const serve::MirroredSegment& segment : report.changes) {
+      if (segment.error && !report.error) {
+        return std::unexpected(*segment.error);
+      }
+    }
     return report.error ? Result<void>(std::unexpected(*report.error)) : Result<void>();
   }
 
@@ -216,6 +256,9 @@ class PausedRecorder final : public CopyingReader {
  public:
   using CopyingReader::CopyingReader;
   bool catch_up() override {
+    if (store_.is_damaged()) {
+      return true;  // it would try again and again, until the repair
+    }
     const std::vector<LifeRecord>& records = store_.log.records;
     CaughtUp got{.by_payload = true, .end = 0};
     std::size_t wanted = rows_;
@@ -237,19 +280,19 @@ class PausedRecorder final : public CopyingReader {
     const Result<void> first = record(wanted - rows_, false);
     if (!first && first.error().reason == model::k_another_store_reason) {
       oracle.note("refused");
-      EXPECT_FALSE(oracle.continues()) << first.error().text();
+      VARVE_RULE(model, !oracle.continues(), first.error().text());
       return false;
     }
     if (!first) {
-      EXPECT_EQ(first.error().reason, model::k_gap_reason) << first.error().text();
-      const Result<void> second = record(wanted - store_.read(path_).size(), true);
-      EXPECT_TRUE(second) << second.error().text();
+      VARVE_RULE(model, first.error().reason == model::k_gap_reason, first.error().text());
+      must(record(wanted - store_.read(path_).size(), true), "record --allow-gap");
     }
     const std::vector<std::string> lines = store_.read(path_);
     got.lines.assign(lines.begin() + static_cast<std::ptrdiff_t>(rows_), lines.end());
     got.breaks = new_gaps();
     // A new copy records the losses that its source lists.
-    EXPECT_TRUE(first.has_value() == got.breaks.empty() || (first && rows_ == 0));
+    VARVE_RULE(loss_is_told, first.has_value() == got.breaks.empty() || (first && rows_ == 0),
+               "the gaps of a recorder are not what stopped it");
     if (!oracle.continues()) {
       return expect_merged(got, std::span(lines).first(rows_));
     }
@@ -291,7 +334,8 @@ class PausedRecorder final : public CopyingReader {
              std::ranges::none_of(earlier, is_it);
     });
     expected.resize(expected.size() - std::min(revived, expected.size()));
-    EXPECT_EQ(payloads, expected);
+    VARVE_RULE(one_meaning, payloads == expected,
+               fmt::format("the recorder adds {} instead of {}", payloads, expected));
     return false;
   }
 
@@ -314,7 +358,7 @@ class PausedRecorder final : public CopyingReader {
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
     remote.interrupted = [&] { return std::chrono::steady_clock::now() > deadline; };
     auto done = serve::record(world, {server_.url()}, path_, remote, options, counters);
-    EXPECT_TRUE(!done || counters.recorded == rows) << notes;
+    VARVE_RULE(loss_is_told, !done || counters.recorded == rows, notes);
     return done;
   }
 

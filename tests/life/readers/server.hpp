@@ -18,7 +18,8 @@ class FakeTable {
  public:
   std::map<std::string, std::string> rows;  // by key, without the columns of their place
   std::vector<std::vector<std::string>> loads;
-  int overwritten = 0;  // rows that another record has replaced
+  std::string needless_query;  // that a load with a cursor should not have asked
+  int overwritten = 0;         // rows that another record has replaced
 
   std::string run(const std::string& sql, std::string_view body) {
     if (sql.contains("_varve_loads")) {
@@ -31,7 +32,7 @@ class FakeTable {
     } else if (sql.starts_with("SELECT count() FROM")) {
       return std::to_string(rows.size()) + "\n";
     } else if (sql.starts_with("SELECT")) {
-      EXPECT_TRUE(rows.empty()) << "a load that has a cursor asks " << sql;
+      needless_query = rows.empty() ? needless_query : sql;
       return "0\t0\n";
     }
     std::string described;
@@ -104,7 +105,8 @@ class FakeTable {
 
 class LifeServer {
  public:
-  explicit LifeServer(LifeStore& store) : context_{http_, metrics_, store.files, {}, {}, {}} {
+  explicit LifeServer(LifeStore& store)
+      : store_(store), context_{http_, metrics_, store.files, {}, {}, {}} {
     http_.add("POST", "/", [this](const serve::HttpRequest& request) {
       const std::string& sql = *request.parameter("query");
       const std::size_t name = sql.find("`to_") + 1;
@@ -115,7 +117,7 @@ class LifeServer {
     if (store.is_jss()) {
       serve_archive(store);
     }
-    EXPECT_TRUE(http_.start());
+    must(http_.start(), "starting the server");
   }
   ~LifeServer() { http_.stop({}); }
 
@@ -128,7 +130,7 @@ class LifeServer {
   void poll() const {
     if (streams) {
       const auto view = streams->tail().look_now();
-      EXPECT_TRUE(view) << view.error().text();
+      VARVE_RULE(model, view || store_.is_damaged(), view.error().text());
     }
   }
 
@@ -138,12 +140,12 @@ class LifeServer {
   void serve_archive(LifeStore& store) {
     context_.stores.push_back({"life", store.path, "jss"});
     context_.archive = 0;
-    EXPECT_TRUE(serve::install_archive_endpoints(context_));
+    must(serve::install_archive_endpoints(context_));
     serve::StreamServiceOptions options;
     options.look_back = std::chrono::hours(24 * 365 * 100);
     options.tail.poll = std::chrono::hours(1);
     options.tail.patience = {};
-    options.tail.max_kept_blocks = store.below(2) * 8;
+    options.tail.max_kept_blocks = store.life.below(2) * 8;
     options.limits.wait = std::chrono::milliseconds(1);
     // A session then listens to its client only when it has sent everything.
     options.limits.now = [] { return std::chrono::steady_clock::time_point(); };
@@ -158,6 +160,7 @@ class LifeServer {
     return options;
   }
 
+  const LifeStore& store_;
   std::mutex mutex_;  // of tables_
   std::map<std::string, FakeTable> tables_;
   serve::HttpServer http_{any_port()};

@@ -1,21 +1,16 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A store that lives through appends, seals, compactions, retention, backups, restores, salvages
-// and kills, with a model of every record that it has had.
+// A store of any format that lives through appends, seals, compactions, retention, backups,
+// restores, damage and kills, with a model of every record that it has had.
 #pragma once
 
-#include <gmock/gmock.h>
-#include <sys/wait.h>
+#include <fmt/format.h>
 
-#include <csignal>
-#include <fstream>
-#include <map>
-#include <random>
-#include <set>
-
+#include "base/bytes.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/segment_file.hpp"
 #include "model/cursor.hpp"
+#include "tests/life/life_repair.hpp"
 #include "tests/support.hpp"
 #include "varve/arena.hpp"
 #include "varve/store.hpp"
@@ -63,40 +58,53 @@ class LineCollector final : public BatchSink {
 class LifeStore {
  public:
   // `kind`: a format's name; "tay2" for a Store v2; "feed" for a jss archive with sparse numbers.
-  LifeStore(std::string kind_name, std::uint64_t seed) : kind(std::move(kind_name)), random(seed) {
-    WriteRequest request;
-    if (is_jss()) {
-      fs::create_directory(path);
-    } else if (kind == "tay2") {
+  LifeStore(ProductLife& own_life, std::string kind_name)
+      : life(own_life), kind(std::move(kind_name)) {
+    WriteRequest request = writing();
+    must(files.add_directory(is_jss() ? path : "/data"));
+    if (kind == "tay2") {
       request.options["format-version"] = "2";
     }
-    EXPECT_TRUE(format.init(files, path, request));
+    must(format.init(files, path, request), "init");
     epoch_ = epoch();
   }
 
   bool is_jss() const { return format.name() == "jss"; }
   bool is_sparse() const { return kind == "feed"; }
-  std::uint64_t below(std::uint64_t bound) { return random() % bound; }
+  bool is_damaged() const { return !hurt_.empty(); }
+  // The ids of the records that the present damage may have touched.
+  const std::set<std::uint64_t>& hurt() const { return hurt_; }
 
-  // One random operation. Returns its name.
-  std::string step() {
-    using Operation = void (LifeStore::*)();
-    static const std::pair<const char*, Operation> operations[] = {
-        {"append", &LifeStore::append},  {"append", &LifeStore::append},
-        {"append", &LifeStore::append},  {"append", &LifeStore::append},
-        {"append", &LifeStore::append},  {"kill", &LifeStore::kill},
-        {"seal", &LifeStore::seal},      {"seal", &LifeStore::seal},
-        {"seal", &LifeStore::seal},      {"compact", &LifeStore::compact},
-        {"retain", &LifeStore::retain},  {"retain", &LifeStore::retain},
-        {"backup", &LifeStore::backup},  {"restore", &LifeStore::restore},
-        {"salvage", &LifeStore::salvage}};
-    const auto& [name, operation] = operations[below(std::size(operations))];
-    (this->*operation)();
-    ++done_[name];
-    if (below(2) == 0) {
-      let_time_pass();
-    }
-    return name;
+  std::vector<ProductLife::Step> steps() {
+    // The damage stays until the operator needs the store for something that it prevents.
+    const auto step = [this](const char* name, unsigned weight, void (LifeStore::*operation)()) {
+      return ProductLife::Step{name, weight, [=, this] {
+                                 const bool is_possible =
+                                     !is_damaged() || operation == &LifeStore::restore ||
+                                     (operation == &LifeStore::append && takes_appends_);
+                                 if (is_possible) {
+                                   (this->*operation)();
+                                   ++done_[name];
+                                 } else if (life.one_in(2)) {
+                                   repair();
+                                 }
+                               }};
+    };
+    const auto mark = [this](std::size_t back) {
+      return [=, this] { mark_ = log.records.size() - back; };
+    };
+    return {step("append", 5, &LifeStore::append),
+            step("kill", 1, &LifeStore::kill),
+            step("seal", 3, &LifeStore::seal),
+            step("compact", 1, &LifeStore::compact),
+            step("retain", 2, &LifeStore::retain),
+            step("backup", 1, &LifeStore::backup),
+            step("restore", 1, &LifeStore::restore),
+            step("harm", 1, &LifeStore::harm_any),
+            step("harm the mark", 0, &LifeStore::harm_marked),
+            {"mark the last record", 0, mark(1)},
+            {"mark the next record", 0, mark(0)},
+            {"repair", 0, [this] { repair(); }}};
   }
   // How many operations so far have had one of these names.
   int done(std::string_view names) const {
@@ -109,6 +117,9 @@ class LifeStore {
 
   // The number of the log's records up to the end of its last sealed segment.
   std::size_t sealed_end() const {
+    if (is_damaged()) {
+      return sealed_end_at_damage_;
+    }
     const auto segments =
         model::read_extent(*format.open(files, path, {}).value()).value().segments;
     return static_cast<std::size_t>(std::ranges::count_if(log.records, [&](const LifeRecord& one) {
@@ -117,33 +128,53 @@ class LifeStore {
   }
   // The rows of this store, or of a copy.
   std::vector<std::string> read(const std::string& store) const {
-    const auto view = format.open(files, store, {.threads = 1, .options = {}}).value();
+    const auto view = must(format.open(files, store, {.threads = 1, .options = {}}), "opening");
     LineCollector rows(*view);
     FindingList findings;
-    EXPECT_EQ(view->scan({}, rows, findings).value().verdict, Verdict::clean);
+    ScanRequest request;
+    request.threads = 1;
+    const Verdict verdict = must(view->scan(request, rows, findings), "reading").verdict;
+    VARVE_RULE(model, verdict == Verdict::clean || (is_damaged() && store == path),
+               fmt::format("{} is {}", store, to_text(verdict)));
     return std::move(rows.lines);
+  }
+  std::vector<std::string> present_lines() const {
+    std::vector<std::string> lines;
+    for (const LifeRecord& record : log.records) {
+      if (record.fate == Fate::present) {
+        lines.push_back(record.line);
+      }
+    }
+    return lines;
   }
   static std::uint64_t seq_of(const std::string& line) { return std::stoull(line.substr(7)); }
   // For the message of a failure.
   std::string text() const {
-    std::string out = "records (c: compacted, x: lost):";
+    std::string out = "records (c: compacted, x: lost, !: hurt):";
     for (const LifeRecord& record : log.records) {
       out += ' ' + std::to_string(record.number);
       out += record.fate == Fate::present ? "" : record.fate == Fate::lost ? "x" : "c";
+      out += hurt_.contains(record.id) ? "!" : "";
     }
     return out;
   }
 
+  ProductLife& life;
   const std::string kind;
-  std::mt19937_64 random;
   const Format& format = *find_format(kind == "feed" ? "jss" : kind == "tay2" ? "tay" : kind);
-  io::FileSystem& files = io::posix_file_system();
-  ScratchDirectory scratch;
-  const std::string path = scratch / "store";
+  io::SimulatedFileSystem& files = life.disk;
+  const std::string path = "/data/store";
   LifeLog log;
 
  private:
   using Fate = LifeRecord::Fate;
+
+  static constexpr const char* k_backup = "/backup";
+
+  std::uint64_t below(std::uint64_t bound) { return life.below(bound); }
+  WriteRequest writing() const {
+    return {.environment = &life.environment, .threads = 1, .options = {}};
+  }
 
   std::vector<LifeRecord*> present() {
     std::vector<LifeRecord*> out;
@@ -159,7 +190,7 @@ class LifeStore {
   std::size_t observe() {
     const std::vector<std::string> lines = read(path);
     const std::vector<LifeRecord*> known = present();
-    EXPECT_GE(lines.size(), known.size());
+    VARVE_RULE(model, lines.size() >= known.size(), "the store has lost records");
     for (std::size_t at = 0; at < std::min(known.size(), lines.size()); ++at) {
       known[at]->line = lines[at];
     }
@@ -169,6 +200,19 @@ class LifeStore {
     }
     return lines.size() - known.size();
   }
+  void observe_no_more() {
+    VARVE_RULE(one_meaning, observe() == 0, "the store has gained records");
+  }
+  // The same as observe() for an archive that lacks some known rows.
+  std::size_t observe_past_damage() {
+    const std::size_t before = log.records.size();
+    for (const std::string& line : read(path)) {
+      if (seq_of(line) > log.records.back().number) {
+        log.records.push_back({++ids_, seq_of(line), Fate::present, line});
+      }
+    }
+    return log.records.size() - before;
+  }
   // The rows of a jss archive that are gone get this fate. Only rows at `place` may be gone.
   void observe_absent(Fate fate, const std::string& place = {}) {
     std::set<std::uint64_t> seqs;
@@ -177,11 +221,12 @@ class LifeStore {
     }
     for (LifeRecord* record : present()) {
       record->fate = seqs.contains(record->number) ? Fate::present : fate;
-      EXPECT_TRUE(record->fate == Fate::present || block_of(record->line).starts_with(place))
-          << "lost, although only " << place << " was touched: " << record->line;
+      VARVE_RULE(repair_works,
+                 record->fate == Fate::present || block_of(record->line).starts_with(place),
+                 "lost, although only " + place + " was touched: " + record->line);
       record->was_compacted = record->was_compacted || record->fate == Fate::compacted;
     }
-    EXPECT_EQ(observe(), 0U);
+    observe_no_more();
   }
   static std::string block_of(const std::string& line) {
     return line.substr(line.rfind("seg_"), 18) + " block " +
@@ -217,19 +262,9 @@ class LifeStore {
       }
     }
   }
-  // Change detection distrusts files that were written in the last seconds.
-  void let_time_pass() const {
-    const auto long_ago = fs::file_time_type::clock::now() - std::chrono::hours(1);
-    fs::last_write_time(path, long_ago);
-    if (fs::is_directory(path)) {
-      for (const auto& entry : fs::recursive_directory_iterator(path)) {
-        fs::last_write_time(entry, long_ago);
-      }
-    }
-  }
   void close() {
     if (appender_) {
-      EXPECT_TRUE(std::exchange(appender_, nullptr)->close());
+      must(std::exchange(appender_, nullptr)->close(), "closing");
       observe_flush();
     }
   }
@@ -254,48 +289,38 @@ class LifeStore {
     }
     return lines;
   }
-  static bool write(Appender& appender, const std::vector<std::string>& lines) {
-    return std::ranges::all_of(lines, [&](const std::string& line) {
-      return appender.append_line(line) && appender.sync();
-    });
-  }
   void append() {
     if (!appender_) {
-      appender_ = format.open_appender(files, path, {}).value();
+      appender_ = must(format.open_appender(files, path, writing()), "opening the writer");
       observe_flush();
     }
     const std::vector<std::string> lines = new_lines();
-    EXPECT_TRUE(write(*appender_, lines));
-    EXPECT_GE(observe(), lines.size());
+    for (const std::string& line : lines) {
+      must(appender_->append_line(line), "appending");
+      must(appender_->sync(), "syncing");
+    }
+    VARVE_RULE(model, (is_damaged() ? observe_past_damage() : observe()) >= lines.size(),
+               "an acknowledged record cannot be read");
   }
   // A writer dies after its records were acknowledged.
   void kill() {
     close();
-    const std::vector<std::string> lines = new_lines();
-    const pid_t child = ::fork();
-    if (child == 0) {
-      const auto appender = format.open_appender(files, path, {.threads = 1, .options = {}});
-      if (appender && write(**appender, lines)) {
-        std::raise(SIGKILL);
-      }
-      ::_exit(1);
-    }
-    int status = 0;
-    EXPECT_TRUE(::waitpid(child, &status, 0) == child && WIFSIGNALED(status));
+    append();
+    life.crash(false, 0, [] {}, [this] { appender_.reset(); });
     observe_flush();
     observe();
   }
 
   void seal() {
     close();
-    std::ignore = format.seal(files, path, {});
+    std::ignore = format.seal(files, path, writing());
   }
   void compact() {
     close();
     if (kind == "tay" || (kind != "kladde" && present().empty())) {
       return;  // a Store v1 has no compaction
     }
-    EXPECT_TRUE(format.compact(files, path, {}));
+    must(format.compact(files, path, writing()), "compacting");
     if (kind == "kladde") {
       observe_flush();
       return;
@@ -324,24 +349,25 @@ class LifeStore {
     const std::uint64_t max_seq = jss::read_head(**file).value().header.max_seq;
     // Dense numbers must be judged correctly also after a plain `rm`.
     if (kind == "feed" && max_seq != 0) {
-      EXPECT_TRUE(
-          jss::record_removed_segment(*directory, {segments.front().number, max_seq}, name));
+      must(jss::record_removed_segment(*directory, {segments.front().number, max_seq}, name));
     }
-    EXPECT_TRUE(directory->remove_file(name));
+    must(directory->remove_file(name));
     observe_absent(Fate::lost, name);
   }
   void drop_oldest_records() {
     const std::vector<LifeRecord*> records = present();
     const std::size_t count = 1 + below(records.size() - 1);
-    const auto journal = arena::Journal::open(files, path, {}).value();
+    arena::JournalOptions options;
+    options.environment = &life.environment;
+    const auto journal = must(arena::Journal::open(files, path, options));
     arena::Position position = journal->end().position;
     position.offset = number_after(records[count]->line, "\"global\":");
-    EXPECT_TRUE(journal->drop_before(position));
+    must(journal->drop_before(position));
     for (std::size_t at = 0; at < count; ++at) {
       records[at]->fate = Fate::lost;
     }
     log.predecessor.reset();
-    EXPECT_EQ(observe(), 0U);
+    observe_no_more();
   }
   static std::uint64_t number_after(const std::string& line, const std::string& key) {
     return std::stoull(line.substr(line.rfind(key) + key.size()));
@@ -349,66 +375,154 @@ class LifeStore {
 
   void backup() {
     close();
-    fs::remove_all(scratch / "backup");
-    EXPECT_TRUE(format.backup(files, path, scratch / "backup", {}));
+    std::ignore = files.erase(k_backup);
+    must(format.backup(files, path, k_backup, writing()), "the backup");
     saved_ = log;
+    rewrites_at_backup_ = done("compact restore retain salvage");
   }
+  // As `cp -r` does, which leaves no trace of the old store.
   void restore() {
     close();
-    if (saved_) {
-      fs::remove_all(path);
-      // Unlike fs::copy, this keeps the holes of an arena's segments.
-      EXPECT_EQ(run_command({"cp", "-r", scratch / "backup" / "store", path}).exit_code, 0);
-      for (LifeRecord& saved : saved_->records) {
-        const auto now = std::ranges::find(log.records, saved.id, &LifeRecord::id);
-        saved.was_compacted |= now != log.records.end() && now->was_compacted;
+    if (!saved_) {
+      return;
+    }
+    must(files.erase(path));
+    copy(std::string(k_backup) + "/store", path);
+    for (LifeRecord& saved : saved_->records) {
+      const auto now = std::ranges::find(log.records, saved.id, &LifeRecord::id);
+      saved.was_compacted |= now != log.records.end() && now->was_compacted;
+    }
+    log = *saved_;
+    end_damage();
+    epoch_ = epoch();
+    observe_no_more();
+  }
+  // Unlike copy_from(), this keeps the holes of an arena's segments.
+  void copy(const std::string& from, const std::string& to) {
+    if (const auto directory = files.open_directory(from)) {
+      must(files.add_directory(to));
+      for (const io::DirectoryEntry& entry : must((*directory)->list())) {
+        copy(from + '/' + entry.name, to + '/' + entry.name);
       }
-      log = *saved_;
-      epoch_ = epoch();
-      EXPECT_EQ(observe(), 0U);
+      return;
+    }
+    const auto source = must(files.open_file(from, io::OpenMode::read));
+    const auto target = must(files.open_file(to, io::OpenMode::create_exclusive));
+    std::vector<std::byte> page(io::simulated::k_page_bytes);
+    for (auto at = must(source->next_data(0)); at;
+         at = must(source->next_data(*at + page.size()))) {
+      must(target->write_at(std::span(page).first(must(source->read_at(page, *at))), *at));
+    }
+    must(target->truncate(must(source->identity()).size_bytes));
+  }
+
+  // Damage is to a record that is not one of the last two.
+  void harm_any() {
+    close();
+    const std::size_t count = present().size();
+    if (count < 3) {
+      return;
+    }
+    // Fewer readers have passed a recent record.
+    harm(life.one_in(2) ? below(count - 2) : count - 3 - below(std::min<std::size_t>(count - 2, 6)),
+         life.one_in(2));
+    // Damage to a document's journal or to an archive's last block can look like the end.
+    if (kind == "kladde" || hurt_.contains(present().back()->id) || life.one_in(4)) {
+      repair();
+    }
+  }
+  void harm_marked() {
+    close();
+    const auto is_present = [](const LifeRecord& one) { return one.fate == Fate::present; };
+    const auto before = std::ranges::count_if(std::span(log.records).first(mark_), is_present);
+    harm(static_cast<std::size_t>(before), false);
+  }
+  // `may_be_wide`: any kind of damage to the record's segment, if its neighbours show its bounds.
+  void harm(std::size_t index, bool may_be_wide) {
+    const std::vector<LifeRecord*> records = present();
+    LifeRecord& victim = *records.at(index);
+    victim_ = index;
+    sealed_end_at_damage_ = is_jss() ? sealed_end() : 0;
+    const bool is_sealed = &victim < log.records.data() + sealed_end_at_damage_;
+    victim.lost_unindexed = is_jss() && !is_sealed;
+    const auto [file, offset] = place_of(victim.line);
+    const std::string name = io::split_path(file).name;
+    const bool is_wide = may_be_wide && kind == "jss" && !records.front()->line.contains(name) &&
+                         !records.back()->line.contains(name);
+    if (is_wide) {
+      life.damage(file);
+    } else {
+      std::byte byte{};
+      must(must(files.open_file(file, io::OpenMode::read))->read_at({&byte, 1}, offset));
+      byte ^= std::byte{0x55};
+      must(files.rot(file, offset, {&byte, 1}));
+      life.count_damage({DamageKind::flipped_bit, file, offset, offset + 1});
+    }
+    damaged_place_ = is_wide ? name : is_jss() ? block_of(victim.line) : "";
+    takes_appends_ = is_sealed && !is_wide;
+    hurt_ = {victim.id};
+    for (const LifeRecord* record : records) {
+      if (is_jss() && block_of(record->line).starts_with(damaged_place_)) {
+        hurt_.insert(record->id);
+      }
+    }
+  }
+  void end_damage() {
+    hurt_.clear();
+    life.set_situation("damage", false);
+    for (const std::string& name : files.paths("/data")) {
+      if (name.starts_with("store.")) {
+        std::ignore = files.erase("/data/" + name);  // the original
+      }
     }
   }
 
-  // Corrupts a record that is not the last one, and replaces the store with its salvage.
-  void salvage() {
-    close();
-    const std::vector<LifeRecord*> records = present();
-    if (records.size() < 3) {
+  // The lives of a queue and of a document have the other repairs of those formats.
+  void run_a_repair() {
+    if (life.uses_repair && (is_jss() || kind == "arena")) {
+      const bool fills =
+          is_jss() && saved_ && rewrites_at_backup_ == done("compact restore retain salvage");
+      const RepairRun run = run_repair(life, {path, fills ? k_backup : ""});
+      VARVE_RULE(repair_works, run.end != RepairRun::End::refused, run.printed.text());
+    } else {
+      const Printed salvaged = life.varve({"salvage", "--replace", "--skip-unreadable", path});
+      VARVE_RULE(repair_works, salvaged.exit_code <= 2, salvaged.text());
+    }
+  }
+  void repair() {
+    if (!is_damaged()) {
       return;
     }
-    const std::size_t before = below(records.size() - 2);
-    LifeRecord& victim = *records[before];
-    victim.lost_unindexed = is_jss() && &victim >= log.records.data() + sealed_end();
-    const auto [file, offset] = place_of(victim.line);
-    std::fstream bytes(file, std::ios::in | std::ios::out | std::ios::binary);
-    const int byte = bytes.seekg(static_cast<std::streamoff>(offset)).get();
-    bytes.seekp(static_cast<std::streamoff>(offset)).put(static_cast<char>(byte ^ 0x55)).flush();
-    const RunResult salvaged = run_tool({"salvage", "--replace", path});
-    EXPECT_LE(salvaged.exit_code, 2) << salvaged.err;
-    if (kind == "arena") {
-      EXPECT_EQ(read(path).size(), records.size() - 1) << "only the corrupt frame may be lost";
-    } else if (kind == "tay") {
-      EXPECT_GE(read(path).size(), before) << "the records before the corrupt one are intact";
-    }
+    close();
+    const std::size_t count = present().size();
+    life.tell("repaired");
+    run_a_repair();
+    end_damage();
+    ++done_["salvage"];
+    const std::size_t left = read(path).size();
+    VARVE_RULE(repair_works, kind != "arena" || left == count - 1,
+               "only the corrupt frame may be lost");
+    VARVE_RULE(repair_works, kind != "tay" || left >= victim_,
+               "the records before the corrupt one are intact");
     if (is_jss()) {
-      observe_absent(Fate::lost, block_of(victim.line));
+      observe_absent(Fate::lost, damaged_place_);
     } else if (std::exchange(epoch_, epoch()) != epoch() || kind == "arena" ||
-               records.size() != log.records.size()) {
+               count != log.records.size()) {
       rewritten(false);  // a new kladde file forgets the folded records, even in an equal epoch
     } else {
       // The log was cut before the corrupt record, as a restore would cut it.
-      log.records.resize(std::min(log.records.size(), read(path).size()));
-      EXPECT_EQ(observe(), 0U);
+      log.records.resize(std::min(log.records.size(), left));
+      observe_no_more();
     }
   }
   // A byte inside the stored record.
-  std::pair<fs::path, std::uint64_t> place_of(const std::string& line) const {
+  std::pair<std::string, std::uint64_t> place_of(const std::string& line) const {
     if (kind == "kladde") {
       return {path, number_after(line, "\"page\":") * 4096 + number_after(line, "\"offset\":") + 2};
     }
     if (is_jss()) {
-      const fs::path file = fs::path(path) / line.substr(line.rfind("seg_"), 18);
-      const std::string bytes = read_file(file);
+      const std::string file = path + '/' + line.substr(line.rfind("seg_"), 18);
+      const std::string bytes(base::as_text(must(files.get(file))));
       std::size_t at = 0;
       for (std::uint64_t block = 0; block <= number_after(line, "\"block\":"); ++block) {
         at = bytes.find("\x28\xB5\x2F\xFD", at + 1);
@@ -417,13 +531,12 @@ class LifeStore {
     }
     // The only directory with segments is that of the live generation or epoch.
     const std::string name = kind == "arena" ? "seg_0.bin" : segment_name_of(line);
-    for (const auto& entry : fs::recursive_directory_iterator(path)) {
-      if (entry.path().filename() == name && !entry.path().string().contains("lost+found")) {
-        return {entry.path(), number_after(line, "\"offset\":") + 40};
+    for (const std::string& file : life.files_below(path)) {
+      if (file.ends_with('/' + name) && !file.contains("lost+found")) {
+        return {file, number_after(line, "\"offset\":") + 40};
       }
     }
-    ADD_FAILURE() << "no file " << name;
-    return {};
+    break_rule(Rule::model, "no file " + name);
   }
   static std::string segment_name_of(const std::string& line) {
     const std::string id = std::to_string(number_after(line, "\"segment\":"));
@@ -437,6 +550,15 @@ class LifeStore {
   std::uint64_t ids_ = 0;
   std::uint64_t probes_ = 0;
   std::uint64_t epoch_ = 0;
+  int rewrites_at_backup_ = 0;
+  std::size_t mark_ = 0;  // an index of the log's records
+
+  // Of the present damage.
+  std::set<std::uint64_t> hurt_;
+  std::size_t victim_ = 0;     // an index of the present records
+  std::string damaged_place_;  // in an archive, what block_of() starts with
+  std::size_t sealed_end_at_damage_ = 0;
+  bool takes_appends_ = false;
 };
 
 }  // namespace varve::test

@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tests/life/life_backups.hpp"
+
+#include <fnmatch.h>
+
+#include <algorithm>
+#include <span>
+
+#include "base/bytes.hpp"
+#include "model/descriptor.hpp"
+#include "model/entries.hpp"
+#include "varve/store.hpp"
+
+namespace varve::test {
+
+namespace {
+
+// The finding that an archive's first segments are gone. It stands for them among the parts.
+constexpr const char* k_missing_start = "missing-start";
+
+// The records and what locates them. Each life checks those itself.
+constexpr const char* k_data_files[] = {"*seg_*",        "*.tay",    "*CURRENT*",
+                                        "*format.json*", "STORE*",   "epochs/*",
+                                        "ADOPTION",      "RECOVERY", "segments/*"};
+// What a user does not miss.
+constexpr const char* k_replaceable_files[] = {
+    "*committed_end",  "*.varve-counts", "varve-index/*",  // derived from the records
+    "*.lock",          ".varve-reserve", ".varve-socket",  // without content
+    ".varve-errors",                                       // never synced
+    "*.tmp",           "*.tay-*",        "*.compact-*",    // left by a crash
+    "*.varve-stale-*", "*lost+found*",   "*.before-*"};    // or by a repair
+// What a writer removes in the course of its work.
+constexpr const char* k_transient_files[] = {".varve-held", "*first_record", "consumers/*",
+                                             "varve-record-rejected.jsonl"};
+
+bool matches_any(std::span<const char* const> patterns, const std::string& name) {
+  return std::ranges::any_of(
+      patterns, [&](const char* pattern) { return ::fnmatch(pattern, name.c_str(), 0) == 0; });
+}
+
+bool is_irreplaceable(const std::string& name) {
+  return !name.empty() && !name.ends_with('/') && !matches_any(k_data_files, name) &&
+         !matches_any(k_replaceable_files, name);
+}
+
+}  // namespace
+
+std::vector<std::string> LifeBackups::all() const {
+  std::vector<std::string> found;
+  if (const auto home = life_.disk.open_directory(k_directory)) {
+    for (const io::DirectoryEntry& entry : must((*home)->list())) {
+      if (!entry.name.starts_with('.')) {
+        found.push_back(std::string(k_directory) + '/' + entry.name);
+      }
+    }
+  }
+  std::ranges::sort(found);
+  return found;
+}
+
+std::vector<std::string> LifeBackups::verified() const {
+  std::vector<std::string> found = all();
+  std::erase_if(found, [](const std::string& path) { return path.ends_with(".unverified"); });
+  return found;
+}
+
+std::optional<std::string> LifeBackups::content_of(const std::string& path) const {
+  const auto bytes = life_.disk.get(path);
+  return bytes ? std::optional(std::string(base::as_text(*bytes))) : std::nullopt;
+}
+
+void LifeBackups::note_loss() {
+  for (std::string& backup : all()) {
+    before_loss_.insert(std::move(backup));
+  }
+}
+
+std::optional<Damage> LifeBackups::watch(const std::string& path,
+                                         const std::function<std::optional<Damage>()>& harm) {
+  const std::string name = path.substr(std::min(store_.size() + 1, path.size()));
+  if (!is_irreplaceable(name)) {
+    return harm();
+  }
+  const std::optional<std::string> before = content_of(path);
+  std::optional<Damage> done = harm();
+  if (done) {
+    life_.note("damage to a side file");
+    undamaged_.try_emplace(name, before);
+    if (const auto after = content_of(path); after && after != before) {
+      spoiled_[name].insert(*after);
+    }
+  }
+  return done;
+}
+
+void LifeBackups::end_damage() {
+  for (const auto& [name, before] : std::exchange(undamaged_, {})) {
+    if (content_of(store_ + '/' + name) != before) {
+      note_loss();
+    }
+  }
+  for (std::string& backup : all()) {
+    before_repair_.insert(std::move(backup));
+  }
+}
+
+std::set<std::string> LifeBackups::warned_of(const std::string& store) const {
+  const Json report = life_.varve({"verify", "--quick", "--json", store}).json();
+  std::set<std::string> parts;
+  const auto* const findings = json_at(report, "findings").as_array();
+  for (const Json& finding : findings != nullptr ? *findings : Json::Array()) {
+    const std::string code = text_at(finding, "code");
+    if (text_at(finding, "severity") != "warning" || code == "recorded-gap") {
+      continue;
+    }
+    if (const std::string file = text_at(finding, "file"); is_irreplaceable(file)) {
+      parts.insert(file);
+    } else if (code == k_missing_start) {
+      parts.insert(code);
+    }
+  }
+  return parts;
+}
+
+bool LifeBackups::is_intact_in(const std::string& backup, const std::string& part) const {
+  if (part != k_missing_start) {
+    const auto content = content_of(store_in(backup) + '/' + part);
+    if (!content || (spoiled_.contains(part) && spoiled_.at(part).contains(*content))) {
+      return false;
+    }
+  }
+  return !warned_of(store_in(backup)).contains(part);
+}
+
+std::set<std::string> LifeBackups::lost_parts() const {
+  std::set<std::string> parts = warned_of(store_);
+  for (const std::string& backup : verified()) {
+    for (const std::string& name : life_.disk.paths(store_in(backup))) {
+      if (!is_irreplaceable(name) || matches_any(k_transient_files, name)) {
+        continue;
+      }
+      const auto own = life_.disk.identity_of(store_ + '/' + name);
+      if (!own || (own->size_bytes == 0 && spoiled_.contains(name))) {
+        parts.insert(name);
+      }
+    }
+  }
+  return parts;
+}
+
+Printed LifeBackups::back_up(bool is_healthy, const Printed::Command& more) {
+  const auto has_intact_copy = [&](const std::string& part) {
+    return std::ranges::any_of(
+        verified(), [&](const std::string& backup) { return is_intact_in(backup, part); });
+  };
+  const bool has_side_files = !life_.disk.paths(store_).empty();
+  std::set<std::string> owed = has_side_files ? lost_parts() : std::set<std::string>();
+  std::erase_if(owed, std::not_fn(has_intact_copy));
+  if (!owed.empty()) {
+    note_loss();
+  }
+  Printed::Command command{"backup", store_, std::string("--into=") + k_directory,
+                           "--keep-last=" + std::to_string(keep_last_)};
+  command.insert(command.end(), more.begin(), more.end());
+  Printed night = life_.varve(command);
+  for (const std::string& part : owed) {
+    VARVE_RULE(copy_is_honest, has_intact_copy(part),
+               "the last intact " + part + " was pruned\n" + night.text());
+  }
+  if (night.says("has the last intact")) {
+    life_.note("spared part");
+  }
+  if (is_healthy && night.exit_code == 0) {
+    check_surplus(night);
+  }
+  return night;
+}
+
+void LifeBackups::check_surplus(const Printed& night) {
+  const std::vector<std::string> good = verified();
+  const std::vector<std::string> left = all();
+  for (const std::string& backup : left) {
+    if (precedes_loss(backup)) {
+      continue;
+    }
+    const bool is_due = good.size() >= keep_last_ && backup < good[good.size() - keep_last_];
+    VARVE_RULE(trouble_ends, !is_due && !night.says(io::split_path(backup).name + " is kept"),
+               backup + " is kept, although the store has lost nothing since\n" + night.text());
+  }
+  const auto has_gone = [&](const std::string& backup) {
+    return !precedes_loss(backup) && std::ranges::count(left, backup) == 0;
+  };
+  if (std::erase_if(before_repair_, has_gone) != 0) {
+    life_.note("pruning after a repair without a loss");
+  }
+}
+
+void LifeBackups::check_names() const {
+  const model::EntryRules rules = find_format(format_)->descriptor().entries;
+  for (const std::string& name : life_.disk.paths(store_)) {
+    if (name.ends_with('/')) {
+      continue;
+    }
+    const model::EntryRule* const rule = model::rule_for(rules, name);
+    VARVE_RULE(model, rule != nullptr, "the table of entries lacks " + name);
+    VARVE_RULE(copy_is_honest, !is_irreplaceable(name) || model::is_worth_keeping(rule->role),
+               "the side file " + name + " has no role that protects it");
+  }
+}
+
+}  // namespace varve::test

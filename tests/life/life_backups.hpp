@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The nightly backups of a life, and what pruning owes them whatever the format:
+//
+// - It spares the last intact copy of a side file that the store has lost (rule 3). The model takes
+//   each file for irreplaceable unless it knows why it is not, so it needs no list of the
+//   product's.
+// - Otherwise --keep-last holds, and nothing warns, unless the store has lost something since the
+//   backup in question was made (rule 6).
+//
+// Pruning cannot know that a side file is lost in these cases:
+// - The file has no checksum or has a second slot, and still reads as a valid one.
+// - A writer may have removed it on purpose, and nothing else shows that it should be there.
+#pragma once
+
+#include "tests/life/product_life.hpp"
+
+namespace varve::test {
+
+class LifeBackups {
+ public:
+  static constexpr const char* k_directory = "/backups";
+
+  LifeBackups(ProductLife& life, std::string format, std::string store, std::uint64_t keep_last)
+      : life_(life), format_(std::move(format)), store_(std::move(store)), keep_last_(keep_last) {}
+
+  // The paths of the backups, oldest first.
+  std::vector<std::string> all() const;
+  std::vector<std::string> verified() const;
+  // The store inside one of them.
+  std::string store_in(const std::string& backup) const {
+    return backup + store_.substr(store_.rfind('/'));
+  }
+
+  // One night's `backup --into`. `is_healthy`: the model knows of no fault in the store.
+  Printed back_up(bool is_healthy, const Printed::Command& more = {});
+  // Whether the model knows a reason for pruning to keep that backup.
+  bool precedes_loss(const std::string& backup) const { return before_loss_.contains(backup); }
+
+  // The store has lost something that the present backups may have.
+  void note_loss();
+  // Runs `harm`, which damages the file at `path` unless it returns nullopt.
+  std::optional<Damage> watch(const std::string& path,
+                              const std::function<std::optional<Damage>()>& harm);
+  // The operator has finished. It is a loss if a damaged side file is not as it was.
+  void end_damage();
+
+  // Every file of the store must be in its format's table of entries, and a side file needs a role.
+  void check_names() const;
+
+ private:
+  std::set<std::string> warned_of(const std::string& store) const;
+  bool is_intact_in(const std::string& backup, const std::string& part) const;
+  std::set<std::string> lost_parts() const;
+  void check_surplus(const Printed& night);
+  std::optional<std::string> content_of(const std::string& path) const;
+
+  ProductLife& life_;
+  const std::string format_;
+  const std::string store_;
+  const std::uint64_t keep_last_;
+  std::set<std::string> before_loss_;
+  std::set<std::string> before_repair_;  // that lost nothing
+  // By a side file's path in the store: what it was before its damage, until that ends; and all
+  // that damage has ever made of it.
+  std::map<std::string, std::optional<std::string>> undamaged_;
+  std::map<std::string, std::set<std::string>> spoiled_;
+};
+
+}  // namespace varve::test

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tests/life/life_repair.hpp"
+
+#include <algorithm>
+
+#include "tests/support.hpp"
+
+namespace varve::test {
+
+namespace {
+
+constexpr std::size_t k_max_plan_lines = 15;
+// The names of the originals that repairs keep have the time in seconds.
+constexpr std::int64_t k_typing_ns = 2'000'000'000;
+constexpr int k_still_damaged = 2;  // exit codes
+constexpr int k_io_error = 74;
+
+class RepairingOperator {
+ public:
+  RepairingOperator(ProductLife& life, const RepairCall& call) : life_(life), call_(call) {}
+
+  RepairRun run() {
+    life_.environment.advance_ns(k_typing_ns);
+    const bool crashes = call_.may_crash && life_.one_in(8);
+    const bool reads_text = life_.one_in(3);
+    // Without a dry run, a harmless plan is carried out by the first command.
+    RepairRun plan = crashes || reads_text ? parsed(unchanging({"--json", "--dry-run"}))
+                                           : parsed(with_space({"--json"}));
+    const std::string outcome = text_at(plan.report, "outcome");
+    if (outcome == "planned" || outcome == "needs_consent") {
+      VARVE_RULE(repair_works, plan.printed.exit_code == k_still_damaged, plan.printed.text());
+      const Printed::Command consent = reads_text ? read_consent(plan) : consent_for(plan);
+      plan = crashes ? interrupt(plan, consent) : carry_out(plan, consent);
+    } else if (plan.end == RepairRun::End::repaired) {
+      VARVE_RULE(told_beforehand, plan.claims_no_harm(),
+                 "a harmful repair did not ask\n" + plan.printed.text());
+    }
+    if (plan.end == RepairRun::End::repaired) {
+      life_.note("repair by " + text_at(plan.report, "method"));
+      life_.note(plan.claims_no_harm() ? "harmless repair" : "harmful repair");
+      check_that_trouble_ends(plan);
+    }
+    life_.tell(text_at(plan.report, plan.end == RepairRun::End::refused ? "message" : "summary"));
+    return plan;
+  }
+
+ private:
+  Printed::Command command_with(const Printed::Command& more) const {
+    Printed::Command command{"repair", call_.store};
+    if (!call_.backups.empty()) {
+      command.insert(command.end(), {"--backups", call_.backups});
+    }
+    command.insert(command.end(), more.begin(), more.end());
+    return command;
+  }
+
+  Printed with_space(const Printed::Command& more) {
+    Printed done = life_.varve(command_with(more));
+    if (done.exit_code == k_io_error && life_.during("full disk")) {
+      life_.note("repair on a full disk");
+      life_.free_disk();
+      done = life_.varve(command_with(more));
+    }
+    return done;
+  }
+
+  // Taking a lock may create its empty file.
+  std::map<std::string, std::pair<std::uint64_t, std::int64_t>> state_of_store() {
+    std::map<std::string, std::pair<std::uint64_t, std::int64_t>> state;
+    for (const std::string& path : life_.files_below(call_.store)) {
+      if (!path.ends_with(".lock")) {
+        const io::FileIdentity file = must(life_.disk.identity_of(path));
+        state[path] = {file.inode, file.modified_ns};
+      }
+    }
+    return state;
+  }
+  Printed unchanging(const Printed::Command& more) {
+    const auto before = state_of_store();
+    Printed done = with_space(more);
+    VARVE_RULE(told_beforehand, state_of_store() == before,
+               "the store has changed\n" + done.text());
+    return done;
+  }
+
+  RepairRun parsed(Printed printed) const {
+    RepairRun run{
+        .printed = std::move(printed), .report = {}, .had_backups = !call_.backups.empty()};
+    run.report = run.printed.json();
+    const std::string outcome = text_at(run.report, "outcome");
+    if (outcome == "healthy" || outcome == "repaired") {
+      run.end = outcome == "healthy" ? RepairRun::End::healthy : RepairRun::End::repaired;
+      VARVE_RULE(told_beforehand, run.printed.exit_code == (run.claims_no_harm() ? 0 : 1),
+                 run.printed.text());
+    } else {
+      VARVE_RULE(loss_is_told, run.printed.exit_code > 1, run.printed.text());
+    }
+    return run;
+  }
+
+  Printed::Command consent_for(const RepairRun& plan) {
+    Printed::Command consent;
+    if (!plan.claims_no_harm() || plan.discards_newer() || plan.takes_unproven()) {
+      consent.emplace_back("--yes");
+    }
+    if (plan.discards_newer()) {
+      consent.emplace_back("--discard-newer");
+      life_.note("consent to discard");
+    }
+    if (plan.takes_unproven()) {
+      consent.emplace_back("--accept-unproven");
+      life_.note("consent to unproven data");
+    }
+    return consent;
+  }
+
+  // A person reads the plan, tries --yes, and copies the command from the last line.
+  Printed::Command read_consent(const RepairRun& plan) {
+    const Printed::Command needed = consent_for(plan);
+    if (needed.empty()) {
+      return needed;
+    }
+    const Printed shown =
+        unchanging(needed.size() > 1 ? Printed::Command{"--yes"} : Printed::Command{});
+    const std::vector<std::string> lines = lines_of(shown.out);
+    VARVE_RULE(told_beforehand,
+               shown.exit_code == k_still_damaged && !lines.empty() &&
+                   lines.size() <= k_max_plan_lines + 1,
+               shown.text());
+    VARVE_RULE(told_beforehand, !call_.backups.empty() || shown.out.contains("backup"),
+               "the plan does not say that a backup may help\n" + shown.text());
+    for (const std::string& word : command_with(needed)) {
+      VARVE_RULE(repair_works, lines.back().contains(word),
+                 "the last line lacks " + word + '\n' + shown.text());
+    }
+    life_.note("plan read");
+    return needed;
+  }
+
+  RepairRun carry_out(const RepairRun& plan, Printed::Command consent) {
+    consent.emplace_back("--json");
+    RepairRun done = parsed(with_space(consent));
+    VARVE_RULE(repair_works, done.end == RepairRun::End::repaired,
+               plan.printed.text() + '\n' + done.printed.text());
+    for (const char* const member : {"method", "needs", "consequences"}) {
+      VARVE_RULE(
+          told_beforehand,
+          json_at(plan.report, member).text() == json_at(done.report, member).text(),
+          "the repair differs from its plan\n" + plan.printed.text() + '\n' + done.printed.text());
+    }
+    return done;
+  }
+
+  RepairRun interrupt(RepairRun plan, const Printed::Command& consent) {
+    const bool power_fails = life_.one_in(2);
+    if (life_.crash(power_fails, 60, [&] { life_.varve(command_with(consent)); }, [] {})) {
+      life_.note("interrupted repair");
+    }
+    life_.free_disk();
+    // A power failure also takes what a failed writer had not synced, which changes the plan.
+    RepairRun again = run_repair(life_, {call_.store, call_.backups});
+    const bool is_repeated =
+        again.end == RepairRun::End::refused || !text_at(again.report, "original").empty();
+    plan.end = RepairRun::End::repaired;
+    return is_repeated ? again : plan;
+  }
+
+  void check_that_trouble_ends(const RepairRun& done) {
+    if (life_.one_in(2)) {
+      const RepairRun again = parsed(unchanging({"--json"}));
+      VARVE_RULE(trouble_ends, again.end == RepairRun::End::healthy,
+                 done.printed.text() + '\n' + again.printed.text());
+    }
+  }
+
+  ProductLife& life_;
+  const RepairCall& call_;
+};
+
+}  // namespace
+
+std::string RepairRun::backup() const {
+  const std::string path = text_at(report, "backups_used.0");
+  return path.substr(0, path.find('/', path.find('/', 1) + 1));
+}
+
+RepairRun run_repair(ProductLife& life, const RepairCall& call) {
+  return RepairingOperator(life, call).run();
+}
+
+}  // namespace varve::test

@@ -1,0 +1,331 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The operator who repairs a log, with `repair` or with the commands that `verify` advises.
+#pragma once
+
+#include <fmt/ranges.h>
+
+#include "tests/life/life_repair.hpp"
+#include "tests/life/log/backups.hpp"
+
+namespace varve::test {
+
+class LogOperator {
+ public:
+  LogOperator(LogUsers& users, LogKeeper& keeper) : users_(users), keeper_(keeper) {}
+
+  void repair() {
+    if (log_.healthy()) {
+      return;
+    }
+    writer_.journal.reset();
+    consumer_.handle.reset();
+    life_.free_disk();
+    if (life_.one_in(2)) {
+      replace_disk();
+    }
+    was_salvaged_ = false;
+    const bool lacks_spare = life_.uses_repair ? run_the_command() : follow_verify();
+    // Unlike a drop, the renewal of a spare file waits for space.
+    if (was_salvaged_ && !lacks_spare && life_.one_in(4)) {
+      life_.fill_disk(0);
+      life_.note("first opening");
+    }
+    replace_disk();  // of which `verify` may have had no reason to read all
+    VARVE_RULE(repair_works, writer_.open_writer(),
+               "the writer still refuses\n" + life_.varve({"verify", k_log}).text());
+    if (log_.damages != 0) {
+      must(writer_.journal->drop_before_number(log_.first), "repeating the last drop");
+      log_.generation = now_.pointer();
+    }
+    VARVE_RULE(repair_works, log_.hurt.lower_bound(log_.first) == log_.hurt.end(),
+               "records are still missing");
+    log_.hurt.clear();
+    log_.harmless += was_salvaged_ ? 0 : log_.damages;
+    log_.damages = 0;
+    now_.nightly.end_damage();
+    life_.note("repaired");
+  }
+
+ private:
+  static bool names_lost_spare(const Printed& verified) {
+    return verified.says("spare copy") || verified.says("manifest-missing");
+  }
+
+  // Does what `verify` says until the log works. Returns whether a spare file is to be renewed.
+  bool follow_verify() {
+    for (int round = 0;; ++round) {
+      const Printed verified = life_.varve({"verify", k_log});
+      if (!follow_advice(verified)) {
+        return names_lost_spare(verified);
+      }
+      VARVE_RULE(repair_works, round < 3, "the advice leads nowhere\n" + verified.text());
+    }
+  }
+
+  // The same with one call of `repair`.
+  bool run_the_command() {
+    const bool fills = !keeper_.stored_backups().empty() && !life_.one_in(3);
+    const bool is_covered = fills && keeper_.is_covered();
+    const RepairCall call{k_log, fills ? LifeBackups::k_directory : ""};
+    RepairRun run = run_repair(life_, call);
+    if (run.end == RepairRun::End::refused && !is_understood()) {
+      restore_manifest();
+      run = run_repair(life_, call);
+    }
+    if (run.end == RepairRun::End::refused && fills && now_.nightly.verified().empty()) {
+      run = run_repair(life_, {k_log});
+    }
+    if (run.end == RepairRun::End::refused) {
+      VARVE_RULE(repair_works, is_nothing_left(), run.printed.text());
+      start_anew();
+    } else {
+      judge(run, is_covered);
+    }
+    const Printed verified = life_.varve({"verify", k_log});
+    VARVE_RULE(repair_works, verified.exit_code == 0, run.printed.text() + '\n' + verified.text());
+    return names_lost_spare(verified);
+  }
+  bool is_understood() {
+    const int exit_code = life_.varve({"verify", k_log}).exit_code;
+    return exit_code != 3 && exit_code != 66;
+  }
+  bool is_nothing_left() {
+    return log_.damages > 1 && now_.segments_in(now_.live_directory()).empty();
+  }
+
+  void judge(const RepairRun& run, bool is_covered) {
+    const LogModel old = log_;
+    if (run.printed.says("records_repeat")) {
+      consumer_.allow_repeats();
+    }
+    if (run.is_by("restore")) {
+      keeper_.become(keeper_.copies.at(run.backup()));
+    } else if (!text_at(run.report, "original").empty()) {
+      take_salvaged(run.printed, run.printed, is_covered, run.takes_unproven());
+    } else if (run.end == RepairRun::End::repaired) {
+      readers_.close();
+      now_.find_hurt();
+      // It has lowered committed_end, so the writer will not repeat the warning.
+      log_.noted_end = run.claims_no_harm() ? log_.noted_end : 0;
+    }
+    const std::string bytes = now_.segments_in(now_.live_directory());
+    const std::vector<std::uint64_t> lost = old.visible_losses();
+    for (const auto& [number, payload] : old.records) {
+      if (!old.is_due(number) || contains_frame(bytes, payload)) {
+        continue;
+      }
+      VARVE_RULE(told_beforehand, old.hurt.contains(number) || run.discards_newer(),
+                 fmt::format("the intact record {} is gone\n{}", number, run.printed.text()));
+      VARVE_RULE(loss_is_told, !run.claims_no_harm() || std::ranges::count(lost, number) == 0,
+                 fmt::format("record {} is lost\n{}", number, run.printed.text()));
+      VARVE_RULE(repair_works, !is_covered,
+                 fmt::format("a backup has record {}\n{}", number, run.printed.text()));
+    }
+  }
+
+  // As a copy with ddrescue does, this leaves zeros for the sectors that cannot be read.
+  void replace_disk() {
+    const std::vector<std::byte> zeros(io::simulated::k_sector_bytes);
+    for (const std::string& path : life_.files_below(k_log)) {
+      const auto file = must(life_.disk.open_file(path, io::OpenMode::read_write));
+      const std::uint64_t size =
+          std::min<std::uint64_t>(must(file->identity()).size_bytes, 32 << 10);
+      std::vector<std::byte> bytes(size);
+      for (std::uint64_t at = 0; at < size && !file->read_at(bytes, 0); at += zeros.size()) {
+        const auto sector = std::span(bytes).first(std::min(zeros.size(), size - at));
+        if (!file->read_at(sector, at)) {
+          must(file->write_at(std::span(zeros).first(sector.size()), at));
+        }
+      }
+    }
+    life_.disk.settle();
+    now_.find_hurt();
+  }
+
+  // False if there is nothing to do.
+  bool follow_advice(const Printed& verified) {
+    if (const auto skipping = verified.advised("salvage", {"--skip-unreadable"})) {
+      life_.note("unreadable sector salvaged");
+      salvage(*skipping);
+      return true;
+    }
+    if (verified.exit_code == 3 || verified.exit_code == 66) {
+      restore_manifest();
+      return true;
+    }
+    if (verified.exit_code == 1 && verified.says("manifest-missing")) {
+      life_.note("torn without a manifest");
+    }
+    std::vector<Printed::Command> ways;
+    for (Printed::Command command : verified.advice()) {
+      if (std::ranges::count(command, k_log) == 0) {
+        command.push_back(k_log);
+      }
+      const bool is_conditional = command[0] == "recover" && command.size() > 2;
+      if (std::ranges::count(command, "--dry-run") != 0 ||
+          (command[0] != "recover" && command[0] != "salvage")) {
+        continue;
+      }
+      if (command[1].starts_with("--rewind-consumer")) {
+        continue;  // help_consumer() does that
+      }
+      if (command[1] == "--keep-valid-prefix") {
+        const Printed tried = consumer_.after_rewind({"recover", command[1], "--dry-run", k_log});
+        VARVE_RULE(repair_works, tried.exit_code == 0, verified.text() + '\n' + tried.text());
+      }
+      // One finding's remedy is taken only if it is the whole fault, or its condition holds.
+      if (command[0] == "salvage" ||
+          (is_conditional ? log_.damages == 0 : verified.exit_code == 1)) {
+        ways.push_back(std::move(command));
+      }
+    }
+    if (ways.empty()) {
+      VARVE_RULE(repair_works, verified.exit_code == 0, "no advice\n" + verified.text());
+      return false;
+    }
+    // Some operators salvage whatever is not clean.
+    const Printed::Command way = life_.one_in(4) ? Printed::Command{"salvage"} : life_.one_of(ways);
+    way[0] == "salvage" ? salvage({"salvage", k_log}) : recover(way, verified);
+    return true;
+  }
+
+  void restore_manifest() {
+    VARVE_RULE(repair_works, log_.damages != 0, "a crash left a log that is not understood");
+    life_.tell("format.json restored");
+    const std::string text = arena::manifest_text({3, arena::k_step_bytes});
+    must(life_.disk.put(k_log + "/format.json", base::as_bytes(text)));
+    must(life_.disk.put(now_.live_directory() + "/format.json", base::as_bytes(text)));
+    life_.disk.settle();
+  }
+
+  void recover(const Printed::Command& command, const Printed& verified) {
+    life_.tell(fmt::format("{}", fmt::join(command, " ")));
+    Printed::Command rehearsal = command;
+    rehearsal.push_back("--dry-run");
+    const Printed announced = consumer_.after_rewind(rehearsal);
+    const Printed done = life_.varve(command);
+    VARVE_RULE(repair_works, done.exit_code == 0, verified.text() + '\n' + done.text());
+    life_.note("recovered");
+    // It has lowered committed_end, so the writer will not repeat the warning.
+    if (announced.says("durable records were lost")) {
+      log_.noted_end = 0;
+    }
+    readers_.close();
+  }
+
+  void start_anew() {
+    must(life_.disk.erase(k_log));
+    must(arena::Journal::open_or_create(life_.disk, k_log, options_));
+    log_ = {};
+    now_.nightly.note_loss();
+    consumer_.allow_repeats();
+    keeper_.after_replacement();
+  }
+
+  void salvage(Printed::Command rehearsal) {
+    const bool fills = !keeper_.stored_backups().empty() && !life_.one_in(3);
+    const bool is_covered_by_copy = fills && keeper_.is_covered();
+    if (fills) {
+      rehearsal.push_back("--fill-from=/backups");
+    }
+    Printed announced = life_.varve(rehearsal);
+    if (announced.exit_code == 74 && announced.advised("salvage", {"--skip-unreadable"})) {
+      rehearsal.push_back("--skip-unreadable");
+      announced = life_.varve(rehearsal);
+    }
+    auto command = announced.advised("salvage", {"--replace", "--keep-frames-behind-end", k_log});
+    command = command ? command : announced.advised("salvage", {"--replace", k_log});
+    if (!command && is_nothing_left()) {
+      return start_anew();
+    }
+    VARVE_RULE(repair_works, command, "no advice\n" + announced.text());
+    life_.tell(fmt::format("{}", fmt::join(*command, " ")));
+    const Printed done = life_.varve(*command);
+    // A dry run does not read the files that are only copied, apart from the places.
+    if (done.exit_code == 74 && done.advised("salvage", {"--skip-unreadable"}) &&
+        !done.says(".place") && std::ranges::count(*command, "--skip-unreadable") == 0) {
+      return salvage({"salvage", "--skip-unreadable", k_log});
+    }
+    VARVE_RULE(repair_works, done.exit_code <= 2 && done.says("replaced: "), done.text());
+    take_salvaged(announced, done, is_covered_by_copy, false);
+  }
+
+  // Makes the salvaged log the model. With `is_unproven` it may have records of another history.
+  void take_salvaged(const Printed& announced, const Printed& done, bool is_covered_by_copy,
+                     bool is_unproven) {
+    const LogModel old = std::exchange(log_, {});
+    log_.may_lack_counts = old.may_lack_counts;
+    log_.generation = now_.pointer();
+    const auto reader = must(arena::LogReader::open(life_.disk, k_log), "reading the salvaged log");
+    log_.first = log_.end = must(reader->first_number());
+    std::set<std::string> kept;
+    while (const auto record = must(reader->read_number(log_.end), "reading the salvaged log")) {
+      kept.insert(log_.records[log_.end++] = base::as_text(record->payload));
+    }
+    log_.durable_end = log_.end;
+    log_.damages = 1;  // until the writer has opened it
+    for (const auto& [number, payload] : old.records) {
+      VARVE_RULE(repair_works,
+                 !old.is_due(number) || old.hurt.contains(number) || kept.contains(payload),
+                 fmt::format("the intact record {} is gone\n{}", number, done.text()));
+    }
+    std::vector<std::uint64_t> lost = old.visible_losses();
+    if (std::erase_if(lost, [&](std::uint64_t number) {
+          return kept.contains(old.records.at(number));
+        }) != 0) {
+      life_.note("records filled");
+    }
+    VARVE_RULE(loss_is_told, lost.empty() || announced.says("the new log lacks"), announced.text());
+    VARVE_RULE(repair_works, !is_covered_by_copy || lost.empty(),
+               "a backup has the lost records\n" + done.text());
+    for (const auto& [number, payload] : old.records) {
+      kept.erase(payload);
+    }
+    const bool has_foreign = is_unproven && !kept.empty();
+    if (is_unproven || announced.says("may be an older one")) {
+      kept.clear();
+    }
+    VARVE_RULE(repair_works, kept.empty(),
+               "a record of another history has returned\n" + done.text());
+    const bool renumbered = log_.first > old.end;
+    if (renumbered || has_foreign || log_.end < old.end) {
+      now_.nightly.note_loss();
+    }
+    if (renumbered) {
+      life_.note("salvage with new numbers");
+      if (announced.says("repeats up to")) {
+        consumer_.allow_repeats();
+      }
+      VARVE_RULE(told_beforehand, announced.says("new numbers"), announced.text());
+    } else if (has_foreign) {
+      life_.note("unproven records of another history");
+      consumer_.allow_repeats();
+    } else {
+      life_.note("salvage that keeps the numbers");
+      VARVE_RULE(told_beforehand, lost.empty(), "lost numbers are used again\n" + done.text());
+      for (const auto& [number, payload] : log_.records) {
+        LogInspection(life_, old, k_log).check_meaning("salvage", number, payload);
+      }
+      log_.records.insert(old.records.begin(), old.records.lower_bound(log_.first));
+      log_.first = std::clamp(old.first, log_.first, log_.end);
+    }
+    was_salvaged_ = true;
+    for (auto& [path, copy] : keeper_.copies) {
+      copy.precedes_salvage = true;
+    }
+    keeper_.after_replacement();
+  }
+
+  LogUsers& users_;
+  LogNow& now_ = users_.now;
+  ProductLife& life_ = now_.life;
+  LogModel& log_ = now_.model;
+  arena::JournalOptions& options_ = now_.options;
+  LogReaders& readers_ = users_.readers;
+  LogConsumer& consumer_ = users_.consumer;
+  LogWriter& writer_ = users_.writer;
+  LogKeeper& keeper_;
+  bool was_salvaged_ = false;  // in this repair
+};
+
+}  // namespace varve::test

@@ -37,6 +37,7 @@ Result<void> FeedPosition::load(const std::string& first_host) {
       (term.name == "kind" ? note_.kinds : note_.collections).insert(term.value);
     }
   }
+  counters_.history_seq = note_.history_seq;
   next_row_ = counters_.last_seq + 1;
   VARVE_ASSIGN(const auto gaps, archive_.gaps());
   for (const model::Gap& gap : gaps) {
@@ -304,6 +305,13 @@ Result<void> FeedPosition::append_unplaced(std::span<const jss::Event> rows) {
   counters_.restated += queue_.size();
   VARVE_TRY(flush());
   return added;
+}
+
+Result<void> FeedPosition::append_history(std::span<const jss::Event> rows) {
+  if (!rows.empty()) {
+    counters_.history_seq = note_.history_seq = std::max(next_row_, lost_end_) + rows.size() - 1;
+  }
+  return append_unplaced(rows);
 }
 
 Result<void> FeedPosition::set_quiet_until(std::int64_t time_us, bool ends_resync) {

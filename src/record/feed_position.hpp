@@ -96,9 +96,11 @@ class FeedPosition final : private Overlap::Target {
   // Appends rows of a history, up to the limit. They take the time of the last row, and leave the
   // position as it is.
   Result<void> append_unplaced(std::span<const jss::Event> rows);
+  // The same for rows that a user has asked for, which RecordNote::history_seq then includes.
+  Result<void> append_history(std::span<const jss::Event> rows);
   // `watcher` sees every other row that is appended from now on. It may be null.
   void watch(std::function<void(const jss::Event&)> watcher) { watcher_ = std::move(watcher); }
-  // `change` may touch only the lists of accounts.
+  // `change` may touch only the lists of accounts, and `has_history`.
   Result<void> change_note(const std::function<void(jss::RecordNote&)>& change);
   Result<void> save_note();
   // Makes the note name the current filter, even if no row follows.

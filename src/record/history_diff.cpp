@@ -33,6 +33,22 @@ std::uint64_t folded_time(const jss::Event& row) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(clamped_time(row.display_time()), 0));
 }
 
+// A create whose views point into `uri`; nullopt unless that is at://DID/COLLECTION/RKEY.
+std::optional<jss::Event> record_at(std::string_view uri) {
+  constexpr std::string_view k_scheme = "at://";
+  const std::size_t did_end = uri.find('/', k_scheme.size());
+  const std::size_t collection_end = did_end == uri.npos ? did_end : uri.find('/', did_end + 1);
+  if (!uri.starts_with(k_scheme) || collection_end == uri.npos) {
+    return std::nullopt;
+  }
+  jss::Event record;
+  record.kind = static_cast<std::uint8_t>(jss::Kind::create);
+  record.did = uri.substr(k_scheme.size(), did_end - k_scheme.size());
+  record.collection = uri.substr(did_end + 1, collection_end - did_end - 1);
+  record.rkey = uri.substr(collection_end + 1);
+  return record;
+}
+
 auto each_row_until(const std::function<bool()>& stop, auto take) {
   return [&stop, take](std::span<const jss::Event> rows) -> Result<bool> {
     if (stop()) {
@@ -147,6 +163,9 @@ Result<FoldedLog::Subject> FoldedLog::subject_of(const jss::Event& row) {
 Result<void> HistoryDiff::add_fetched(const jss::Event& row) {
   ++fetched;
   VARVE_TRY(fetched_.add(row));
+  if (!terms.unread.empty() && jss::ends_account(row.kind, row.payload)) {
+    cuts_[std::string(row.did)] = row.witnessed_at;
+  }
   if (is_sync(row.kind) || (is_kind(row.kind, jss::Kind::remove) && !terms.adds_deletes)) {
     return {};
   }
@@ -214,6 +233,44 @@ Result<void> HistoryDiff::add_missed_end(const jss::Event& row, FoldedLog::Subje
              : add_delete(row, std::max(account.sync_rev, theirs.rev));
 }
 
+// A reader may have records that have expired from the archive. If it has missed a resync or a
+// deletion of their account, only these deletes can end them. The fetch and the archive together
+// have every event since that cut, so they list all records that have survived it.
+Result<void> HistoryDiff::compare_readers_records(const FetchedLog& log,
+                                                  const std::function<bool()>& stop) {
+  std::erase_if(cuts_, [&](const auto& cut) { return cut.second < log.complete_since_us; });
+  if (cuts_.empty()) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto uris, terms.reader->records_before(cuts_, stop));
+  for (const std::string& uri : uris) {
+    const std::optional<jss::Event> record = record_at(uri);
+    if (!record || !terms.scope.includes(*record)) {
+      continue;
+    }
+    VARVE_ASSIGN(const auto theirs, fetched_.subject_of(*record));
+    VARVE_ASSIGN(const auto ours, recorded_.subject_of(*record));
+    VARVE_ASSIGN(const auto account, fetched_.account_of(*record));
+    if (!theirs.is_live && !ours.is_live) {
+      VARVE_TRY(add_delete(*record, std::max({account.sync_rev, theirs.rev, ours.rev})));
+    }
+  }
+  return {};
+}
+
+// Whether the reader has passed this row without reading it, as in an archive that was recorded
+// again. It reads every appended correction, so none is appended twice.
+bool HistoryDiff::is_unread(const FoldedLog::Subject& ours) const {
+  const auto has_time = [&](const TimeSpan& span) {
+    return span.since_us < ours.time_us && ours.time_us < span.until_us;
+  };
+  const auto has_seq = [&](const jss::SeqRange& rows) {
+    return rows.first <= ours.seq && ours.seq <= rows.last;
+  };
+  return ours.seq != 0 && std::ranges::any_of(terms.unread, has_time) &&
+         std::ranges::none_of(terms.unplaced, has_seq);
+}
+
 // At the archive's end, an old deletion of the account would also end the records that followed it.
 // It hides nothing, and the earlier records have their own deletes, so it is left out then.
 Result<void> HistoryDiff::compare_marker(const jss::Event& row) {
@@ -231,14 +288,14 @@ Result<void> HistoryDiff::compare_fetched(const jss::Event& row) {
   if (!theirs.is_live) {
     const bool has_expired =
         ours.is_live && ours.seq < first_compared_seq_ && !ours.is_after(theirs);
-    return terms.adds_deletes && (ours.seq == 0 || has_expired) ? add_missed_end(row, theirs)
-                                                                : Result<void>();
+    const bool is_needed = ours.seq == 0 || has_expired || (!ours.is_live && is_unread(ours));
+    return terms.adds_deletes && is_needed ? add_missed_end(row, theirs) : Result<void>();
   }
   // A newer revision counts unless a sync has ended its row.
   const bool is_newer = terms.is_partial
                             ? ours.seq != 0 && ours.is_after(theirs)
                             : ours.rev > theirs.rev && (ours.is_live || ours.value == 0);
-  if (is_newer || (ours.is_live && ours.value == theirs.value)) {
+  if (is_newer || (ours.is_live && ours.value == theirs.value && !is_unread(ours))) {
     return {};
   }
   if (!jss::is_commit(row.kind)) {
@@ -292,6 +349,7 @@ Result<void> HistoryDiff::compare(const FetchedLog& log, const std::function<boo
   recorded.seq_last = terms.last_seq;
   VARVE_TRY(archive_.read(recorded,
                           each([&](const jss::Event& row) { return compare_recorded(row, log); })));
+  VARVE_TRY(compare_readers_records(log, stop));
   for (RowSpool* const spool : {&fetched_markers_, &fetched_commits_}) {
     for (bool more = true; more;) {
       VARVE_ASSIGN(const auto rows, spool->next());

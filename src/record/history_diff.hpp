@@ -16,6 +16,7 @@
 
 #include "record/account_rule.hpp"
 #include "record/history_fetch.hpp"
+#include "record/repair_orders.hpp"
 #include "record/row_spool.hpp"
 
 namespace varve::serve {
@@ -76,6 +77,10 @@ class HistoryDiff {
     bool is_partial = false;
     // Also append the deletes of records that the archive lacks, which its readers may still have.
     bool adds_deletes = false;
+    // The times that one reader has missed. With any, `reader` is asked which older records it has.
+    std::vector<TimeSpan> unread = {};
+    RepairOrders* reader = nullptr;
+    std::vector<jss::SeqRange> unplaced = {};  // as in the note
   };
 
   // `archive` outlives the object.
@@ -86,7 +91,7 @@ class HistoryDiff {
         fetched_markers_(archive),
         fetched_commits_(archive),
         fetched_(archive.make_table(), terms.is_partial),
-        recorded_(archive.make_table(), terms.is_partial),
+        recorded_(archive.make_table(), terms.is_partial || !terms.unread.empty()),
         survivors_(archive.make_table()) {}
 
   // Notes the archive's state as it is now, unless that was done. Otherwise compare() does so.
@@ -105,6 +110,8 @@ class HistoryDiff {
   Result<void> compare_recorded(const jss::Event& row, const FetchedLog& log);
   Result<void> add_delete(jss::Event record, Revision evidence);
   Result<void> add_missed_end(const jss::Event& row, FoldedLog::Subject theirs);
+  Result<void> compare_readers_records(const FetchedLog& log, const std::function<bool()>& stop);
+  bool is_unread(const FoldedLog::Subject& ours) const;
   Result<void> compare_marker(const jss::Event& row);
   Result<void> compare_fetched(const jss::Event& row);
 
@@ -114,6 +121,7 @@ class HistoryDiff {
   FoldedLog fetched_;
   FoldedLog recorded_;
   jss::MaxTable survivors_;
+  AccountTimes cuts_;  // the last fetched sync or deletion of each account, for `reader`
   bool has_folded_ = false;
   std::uint64_t first_compared_seq_ = UINT64_MAX;  // earlier rows have expired since the fold
 };

@@ -267,6 +267,25 @@ Result<void> HistoryFetch::check_resumable(const Source& source) {
   return can_resume_ ? Result<void>() : fault("the server's archive has changed meanwhile");
 }
 
+Result<void> HistoryFetch::check_reach(std::int64_t until_us) {
+  const Source source = SourceArchive::open(world_, server_.address().server, server_.remote());
+  std::optional<RowMark> oldest;
+  if (source && !source->empty()) {
+    oldest = RowMark{source->first_seq(), source->first_time_us()};
+  } else if (source || !is_transient(source.error())) {
+    oldest = server_.first_event(k_min_time_cursor, k_anchor_wait_us).value_or(std::nullopt);
+  }
+  if (!oldest || oldest->seq <= 1 || oldest->time_us < until_us) {
+    return {};
+  }
+  if (!source) {
+    return with_key_remedy(source.error());
+  }
+  // Not an I/O error, which would count as transient.
+  return fail(ErrorCode::unsupported, model::k_gap_reason, "the server no longer has these events",
+              server_.address().server.archive_url());
+}
+
 Result<FetchedLog> HistoryFetch::run() {
   Source source = SourceArchive::open(world_, server_.address().server, server_.remote());
   VARVE_TRY(can_resume_ ? check_resumable(source) : start(source));

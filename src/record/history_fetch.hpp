@@ -48,6 +48,8 @@ class HistoryFetch {
   HistoryFetch(RecordWorld& world, Subscriber& server, const RecordOptions& options, Terms terms)
       : world_(world), server_(server), options_(options), terms_(std::move(terms)) {}
 
+  // Fails if the server has no event before this time. It costs only a listing and a probe.
+  Result<void> check_reach(std::int64_t until_us);
   // A download may take days. After a failure, another call continues it if can_resume().
   Result<FetchedLog> run();
   bool can_resume() const { return can_resume_; }

@@ -70,6 +70,7 @@ struct HistoryKeeper::Job : Work {
   std::vector<TimeSpan> spans;
   bool has_all_collections = true;
   bool only_gaps = false;
+  std::optional<std::int64_t> ordered_until_us;  // set for an order
   jss::MaxTable changed;  // the subjects, ended accounts and survivors of the stream's rows
   Result<void> watched;
   std::uint64_t records = 0;
@@ -95,7 +96,13 @@ struct HistoryKeeper::Job : Work {
     try {
       // The spans rely on the archive's deletions, which retention may remove during the download.
       const auto& stop = server->remote().interrupted;
-      const auto folded = diff.terms.is_partial ? diff.fold_recorded(stop) : Result<void>();
+      Result<void> folded;
+      if (ordered_until_us && !download->can_resume()) {
+        folded = download->check_reach(*ordered_until_us);  // spares most retries the fold
+      }
+      if (folded && diff.terms.is_partial) {
+        folded = diff.fold_recorded(stop);
+      }
       outcome = folded ? download->run() : std::unexpected(folded.error());
       if (const auto compared = outcome ? diff.compare(*outcome, stop) : Result<void>();
           !compared) {
@@ -179,8 +186,12 @@ std::set<std::string> HistoryKeeper::incomplete_accounts(std::uint64_t after_seq
   return accounts;
 }
 
+bool HistoryKeeper::has_order() const {
+  return options_.orders != nullptr && options_.orders->has_order();
+}
+
 bool HistoryKeeper::is_pending() const {
-  return job_ || !position_.note().refetch.empty() ||
+  return job_ || !position_.note().refetch.empty() || has_order() ||
          (options_.history && (!is_covered_ || !incomplete_accounts(repaired_seq_).empty()));
 }
 
@@ -317,14 +328,18 @@ void HistoryKeeper::announce(const Job& job, std::uint64_t bytes) const {
   }
 }
 
+std::optional<std::uint64_t> HistoryKeeper::covered_after(const HistoryScope& scope) const {
+  const bool is_covered = scope.accounts.without(covered_.accounts).empty() &&
+                          scope.collections.without(covered_.collections).empty();
+  return is_covered ? std::optional(covered_after_seq_) : std::nullopt;
+}
+
 Result<void> HistoryKeeper::begin(const RecordHost& host) {
   Work work = choose_work();
   std::erase_if(work.scope.accounts.names, std::not_fn(jss::is_did));
-  const bool is_covered = work.scope.accounts.without(covered_.accounts).empty() &&
-                          work.scope.collections.without(covered_.collections).empty();
-  const SpanRequest request{
-      work.times, !work.widens_coverage && work.refetched.contains(k_recorded_gaps),
-      is_covered ? std::optional(covered_after_seq_) : std::nullopt, host.name};
+  const SpanRequest request{work.times,
+                            !work.widens_coverage && work.refetched.contains(k_recorded_gaps),
+                            covered_after(work.scope), host.name};
   VARVE_ASSIGN(auto spans, plan_spans(archive_, position_.note(), options_, request));
   if (request.only_gaps) {
     std::erase_if(spans,
@@ -348,10 +363,67 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
   if (job.spans.empty() || job.scope.empty()) {
     return finish();  // an empty scope: those accounts are no longer recorded
   }
-  if (job.adds) {
-    VARVE_TRY(position_.change_note(
-        [&](jss::RecordNote& note) { set_refetch(note, k_added_scope, job.times); }));
+  VARVE_TRY(position_.change_note([&](jss::RecordNote& note) {
+    note.has_history = note.has_history || job.widens_coverage;
+    if (job.adds) {
+      set_refetch(note, k_added_scope, job.times);
+    }
+  }));
+  return start_download(host);
+}
+
+Result<void> HistoryKeeper::begin_order(const RecordHost& host) {
+  RepairOrder order = options_.orders->take_order();
+  std::erase_if(order.spans, [&](const TimeSpan& span) { return span.since_us < order_since_us_; });
+  if (order.spans.empty()) {
+    return finish_order({.complete_since_us = INT64_MAX});
   }
+  const std::int64_t until_us = std::ranges::max(order.spans, {}, &TimeSpan::until_us).until_us;
+  const SpanRequest request{{}, false, covered_after(wanted_), host.name, std::move(order.spans)};
+  VARVE_ASSIGN(auto spans, plan_spans(archive_, position_.note(), options_, request));
+  HistoryDiff::Terms terms{.scope = wanted_,
+                           .last_seq = counters_.last_seq,
+                           .incomplete = position_.note().incomplete,
+                           .is_partial = !spans.front().is_everything(),
+                           .adds_deletes = true,
+                           .unread = std::move(order.unread),
+                           .reader = options_.orders,
+                           .unplaced = position_.note().unplaced};
+  job_ = std::make_unique<Job>(archive_, Work{wanted_, {}}, std::move(terms));
+  job_->host = host.name;
+  job_->spans = std::move(spans);
+  job_->ordered_until_us = until_us;
+  return start_download(host);
+}
+
+Result<void> HistoryKeeper::finish_order(RepairResult result) {
+  VARVE_TRY(archive_.make_durable());
+  result.last_seq = counters_.last_seq;
+  result.complete_since_us =
+      std::max(result.complete_since_us, std::exchange(order_since_us_, INT64_MIN));
+  options_.orders->finish_order(result);
+  failures_ = 0;
+  cancel();
+  return {};
+}
+
+// The times after a span that has failed can still be fetched. Those before it cannot, because
+// their records may have changed in it.
+Result<void> HistoryKeeper::give_up_order(const Error& error) {
+  options_.notify("warning: a missing time cannot be fetched, and stays a gap: " + error.text());
+  const auto span = job_->download ? job_->download->failed_span() : std::nullopt;
+  if (!span || span == job_->spans.back()) {
+    return finish_order(
+        {.complete_since_us = INT64_MAX, .met_damage = error.code == ErrorCode::damaged});
+  }
+  order_since_us_ = span->until_us + 1;
+  failures_ = 0;
+  cancel();
+  return {};
+}
+
+Result<void> HistoryKeeper::start_download(const RecordHost& host) {
+  Job& job = *job_;
   StreamAddress address = host.subscriber.address();
   address.legacy = false;  // that stream leaves out resyncs
   address.version_given = true;
@@ -365,7 +437,7 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
       HistoryFetch::Terms{job.scope, job.spans, position_.seq().value_or(0),
                           [this, &job](std::uint64_t bytes) { announce(job, bytes); },
                           [&job](const jss::Event& row) { return job.diff.add_fetched(row); },
-                          job.only_gaps});
+                          job.only_gaps || job.ordered_until_us.has_value()});
   position_.watch([&job](const jss::Event& row) { job.watch(row); });
   VARVE_ASSIGN(job.task, world_.repeat([&job] { job.fetch(); }));
   return {};
@@ -380,6 +452,13 @@ Result<void> HistoryKeeper::append_block() {
     options_.notify(fmt::format("fetched the history of {}: added {} record{} and deleted {}",
                                 job.diff.terms.scope.text(), job.records,
                                 job.records == 1 ? "" : "s", job.deletes));
+    if (job.ordered_until_us) {
+      if (job.outcome->refusal) {
+        options_.notify("warning: a part of the missing time cannot be fetched: " +
+                        job.outcome->refusal->text());
+      }
+      return finish_order({.complete_since_us = job.outcome->complete_since_us});
+    }
     if (job.diff.fetched == 0 && !job.diff.terms.is_partial) {
       options_.notify("warning: the server has no event of " + job.diff.terms.scope.text());
     }
@@ -411,7 +490,7 @@ Result<void> HistoryKeeper::append_block() {
       job.deletes += is_kind(row.kind, jss::Kind::remove) ? 1U : 0U;
     }
   }
-  return position_.append_unplaced(rows);
+  return job.ordered_until_us ? position_.append_unplaced(rows) : position_.append_history(rows);
 }
 
 Result<void> HistoryKeeper::finish() {
@@ -466,12 +545,14 @@ void HistoryKeeper::note_unfetched_gaps(const RecordHost& host) {
   }
 }
 
-Flow<> HistoryKeeper::advance(const RecordHost& host) {
+Flow<> HistoryKeeper::advance(const RecordHost& host, bool is_live) {
   const bool may_retry = world_.steady_us() >= not_before_us_;
   if (job_ && job_->state == Job::State::paused && may_retry) {
     job_->state = Job::State::waiting;
   }
-  const bool is_due = job_ ? job_->state == Job::State::compared : has_due_work() && may_retry;
+  const bool takes_order = !job_ && is_live && has_order();
+  const bool is_due =
+      job_ ? job_->state == Job::State::compared : (takes_order || has_due_work()) && may_retry;
   if (unfetched_gaps_ && !job_ && !has_due_work()) {
     return turn(Cause::fatal, *unfetched_gaps_);
   }
@@ -479,7 +560,7 @@ Flow<> HistoryKeeper::advance(const RecordHost& host) {
     return {};
   }
   counters_.history_pending = 1;
-  Result<void> done = job_ ? append_block() : begin(host);
+  Result<void> done = job_ ? append_block() : takes_order ? begin_order(host) : begin(host);
   if (!done) {
     return retry(host, std::move(done).error());
   }
@@ -513,6 +594,10 @@ Flow<> HistoryKeeper::retry(const RecordHost& host, Error error) {
                                 : 0;
   failures_ = seq != 0 && std::exchange(job_->failed_at_seq, seq) < seq ? 1 : failures_ + 1;
   const bool gives_up = failures_ >= k_max_history_failures || !is_transient(error);
+  if (gives_up && !has_moved && has_fetched && !has_appended && job_->ordered_until_us) {
+    VARVE_TRY(give_up_order(error));
+    return {};
+  }
   if (gives_up && !has_moved && sets_span_aside(error)) {
     return {};
   }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Gives accounts and collections their earlier records while the live stream is being recorded.
 //
-// 1. Work is pending while the filter exceeds the covered scope, or the note asks for a refetch.
+// 1. Work is pending while the filter exceeds the covered scope, the note asks for a refetch,
+//    or there is an order (repair_orders.hpp).
 // 2. Once the stream has caught up, a background task fetches the rows from the same server, in the
 //    times of history_spans.hpp, and compares them with the archive as it was then. The keeper
 //    notes what the stream changes since.
@@ -19,6 +20,7 @@
 #include "record/history_scope.hpp"
 #include "record/history_spans.hpp"
 #include "record/host_pool.hpp"
+#include "record/repair_orders.hpp"
 
 namespace varve::serve {
 
@@ -43,7 +45,8 @@ class HistoryKeeper {
   bool is_pending() const;
   // Takes the next step, and never waits. Call it only while the host's stream has caught up.
   // Cause::fatal if the history cannot be had, and the run has a caller who waits for it.
-  Flow<> advance(const RecordHost& host);
+  // An order begins only if `is_live`: the stream has reached an event of the present.
+  Flow<> advance(const RecordHost& host, bool is_live);
 
  private:
   struct Work;
@@ -53,12 +56,18 @@ class HistoryKeeper {
   Result<void> set_covered(HistoryScope scope);
   void request_refetch(jss::RecordNote& note) const;
   Work choose_work() const;
+  std::optional<std::uint64_t> covered_after(const HistoryScope& scope) const;
   Result<void> begin(const RecordHost& host);
+  Result<void> begin_order(const RecordHost& host);
+  Result<void> start_download(const RecordHost& host);
+  Result<void> finish_order(RepairResult result);
+  Result<void> give_up_order(const Error& error);
   void announce(const Job& job, std::uint64_t bytes) const;
   Flow<> retry(const RecordHost& host, Error error);
   bool sets_span_aside(const Error& error);
   Result<void> append_block();
   Result<void> finish();
+  bool has_order() const;
   bool wants_gaps() const;
   bool has_due_work() const;
   void note_unfetched_gaps(const RecordHost& host);
@@ -82,7 +91,8 @@ class HistoryKeeper {
   std::optional<Error> gap_refusal_;
   unsigned incomplete_refetches_ = 0;  // in a row
   std::int64_t gaps_not_before_us_ = 0;
-  std::optional<Error> unfetched_gaps_;  // ends a run that ends by itself, after its other work
+  std::optional<Error> unfetched_gaps_;      // ends a run that ends by itself, after its other work
+  std::int64_t order_since_us_ = INT64_MIN;  // the current order has given up the earlier times
   std::unique_ptr<Job> job_;
 };
 

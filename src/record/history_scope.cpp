@@ -104,6 +104,10 @@ std::string HistoryScope::text() const {
 Result<std::optional<CoveredScope>> read_covered_scope(RecordedArchive& archive,
                                                        std::uint64_t last_seq) {
   VARVE_ASSIGN(const std::string text, archive.read_file(jss::k_scope_note_name));
+  return parse_covered_scope(text, last_seq);
+}
+
+std::optional<CoveredScope> parse_covered_scope(std::string_view text, std::uint64_t last_seq) {
   if (text.empty()) {
     return std::nullopt;
   }

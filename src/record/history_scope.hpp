@@ -50,6 +50,8 @@ struct CoveredScope {
 // restore, covers nothing. `last_seq` is the archive's.
 Result<std::optional<CoveredScope>> read_covered_scope(RecordedArchive& archive,
                                                        std::uint64_t last_seq);
+// The same for the text of that file.
+std::optional<CoveredScope> parse_covered_scope(std::string_view text, std::uint64_t last_seq);
 Result<void> write_covered_scope(RecordedArchive& archive, const HistoryScope& scope,
                                  std::uint64_t last_seq);
 

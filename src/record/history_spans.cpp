@@ -19,13 +19,13 @@ Result<std::int64_t> time_of_row(RecordedArchive& archive, std::uint64_t seq) {
 }
 
 Result<TimeSpan> span_of_gap(StoreView& view, const jss::RecordNote& note, const model::LogGap& gap,
-                             const std::string& host) {
+                             const SpanRequest& request) {
   const bool is_own = gap.origin != model::GapOrigin::source;
   const auto overlaps = [&](const jss::SeqRange& rows) {
     return gap.overlaps(rows.first, rows.last);
   };
   // The rows of a history can be of any time.
-  if ((is_own && std::ranges::any_of(note.unplaced, overlaps)) ||
+  if ((is_own && request.ordered.empty() && std::ranges::any_of(note.unplaced, overlaps)) ||
       (!gap.first && !gap.since_us && !gap.until_us)) {
     return TimeSpan();
   }
@@ -37,7 +37,7 @@ Result<TimeSpan> span_of_gap(StoreView& view, const jss::RecordNote& note, const
     span.until_us = INT64_MAX;
   }
   if (!place.since_us && is_own && note.seq_offset == 0 && note.ranges.size() == 1 &&
-      note.source == host) {
+      note.source == request.host && request.ordered.empty()) {
     // A note that was lost begins again at a later row.
     const std::uint64_t recorded_from = note.ranges.front().first_seq;
     span.first_seq = std::max(gap.first.value_or(0), recorded_from <= gap.last ? recorded_from : 0);
@@ -73,28 +73,39 @@ std::vector<TimeSpan> join_spans(std::vector<TimeSpan> spans, std::int64_t dista
 
 }  // namespace
 
+bool has_expired(const model::Gap& gap, std::int64_t until_us, const model::LogExtent& extent,
+                 std::int64_t oldest_us) {
+  return extent.first != 0 && (gap.last ? *gap.last < extent.first : until_us < oldest_us);
+}
+
 Result<std::vector<TimeSpan>> plan_spans(RecordedArchive& archive, const jss::RecordNote& note,
                                          const RecordOptions& options, const SpanRequest& request) {
-  const TimeSpan wanted{request.times.since_us.value_or(INT64_MIN),
-                        request.times.until_us.value_or(INT64_MAX)};
+  const std::int64_t margin_us = options.rewind.count();  // servers differ in their times
+  TimeSpan wanted{request.times.since_us.value_or(INT64_MIN),
+                  request.times.until_us.value_or(INT64_MAX)};
   std::vector<TimeSpan> spans(request.only_gaps ? 0 : 1, wanted);
+  if (!request.ordered.empty()) {
+    spans = request.ordered;
+    for (TimeSpan& span : spans) {
+      span.since_us = std::max(span.since_us, INT64_MIN + margin_us) - margin_us;
+    }
+    wanted = std::ranges::min(spans, {}, &TimeSpan::since_us);
+  }
   if (!request.only_gaps && wanted.until_us == INT64_MAX) {
-    return spans;
+    return std::vector{wanted};
   }
   VARVE_ASSIGN(const auto view, archive.open_view());
   VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*view));
   VARVE_ASSIGN(const auto gaps, model::list_gaps(*view));
   VARVE_ASSIGN(const std::int64_t oldest_us, time_of_row(archive, 0));
-  const std::int64_t margin_us = options.rewind.count();  // servers differ in their times
   for (const model::LogGap& gap : gaps) {
-    VARVE_ASSIGN(TimeSpan span, span_of_gap(*view, note, gap, request.host));
-    const bool has_expired =
-        extent.first != 0 && (gap.last ? *gap.last < extent.first : span.until_us < oldest_us);
-    if (has_expired && request.only_gaps) {
+    VARVE_ASSIGN(TimeSpan span, span_of_gap(*view, note, gap, request));
+    const bool is_expired = has_expired(gap, span.until_us, extent, oldest_us);
+    if (is_expired && request.only_gaps) {
       options.notify("warning: a gap is older than the archive's first row, and is not fetched: " +
                      gap.text());
     }
-    if (!has_expired && span.until_us >= wanted.since_us) {
+    if (!is_expired && span.until_us >= wanted.since_us) {
       span.since_us = std::max(span.since_us, INT64_MIN + margin_us) - margin_us;
       span.since_us = std::max(span.since_us, wanted.since_us);
       spans.push_back(span);

@@ -30,7 +30,14 @@ struct SpanRequest {
   // The archive has had all events of the scope after this row; nullopt if it lacks some.
   std::optional<std::uint64_t> covered_after_seq;
   std::string host;
+  // If there are any, they replace `times`. Whoever orders them knows what a lost fetch had
+  // covered.
+  std::vector<TimeSpan> ordered = {};
 };
+
+// Whether retention has passed a gap. `oldest_us` is the time of the archive's first row.
+bool has_expired(const model::Gap& gap, std::int64_t until_us, const model::LogExtent& extent,
+                 std::int64_t oldest_us);
 
 // Ascending, and further apart than twice RecordOptions::rewind. Empty if there is no gap to fetch.
 Result<std::vector<TimeSpan>> plan_spans(RecordedArchive& archive, const jss::RecordNote& note,

@@ -20,6 +20,7 @@
 namespace varve::serve {
 
 class RecordWorld;
+class RepairOrders;
 
 // A cursor of at least this value is a time in microseconds, not a seq (section 19.2).
 inline constexpr std::uint64_t k_min_time_cursor = 1'000'000'000'000'000;
@@ -81,6 +82,7 @@ struct RecordOptions {
   std::function<void(const std::string& message)> notify;
   std::function<void()> tick;
   std::function<bool()> reload;
+  RepairOrders* orders = nullptr;  // may be null; it outlives the run
 
   // Such a run has a caller who waits for it, so it reports faults that a service would wait out.
   bool ends_by_itself() const { return limit || idle_exit || catch_up; }
@@ -112,12 +114,14 @@ struct RecordCounters {
   Count maintenance_failures = 0;              // of retention, compaction and indexing
   Count last_seq = 0;                          // of the archive; 0 if it has no rows
   std::atomic<std::int64_t> last_time_us = 0;  // witnessed_at of the last row; 0 if unknown
+  Count history_seq = 0;  // as in jss::RecordNote; it rises before those rows can be read
   Count incomplete_accounts = 0;
   Count last_gap_s = 0;  // when the archive last recorded a gap; 0 if never
   Count replayed_s = 0;  // the time of the event that the last rewind has reached
 
   // 1 while the condition lasts.
-  Count caught_up = 0;  // the current connection has reached the server's live end
+  // The connection has reached the server's live end. Only `catch_up` and `orders` look for that.
+  Count caught_up = 0;
   Count stalled = 0;
   Count catching_up = 0;  // a rewind is still before the last row
   Count rewind_stuck = 0;

@@ -27,7 +27,6 @@ namespace varve::serve {
 
 namespace {
 
-constexpr std::string_view k_recorder_lock_name = "varve-record.lock";
 // Half of the promised second; the rest is for the caller's interval and the sync itself.
 constexpr std::int64_t k_sync_delay_us = 500'000;
 constexpr std::chrono::microseconds k_default_seal_age = std::chrono::hours(1);
@@ -320,6 +319,10 @@ Result<void> RecordedArchive::maintain() {
   return guarded([this] { return writer_ ? do_due_work() : Result<void>(); });
 }
 
+Result<void> RecordedArchive::make_durable() {
+  return guarded([this] { return sync(); });
+}
+
 Result<void> RecordedArchive::close() {
   return guarded([this]() -> Result<void> {
     VARVE_TRY(sync());
@@ -419,7 +422,7 @@ Result<void> RecordedArchive::write_file(std::string_view name, std::string_view
 }
 
 Result<std::unique_ptr<StoreView>> RecordedArchive::open_view() {
-  VARVE_TRY(guarded([this] { return sync(); }));
+  VARVE_TRY(make_durable());
   return jss::format().open(world_.files, path_, {});
 }
 
@@ -430,7 +433,7 @@ Result<void> RecordedArchive::read(const Predicate& predicate, const jss::EventV
 
 Result<void> RecordedArchive::scan(const Predicate& predicate, std::uint64_t limit, bool reverse,
                                    const std::function<void(const jss::Event&)>& visit) {
-  VARVE_TRY(guarded([this] { return sync(); }));
+  VARVE_TRY(make_durable());
   // The lock keeps retention away. A read that a compaction disturbs is no failure of the archive.
   const std::lock_guard lock(mutex_);
   VARVE_ASSIGN(const auto view, jss::format().open(world_.files, path_, {}));

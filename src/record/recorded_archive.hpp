@@ -24,6 +24,8 @@
 
 namespace varve::serve {
 
+inline constexpr std::string_view k_recorder_lock_name = "varve-record.lock";
+
 // Thread-safe. After a call that writes has failed, all later ones return that error until
 // resume().
 class RecordedArchive {
@@ -65,6 +67,7 @@ class RecordedArchive {
   // Indexes the segments that were sealed since the last call. It belongs to the thread of
   // compact_if_due(), so that their memory does not add up.
   void index_if_due();
+  Result<void> make_durable();
   Result<void> close();
   bool failed() const { return failed_; }
 

@@ -78,6 +78,7 @@ class Recorder {
     bool checked = false;    // it continues the archive
     bool caught_up = false;  // it has had a recent event, or a pause
     bool probed_end = false;
+    bool saved_filter = false;
     std::optional<RowMark> live_event;  // one that the host sent after the connection began
     std::optional<std::int64_t> live_probed_us;  // when it was last asked for one
     bool is_live = false;                        // it has delivered all that preceded that event
@@ -128,6 +129,7 @@ class Recorder {
   Flow<> check_lag(std::int64_t event_us);
   Flow<> advance_history();
 
+  bool needs_live_end() const;
   Flow<> find_live_event();
   Flow<> watch_live_end(const RowMark& event);
   Flow<> watch_live_end(const SilenceFacts& facts);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Whether a stream has reached its server's live end, for a run that stops there.
+// Whether a stream has reached its server's live end, for a run that stops there or takes orders.
 //
 // Nothing marks the end of a replay, a busy stream never pauses, and a server's times may lag. So a
 // second connection, without cursor or filter, takes one live event. The stream has caught up once
@@ -20,6 +20,8 @@ constexpr std::uint64_t k_max_skipped_seqs = 65'536;
 
 }  // namespace
 
+bool Recorder::needs_live_end() const { return options_.catch_up || options_.orders != nullptr; }
+
 Flow<> Recorder::find_live_event() {
   const auto& probed_us = connection_.live_probed_us;
   if (connection_.live_event ||
@@ -35,7 +37,11 @@ Flow<> Recorder::find_live_event() {
 // After each batch of events, with its last one.
 Flow<> Recorder::watch_live_end(const RowMark& event) {
   connection_.probed_rest = false;
-  if (!options_.catch_up || connection_.is_live || finished()) {
+  if (connection_.is_live || !needs_live_end() || finished()) {
+    return {};
+  }
+  if (!connection_.cursor) {
+    connection_.is_live = true;  // it began there
     return {};
   }
   VARVE_TRY(find_live_event());
@@ -67,7 +73,7 @@ Flow<bool> Recorder::skips_only_filtered_events() {
 
 // During a pause of a stream that is known to continue the archive.
 Flow<> Recorder::watch_live_end(const SilenceFacts& facts) {
-  if (!options_.catch_up || connection_.is_live) {
+  if (connection_.is_live || !needs_live_end()) {
     return {};
   }
   if (!connection_.cursor || (facts.is_filtered && facts.is_long)) {
@@ -85,8 +91,9 @@ Flow<> Recorder::watch_live_end(const SilenceFacts& facts) {
 
 bool Recorder::has_caught_up() const {
   const Overlap* const overlap = position_.overlap();
-  return connection_.is_live && connection_.checked && !position_.has_jumped() &&
-         (overlap == nullptr || !overlap->is_seeking()) && !history_.is_pending();
+  return options_.catch_up && connection_.is_live && connection_.checked &&
+         !position_.has_jumped() && (overlap == nullptr || !overlap->is_seeking()) &&
+         !history_.is_pending();
 }
 
 }  // namespace varve::serve

@@ -137,10 +137,11 @@ Flow<> Recorder::take_chunk(StreamChunk& chunk) {
 }
 
 Flow<> Recorder::advance_history() {
-  if (counters_.caught_up.exchange(1) == 0) {
+  counters_.caught_up = connection_.is_live ? 1 : 0;
+  if (!std::exchange(connection_.saved_filter, true)) {
     VARVE_TRY(position_.save_filter());
   }
-  return history_.advance(host());
+  return history_.advance(host(), connection_.is_live);
 }
 
 Flow<> Recorder::take_rows(StreamChunk& chunk) {

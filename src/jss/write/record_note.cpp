@@ -43,6 +43,7 @@ void RecordNote::fit_to(std::uint64_t last_seq) {
   if (!unplaced.empty()) {
     unplaced.back().last = std::min(unplaced.back().last, last_seq);
   }
+  history_seq = std::min(history_seq, last_seq);
   if (live_after_seq > last_seq) {
     live_after_seq.reset();
   }
@@ -90,6 +91,8 @@ Result<RecordNote> read_record_note(const io::Directory& directory) {
   note.jumped_at_us = bounded_number(json["jumped_at_us"]);
   note.backfill_to_seq = json["backfill_to_seq"].number();
   note.live_after_seq = json["live_after_seq"].number();
+  note.history_seq = json["history_seq"].number().value_or(0);
+  note.has_history = json["has_history"].as<bool>().value_or(false);
   for (const NoteValue& one : json["unplaced"].items()) {
     const SeqRange range{one["first_seq"].number().value_or(0),
                          one["last_seq"].number().value_or(0)};
@@ -164,6 +167,9 @@ Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
       .set("live_after_seq", note_value(note.live_after_seq))
       .set("unplaced", std::move(unplaced))
       .set("ranges", std::move(ranges));
+  if (note.history_seq != 0 || note.has_history) {
+    json.set("history_seq", note.history_seq).set("has_history", note.has_history);
+  }
   add_incomplete_accounts(note, json);
   for (const auto& [key, names] :
        {std::pair("collections", &note.collections), std::pair("kinds", &note.kinds)}) {

@@ -81,6 +81,9 @@ struct RecordNote {
   // The latest rows that say nothing about the position: a fetched history, and all rows from
   // before the recording started over.
   std::vector<SeqRange> unplaced;
+  // The last row that a user's history or refetch has appended, as opposed to a feed's own repair.
+  std::uint64_t history_seq = 0;
+  bool has_history = false;  // it has ever fetched the records from before its recording began
 
   // Whether all earlier records are yet to be fetched, without a limit.
   bool refetches_all() const {

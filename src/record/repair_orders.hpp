@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// How a program that runs the recorder has it fetch times again, without a restart.
+//
+// An order is a limited refetch (history_keeper.hpp) that the recorder's note does not store. It is
+// taken only at the stream's live end, so its rows follow all that any reader has had before.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "record/history_spans.hpp"
+
+namespace varve::serve {
+
+struct RepairOrder {
+  std::vector<TimeSpan> spans;
+  // Those that a reader has missed. Their records are appended even if the archive has recorded
+  // them, because that reader is past those rows.
+  std::vector<TimeSpan> unread;
+};
+
+struct RepairResult {
+  std::int64_t complete_since_us = INT64_MIN;  // the server had all their events from this time on
+  std::uint64_t last_seq = 0;                  // of the archive; all its rows are durable
+  bool met_damage = false;                     // of this archive or the server's
+};
+
+using AccountTimes = std::map<std::string, std::int64_t, std::less<>>;  // by DID
+
+class RepairOrders {
+ public:
+  virtual ~RepairOrders() = default;
+
+  // These three are called on the recorder's thread. The first is called after each batch.
+  virtual bool has_order() = 0;
+  // It may be called again before finish_order(), which abandons the earlier order.
+  virtual RepairOrder take_order() = 0;
+  virtual void finish_order(const RepairResult& result) = 0;
+
+  // The URIs of the records that a reader has from before each account's time, at which a resync or
+  // a deletion has ended the account's records. It may wait until `stop` returns true.
+  virtual Result<std::vector<std::string>> records_before(const AccountTimes& cuts,
+                                                          const std::function<bool()>& stop) = 0;
+};
+
+}  // namespace varve::serve

@@ -59,7 +59,7 @@ class WatchedFile final : public ForwardingFile {
     if (!replaced_) {
       return {};
     }
-    return fail(ErrorCode::io, "replaced",
+    return fail(ErrorCode::io, k_replaced_reason,
                 "the file was deleted, moved or replaced while it was being written; reopen the "
                 "store and check its last record",
                 path());

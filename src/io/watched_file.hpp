@@ -8,6 +8,8 @@
 
 namespace varve::io {
 
+inline constexpr const char* k_replaced_reason = "replaced";
+
 // Wraps a writer's file, opened under its final name. Once the file was deleted, renamed or
 // replaced, a sync fails with ErrorCode::io and reason "replaced", and poisons the handle.
 //

@@ -26,7 +26,12 @@ namespace varve::jss {
 namespace {
 
 constexpr FilterSpec k_filters[] = {
-    {"did", "DID", "only rows of this account", true, "cat state export plan follow sql diff", {}},
+    {"did",
+     "DID",
+     "only rows of this account",
+     true,
+     "cat state export feed plan follow sql diff",
+     {}},
     {"collection",
      "NSID",
      "only commits of this collection; NSID.* matches a prefix; marker rows always match",
@@ -42,7 +47,7 @@ constexpr FilterSpec k_filters[] = {
      "I/N",
      "only accounts whose DID has a CRC-32 of I modulo N; I counts from 0",
      false,
-     "cat state export sql",
+     "cat state export feed sql",
      {}},
 };
 
@@ -62,7 +67,7 @@ constexpr OptionSpec k_options[] = {
     {"scratch-dir",
      "DIR",
      "where a large state is sorted (default: $TMPDIR, else /var/tmp)",
-     "state export sql diff",
+     "state export feed sql diff",
      {}},
     {"rotation-bytes",
      "SIZE",
@@ -100,7 +105,7 @@ constexpr OptionSpec k_options[] = {
     {"lexicon",
      "PATH...",
      "a lexicon or a directory of them; adds a table for each record type",
-     "export follow sql",
+     "export feed follow sql",
      {}},
     // For the bindings; `export` has a --table of its own.
     {model::k_table_option,

@@ -55,6 +55,8 @@ class Habits : public testing::Test {
       words = {verb, fresh, "--format", std::string(format)};
     } else if (verb == "record" || verb == "mirror") {
       words = {verb, url_, fresh};
+    } else if (verb == "feed") {
+      words = {verb, url_, "--table=posts", "--archive", fresh + "-archive"};
     } else if (verb == "restore") {
       words.back() = fresh + "-backup";
       run_real({"backup", store(format), "-o", words.back()});
@@ -66,7 +68,7 @@ class Habits : public testing::Test {
                                                       {"serve", "--listen=127.0.0.1:0"}};
     if (needs.contains(verb)) {
       words.push_back(needs.at(verb));
-    } else if (cli::lists_word("backup restore convert", verb) && !has("--output")) {
+    } else if (cli::lists_word("backup restore convert feed", verb) && !has("--output")) {
       words.push_back("--output=" + fresh);
     }
     words.insert(words.end(), more.begin(), more.end());
@@ -125,7 +127,8 @@ class Habits : public testing::Test {
       return;
     }
     ASSERT_NE(command.shared & cli::k_progress_option, 0U);
-    if (!cli::lists_word("verify record mirror torture", command.name)) {  // report by time only
+    if (!cli::lists_word("verify feed record mirror torture",
+                         command.name)) {  // report by time only
       EXPECT_THAT(run_real(line(command.name, command.name == "convert" ? "tay" : "jss",
                                 {"--progress=json"}))
                       .err,

@@ -31,9 +31,10 @@ ALLOWED = {
     "exports": CORE | {"store", "query", "encoders", "remote"},
     "serve": CORE | {"store", "http", "explorer", "jss"},
     **{name: CORE | {"store", "http", "remote", "jss"} for name in ("mirror", "record")},
+    "feed": CORE | {"store", "remote", "exports", "record", "jss"},
     "explorer": CORE | {"store", "http", "remote", "query", "encoders", "jss"},
 }
-CLIENTS = {"remote", "mirror", "record"}
+CLIENTS = {"remote", "mirror", "record", "feed"}
 # The folders above the formats that may use jss directly; the others go through the registry.
 JSS_USERS = {*CLIENTS, "serve", "explorer"}
 FORMAT_FOLDERS = {"codec", "payload", "read", "state", "write", "commands"}

@@ -208,6 +208,8 @@ class TableView final : public ColumnView, public model::ChangingTable {
   Schema live_;
 };
 
+}  // namespace
+
 Result<std::vector<TableSpec>> all_tables(const model::TypedTables::Options& options) {
   std::vector<TableSpec> tables = builtin_tables();
   if (const auto paths = options.find("lexicon"); paths != options.end()) {
@@ -218,8 +220,6 @@ Result<std::vector<TableSpec>> all_tables(const model::TypedTables::Options& opt
   }
   return tables;
 }
-
-}  // namespace
 
 Result<std::vector<model::TypedTable>> list_tables(const model::TypedTables::Options& options) {
   VARVE_ASSIGN(const auto specs, all_tables(options));

@@ -35,9 +35,8 @@ class Repositories {
 
   explicit Repositories(ProductLife& life) : life_(life) {}
 
-  void change() {
-    constexpr std::int64_t k_pause_ns = 600'000'000'000;
-    life_.environment.advance_ns(k_pause_ns);
+  void change(std::int64_t pause_ns = 600'000'000'000) {
+    life_.environment.advance_ns(pause_ns);
     now_us_ = life_.environment.now_us();
     const std::string did = fmt::format("did:web:u{}.example.org", life_.below(4));
     const std::uint64_t roll = life_.below(100);

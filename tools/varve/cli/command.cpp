@@ -190,7 +190,7 @@ std::vector<Option> listed_options_of(const Command& command,
                                       std::span<const Format* const> formats) {
   const bool is_init = command.name == "init";
   const bool local_only =
-      command.group == Group::write && !lists_word("mirror record", command.name);
+      command.group == Group::write && !lists_word("feed mirror record", command.name);
   std::vector<Option> options = options_of(command, formats);
   std::erase_if(options, [&](const Option& option) {
     return (local_only && lists_word("api-key-file ca-file", option.name)) ||

@@ -27,6 +27,10 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"export",
      "output table follow columns since until number numbers containing lexicon metrics "
      "partition-by resume face to url create force"},
+    {"feed",
+     "output table lexicon columns containing prefix did-file archive keep compact-every "
+     "collection "
+     "narrow from catch-up metrics api-key-file"},
     {"follow",
      "from cursor-file table columns numbers payload did collection kind active-only limit "
      "idle-exit allow-gap lexicon json"},

@@ -67,19 +67,7 @@ class DatabaseService final : public exports::DatabaseObserver {
   Result<void> serve_metrics() {
     serve::HttpServerOptions listen;
     VARVE_TRY(read_listen_address("metrics", session_.arguments().value("metrics"), listen));
-    for (const DatabaseMetric& metric : k_database_metrics) {
-      metrics_.add({std::string("varve_export_") + metric.name, metric.help,
-                    [this, metric] { return static_cast<double>(counters.*metric.count); },
-                    std::string_view(metric.name).ends_with("_total")});
-    }
-    metrics_.add({"varve_export_healthy", "1 while /healthz answers 200.",
-                  [this] { return *counters.trouble() == '\0' ? 1.0 : 0.0; }});
-    metrics_.add(
-        {"varve_export_lag_seconds", "The age of the last committed event; 0 without one.", [this] {
-           const auto last_us = static_cast<double>(counters.last_time_us);
-           const auto now_us = static_cast<double>(session_.context().environment.now_us());
-           return last_us == 0 ? 0 : std::max(0.0, (now_us - last_us) / 1e6);
-         }});
+    add_database_metrics(session_, counters, metrics_);
     VARVE_ASSIGN(server_, serve::start_monitor(std::move(listen), metrics_,
                                                [this] { return counters.trouble(); }));
     say("metrics at " + server_->url() + "metrics");
@@ -136,24 +124,9 @@ Result<exports::DatabaseOptions> database_options(const Arguments& arguments) {
                       name == "active-only" ? "; read the views, such as active_posts" : ""));
     }
   }
-  exports::DatabaseOptions options;
-  options.choice = table_choice(arguments);
+  VARVE_ASSIGN(exports::DatabaseOptions options, table_options(arguments));
   options.sqlite_path = arguments.value("output");
   options.postgres_url = arguments.value("url");
-  options.prefix = arguments.value("prefix");
-  options.reconcile = arguments.has("reconcile");
-  options.dry_run = arguments.has("dry-run");
-  options.trust = arguments.has("trust-archive")    ? exports::Trust::archive
-                  : arguments.has("trust-database") ? exports::Trust::database
-                                                    : exports::Trust::neither;
-  if (arguments.has("trust-archive") && arguments.has("trust-database")) {
-    return usage_error("pass either --trust-archive or --trust-database");
-  }
-  if (options.dry_run && !options.reconcile) {
-    return usage_error("--dry-run needs --reconcile");
-  }
-  options.containing = arguments.values("containing");
-  options.source.allow_gap = arguments.has("allow-gap");
   const bool is_postgres = arguments.value("to") == "postgres" && !arguments.has("output");
   const bool is_sqlite =
       arguments.value("output", "-") != "-" && !arguments.has("url") &&
@@ -163,7 +136,6 @@ Result<exports::DatabaseOptions> database_options(const Arguments& arguments) {
     return usage_error("--follow needs --table, and either -o FILE.db or --to postgres --url URL");
   }
   VARVE_TRY(arguments.read("idle-exit", parse_duration, options.source.idle_exit));
-  VARVE_TRY(arguments.read("resync-wait", parse_duration, options.resync_wait));
   return options;
 }
 
@@ -184,6 +156,53 @@ Result<Target> await_archive(Session& session, const std::string& path, Database
 }
 
 }  // namespace
+
+Result<exports::DatabaseOptions> table_options(const Arguments& arguments) {
+  exports::DatabaseOptions options;
+  options.choice = table_choice(arguments);
+  options.prefix = arguments.value("prefix");
+  options.reconcile = arguments.has("reconcile");
+  options.dry_run = arguments.has("dry-run");
+  options.trust = arguments.has("trust-archive")    ? exports::Trust::archive
+                  : arguments.has("trust-database") ? exports::Trust::database
+                                                    : exports::Trust::neither;
+  if (arguments.has("trust-archive") && arguments.has("trust-database")) {
+    return usage_error("pass either --trust-archive or --trust-database");
+  }
+  if (options.dry_run && !options.reconcile) {
+    return usage_error("--dry-run needs --reconcile");
+  }
+  options.containing = arguments.values("containing");
+  options.source.allow_gap = arguments.has("allow-gap");
+  VARVE_TRY(arguments.read("resync-wait", parse_duration, options.resync_wait));
+  return options;
+}
+
+void add_database_metrics(const Session& session, const DatabaseCounters& counters,
+                          serve::Metrics& metrics) {
+  for (const DatabaseMetric& metric : k_database_metrics) {
+    metrics.add({std::string("varve_export_") + metric.name, metric.help,
+                 [&counters, metric] { return static_cast<double>(counters.*metric.count); },
+                 std::string_view(metric.name).ends_with("_total")});
+  }
+  metrics.add({"varve_export_healthy", "1 while /healthz answers 200.",
+               [&counters] { return *counters.trouble() == '\0' ? 1.0 : 0.0; }});
+  metrics.add(
+      {"varve_export_lag_seconds", "The age of the last committed event; 0 without one.", [&] {
+         const auto last_us = static_cast<double>(counters.last_time_us);
+         const auto now_us = static_cast<double>(session.context().environment.now_us());
+         return last_us == 0 ? 0 : std::max(0.0, (now_us - last_us) / 1e6);
+       }});
+}
+
+std::string database_summary(const DatabaseCounters& counters) {
+  return fmt::format(
+      "loaded {} and applied {}{}; the database is at seq {}",
+      DatabaseService::count(counters.loaded, "row"),
+      DatabaseService::count(counters.changes, "change"),
+      counters.rejected != 0 ? fmt::format(", less {} rejected", counters.rejected.load()) : "",
+      counters.last_seq.load());
+}
 
 Result<int> follow_into_database(Session& session, const std::string& path) {
   VARVE_ASSIGN(exports::DatabaseOptions options, database_options(session.arguments()));
@@ -211,12 +230,7 @@ Result<int> follow_into_database(Session& session, const std::string& path) {
       service.say("this was a dry run; nothing was changed");
       return exit_code(verdict);
     }
-    service.say(fmt::format(
-        "loaded {} and applied {}{}; the database is at seq {}",
-        DatabaseService::count(counters.loaded, "row"),
-        DatabaseService::count(counters.changes, "change"),
-        counters.rejected != 0 ? fmt::format(", less {} rejected", counters.rejected.load()) : "",
-        counters.last_seq.load()));
+    service.say(database_summary(counters));
     return exit_code(counters.rejected != 0 ? Verdict::damaged : verdict);
   } catch (const base::Interrupted&) {
     service.notifier.stopping();

@@ -9,6 +9,7 @@
 
 #include "http/monitor.hpp"
 #include "terminal/numbers.hpp"
+#include "verbs/network/listen_address.hpp"
 
 namespace varve::cli {
 
@@ -62,7 +63,12 @@ constexpr std::array k_record_metrics{
 
 }  // namespace
 
-Result<void> RecordStatus::serve_metrics(serve::HttpServerOptions options) {
+Result<void> RecordStatus::serve_metrics_if_asked() {
+  if (!session_.has("metrics")) {
+    return {};
+  }
+  serve::HttpServerOptions options;
+  VARVE_TRY(read_listen_address("metrics", session_.arguments().value("metrics"), options));
   for (const RecordMetric& metric : k_record_metrics) {
     const RecordCounters::Count& count = counters_.*metric.count;
     metrics_.add({std::string("varve_record_") + metric.name, metric.help,
@@ -74,7 +80,10 @@ Result<void> RecordStatus::serve_metrics(serve::HttpServerOptions options) {
   metrics_.add({"varve_record_lag_seconds", "The age of the last recorded event; 0 without one.",
                 [this] { return lag_s().value_or(0); }});
   metrics_.add({"varve_record_healthy", "1 while /healthz answers 200.",
-                [this] { return problem().empty() ? 1.0 : 0.0; }});
+                [this] { return recorder_problem().empty() ? 1.0 : 0.0; }});
+  if (companion_ != nullptr) {
+    companion_->add_metrics(metrics_);
+  }
   VARVE_ASSIGN(server_, serve::start_monitor(std::move(options), metrics_,
                                              [this] { return std::string(problem()); }));
   say("metrics at " + server_->url() + "metrics");
@@ -82,6 +91,11 @@ Result<void> RecordStatus::serve_metrics(serve::HttpServerOptions options) {
 }
 
 std::string_view RecordStatus::problem() const {
+  const std::string_view own = recorder_problem();
+  return own.empty() && companion_ != nullptr ? companion_->problem() : own;
+}
+
+std::string_view RecordStatus::recorder_problem() const {
   constexpr std::chrono::seconds k_reconnection_grace{2};
   const bool is_working = counters_.state != serve::RecordState::connecting ||
                           Clock::now() - working_at_.load() < k_reconnection_grace;
@@ -103,9 +117,13 @@ std::optional<double> RecordStatus::lag_s() const {
 }
 
 void RecordStatus::say(const std::string& message) {
+  print([&] { session_.message(message); });
+}
+
+void RecordStatus::print(const std::function<void()>& write) {
   const std::lock_guard lock(mutex_);
   erase_line();
-  session_.message(message);
+  write();
   session_.err().flush();
 }
 
@@ -128,22 +146,27 @@ void RecordStatus::tick() {
   const std::optional<double> lag = lag_s();
   const std::string_view state = to_text(counters_.state.load());
   const std::string line = fmt::format(
-      "{}: {}, {}, {}/s, seq {}, lag {}", path_, state, terminal::counted(rows, "event"),
+      "{}: {}, {}, {}/s, seq {}, lag {}{}", path_, state, terminal::counted(rows, "event"),
       terminal::grouped(static_cast<std::uint64_t>(rate)), counters_.last_seq.load(),
-      lag ? terminal::human_seconds(*lag) : "unknown");
+      lag ? terminal::human_seconds(*lag) : "unknown",
+      companion_ != nullptr ? companion_->text() : "");
+  const std::string& verb = session_.command().name;
   if (mode == ProgressMode::json) {
-    Json json = terminal::progress_json("record", path_);
+    Json json = terminal::progress_json(verb, path_);
     json.set("done_rows", rows)
         .set("elapsed_s", std::chrono::duration<double>(now - started_).count())
         .set("state", state)
         .set("rows_per_s", rate)
         .set("last_seq", counters_.last_seq.load())
         .set("lag_s", lag ? Json(*lag) : Json());
+    if (companion_ != nullptr) {
+      companion_->add_to(json);
+    }
     session_.err().print(json.text() + '\n');
   } else if (mode == ProgressMode::line) {
     const int width = terminal::terminal_width(session_.err().descriptor()) - 1;
     session_.err().print(
-        "\r" + terminal::printable("record " + line).substr(0, static_cast<std::size_t>(width)) +
+        "\r" + terminal::printable(verb + ' ' + line).substr(0, static_cast<std::size_t>(width)) +
         "\x1b[K");
     line_shown_ = true;
   } else {

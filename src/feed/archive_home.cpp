@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "feed/archive_home.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "engine/replace/inner_swap.hpp"
+#include "engine/replace/staging_directory.hpp"
+#include "feed/damaged_bytes.hpp"
+#include "io/access.hpp"
+#include "io/take_after.hpp"
+#include "jss/format.hpp"
+#include "jss/index/index_layout.hpp"
+#include "jss/payload/identifiers.hpp"
+#include "jss/read/note_file.hpp"
+
+namespace varve::feed {
+
+namespace {
+
+constexpr std::size_t k_max_note_bytes = std::size_t{512} << 20;  // a scope may list many accounts
+
+// Null if there is no such file.
+Result<std::unique_ptr<io::File>> lock_if_present(const io::Directory& directory,
+                                                  std::string_view name) {
+  auto file = directory.open_file(name, io::OpenMode::read_write);
+  if (!file && file.error().system_errno == ENOENT) {
+    return nullptr;
+  }
+  if (!file) {
+    return file;
+  }
+  const Result<void> locked = (*file)->lock(io::LockKind::exclusive);
+  if (!locked && locked.error().code == ErrorCode::locked) {
+    return fail(ErrorCode::locked, "locked", "another process is recording into this archive",
+                directory.path());
+  }
+  VARVE_TRY(Result<void>(locked));
+  return file;
+}
+
+// A new file takes its owner and mode from this one.
+std::string newest_segment(const io::Directory& directory) {
+  const auto segments = jss::list_segments(directory);
+  return segments && !segments->empty() ? segments->back().name : std::string();
+}
+
+// A backfill from further back than the default retention would expire as it arrives.
+bool begins_with_history(const serve::RecordStart& from, std::int64_t now_us) {
+  return from.seq || from.time_us.value_or(now_us) < now_us - serve::in_us(k_default_keep);
+}
+
+}  // namespace
+
+ArchiveContent content_of(io::FileSystem& files, const std::string& archive) {
+  const auto place = jss::open_place(files, archive);
+  if (!place) {
+    return place.error().system_errno == ENOENT ? ArchiveContent::no_segments
+                                                : ArchiveContent::rows;
+  }
+  if (const auto segments = jss::list_segments(*place->directory); segments && segments->empty()) {
+    return ArchiveContent::no_segments;
+  }
+  const auto view = jss::format().open(files, archive, {});
+  const auto first = view ? serve::scan_marks(**view, {}, 1) : std::unexpected(view.error());
+  const bool has_none = first ? first->empty()
+                              : first.error().code == ErrorCode::damaged ||
+                                    first.error().code == ErrorCode::not_a_store;
+  return has_none ? ArchiveContent::no_rows : ArchiveContent::rows;
+}
+
+Result<std::unique_ptr<ArchiveHome>> ArchiveHome::open(serve::RecordWorld& world,
+                                                       const FeedOptions& options) {
+  std::unique_ptr<ArchiveHome> home(new ArchiveHome(world, options));
+  VARVE_TRY(home->open_directory());
+  VARVE_ASSIGN(home->lock_, lock_if_present(*home->directory_, k_feed_lock_name));
+  if (home->lock_) {
+    VARVE_TRY(model::finish_inner_swap(world.files, options.archive));
+  }
+  // A recorder that is still running must not get the settings of a feed that it then refuses.
+  VARVE_ASSIGN(const auto recorder_lock,
+               lock_if_present(*home->directory_, serve::k_recorder_lock_name));
+  VARVE_TRY(home->settle());
+  if (!home->lock_) {
+    io::Directory& directory = *home->directory_;
+    VARVE_ASSIGN(home->lock_, directory.open_file(k_feed_lock_name, io::OpenMode::create));
+    VARVE_TRY(
+        io::take_after(*home->lock_, directory, newest_segment(directory), io::MadeFor::writing));
+    VARVE_TRY(home->lock_->lock(io::LockKind::exclusive));
+    VARVE_TRY(directory.sync());
+  }
+  return home;
+}
+
+Result<void> ArchiveHome::open_directory() {
+  io::FileSystem& files = world_.files;
+  for (const std::string& file : {options_.database.sqlite_path, path()}) {
+    auto parent = files.open_directory(io::split_path(file).parent);
+    if (!file.empty() && !parent) {
+      if (parent.error().system_errno == ENOENT) {
+        parent.error().message = "this directory is missing; mount its volume, or create it";
+      }
+      return std::unexpected(std::move(parent).error());
+    }
+  }
+  // An interrupted repair may have left the archive under another name.
+  model::StagingDirectory::clear_abandoned(files, io::resolve_last_component(files, path()));
+  VARVE_TRY(files.make_directories(path()));
+  VARVE_ASSIGN(jss::StorePlace place, jss::open_place(files, path()));
+  directory_ = std::move(place.directory);
+  return {};
+}
+
+Result<ArchiveOrigin> ArchiveHome::find_origin(bool has_note, bool has_segments) const {
+  if (has_note) {
+    return ArchiveOrigin::noted;
+  }
+  if (!has_segments) {
+    return ArchiveOrigin::created;
+  }
+  if (lock_ || has_entry(k_feed_note_name) || options_.has_default_archive) {
+    return ArchiveOrigin::note_lost;
+  }
+  // `init` has only prepared the place.
+  VARVE_ASSIGN(const auto segments, jss::list_segments(*directory_));
+  const bool is_unused = segments.size() == 1 && !has_entry(serve::k_recorder_lock_name) &&
+                         segments.front().identity.size_bytes <= jss::k_header_bytes;
+  return is_unused ? ArchiveOrigin::created : ArchiveOrigin::taken_over;
+}
+
+Result<std::unique_ptr<StoreView>> ArchiveHome::open_view() const {
+  return jss::format().open(world_.files, path(), {});
+}
+
+// Damage is left to the recorder, whose error starts the repair.
+Result<std::uint64_t> ArchiveHome::last_seq() const {
+  const auto view = open_view();
+  const auto last = view ? serve::scan_marks(**view, {}, 1, true) : std::unexpected(view.error());
+  if (!last && last.error().code == ErrorCode::io && last.error().system_errno != ENOENT) {
+    return std::unexpected(last.error());
+  }
+  return last && !last->empty() ? last->front().seq : 0;
+}
+
+Result<Settings> ArchiveHome::read_signs() const {
+  VARVE_ASSIGN(const jss::RecordNote recorded, jss::read_record_note(*directory_));
+  VARVE_ASSIGN(const std::string text,
+               jss::read_note_file(*directory_, jss::k_scope_note_name, k_max_note_bytes));
+  const auto covered = serve::parse_covered_scope(text, UINT64_MAX);
+  Settings signs{.index = has_entry(jss::k_index_folder)};
+  // A lost note has no filter either, and then only the scope knows of one.
+  if (recorded.filters.empty() && (!covered || !recorded.source.empty())) {
+    signs.collections.is_all = true;
+    return signs;
+  }
+  const serve::HistoryScope scope = covered.value_or(serve::CoveredScope()).scope;
+  signs.collections = scope.collections;
+  signs.lists_accounts = !scope.accounts.is_all;
+  // The scope lacks the collections that were added without their history. An earlier release did
+  // not name them in the recorder's note either.
+  if (!recorded.collections.empty()) {
+    signs.collections = {false, {recorded.collections.begin(), recorded.collections.end()}};
+    return signs;
+  }
+  const auto add = [&](std::span<const jss::Event> rows) {
+    for (const jss::Event& row : rows) {
+      if (!signs.collections.includes(row.collection) && jss::is_nsid(row.collection)) {
+        signs.collections.names.emplace(row.collection);
+      }
+    }
+    return true;
+  };
+  if (const auto view = open_view(); view && !signs.collections.is_all) {
+    VARVE_TRY(serve::scan_readable(**view, {}, UINT64_MAX, false, add));
+  }
+  return signs;
+}
+
+Result<void> ArchiveHome::settle() {
+  VARVE_ASSIGN(const std::string text,
+               jss::read_note_file(*directory_, k_feed_note_name, k_max_note_bytes));
+  VARVE_ASSIGN(const std::optional<Note> stored, parse_note(text));
+  VARVE_ASSIGN(const auto segments, jss::list_segments(*directory_));
+  VARVE_ASSIGN(const ArchiveOrigin origin, find_origin(stored.has_value(), !segments.empty()));
+  const std::int64_t now_us = world_.environment.now_us();
+  Note note = stored.value_or(Note());
+  if (note.repair_us) {
+    VARVE_TRY(clear_up_repair(world_.files, path(), *std::exchange(note.repair_us, std::nullopt)));
+  }
+  if (segments.empty() && has_entry(jss::k_record_note_name)) {
+    VARVE_TRY(set_remains_aside(*directory_, now_us));  // those notes describe other rows
+  }
+  if (origin == ArchiveOrigin::note_lost || origin == ArchiveOrigin::taken_over) {
+    VARVE_ASSIGN(note.settings, read_signs());
+  }
+  VARVE_ASSIGN(const jss::RecordNote recorded, jss::read_record_note(*directory_));
+  VARVE_ASSIGN(const std::uint64_t last, last_seq());
+  note.settings.has_history |=
+      recorded.has_history || (last == 0 && begins_with_history(options_.record.from, now_us));
+  note.inherited_seq =
+      origin == ArchiveOrigin::taken_over ? last : std::min(note.inherited_seq, last);
+  // Later rows will take the numbers of a lost end, and hide that a fetch has lost its rows.
+  std::erase_if(note.fetched_gaps, [&](const auto& gap) { return gap.second > last; });
+  has_lost_source = origin != ArchiveOrigin::taken_over && last != 0 && recorded.source.empty() &&
+                    note.inherited_seq != last;
+  VARVE_ASSIGN(CombinedSettings combined, combine_settings(origin, note.settings, options_.asked));
+  note.settings = std::move(combined.settings);
+  messages = std::move(combined.messages);
+  return change_note([&](Note& to) {
+    mutex_.assume_held();
+    stored_text_ = text;
+    to = std::move(note);
+  });
+}
+
+Note ArchiveHome::note() const {
+  const base::MutexLock lock(mutex_);
+  return note_;
+}
+
+Result<void> ArchiveHome::change_note(const std::function<void(Note&)>& change) {
+  const base::MutexLock lock(mutex_);
+  change(note_);
+  std::string text = note_text(note_);
+  if (text != stored_text_) {
+    VARVE_TRY(
+        jss::write_note_file(*directory_, k_feed_note_name, text, newest_segment(*directory_)));
+    stored_text_ = std::move(text);
+  }
+  return {};
+}
+
+}  // namespace varve::feed

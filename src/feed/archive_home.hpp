@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The directory of a feed's archive, with the feed's note.
+//
+// The note is written before the first segment, and the lock file after the note. An archive with
+// that lock file and no note has therefore lost it, and one with neither is another recorder's.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/mutex.hpp"
+#include "feed/faults.hpp"
+#include "feed/feed.hpp"
+#include "feed/note.hpp"
+
+namespace varve::feed {
+
+inline constexpr std::string_view k_feed_lock_name = "varve-feed.lock";
+
+// Reads at most one row.
+ArchiveContent content_of(io::FileSystem& files, const std::string& archive);
+
+// Thread-safe. It holds the feed's lock, so it must be destroyed before a repair.
+class ArchiveHome {
+ public:
+  // Creates the directory if needed, combines the settings, and stores them. After a refusal, an
+  // existing archive is unchanged. The references outlive the object.
+  //
+  // Errors: those of combine_settings(); ENOENT if the directory's parent is missing;
+  // ErrorCode::locked if another process records into the archive.
+  static Result<std::unique_ptr<ArchiveHome>> open(serve::RecordWorld& world,
+                                                   const FeedOptions& options);
+
+  const std::string& path() const { return options_.archive; }
+  io::Directory& directory() const { return *directory_; }
+  Result<std::unique_ptr<StoreView>> open_view() const;
+
+  Note note() const;
+  // Durably stores the changed note. After a failure the change still applies in this run.
+  Result<void> change_note(const std::function<void(Note&)>& change);
+
+  // These are set by open().
+  std::vector<std::string> messages;  // for the user
+  // A feed has recorded the rows, but the note that names their server is gone.
+  bool has_lost_source = false;
+
+ private:
+  ArchiveHome(serve::RecordWorld& world, const FeedOptions& options)
+      : world_(world), options_(options) {}
+
+  Result<void> open_directory();
+  Result<void> settle();
+  Result<ArchiveOrigin> find_origin(bool has_note, bool has_segments) const;
+  Result<Settings> read_signs() const;
+  Result<std::uint64_t> last_seq() const;
+  bool has_entry(std::string_view name) const { return directory_->identity_of(name).has_value(); }
+
+  serve::RecordWorld& world_;
+  const FeedOptions& options_;
+  std::unique_ptr<io::Directory> directory_;
+  std::unique_ptr<io::File> lock_;
+
+  mutable base::Mutex mutex_;
+  Note note_ VARVE_GUARDED_BY(mutex_);
+  std::string stored_text_ VARVE_GUARDED_BY(mutex_);
+};
+
+}  // namespace varve::feed

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "feed/damaged_bytes.hpp"
+
+#include <algorithm>
+#include <tuple>
+#include <vector>
+
+#include "engine/aside.hpp"
+#include "engine/backup/backup_name.hpp"
+#include "engine/replace/inner_swap.hpp"
+#include "engine/replace/swap_note.hpp"
+#include "engine/tree_walk.hpp"
+#include "io/access.hpp"
+#include "jss/read/note_file.hpp"
+#include "jss/read/server_directory.hpp"
+
+namespace varve::feed {
+
+namespace {
+
+std::string free_name_in(const io::Directory& folder, std::int64_t time_us) {
+  const std::string time = model::time_in_name(time_us);
+  std::string name = time;
+  for (int number = 2; folder.identity_of(name); ++number) {
+    name = time + '-' + std::to_string(number);
+  }
+  return name;
+}
+
+// The first entry STEM.before-salvage-TIME from this time on; empty if there is none.
+Result<std::string> original_since(const io::Directory& place, const std::string& stem,
+                                   std::int64_t since_us) {
+  const std::string start = stem + ".before-salvage-";
+  const std::string earliest = start + model::time_in_name(since_us);
+  VARVE_ASSIGN(const auto entries, place.list());
+  std::string found;
+  for (const io::DirectoryEntry& entry : entries) {
+    if (entry.name.starts_with(start) && !entry.name.ends_with(model::k_lost_and_found_suffix) &&
+        entry.name >= earliest && (found.empty() || entry.name < found)) {
+      found = entry.name;
+    }
+  }
+  return found;
+}
+
+Result<void> keep_damaged_bytes(io::Directory& archive, const std::string& saved,
+                                std::int64_t time_us) {
+  if (!archive.identity_of(saved)) {
+    return {};  // an earlier run has moved them
+  }
+  VARVE_ASSIGN(const auto folder, model::open_aside(archive, k_damaged_folder));
+  VARVE_TRY(archive.rename(saved, *folder, free_name_in(*folder, time_us)));
+  VARVE_TRY(folder->sync());
+  return archive.sync();
+}
+
+bool describes_old_rows(const std::string& name) {
+  using enum model::EntryKind;
+  const model::EntryKind kind = model::kind_of(jss::k_entries, name);
+  return (kind == log || kind == cache || (kind == saved && name.starts_with("varve-"))) &&
+         !name.starts_with("varve-feed.") && name != k_damaged_folder;
+}
+
+}  // namespace
+
+Result<void> clear_up_repair(io::FileSystem& files, const std::string& archive,
+                             std::int64_t began_us) {
+  const io::SplitPath split = io::split_path(io::resolve_last_component(files, archive));
+  VARVE_ASSIGN(const auto parent, files.open_directory(split.parent));
+  VARVE_ASSIGN(const auto directory, files.open_directory(archive));
+  VARVE_ASSIGN(const std::string outside, original_since(*parent, split.name, began_us));
+  // A directory that cannot be renamed has its original inside.
+  VARVE_ASSIGN(const std::string inside,
+               original_since(*directory, std::string(model::k_inner_original_stem), began_us));
+  if (outside.empty() && inside.empty()) {
+    return {};
+  }
+  VARVE_TRY(keep_damaged_bytes(*directory,
+                               outside.empty()
+                                   ? inside + std::string(model::k_lost_and_found_suffix)
+                                   : std::string(model::k_lost_and_found_name),
+                               began_us));
+  io::Directory& place = outside.empty() ? *directory : *parent;
+  model::remove_tree(place, outside.empty() ? inside : outside);
+  return place.sync();
+}
+
+Result<void> set_remains_aside(io::Directory& archive, std::int64_t now_us) {
+  VARVE_ASSIGN(auto entries, archive.list());
+  std::erase_if(entries, [](const auto& entry) { return !describes_old_rows(entry.name); });
+  // The recorder's note goes last, because it makes the next run finish this work.
+  std::ranges::sort(entries, {}, [](const io::DirectoryEntry& entry) {
+    return std::tuple(entry.name == jss::k_record_note_name, std::string_view(entry.name));
+  });
+  VARVE_ASSIGN(const auto folder, model::open_aside(archive, k_damaged_folder));
+  VARVE_ASSIGN(const auto remains, model::open_aside(*folder, free_name_in(*folder, now_us)));
+  for (const io::DirectoryEntry& entry : entries) {
+    VARVE_TRY(archive.rename(entry.name, *remains, entry.name));
+    VARVE_TRY(remains->sync());
+    VARVE_TRY(archive.sync());
+  }
+  return {};
+}
+
+void expire_damaged_bytes(io::Directory& archive, std::int64_t before_us) {
+  const auto folder = archive.open_directory(k_damaged_folder);
+  if (!folder) {
+    return;
+  }
+  const std::string first_kept = model::time_in_name(before_us);
+  for (const auto& entry : (*folder)->list().value_or(std::vector<io::DirectoryEntry>())) {
+    if (entry.name < first_kept) {
+      model::remove_tree(**folder, entry.name);
+    }
+  }
+  std::ignore = archive.remove_directory(k_damaged_folder);  // if it is empty
+}
+
+}  // namespace varve::feed

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What a feed keeps of a damaged archive: the bytes that the repaired one lacks, in
+// ARCHIVE/varve-damaged/TIME. It keeps no original, whose segments would outlive retention.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "varve/file_system.hpp"
+
+namespace varve::feed {
+
+inline constexpr std::string_view k_damaged_folder = "varve-damaged";
+
+// Moves the saved bytes of the repair that began at this time into that folder, and then removes
+// its original. It does nothing if the repair replaced nothing, and can be repeated after a crash.
+// The originals of earlier repairs are a person's, and stay.
+Result<void> clear_up_repair(io::FileSystem& files, const std::string& archive,
+                             std::int64_t began_us);
+
+// Moves the segments and the recorder's notes into that folder, so that a new archive can begin.
+// The caller keeps recorders out.
+Result<void> set_remains_aside(io::Directory& archive, std::int64_t now_us);
+
+// Removes what was put into that folder before this time. Best effort.
+void expire_damaged_bytes(io::Directory& archive, std::int64_t before_us);
+
+}  // namespace varve::feed

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "feed/feed.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <optional>
+#include <utility>
+
+#include "base/interrupt.hpp"
+#include "engine/replace/salvage_in_place.hpp"
+#include "feed/damaged_bytes.hpp"
+#include "feed/round.hpp"
+#include "feed/tables.hpp"
+#include "jss/format.hpp"
+#include "record/stream_address.hpp"
+
+namespace varve::feed {
+
+namespace {
+
+constexpr std::int64_t k_recent_repairs_us = serve::in_us(std::chrono::hours(24));
+constexpr std::int64_t k_full_disk_pause_us = serve::in_us(std::chrono::seconds(10));
+
+class Supervisor {
+ public:
+  Supervisor(serve::RecordWorld& world, const FeedOptions& options,
+             exports::DatabaseObserver& observer, FeedCounters& counters)
+      : world_(world), options_(options), observer_(observer), counters_(counters) {}
+
+  Result<void> run() {
+    for (std::optional<PartFault> fault = run_round(); fault;) {
+      const Remedy remedy = judge_fault(facts_of(*fault));
+      if (remedy == Remedy::stop) {
+        return std::unexpected(std::move(fault->error));
+      }
+      if (remedy == Remedy::give_up) {
+        return std::unexpected(returning_damage(fault->error));
+      }
+      if (stop_()) {
+        break;  // the next run meets the fault again
+      }
+      fault = apply(remedy, fault->error);
+      if (!fault && !stop_()) {
+        fault = run_round();
+      }
+    }
+    return {};
+  }
+
+ private:
+  std::optional<PartFault> run_round() {
+    auto home = ArchiveHome::open(world_, options_);
+    if (!home) {
+      return PartFault{Part::preparation, std::move(home).error()};
+    }
+    if (!std::exchange(has_started_, true)) {
+      std::ranges::for_each((*home)->messages, std::cref(options_.record.notify));
+    }
+    return Round({world_, **home, options_, observer_, counters_}).run();
+  }
+
+  FaultFacts facts_of(const PartFault& fault) {
+    std::erase_if(repaired_us_, [now_us = world_.steady_us()](std::int64_t time_us) {
+      return now_us - time_us > k_recent_repairs_us;
+    });
+    return {.part = fault.part,
+            .error = fault.error,
+            .content = content_of(world_.files, options_.archive),
+            .had_archive = fault.had_archive,
+            .recent_repairs = static_cast<unsigned>(repaired_us_.size()),
+            .ends_by_itself = options_.record.ends_by_itself()};
+  }
+
+  Error returning_damage(const Error& last) const {
+    return fail(ErrorCode::damaged, "damage-returns",
+                fmt::format("the archive is damaged again after {} repairs within a day ({}); "
+                            "check the disk, and whether another program changes these files, and "
+                            "then start the command again",
+                            k_max_recent_repairs, last.text()),
+                options_.archive)
+        .error();
+  }
+
+  // Returns the fault that the remedy itself has met.
+  std::optional<PartFault> apply(Remedy remedy, const Error& error) {
+    const auto& notify = options_.record.notify;
+    if (remedy == Remedy::wait_for_space) {
+      if (counters_.record.disk_full.exchange(1) == 0) {
+        notify("warning: " + error.text() + "; waiting for free space");
+      }
+      world_.wait(k_full_disk_pause_us, stop_);
+      return std::nullopt;
+    }
+    if (remedy == Remedy::reopen_database) {
+      notify("warning: the database was replaced or removed; opening it again");
+      return std::nullopt;
+    }
+    const bool replaces = remedy == Remedy::replace_archive;
+    // The error's own advice is for a person who has no such supervisor.
+    notify(
+        replaces
+            ? fmt::format("warning: {}: the archive is lost; beginning a new one", options_.archive)
+            : fmt::format("warning: {}: found damage ({}); repairing the archive",
+                          error.path.empty() ? options_.archive : error.path, error.reason));
+    counters_.repairing = 1;
+    Result<void> done = replaces ? replace_archive() : repair_archive();
+    counters_.repairing = 0;
+    if (!done) {
+      return PartFault{replaces ? Part::preparation : Part::repair, std::move(done).error()};
+    }
+    repaired_us_.push_back(world_.steady_us());
+    ++counters_.repairs;
+    return std::nullopt;
+  }
+
+  Result<void> replace_archive() {
+    VARVE_ASSIGN(const auto home, ArchiveHome::open(world_, options_));
+    if (content_of(world_.files, options_.archive) != ArchiveContent::no_rows) {
+      return {};
+    }
+    return set_remains_aside(home->directory(), world_.environment.now_us());
+  }
+
+  // The next ArchiveHome::open() removes the original, as it does after a crash.
+  Result<void> repair_archive() {
+    {
+      VARVE_ASSIGN(const auto home, ArchiveHome::open(world_, options_));
+      VARVE_TRY(
+          home->change_note([&](Note& note) { note.repair_us = world_.environment.now_us(); }));
+    }
+    // Without backups there is nothing to restore, and what is lost is fetched again.
+    SalvageRequest request;
+    request.environment = &world_.environment;
+    request.threads = options_.record.threads;
+    try {
+      const base::InterruptScope scope(stop_);
+      FindingList ignored(0);
+      VARVE_TRY(
+          model::salvage_in_place(jss::format(), world_.files, options_.archive, request, ignored));
+      options_.record.notify(options_.archive + ": repaired the archive");
+    } catch (const base::Interrupted&) {
+      return {};
+    }
+    VARVE_TRY(ArchiveHome::open(world_, options_));
+    return {};
+  }
+
+  serve::RecordWorld& world_;
+  const FeedOptions& options_;
+  exports::DatabaseObserver& observer_;
+  FeedCounters& counters_;
+  // Between two rounds every wait polls this, so it also shows that the feed is alive.
+  const std::function<bool()> stop_ = [this] {
+    ++counters_.heartbeat;
+    return options_.remote.interrupted && options_.remote.interrupted();
+  };
+  std::vector<std::int64_t> repaired_us_;  // steady times
+  bool has_started_ = false;
+};
+
+}  // namespace
+
+Result<void> run(serve::RecordWorld& world, FeedOptions options,
+                 exports::DatabaseObserver& observer, FeedCounters& counters) {
+  // A mistake in these must not leave an archive behind, or widen its stored filter.
+  for (const std::string& url : options.urls) {
+    VARVE_TRY(serve::StreamAddress::parse(url, options.record));
+  }
+  VARVE_TRY(choose_tables(options.database, options.asked.collections));
+  options.asked.lists_accounts = !options.record.did_file.empty();
+  VARVE_TRY(check_filter(world, options));
+
+  std::shared_ptr<void> ticker;
+  if (options.record.tick) {
+    VARVE_ASSIGN(ticker, world.repeat(std::exchange(options.record.tick, nullptr)));
+  }
+  return Supervisor(world, options, observer, counters).run();
+}
+
+}  // namespace varve::feed

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Keeps an application's database current from Jetstream servers, and repairs itself
+// (docs/archives/feed.md). It repeats these steps:
+//
+// 1. Prepare the archive's directory, and settle its retention and filter (archive_home.hpp).
+// 2. Run the recorder, with the exporter and a check of the segments in the background. The
+//    recorder also fetches the times that the archive or the database lacks (gap_keeper.hpp).
+// 3. When one of the three fails, end the others, and do what faults.hpp says.
+//
+// Each step derives its work from the files and the database, so a crash needs only a restart.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "exports/database/export_database.hpp"
+#include "feed/settings.hpp"
+#include "record/record.hpp"
+
+namespace varve::feed {
+
+struct FeedOptions {
+  std::vector<std::string> urls;  // at least one
+  std::string archive;
+  bool has_default_archive = false;  // the path derives from the database's, so it is a feed's
+  AskedSettings asked;               // its collections are those that no table needs
+  serve::RemoteOptions remote;       // `interrupted` ends the run
+  // The settings replace its filters, retention, compaction and index. `notify` must be set, and
+  // gets all messages except the exporter's. `tick` is also called during a repair.
+  serve::RecordOptions record;
+  // Without tables, it has all that its lexicons define.
+  exports::DatabaseOptions database;
+};
+
+// Any thread may read these during a run.
+struct FeedCounters {
+  using Count = std::atomic<std::uint64_t>;
+  serve::RecordCounters record;
+  exports::DatabaseCounters database;
+  Count open_gaps = 0;  // times that the database or the archive lacks
+  Count repairs = 0;    // including the times that the archive was lost
+  Count repairing = 0;  // 1 while the condition lasts
+  Count heartbeat = 0;  // rises unless the recorder or the exporter hangs
+};
+
+// Runs until `remote.interrupted` returns true, or until the recorder ends by itself and the
+// database has all its rows. `observer` is called on one thread at a time.
+//
+// Errors: those of serve::record(), exports::keep_database(), ArchiveHome::open() and repair() for
+// which judge_fault() has no remedy.
+Result<void> run(serve::RecordWorld& world, FeedOptions options,
+                 exports::DatabaseObserver& observer, FeedCounters& counters);
+
+}  // namespace varve::feed

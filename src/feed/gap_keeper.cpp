@@ -1,0 +1,271 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "feed/gap_keeper.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "base/checksum.hpp"
+#include "base/interrupt.hpp"
+#include "base/reasons.hpp"
+#include "jss/format.hpp"
+#include "jss/read/gap_notes.hpp"
+#include "model/gap_list.hpp"
+
+namespace varve::feed {
+
+namespace {
+
+using exports::MissedTime;
+
+constexpr std::int64_t k_first_order_retry_us = serve::in_us(std::chrono::minutes(10));
+constexpr std::int64_t k_longest_order_retry_us = serve::in_us(std::chrono::hours(24));
+
+// The times of the archive's own losses come from their neighbours, and change with those.
+std::string gap_key(const model::LogGap& gap) {
+  const std::string text = gap.origin == model::GapOrigin::own_loss
+                               ? fmt::format("{} {}", gap.first.value_or(0), gap.last.value_or(0))
+                               : gap.json().text();
+  return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
+}
+
+// Whether a loss has taken rows that some fetch had appended.
+bool takes_fetched_rows(const model::LogGap& gap, const jss::RecordNote& recorded) {
+  return gap.origin == model::GapOrigin::own_loss &&
+         std::ranges::any_of(recorded.unplaced, [&](const jss::SeqRange& rows) {
+           return gap.overlaps(rows.first, rows.last);
+         });
+}
+
+}  // namespace
+
+GapKeeper::GapKeeper(serve::RecordWorld& world, ArchiveHome& home,
+                     const exports::DatabaseOptions& database, SegmentCheck& check,
+                     FeedCounters& counters)
+    : world_(world),
+      home_(home),
+      database_(database),
+      check_(check),
+      counters_(counters),
+      inherited_seq_(home.note().inherited_seq) {}
+
+Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
+  VARVE_ASSIGN(const auto view, home_.open_view());
+  VARVE_ASSIGN(const auto listed, model::list_gaps(*view));
+  VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*view));
+  VARVE_ASSIGN(const auto first, serve::scan_marks(*view, {}, listed.empty() ? 0 : 1));
+  VARVE_ASSIGN(const jss::RecordNote recorded, jss::read_record_note(home_.directory()));
+  const Note note = home_.note();
+  std::map<std::string, std::uint64_t> fetched = note.fetched_gaps;
+  for (const model::LogGap& gap : listed) {
+    if (!note.fetched_gaps.contains(gap_key(gap)) && takes_fetched_rows(gap, recorded)) {
+      std::erase_if(fetched, [&](const auto& one) { return gap.first <= one.second; });
+    }
+  }
+  std::int64_t start_us = recorded.from_time_us.value_or(INT64_MIN);
+  if (const auto age = note.settings.keep.age) {
+    start_us = std::max(start_us, world_.environment.now_us() - age->count());
+  }
+  std::vector<OpenGap> open;
+  for (const model::LogGap& gap : listed) {
+    // The check of the segments has a missing one repaired first.
+    if (gap.origin == model::GapOrigin::missing_segment || fetched.contains(gap_key(gap))) {
+      continue;
+    }
+    VARVE_ASSIGN(const model::GapPlace place, model::place_gap(gap, jss::format(), *view));
+    if (model::awaits_recorder(gap, place) ||
+        serve::has_expired(gap, place.until_us.value_or(INT64_MAX), extent,
+                           first.empty() ? INT64_MIN : first.front().time_us)) {
+      continue;
+    }
+    serve::TimeSpan span{place.since_us.value_or(start_us), place.until_us.value_or(INT64_MAX)};
+    if (!gap.first && !gap.since_us && !gap.until_us) {
+      span = {start_us, INT64_MAX};  // its line is damaged
+    } else if (takes_fetched_rows(gap, recorded) &&
+               gap.first <= std::max(recorded.history_seq, inherited_seq_)) {
+      span = {};  // the rows of a history can be of any time
+    }
+    open.push_back({gap_key(gap), span});
+  }
+  return open;
+}
+
+void GapKeeper::read_gaps_if_changed() {
+  const io::FileIdentity list =
+      home_.directory().identity_of(jss::k_gaps_note_name).value_or(io::FileIdentity());
+  // Retention ends a gap too.
+  const std::array version{static_cast<std::int64_t>(list.inode),
+                           static_cast<std::int64_t>(list.size_bytes), list.modified_ns,
+                           static_cast<std::int64_t>(counters_.record.segments_removed.load())};
+  if (version == list_version_) {
+    return;
+  }
+  auto open = list.size_bytes == 0 ? std::vector<OpenGap>() : find_open_gaps();
+  if (!open) {
+    return;  // the recorder or the check reports a fault that lasts
+  }
+  list_version_ = version;
+  const base::MutexLock lock(mutex_);
+  gaps_ = *std::move(open);
+  count_open_gaps();
+}
+
+// A time that both lack counts once.
+void GapKeeper::count_open_gaps() {
+  std::uint64_t count = missed_.size();
+  for (const OpenGap& gap : gaps_) {
+    const auto overlaps = [&](const MissedTime& time) {
+      return time.since_us <= gap.span.until_us && gap.span.since_us <= time.until_us;
+    };
+    count += std::ranges::any_of(missed_, overlaps) ? 0U : 1U;
+  }
+  counters_.open_gaps = count;
+}
+
+// Readers may not see a row before it is durable.
+void GapKeeper::watch_recorder() {
+  const bool has_caught_up = counters_.record.caught_up != 0;
+  const base::MutexLock lock(mutex_);
+  if (!has_caught_up) {
+    rows_at_live_end_.reset();
+    complete_us_.reset();
+    return;
+  }
+  rows_at_live_end_ = rows_at_live_end_.value_or(counters_.record.recorded);
+  if (!complete_us_ && counters_.record.durable >= *rows_at_live_end_) {
+    complete_us_ = std::max(world_.environment.now_us(), counters_.record.last_time_us.load());
+  }
+}
+
+void GapKeeper::recorder_has_ended() {
+  const base::MutexLock lock(mutex_);
+  complete_us_ = std::max(world_.environment.now_us(), counters_.record.last_time_us.load());
+}
+
+std::optional<std::int64_t> GapKeeper::complete_us() {
+  const base::MutexLock lock(mutex_);
+  return complete_us_;
+}
+
+void GapKeeper::lacks(const std::vector<MissedTime>& missed, bool is_new) {
+  const base::MutexLock lock(mutex_);
+  if (is_new || missed != missed_) {
+    missed_ = missed;
+    taken_.missed.reset();
+    fetched_.reset();
+    count_open_gaps();
+  }
+}
+
+std::uint64_t GapKeeper::history_seq() {
+  return std::max(counters_.record.history_seq.load(), inherited_seq_);
+}
+
+std::optional<exports::FetchedTimes> GapKeeper::fetched() {
+  const base::MutexLock lock(mutex_);
+  return fetched_;
+}
+
+bool GapKeeper::is_due(const OpenGap& gap) const { return !tried_gaps_.contains(gap.key); }
+
+bool GapKeeper::is_due(const MissedTime& time) const {
+  return !fetched_ && time.until_us > tried_until_us_;
+}
+
+bool GapKeeper::has_order() {
+  const base::MutexLock lock(mutex_);
+  if (retry_us_ && world_.steady_us() >= *retry_us_) {
+    retry_us_.reset();
+    tried_gaps_.clear();
+    tried_until_us_ = INT64_MIN;
+    fetched_.reset();
+  }
+  const auto due = [this](const auto& one) {
+    mutex_.assume_held();
+    return is_due(one);
+  };
+  return std::ranges::any_of(gaps_, due) || std::ranges::any_of(missed_, due);
+}
+
+serve::RepairOrder GapKeeper::take_order() {
+  const base::MutexLock lock(mutex_);
+  serve::RepairOrder order;
+  taken_ = {};
+  for (const MissedTime& time : missed_) {
+    if (is_due(time)) {
+      order.unread.push_back({time.since_us, time.until_us});
+      taken_.missed = missed_;
+    } else {
+      taken_.since_us = std::max(taken_.since_us, time.until_us);
+    }
+  }
+  order.spans = order.unread;
+  for (const OpenGap& gap : gaps_) {
+    if (is_due(gap)) {
+      order.spans.push_back(gap.span);
+      taken_.gaps.push_back(gap);
+    }
+  }
+  for (const serve::TimeSpan& span : order.spans) {
+    taken_.until_us = std::max(taken_.until_us, span.until_us);
+  }
+  return order;
+}
+
+void GapKeeper::finish_order(const serve::RepairResult& result) {
+  if (result.met_damage) {
+    check_.suspect_damage();
+  }
+  std::vector<std::string> closed;
+  {
+    const base::MutexLock lock(mutex_);
+    for (const OpenGap& gap : taken_.gaps) {
+      tried_gaps_.insert(gap.key);
+      if (gap.span.since_us >= result.complete_since_us) {
+        closed.push_back(gap.key);
+      }
+    }
+    std::erase_if(gaps_, [&](const OpenGap& gap) { return std::ranges::count(closed, gap.key); });
+    bool is_complete = closed.size() == taken_.gaps.size();
+    if (taken_.missed) {
+      fetched_ = {*taken_.missed, std::max(result.complete_since_us, taken_.since_us),
+                  result.last_seq};
+      if (taken_.missed->front().since_us < result.complete_since_us) {
+        is_complete = false;
+        tried_until_us_ =
+            std::max(tried_until_us_, std::min(result.complete_since_us, taken_.until_us));
+      }
+    }
+    if (!is_complete && !retry_us_) {
+      retry_pause_us_ =
+          std::clamp(2 * retry_pause_us_, k_first_order_retry_us, k_longest_order_retry_us);
+      retry_us_ = world_.steady_us() + retry_pause_us_;
+    }
+    count_open_gaps();
+  }
+  // If the note cannot be written, the next start merely fetches them again.
+  std::ignore = home_.change_note([&](Note& note) {
+    for (const std::string& key : closed) {
+      note.fetched_gaps[key] = result.last_seq;
+    }
+  });
+}
+
+Result<std::vector<std::string>> GapKeeper::records_before(const serve::AccountTimes& cuts,
+                                                           const std::function<bool()>& stop) {
+  std::vector<exports::AccountCut> accounts;
+  for (const auto& [did, time_us] : cuts) {
+    accounts.push_back({did, time_us});
+  }
+  try {
+    const base::InterruptScope scope(stop);
+    const base::Interruptible allowed(true);
+    return exports::records_before(jss::format(), world_.files, database_, accounts);
+  } catch (const base::Interrupted&) {
+    return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
+  }
+}
+
+}  // namespace varve::feed

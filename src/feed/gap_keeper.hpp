@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Passes the times that the archive or the database lacks to the recorder, which fetches them.
+//
+// 1. The archive lacks each listed gap that the note does not call fetched. The exporter reports
+//    what the database has missed, which includes expired events and the time of a lost archive.
+// 2. The recorder takes all of those as one order, and appends the corrections.
+// 3. The note then gets the fetched gaps, and the exporter learns from which row on it may close
+//    its times. If it has passed another gap meanwhile, that one may have taken the corrections, so
+//    the order is repeated.
+//
+// What the server cannot supply stays open, and is tried again after growing pauses and at each
+// start. Nothing is lost in a crash, because a repeated order appends only what is still missing.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/mutex.hpp"
+#include "exports/database/archive_keeper.hpp"
+#include "feed/archive_home.hpp"
+#include "feed/segment_check.hpp"
+#include "record/repair_orders.hpp"
+
+namespace varve::feed {
+
+// Thread-safe.
+class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrders {
+ public:
+  // The references outlive the object.
+  GapKeeper(serve::RecordWorld& world, ArchiveHome& home, const exports::DatabaseOptions& database,
+            SegmentCheck& check, FeedCounters& counters);
+
+  // Usually costs one stat call. For one thread. After a failure the next call tries again.
+  void read_gaps_if_changed();
+  // Call it several times per second while the recorder runs.
+  void watch_recorder();
+  // It has caught up, and has made all rows durable.
+  void recorder_has_ended();
+
+  std::optional<std::int64_t> complete_us() override;
+  void lacks(const std::vector<exports::MissedTime>& missed, bool is_new) override;
+  std::uint64_t history_seq() override;
+  std::optional<exports::FetchedTimes> fetched() override;
+
+  bool has_order() override;
+  serve::RepairOrder take_order() override;
+  void finish_order(const serve::RepairResult& result) override;
+  Result<std::vector<std::string>> records_before(const serve::AccountTimes& cuts,
+                                                  const std::function<bool()>& stop) override;
+
+ private:
+  struct OpenGap {
+    std::string key;
+    serve::TimeSpan span;
+  };
+  // The order that the recorder has taken last.
+  struct Taken {
+    std::vector<OpenGap> gaps;
+    // What the database had missed then; absent once that has changed.
+    std::optional<std::vector<exports::MissedTime>> missed;
+    std::int64_t since_us = INT64_MIN;  // the missed times before it were left out
+    std::int64_t until_us = INT64_MIN;
+  };
+
+  Result<std::vector<OpenGap>> find_open_gaps();
+  bool is_due(const OpenGap& gap) const VARVE_REQUIRES(mutex_);
+  bool is_due(const exports::MissedTime& time) const VARVE_REQUIRES(mutex_);
+  void count_open_gaps() VARVE_REQUIRES(mutex_);
+
+  serve::RecordWorld& world_;
+  ArchiveHome& home_;
+  const exports::DatabaseOptions& database_;
+  SegmentCheck& check_;
+  FeedCounters& counters_;
+  const std::uint64_t inherited_seq_;
+
+  // Only for read_gaps_if_changed().
+  std::optional<std::array<std::int64_t, 4>> list_version_;
+
+  // Times of events are the server's, and all others are steady ones.
+  base::Mutex mutex_;
+  std::vector<OpenGap> gaps_ VARVE_GUARDED_BY(mutex_);
+  std::vector<exports::MissedTime> missed_ VARVE_GUARDED_BY(mutex_);
+  Taken taken_ VARVE_GUARDED_BY(mutex_);
+  std::optional<exports::FetchedTimes> fetched_ VARVE_GUARDED_BY(mutex_);
+  // What has had its order since the last retry.
+  std::set<std::string> tried_gaps_ VARVE_GUARDED_BY(mutex_);
+  std::int64_t tried_until_us_ VARVE_GUARDED_BY(mutex_) = INT64_MIN;
+  std::optional<std::int64_t> retry_us_ VARVE_GUARDED_BY(mutex_);
+  std::int64_t retry_pause_us_ VARVE_GUARDED_BY(mutex_) = 0;
+  // How many the recorder had appended when its connection caught up.
+  std::optional<std::uint64_t> rows_at_live_end_ VARVE_GUARDED_BY(mutex_);
+  std::optional<std::int64_t> complete_us_ VARVE_GUARDED_BY(mutex_);
+};
+
+}  // namespace varve::feed

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "feed/note.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/checksum.hpp"
+#include "jss/read/note_json.hpp"
+#include "record/record_world.hpp"
+#include "varve/json.hpp"
+
+namespace varve::feed {
+
+namespace {
+
+constexpr std::string_view k_feed_note_schema = "varve.feed-note/1";
+constexpr std::string_view k_checksum_member = R"(,"checksum":)";
+constexpr std::array<std::string_view, 3> k_keep_reasons{"default", "chosen", "unknown"};
+
+// `start` is an object without its closing brace.
+std::string with_checksum(std::string_view start) {
+  return fmt::format("{}{}\"{:016x}\"}}\n", start, k_checksum_member,
+                     base::xxh3_64(base::as_bytes(start)));
+}
+
+Settings read_settings(const jss::NoteValue& json) {
+  Settings settings;
+  if (const auto age_us = json["keep_us"].as<std::int64_t>()) {
+    settings.keep.age = std::chrono::microseconds(*age_us);
+  }
+  settings.keep.bytes = json["keep_bytes"].number();
+  const std::string reason = json["keep_reason"].text();
+  settings.keep_reason = reason == k_keep_reasons[0]   ? KeepReason::by_default
+                         : reason == k_keep_reasons[1] ? KeepReason::chosen
+                                                       : KeepReason::unknown;
+  settings.compact_every =
+      std::chrono::microseconds(json["compact_every_us"].as<std::int64_t>().value_or(0));
+  settings.index = json["index"].as<bool>().value_or(false);
+  settings.collections.is_all = !json["collections"].is_array();
+  for (const jss::NoteValue& name : json["collections"].items()) {
+    settings.collections.names.insert(name.text());
+  }
+  settings.lists_accounts = json["lists_accounts"].as<bool>().value_or(false);
+  settings.has_history = json["has_history"].as<bool>().value_or(false);
+  return settings;
+}
+
+}  // namespace
+
+std::string note_text(const Note& note) {
+  const Settings& settings = note.settings;
+  const auto& names = settings.collections.names;
+  Json fetched = Json::array();
+  for (const auto& [key, last_seq] : note.fetched_gaps) {
+    fetched.push(Json::object().set("gap", key).set("last_seq", last_seq));
+  }
+  Json json = Json::object();
+  json.set("schema", k_feed_note_schema)
+      .set("keep_us", settings.keep.age ? Json(serve::in_us(*settings.keep.age)) : Json())
+      .set("keep_bytes", settings.keep.bytes ? Json(*settings.keep.bytes) : Json())
+      .set("keep_reason", k_keep_reasons.at(static_cast<std::size_t>(settings.keep_reason)))
+      .set("compact_every_us", serve::in_us(settings.compact_every))
+      .set("index", settings.index)
+      .set("collections",
+           settings.collections.is_all ? Json() : Json(Json::Array(names.begin(), names.end())))
+      .set("lists_accounts", settings.lists_accounts)
+      .set("has_history", settings.has_history)
+      .set("inherited_seq", note.inherited_seq)
+      .set("fetched_gaps", std::move(fetched))
+      .set("checked_us", note.checked_us)
+      .set("repair_us", note.repair_us ? Json(*note.repair_us) : Json());
+  std::string text = json.text();
+  text.pop_back();
+  return with_checksum(text);
+}
+
+Result<std::optional<Note>> parse_note(std::string_view text) {
+  jss::NoteJson reader;
+  const bool is_intact = with_checksum(text.substr(0, text.rfind(k_checksum_member))) == text;
+  const auto parsed = is_intact ? reader.parse(text) : std::nullopt;
+  if (!parsed) {
+    return std::nullopt;
+  }
+  const jss::NoteValue& json = *parsed;
+  if (json["schema"].text() != k_feed_note_schema) {
+    return fail(ErrorCode::unsupported, "feed-note",
+                "a later release of Varve has written these settings; use that release",
+                std::string(k_feed_note_name));
+  }
+  Note note{.settings = read_settings(json),
+            .inherited_seq = json["inherited_seq"].number().value_or(0),
+            .checked_us = json["checked_us"].as<std::int64_t>().value_or(0),
+            .repair_us = json["repair_us"].as<std::int64_t>()};
+  for (const jss::NoteValue& one : json["fetched_gaps"].items()) {
+    note.fetched_gaps[one["gap"].text()] = one["last_seq"].number().value_or(UINT64_MAX);
+  }
+  return note;
+}
+
+}  // namespace varve::feed

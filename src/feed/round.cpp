@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "feed/round.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <new>
+#include <utility>
+
+#include "base/interrupt.hpp"
+#include "feed/damaged_bytes.hpp"
+#include "feed/tables.hpp"
+#include "jss/format.hpp"
+#include "jss/read/gap_notes.hpp"
+
+namespace varve::feed {
+
+namespace {
+
+constexpr std::int64_t k_expiry_interval_us = serve::in_us(std::chrono::minutes(10));
+
+}  // namespace
+
+Round::Round(const Parts& parts)
+    : world_(parts.world),
+      home_(parts.home),
+      options_(parts.options),
+      observer_(parts.observer),
+      counters_(parts.counters),
+      record_(options_.record),
+      database_(options_.database),
+      check_(world_, home_),
+      gaps_(world_, home_, database_, check_, counters_),
+      recorder_heartbeat_(counters_.record.heartbeat),
+      maintenance_failures_(counters_.record.maintenance_failures) {
+  const Settings settings = home_.note().settings;
+  record_.filters = filter_terms(settings.collections);
+  record_.keep = settings.keep;
+  record_.compact_every =
+      settings.compact_every.count() != 0 ? std::optional(settings.compact_every) : std::nullopt;
+  record_.index = settings.index;
+  record_.allow_gap = true;
+  // Only the lost note knew how the archive's seqs relate to the server's.
+  record_.switch_source = record_.switch_source || home_.has_lost_source;
+  record_.orders = &gaps_;
+  record_.tick = [this] { watch_recorder(); };
+  database_.source.path = home_.path();
+  database_.keeper = &gaps_;
+  if (options_.urls.size() > 1 || record_.switch_source) {
+    database_.time_margin = record_.rewind;
+  }
+  counters_.record.last_time_us = 0;  // it may be that of a lost archive
+}
+
+bool Round::is_over() const {
+  return has_fault_ || (options_.remote.interrupted && options_.remote.interrupted());
+}
+
+void Round::note_fault(Part part, const Result<void>& outcome) {
+  const base::MutexLock lock(mutex_);
+  // Later faults are usually caused by the first.
+  if (!outcome && !fault_) {
+    fault_ = {part, outcome.error(), is_open_};
+    has_fault_ = true;
+  }
+}
+
+// The recorder first polls for a signal once it has recovered the archive.
+void Round::watch_recorder() {
+  const std::uint64_t heartbeat = counters_.record.heartbeat;
+  if (heartbeat == recorder_heartbeat_) {
+    return;
+  }
+  gaps_.watch_recorder();
+  if (!is_open_.exchange(true) || exporter_has_polled_.exchange(false)) {
+    recorder_heartbeat_ = heartbeat;
+    ++counters_.heartbeat;
+  }
+}
+
+void Round::keep_database(exports::DatabaseOptions database, const std::function<bool()>& stop) {
+  try {
+    const base::InterruptScope scope([&] {
+      exporter_has_polled_ = true;
+      return stop();
+    });
+    // A second reconcile, after a repair, would bring back the rows that were deleted since.
+    database.reconcile = database.reconcile && counters_.database.transactions == 0;
+    const auto kept = exports::keep_database(jss::format(), world_.files, database, observer_,
+                                             counters_.database);
+    note_fault(Part::exporter, kept ? Result<void>() : std::unexpected(kept.error()));
+  } catch (const base::Interrupted&) {
+    return;  // the database is at its last commit
+  } catch (const std::bad_alloc&) {
+    note_fault(Part::exporter, fail_errno(ENOMEM, "export", home_.path()));
+  }
+}
+
+// With a limit of size, the bytes go once retention has passed the time of their repair.
+void Round::expire_damaged_bytes_if_due() {
+  if (world_.steady_us() < expiry_due_us_) {
+    return;
+  }
+  expiry_due_us_ = world_.steady_us() + k_expiry_interval_us;
+  io::Directory& directory = home_.directory();
+  if (record_.keep.empty() || !directory.identity_of(k_damaged_folder) ||
+      !directory.identity_of(jss::k_retention_note_name)) {
+    return;
+  }
+  // The rows' times decide, because a wrong local clock must not remove them early.
+  const auto view = home_.open_view();
+  const auto first = view ? serve::scan_marks(**view, {}, 1) : std::unexpected(view.error());
+  if (first && !first->empty()) {
+    expire_damaged_bytes(directory, first->front().time_us);
+  }
+}
+
+void Round::do_upkeep() {
+  // A compaction or retention that meets damage only warns.
+  const std::uint64_t failures = counters_.record.maintenance_failures;
+  if (std::exchange(maintenance_failures_, failures) != failures) {
+    check_.suspect_damage();
+  }
+  gaps_.read_gaps_if_changed();
+  note_fault(Part::check, check_.run_if_due());
+  expire_damaged_bytes_if_due();
+}
+
+Result<void> Round::record_with_tasks() {
+  is_ending_ = false;
+  const std::function<bool()> ends = [this] { return is_ending_ || is_over(); };
+  VARVE_ASSIGN(const auto exporter, world_.repeat([this, &ends] {
+    if (is_open_ && !ends()) {
+      keep_database(database_, ends);
+    }
+  }));
+  const auto upkeep = world_.repeat([this, &ends] {
+    if (is_open_ && !ends()) {
+      do_upkeep();
+    }
+  });
+  serve::RemoteOptions remote = options_.remote;
+  remote.interrupted = [this] { return is_over(); };
+  Result<void> recorded = upkeep ? serve::record(world_, options_.urls, home_.path(),
+                                                 std::move(remote), record_, counters_.record)
+                                 : std::unexpected(upkeep.error());
+  is_ending_ = true;  // or the exporter's task could not be joined
+  return recorded;
+}
+
+std::optional<PartFault> Round::run() {
+  exports::DatabaseOptions last_pass = database_;
+  last_pass.source.idle_exit = std::chrono::seconds(0);
+  gaps_.read_gaps_if_changed();
+  for (bool has_work = true; has_work;) {
+    note_fault(Part::recorder, record_with_tasks());
+    if (is_over()) {
+      break;
+    }
+    // The recorder has ended by itself. The database may only now find that it has missed a time.
+    gaps_.recorder_has_ended();
+    do_upkeep();
+    if (!is_over()) {
+      keep_database(last_pass, [this] { return is_over(); });
+    }
+    has_work = !is_over() && gaps_.has_order();
+  }
+  const base::MutexLock lock(mutex_);
+  return fault_;
+}
+
+}  // namespace varve::feed

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "feed/settings.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+namespace varve::feed {
+
+namespace {
+
+Result<void> combine_retention(ArchiveOrigin origin, const AskedSettings& asked,
+                               CombinedSettings& out) {
+  Settings& settings = out.settings;
+  if (asked.keep) {
+    settings.keep = *asked.keep;
+    settings.keep_reason = KeepReason::chosen;
+    return {};
+  }
+  if (origin == ArchiveOrigin::taken_over) {
+    return fail(ErrorCode::invalid_argument, "keep",
+                "`varve feed` did not create this archive, and does not know how much of it you "
+                "need; pass the recorder's --keep, or --keep all");
+  }
+  if (origin == ArchiveOrigin::note_lost || settings.keep_reason == KeepReason::unknown) {
+    settings.keep = {};
+    settings.keep_reason = KeepReason::unknown;
+    out.messages.emplace_back(
+        "warning: the archive's stored settings were lost, so it keeps everything; pass --keep and "
+        "--compact-every to choose them again");
+  } else if (settings.keep_reason == KeepReason::by_default) {
+    settings.keep =
+        settings.has_history ? serve::Retention() : serve::Retention{k_default_keep, {}};
+    if (settings.has_history) {
+      out.messages.emplace_back(
+          "the archive has a history, so it keeps everything unless you pass --keep");
+    }
+  }
+  return {};
+}
+
+void combine_upkeep(ArchiveOrigin origin, const AskedSettings& asked, CombinedSettings& out) {
+  Settings& settings = out.settings;
+  if (origin != ArchiveOrigin::noted) {
+    settings.compact_every =
+        origin == ArchiveOrigin::created ? k_default_compact_every : std::chrono::hours(0);
+  }
+  if (origin == ArchiveOrigin::taken_over && !asked.compact_every) {
+    out.messages.emplace_back(
+        "the archive is not compacted, so deleted records stay on disk; pass --compact-every 6h to "
+        "remove them");
+  }
+  settings.compact_every = asked.compact_every.value_or(settings.compact_every);
+  settings.index = asked.index.value_or(settings.index);
+}
+
+Result<void> combine_filter(ArchiveOrigin origin, const AskedSettings& asked,
+                            CombinedSettings& out) {
+  Settings& settings = out.settings;
+  if (origin == ArchiveOrigin::created || asked.narrows) {
+    settings.collections = asked.collections;
+    settings.lists_accounts = asked.lists_accounts;
+    return {};
+  }
+  // Recording all accounts in spite of the file would put them all into the database.
+  if (asked.lists_accounts && !settings.lists_accounts) {
+    return fail(ErrorCode::invalid_argument, "narrow",
+                "the archive has recorded all accounts so far; pass --narrow to record only those "
+                "of --did-file from now on");
+  }
+  if (settings.lists_accounts && !asked.lists_accounts) {
+    out.messages.emplace_back(
+        "warning: the archive had a list of accounts; without --did-file, it records all accounts "
+        "from now on");
+  }
+  settings.lists_accounts = asked.lists_accounts;
+  const serve::NameSet unused = settings.collections.without(asked.collections);
+  const serve::NameSet added = asked.collections.without(settings.collections);
+  if (!unused.empty()) {
+    out.messages.push_back(fmt::format(
+        "the archive still records {}; pass --narrow to record only what this command names",
+        unused.is_all ? "all collections" : fmt::to_string(fmt::join(unused.names, ", "))));
+  }
+  if (!added.empty()) {
+    out.messages.push_back(fmt::format("warning: the archive records {} only from now on",
+                                       fmt::join(added.names, ", ")));
+  }
+  settings.collections.add(asked.collections);
+  return {};
+}
+
+}  // namespace
+
+Result<CombinedSettings> combine_settings(ArchiveOrigin origin, const Settings& found,
+                                          const AskedSettings& asked) {
+  CombinedSettings out{found};
+  VARVE_TRY(combine_retention(origin, asked, out));
+  combine_upkeep(origin, asked, out);
+  VARVE_TRY(combine_filter(origin, asked, out));
+  return out;
+}
+
+}  // namespace varve::feed

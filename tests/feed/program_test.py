@@ -1,0 +1,211 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""`varve feed` on loopback, against `varve serve` on an archive that keeps growing."""
+
+import contextlib
+import json
+import pathlib
+import shutil
+import signal
+import sqlite3
+import subprocess
+import sys
+import threading
+import unittest
+import urllib.error
+import urllib.request
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "record"))
+from recording import VARVE, RecordTest, segments, varve, wait_until  # noqa: E402
+
+POST, LIKE, OWN = "app.bsky.feed.post", "app.bsky.feed.like", "org.example.status"
+
+
+class Source:
+    """Writes a post, a like and a status every 50 ms. Every third post is deleted again."""
+
+    def __init__(self, path, did="did:web:ada.example.org"):
+        varve("init", "--format", "jss", path)
+        self.writer = subprocess.Popen([VARVE, "append", path, "--sync", "each"], text=True,
+                                       stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        self.did = did
+        self.count = 0
+        self.is_done = threading.Event()
+        self.thread = threading.Thread(target=self.write)
+        self.thread.start()
+
+    def write(self):
+        while not self.is_done.wait(0.05):
+            number = self.count
+            rows = [{"kind": "create", "collection": collection, "rkey": f"k{number}",
+                     "record": {"text": str(number)}} for collection in (POST, LIKE, OWN)]
+            if number % 3 == 2 and number >= 11:
+                rows.insert(0, {"kind": "delete", "collection": POST, "rkey": f"k{number - 11}"})
+            for row in rows:
+                row |= {"did": self.did, "rev": f"{number:013}"}
+                print(json.dumps(row), file=self.writer.stdin, flush=True)
+            self.count += 1
+
+    def close(self):
+        self.is_done.set()
+        self.thread.join()
+        self.writer.communicate()
+
+
+def fetch(url):
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url) as answer:
+            return answer.read().decode()
+    except urllib.error.HTTPError as error:
+        return error.read().decode()
+
+
+class Feed(RecordTest):
+    def setUp(self):
+        super().setUp()
+        self.truth = Source(self.source)
+        self.addCleanup(self.truth.close)
+        self.url = self.serve(self.source).url
+        self.database = self.directory / "app.db"
+        self.archive = self.directory / "app.db.archive"
+
+    def words(self, *options):
+        return ["feed", self.url, "-o", self.database, *options]
+
+    def catch_up(self, *options, code=0):
+        return varve(*self.words("--catch-up", *options), code=code).stderr
+
+    def sql(self, text):
+        with contextlib.closing(sqlite3.connect(self.database, timeout=120)) as database, database:
+            return [row[0] for row in database.execute(text)]
+
+    def posts(self):
+        if not self.database.exists() or "posts" not in self.sql("select name from sqlite_master"):
+            return []
+        return self.sql("select cast(text as integer) from posts order by 1")
+
+    def wait_for_posts(self, feed, count):
+        number = self.truth.count + count
+        wait_until(lambda: max(self.posts(), default=0) >= number or feed.check_running())
+
+    def check_posts(self, first):
+        """The table has exactly the posts from `first` on, as of its newest one."""
+        posts = self.posts()
+        settled = [number for number in posts if number < posts[-1] - 12]
+        self.assertEqual(settled, [number for number in range(first, posts[-1] - 12) if number % 3])
+
+    def pass_posts(self, count):
+        number = self.truth.count + count
+        wait_until(lambda: self.truth.count >= number)
+
+    def note(self):
+        return json.loads((self.archive / "varve-feed.json").read_text())
+
+    def test_it_repairs_a_tail_a_block_and_a_lost_archive(self):
+        words = self.words("--table", "posts", "--seal-age", "1s", "--metrics", "127.0.0.1:0")
+        feed = self.start(*words)
+        self.wait_for_posts(feed, 30)
+        wait_until(lambda: len(segments(self.archive)) > 2)
+        feed.stop(signal.SIGKILL)
+        first = self.posts()[-1] + 1
+        self.sql("delete from posts")
+
+        def destroy_tail():
+            last = [one for one in segments(self.archive) if one.stat().st_size > 256][-1]
+            last.write_bytes(last.read_bytes()[:-40] + b"\x55" * 4096)
+
+        def destroy_block():
+            with segments(self.archive)[0].open("r+b") as file:
+                file.seek(280)
+                file.write(bytes(32))
+
+        for fault in (destroy_tail, destroy_block, lambda: shutil.rmtree(self.archive)):
+            fault()
+            self.pass_posts(15)
+            feed = self.start(*words)
+            address = feed.wait_for(r"metrics at (\S+)metrics")[1]
+            if fault is destroy_block:
+                feed.wait_for("(?s)repaired the archive.*fetched")
+                self.assertTrue(list(self.archive.glob("varve-damaged/*/*.bin")))
+            self.wait_for_posts(feed, 15)
+            wait_until(lambda at=address: "\nvarve_feed_open_gaps 0\n" in fetch(at + "metrics"))
+            wait_until(lambda at=address: fetch(at + "healthz") == "ok\n")
+            self.assertEqual(feed.stop(), 0, feed.output())
+            self.check_posts(first)
+            self.assertEqual(self.sql("select count(*) from varve_gaps"), [0])
+            varve("verify", self.archive)
+            self.assertEqual(list(self.directory.glob("*.before-*")), [])
+
+    def test_it_stores_its_filter_and_retention(self):
+        self.catch_up("--table", "posts", "--collection", LIKE, "--keep", "30d")
+        self.assertIn(f"still records {LIKE}", self.catch_up("--table", "posts"))
+        stored = self.note()
+        self.assertEqual((stored["collections"], stored["keep_us"]), ([LIKE, POST], 2592 * 10**9))
+        (self.archive / "varve-feed.json").unlink()
+        for _ in range(2):
+            self.assertRegex(self.catch_up("--table", "posts"), "warning: .*keeps everything")
+        self.assertEqual((self.note()["collections"], self.note()["keep_us"]), ([LIKE, POST], None))
+        self.assertNotIn("warning: the archive",
+                         self.catch_up("--table", "posts", "--narrow", "--keep", "1d"))
+        self.assertEqual(self.note()["collections"], [POST])
+        self.assertEqual(varve("cat", self.archive, "--collection", OWN).stdout, "")
+
+    def test_a_lexicon_alone_chooses_its_tables(self):
+        lexicon = self.directory / "status.json"
+        lexicon.write_text(json.dumps({"lexicon": 1, "id": OWN, "defs": {"main": {
+            "type": "record",
+            "record": {"type": "object", "properties": {"text": {"type": "string"}}}}}}))
+        self.pass_posts(5)
+        report = json.loads(varve(*self.words("--lexicon", lexicon, "--from", 1, "--catch-up",
+                                              "--json")).stdout)
+        numbers = self.sql("select cast(text as integer) from status order by 1")
+        self.assertEqual(numbers, list(range(report["record"]["recorded"])))
+        self.assertGreaterEqual(len(numbers), 5)
+        self.assertIsNone(self.note()["keep_us"])  # a week would remove the history
+
+    def test_it_takes_over_from_the_two_services(self):
+        varve("record", self.url, self.copy, "--from", 1, "--limit", 60)
+        varve("seal", self.copy)
+        varve("index", self.copy)
+        varve("export", self.copy, "--follow", "--table", "posts", "-o", self.database,
+              "--idle-exit", 0)
+        self.sql("delete from posts where cast(text as integer) < 5")
+        before = sorted(self.copy.iterdir())
+        options = ["--table", "posts", "--archive", self.copy]
+        self.assertIn("--keep", self.catch_up(*options, code=64))
+        self.assertEqual(sorted(self.copy.iterdir()), before)
+        self.pass_posts(15)
+        self.catch_up(*options, "--keep", "7d")
+        varve("seal", self.copy)
+        self.catch_up(*options)
+        self.check_posts(5)
+        self.assertFalse((self.copy / "varve-compaction.json").exists())
+        self.assertEqual(len(list(self.copy.glob("varve-index/*"))), 2)
+        self.assertIn('"k20"', varve("cat", self.copy, "--collection", LIKE).stdout)
+
+    def test_it_stops_for_a_person(self):
+        missing = self.directory / "unmounted"
+        self.catch_up("--table", "posts", "--archive", missing / "feed", code=66)
+        varve("feed", self.url, "--table", "posts", "-o", missing / "app.db", code=66)
+        self.catch_up("--table", "pots", code=64)
+        self.catch_up(code=64)
+        varve("feed", self.url, "--table", "posts", "-o", "postgresql:///app", code=64)
+        self.assertFalse(missing.exists() or self.archive.exists() or self.database.exists())
+        feed = self.start(*self.words("--table", "posts"))
+        self.wait_for_posts(feed, 3)
+        self.catch_up("--table", "posts", "--keep", "1h", code=75)
+        self.catch_up("--table", "posts", "--archive", self.copy, code=75)
+        feed.stop()
+        self.assertEqual(self.note()["keep_us"], 7 * 86400 * 10**6)
+        self.assertIn("--reconcile", self.catch_up("--table", "posts", "--containing", "1", code=64))
+        self.catch_up("--table", "posts", "--containing", "1", "--reconcile")
+        self.assertTrue(all("1" in str(number) for number in self.posts()))
+        other = Source(self.directory / "other", "did:web:bob.example.org")
+        self.addCleanup(other.close)
+        wait_until(lambda: other.count > 3)
+        self.url = self.serve(self.directory / "other").url
+        self.assertIn("--switch-source",
+                      self.catch_up("--table", "posts", "--containing", "1", code=73))
+
+
+if __name__ == "__main__":
+    unittest.main()

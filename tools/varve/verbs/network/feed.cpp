@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `varve feed`: an application's database that follows a Jetstream server.
+#include "feed/feed.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "cli/exit_codes.hpp"
+#include "cli/interrupt.hpp"
+#include "cli/open.hpp"
+#include "cli/remote_session.hpp"
+#include "record/record_world.hpp"
+#include "remote/remote_view.hpp"
+#include "terminal/numbers.hpp"
+#include "verbs/export/export_follow.hpp"
+#include "verbs/network/record_options.hpp"
+#include "verbs/network/record_service.hpp"
+#include "verbs/network/record_status.hpp"
+#include "verbs/read/scan_verb.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+using feed::FeedCounters;
+
+// Prints the exporter's messages between the recorder's, and adds it to the status.
+class FeedStatus final : public exports::DatabaseObserver, private RecordStatus::Companion {
+ public:
+  FeedStatus(Session& session, const std::string& archive, const FeedCounters& counters)
+      : session_(session),
+        counters_(counters),
+        findings_(session, archive, k_max_printed_findings),
+        status_(session, archive, counters.record, this) {}
+
+  RecordStatus& status() { return status_; }
+
+  void add(Finding finding) override {
+    status_.print([&] { findings_.add(std::move(finding)); });
+  }
+  void warn(const std::string& text) override { say("warning: " + text); }
+  void say(const std::string& text) override { status_.say(text); }
+  void would_remove(const std::string&, const std::string&) override {}  // it has no dry run
+
+ private:
+  static constexpr std::size_t k_max_printed_findings = 10'000;
+
+  std::string_view problem() const override { return counters_.database.trouble(); }
+
+  void add_metrics(serve::Metrics& metrics) const override {
+    add_database_metrics(session_, counters_.database, metrics);
+    const auto add = [&](const char* name, const char* help, const FeedCounters::Count& count) {
+      metrics.add({name, help, [&count] { return static_cast<double>(count.load()); },
+                   std::string_view(name).ends_with("_total")});
+    };
+    add("varve_feed_open_gaps", "Times whose events the database or the archive still lacks.",
+        counters_.open_gaps);
+    add("varve_feed_repairs_total", "Repairs and replacements of the archive.", counters_.repairs);
+    metrics.add({"varve_feed_healthy", "1 while /healthz answers 200.",
+                 [this] { return status_.problem().empty() ? 1.0 : 0.0; }});
+  }
+
+  std::string text() const override {
+    const exports::DatabaseCounters& database = counters_.database;
+    const std::uint64_t gaps = counters_.open_gaps;
+    return fmt::format(
+        "; database {}{}",
+        database.loading != 0         ? fmt::format("loading, {} rows", database.loaded.load())
+        : *database.trouble() != '\0' ? "waiting"
+                                      : fmt::format("at seq {}", database.last_seq.load()),
+        gaps != 0 ? ", " + terminal::counted(gaps, "open gap") : "");
+  }
+
+  void add_to(Json& progress) const override {
+    progress.set("database_seq", counters_.database.last_seq.load())
+        .set("open_gaps", counters_.open_gaps.load());
+  }
+
+  Session& session_;
+  const FeedCounters& counters_;
+  FindingPrinter findings_;
+  RecordStatus status_;  // last, because its server calls the others
+};
+
+Result<void> read_destination(const Session& session, feed::FeedOptions& options) {
+  const std::string output = session.arguments().value("output");
+  const bool is_postgres = output.starts_with("postgresql://") || output.starts_with("postgres://");
+  if (output.empty() || (output.contains("://") && !is_postgres)) {
+    return usage_error("pass -o with a SQLite file, or with an address such as postgresql:///app");
+  }
+  (is_postgres ? options.database.postgres_url : options.database.sqlite_path) = output;
+  options.has_default_archive = !session.has("archive");
+  if (is_postgres && options.has_default_archive) {
+    return usage_error("PostgreSQL needs --archive DIRECTORY, where the events are kept");
+  }
+  options.archive = session.arguments().value("archive", output + ".archive");
+  if (options.archive.contains("://")) {
+    return usage_error("--archive must be a local directory",
+                       serve::shown_address(options.archive));
+  }
+  VARVE_TRY(check_archive_place(session, options.archive));
+  return is_postgres ? Result<void>() : keep_out_of_stores(session, output);
+}
+
+Result<feed::AskedSettings> asked_settings(const Session& session,
+                                           const serve::RecordOptions& record) {
+  feed::AskedSettings asked{.narrows = session.has("narrow")};
+  if (session.has("keep")) {
+    asked.keep = record.keep;
+  }
+  if (session.has("compact-every")) {
+    asked.compact_every = record.compact_every.value_or(std::chrono::microseconds(0));
+  }
+  if (session.has("index") && session.has("no-index")) {
+    return usage_error("pass either --index or --no-index");
+  }
+  if (session.has("index") || session.has("no-index")) {
+    asked.index = session.has("index");
+  }
+  for (std::string& name : session.arguments().values("collection")) {
+    asked.collections.names.insert(std::move(name));
+  }
+  return asked;
+}
+
+Result<feed::FeedOptions> feed_options(const Session& session) {
+  feed::FeedOptions options;
+  options.urls = session.arguments().operands;
+  VARVE_ASSIGN(options.record, record_options(session));
+  options.record.compress = true;
+  VARVE_ASSIGN(options.asked, asked_settings(session, options.record));
+  VARVE_ASSIGN(options.remote, serve::remote_options(credential_options(session)));
+  VARVE_ASSIGN(options.database, table_options(session.arguments()));
+  VARVE_TRY(read_destination(session, options));
+  VARVE_ASSIGN(const Format* const format, archive_format(session));
+  VARVE_ASSIGN(const Target target, target_of(session, *format, options.archive));
+  options.database.source.open = open_options(target);
+  VARVE_ASSIGN(options.database.source.scan, scan_request(session, target, Face::log));
+  return options;
+}
+
+Json feed_report(const FeedCounters& counters, const std::string& url, const std::string& archive) {
+  const exports::DatabaseCounters& database = counters.database;
+  Json report = Json::object();
+  report.set("schema", "varve.feed/1")
+      .set("record", counters.record.to_json(url, archive))
+      .set("loaded", database.loaded.load())
+      .set("changes", database.changes.load())
+      .set("rejected", database.rejected.load())
+      .set("database_seq", database.last_seq.load())
+      .set("repairs", counters.repairs.load())
+      .set("open_gaps", counters.open_gaps.load());
+  return report;
+}
+
+Result<int> keep_feed(Session& session) {
+  VARVE_ASSIGN(feed::FeedOptions options, feed_options(session));
+  const std::string url = options.urls.front();
+  const std::string archive = options.archive;
+  const SignalGuard guard;
+  FeedCounters counters;
+  FeedStatus printer(session, archive, counters);
+  RecordStatus& status = printer.status();
+  VARVE_TRY(status.serve_metrics_if_asked());
+  options.remote.interrupted = [] { return SignalGuard::pending() != 0; };
+  options.record.notify = [&](const std::string& message) { status.say(message); };
+  ServiceNotifier service;
+  options.record.tick = [&] {
+    status.tick();
+    // A feed that is refused at its start must not have been ready.
+    const exports::DatabaseCounters& database = counters.database;
+    if (database.loading + database.transactions + database.retries != 0 ||
+        counters.repairing + counters.record.retries + counters.record.disk_full != 0) {
+      service.tick(counters.heartbeat);
+    }
+  };
+  std::optional<ReloadSignal> reload;
+  if (!options.record.did_file.empty()) {
+    reload.emplace();
+    options.record.reload = ReloadSignal::take;
+  }
+  serve::RecordWorld world(session.context().files, session.context().environment);
+  const Result<void> outcome = feed::run(world, std::move(options), printer, counters);
+  service.stopping();
+  status.clear_line();
+  VARVE_TRY(Result<void>(outcome));
+  if (session.json()) {
+    session.print_json(feed_report(counters, url, archive));
+  } else {
+    session.message(record_summary(counters.record, archive));
+    session.message(
+        database_summary(counters.database) +
+        (counters.open_gaps != 0 ? "; " + terminal::counted(counters.open_gaps, "open gap") : ""));
+  }
+  // A service that is told to stop has done nothing wrong.
+  const bool has_rejected = counters.record.rejected != 0 || counters.database.rejected != 0;
+  return has_rejected && SignalGuard::pending() == 0 ? exit_code(Verdict::damaged) : k_done;
+}
+
+std::vector<Option> options_of_feed() {
+  std::vector<Option> options{
+      {"output", "DATABASE", "a SQLite file, or a PostgreSQL address such as postgresql:///app",
+       'o'},
+      {"table", "TABLE", "a table such as posts, or its NSID (default: all tables of --lexicon)", 0,
+       true},
+      {"columns", "A,B...", "the tables' columns; * stands for the default ones"},
+      {"containing", "TEXT", "keep only rows whose text has this, ignoring case", 0, true},
+      {"prefix", "TEXT", "put this before the name of every table and view"},
+      {"archive", "DIR", "the archive (default: the SQLite file's path plus .archive)"},
+      {"keep", "DURATION|SIZE",
+       "remove the archive's oldest segments beyond this age or size, or keep `all` (stored; at "
+       "first 7d, or all with a history)",
+       0, true},
+      {"compact-every", "DURATION",
+       "remove deleted and replaced records this often, or `never` (stored; at first 6h)"},
+      {"collection", "NSID", "also record this collection; NSID.* is a prefix (stored)", 0, true},
+      {"narrow", "", "stop recording the collections and accounts that this command does not name"},
+      {"index", "", "index each sealed segment for fast lookups (stored)"},
+      {"no-index", "", "stop indexing (stored)"},
+      {"catch-up", "", "stop once the database has caught up with the server"},
+      {"resync-wait", "DURATION",
+       "a resync has ended after this long without a record (default 5m)"},
+      {"reconcile", "",
+       "first make the tables agree with the archive, as after a change of --containing; this "
+       "brings back the rows that you have deleted"},
+      {"trust-archive", "", "load even if the archive lost changes that the database has"},
+      {"trust-database", "", "when loading, keep the changes that the archive has lost"}};
+  for (Option& option : recorder_options()) {
+    if (lists_word("from did-file seal-size seal-age zstd-dictionary switch-source timeout metrics "
+                   "idle-exit threads api-key-file ca-file",
+                   option.name)) {
+      options.push_back(std::move(option));
+    }
+  }
+  return options;
+}
+
+const Registration k_feed({
+    .name = "feed",
+    .group = Group::write,
+    .order = 8,
+    .summary = "keep a SQLite or PostgreSQL database current from Jetstream servers",
+    .description =
+        "Records the events that the tables need into an archive, and applies them to the "
+        "database, until SIGINT or SIGTERM. It does the work of `record` and `export --follow` in "
+        "one process, and each run continues where the last one stopped.\n\n"
+        "After a crash, damage or an outage, it repairs the archive and fetches the missing time "
+        "again. What no server has stays listed in the table varve_gaps. The archive stores its "
+        "retention and its filter, and they shrink only by --keep and --narrow.",
+    .operands = {{"URL", "a server, http(s)://HOST[:PORT], or its stream, ws(s)://...", false,
+                  true}},
+    .examples = {{"feed http://127.0.0.1:8480 --table posts --table likes -o app.db",
+                  "two tables in SQLite, from now on"},
+                 {"feed http://127.0.0.1:8480 --lexicon lexicons/ -o postgresql:///app --archive "
+                  "feed",
+                  "your own record types in PostgreSQL"}},
+    .options = options_of_feed(),
+    .shared = k_json_option | k_progress_option,
+    .run = [](Session& session, const std::string&) { return run_as_recorder(session, keep_feed); },
+    .no_dry_run = "what it writes depends on events that have not arrived yet; try --catch-up with "
+                  "a new database",
+    .page = "docs/archives/feed.md",
+});
+
+}  // namespace
+
+}  // namespace varve::cli

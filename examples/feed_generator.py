@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""A Bluesky feed of posts about rivers, from the database that `varve export --follow` keeps.
+"""A Bluesky feed of posts about rivers, from the database that `varve feed` keeps.
 
 feed_generator.py DATABASE HOSTNAME FEED_URI ADDRESS:PORT
 """

@@ -18,7 +18,7 @@ LOG_CALLS = "*.reader *.consumer *.log"
 # These need the store's lock.
 OWNERS = ("append seal compact recover *.seal *.compact *.recover *.replace *.writer *.log "
           f"{QUEUE_OWNERS}")
-CHANGES = f"{OWNERS} {JOB_CHANGES} recover.re* index record mirror *.consumer"
+CHANGES = f"{OWNERS} {JOB_CHANGES} recover.re* index feed record mirror *.consumer"
 COPIES = "backup backup.into salvage restore convert *.backup *.salvage *.restore"
 NO_ARCHIVE = "no jss archive at this address|a jss store|formats: jss|404|remote archive|local"
 
@@ -70,7 +70,7 @@ OF_STORES = [
      "not an archive", "only an archive has typed tables"),
     ("plan", "not-recording", "*", (64,), "does not support `plan`", "only an archive has plans"),
     ("index", "not-recording", "*", (64,), "only a local jss archive", "only an archive has one"),
-    ("record mirror", "not-recording", LOCAL, (73,), "this is an? \\w+ store",
+    ("feed record mirror", "not-recording", LOCAL, (73,), "this is an? \\w+ store",
      "they write only archives"),
     ("record.from mirror.from", "*", LOCAL, (64,), "the first operand", "they need a server"),
     (QUEUE_OWNERS, "not-queue", LOCAL, (66, 73), "not empty|not a directory|"
@@ -101,8 +101,8 @@ OF_ADDRESSES = [
 ]
 OF_LOCAL_PLACES = [
     (CHANGES, "*", "read-only", (77,), "Read-only file system", "nothing can be written"),
-    (f"{OWNERS} record", "*", "running", (75,), "another process", "a store has one writer"),
-    ("record mirror", "*", "backup", (73,), "this is a backup", "they would hide the backup"),
+    (f"{OWNERS} feed record", "*", "running", (75,), "another process", "a store has one writer"),
+    ("feed record mirror", "*", "backup", (73,), "this is a backup", "they would hide the backup"),
     ("restore.replace", "*", "backup", (73,), "not a store like the one in the backup",
      "a restore replaces only a store, not a backup's directory"),
     (f"*.consumer {QUEUE_OWNERS}", "*", "backup", (66, 73), "neither a segment|not empty|data dir",

@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The commands that change a store, and the actions of `varve job`."""
 
+import contextlib
 import json
 import pathlib
 import shutil
+import sqlite3
 
 import aged_stores
 from contents import check, check_log, check_queue, error_of, same, same_lines
 from programs import VARVE, Service, lines, report, serving, varve
-from ways import NEW_JOB, a_job, after_upkeep, new_line, way
+from ways import NEW_JOB, a_job, after_upkeep, new_line, posts, way
 
 
 @way("init", writes=True)
@@ -78,17 +80,36 @@ def restore_over(at):
     check(at.path, model)
 
 
-@way("record", writes=True)
-def record_into(at):
-    """Continues the recording from the server that it came from."""
+def publish_a_day():
+    """Returns a copy of the recording's server with a further day, its model, and the new rows."""
     source = aged_stores.original("recording")
     upstream = shutil.copytree(source.home / "upstream", "upstream")
     model, before = source.model, source.model.end
     model.publish(pathlib.Path(upstream), len(aged_stores.HOURS_AGO), 0)
+    return upstream, model, model.end - before
+
+
+@way("record", writes=True)
+def record_into(at):
+    """Continues the recording from the server that it came from."""
+    upstream, model, count = publish_a_day()
     with serving(upstream) as url:
-        varve("record", "--switch-source", "--limit", model.end - before, "--idle-exit", "60s", url,
-              at.path, says="^varve: (?!warning)")
+        varve("record", "--switch-source", "--limit", count, "--idle-exit", "60s", url, at.path,
+              says="^varve: (?!warning)")
     check(at.path, model)
+
+
+@way("feed", writes=True)
+def feed_into(at):
+    """Takes the recording over, and continues it into a new database."""
+    upstream, model, _ = publish_a_day()
+    with serving(upstream) as url:
+        varve("feed", "--switch-source", "--catch-up", "--keep", "all", "--table", "posts",
+              "--archive", at.path, "-o", "app.db", url,
+              says="^varve: (?!warning: (?!the server offers no zstd))")
+    check(at.path, model)
+    with contextlib.closing(sqlite3.connect("app.db")) as database:
+        same(database.execute("select uri, text from posts order by seq").fetchall(), posts(model))
 
 
 @way("mirror", writes=True)

@@ -136,7 +136,7 @@ class Services(unittest.TestCase):
     def test_the_assertions_of_the_units_hold_once_the_pages_are_followed(self):
         guards = [guard.replace("/var/lib", str(self.home))
                   for text, _ in units() for guard in re.findall(r"^Assert.*", text, re.M)]
-        self.assertEqual(len(guards), 2)
+        self.assertEqual(len(guards), 3)
         self.shell("mkdir -p varve/feed varve-app")
         for guard in guards:
             self.shell(f"systemd-analyze condition {guard}", code=1)
@@ -151,6 +151,12 @@ class Services(unittest.TestCase):
         self.assertNotIn("created", recorded)
         self.assertIn("at seq 1", self.shell(
             "varve export feed --follow --table posts -o app.db --idle-exit 0"))
+
+    def test_the_feed_accepts_an_empty_database(self):
+        self.shell("touch app.db")
+        self.assertIn("at seq 1", self.shell(
+            f"varve feed {self.source()} --collection a.b.c --table posts -o app.db --from 1 "
+            "--catch-up"))
 
 
 if __name__ == "__main__":

@@ -65,14 +65,21 @@ TEST(EveryCut, SamplesLargeFilesIncludingBothEnds) {
 }
 
 TEST(EveryBit, TellsNoticedInvisibleAndUnprotectedApart) {
-  const auto look = [](io::SimulatedFileSystem& files) {
+  io::SimulatedFileSystem healthy(three_frames(), {});
+  const std::byte first_byte = bytes_of(healthy, "/log").front();
+  const auto look = [first_byte](io::SimulatedFileSystem& files) {
     const base::Bytes bytes = bytes_of(files, "/log");
     const auto log = log_of(files);
     std::string seen = std::to_string(base::u8(bytes[0]) & 15);  // half of the first byte is shown
     for (const std::string& line : log) {
       seen += line;
     }
-    return BitLook{log.size() < 3, "frame", base::xxh3_64(as_bytes(seen))};
+    // The first two bits draw a warning, which does not excuse that they change what is shown.
+    const bool warns = (base::u8(bytes[0]) & 3) != (base::u8(first_byte) & 3);
+    const BitAlarm alarm = log.size() < 3 ? BitAlarm::damage
+                           : warns        ? BitAlarm::warning
+                                          : BitAlarm::none;
+    return BitLook{alarm, "frame", base::xxh3_64(as_bytes(seen))};
   };
   const BitReport report =
       every_bit(three_frames(), "/log", look, [](std::uint64_t offset) -> std::string {
@@ -83,6 +90,7 @@ TEST(EveryBit, TellsNoticedInvisibleAndUnprotectedApart) {
   EXPECT_EQ(report.codes.at("frame"), report.noticed);
   EXPECT_EQ(report.unprotected, (std::vector<std::uint64_t>{0, 1, 2, 3}));
   EXPECT_EQ(report.unprotected_by_field.at("number"), 4U);
+  EXPECT_EQ(report.warned_by_field.at("number"), 2U);
   EXPECT_EQ(report.invisible_by_field.at("number"), 4U);
   EXPECT_EQ(report.invisible_by_field.at("padding"), 24U);
   const std::string markdown = report.table("Bits").markdown();

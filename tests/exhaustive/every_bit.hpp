@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Each bit of a file flipped. A flip must be noticed (a finding of at least warning) or change
-// nothing that a user can see; a visible change without a finding is an unprotected bit and belongs
-// into the published table.
+// Each bit of a file flipped. A flip must be reported as damage or a loss, or change nothing that a
+// user can see. Any other is an unprotected bit and belongs into the published table. A mere
+// warning excuses no visible change, because the store still passes `verify`.
 #pragma once
 
 #include <concepts>
@@ -12,14 +12,30 @@
 #include <vector>
 
 #include "tests/exhaustive/every_cut.hpp"
+#include "tests/exhaustive/sight.hpp"
 
 namespace varve::test {
 
+enum class BitAlarm : std::uint8_t {
+  none,
+  warning,
+  damage,  // an error, or a finding that records are lost
+};
+
 struct BitLook {
-  bool noticed = false;           // a finding of at least warning
+  BitAlarm alarm = BitAlarm::none;
   std::string code;               // the first finding's word
   std::uint64_t fingerprint = 0;  // of the log and state that a user sees
 };
+
+// Only what `healthy` does not show as well is an alarm.
+inline BitLook bit_look(const Sight& sight, const Sight& healthy) {
+  const bool has_error = sight.verdict != healthy.verdict || sight.code != healthy.code;
+  const BitAlarm alarm = has_error                           ? BitAlarm::damage
+                         : sight.warnings > healthy.warnings ? BitAlarm::warning
+                                                             : BitAlarm::none;
+  return {alarm, sight.code.empty() ? "a warning" : sight.code, sight.fingerprint()};
+}
 
 template <class Look>
 concept LooksAtBits = requires(Look look, io::SimulatedFileSystem& files) {
@@ -34,6 +50,7 @@ struct BitReport {
   std::map<std::string, std::uint64_t> codes;  // findings by word
   std::vector<std::uint64_t> unprotected;      // bit positions
   std::map<std::string, std::uint64_t> unprotected_by_field;
+  std::map<std::string, std::uint64_t> warned_by_field;  // those of them with a warning
   std::map<std::string, std::uint64_t> invisible_by_field;
 
   Table table(const std::string& title) const {
@@ -79,7 +96,8 @@ BitReport every_bit(const io::simulated::Image& image, const std::string& path, 
     bytes[bit / 8] ^= flip;
     const BitLook now = look(files);
     ++report.bits;
-    if (now.noticed) {
+    if (now.alarm == BitAlarm::damage ||
+        (now.alarm == BitAlarm::warning && now.fingerprint == whole)) {
       ++report.noticed;
       ++report.codes[now.code];
     } else if (now.fingerprint == whole) {
@@ -88,6 +106,7 @@ BitReport every_bit(const io::simulated::Image& image, const std::string& path, 
     } else {
       report.unprotected.push_back(bit);
       ++report.unprotected_by_field[field_of(bit / 8)];
+      report.warned_by_field[field_of(bit / 8)] += now.alarm == BitAlarm::warning ? 1 : 0;
     }
   }
   return report;

@@ -14,7 +14,6 @@ namespace varve::arena {
 namespace {
 
 using namespace test;
-using varve::test::BitLook;
 using varve::test::BitReport;
 using varve::test::CutLook;
 using varve::test::CutReport;
@@ -150,12 +149,8 @@ TEST(ArenaBits, OfEachFile) {
   const auto flip = [&](const std::string& path, const auto& field_of) {
     const BitReport report = every_bit(
         image, path,
-        [whole = sight_of(healthy).fingerprint()](io::SimulatedFileSystem& files) {
-          // A mere warning does not excuse a change of what the user sees.
-          const Sight sight = sight_of(files);
-          const bool noticed = sight.warnings > 0 &&
-                               (sight.verdict != Verdict::clean || sight.fingerprint() == whole);
-          return BitLook{noticed, sight.code, sight.fingerprint()};
+        [whole = sight_of(healthy)](io::SimulatedFileSystem& files) {
+          return varve::test::bit_look(sight_of(files), whole);
         },
         field_of, varve::test::scaled_sampling());
     all.bits += report.bits;

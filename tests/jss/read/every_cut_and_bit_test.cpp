@@ -14,7 +14,6 @@
 namespace varve::jss::test {
 namespace {
 
-using varve::test::BitLook;
 using varve::test::CutLook;
 
 constexpr const char* k_path = "/file.jss";
@@ -183,10 +182,7 @@ varve::test::BitReport flip_everywhere(const Specimen& specimen,
     if (sight.warnings > specimen.whole.warnings) {
       EXPECT_TRUE(is_subsequence(sight.log, specimen.whole.log)) << specimen.name;
     }
-    const bool noticed = sight.warnings > specimen.whole.warnings ||
-                         sight.verdict != specimen.whole.verdict ||
-                         sight.code != specimen.whole.code;
-    return BitLook{noticed, sight.code.empty() ? "a warning" : sight.code, sight.fingerprint()};
+    return varve::test::bit_look(sight, specimen.whole);
   };
   const auto field_of = [&](std::uint64_t offset) { return specimen.field_at(offset); };
   return varve::test::every_bit(specimen.image, k_path, look, field_of, options);

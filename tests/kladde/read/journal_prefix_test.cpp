@@ -2,6 +2,7 @@
 // "Journal prefix" of section 16: the journal cut and corrupted at every byte; and every bit of a
 // small store flipped.
 #include "kladde/commands/view.hpp"
+#include "model/lost_records.hpp"
 #include "tests/exhaustive/every_bit.hpp"
 #include "tests/exhaustive/every_cut.hpp"
 #include "tests/exhaustive/sight.hpp"
@@ -129,9 +130,20 @@ TEST(KladdeEveryBit, IsNoticedOrChangesNothing) {
     must(store->commit(transaction));
   }
   files.settle();
-  const auto look = [](io::SimulatedFileSystem& damaged) {
-    const Sight sight = varve::test::look_at(format(), damaged, k_path);
-    return BitLook{sight.warnings > 0, sight.code, sight.fingerprint()};
+  const Sight whole = varve::test::look_at(format(), files, k_path);
+  const auto look = [&whole](io::SimulatedFileSystem& damaged) {
+    BitLook seen = varve::test::bit_look(varve::test::look_at(format(), damaged, k_path), whole);
+    // The format accepts a torn header, so the loss of one is a warning. It must name the header.
+    if (seen.alarm == varve::test::BitAlarm::warning) {
+      FindingList findings;
+      must(must(format().open(damaged, k_path, {}))->verify({}, findings));
+      EXPECT_TRUE(seen.fingerprint == whole.fingerprint() ||
+                  std::ranges::count(findings.findings(), "header", &Finding::unit) != 0);
+      if (std::ranges::any_of(findings.findings(), model::shows_lost_records)) {
+        seen.alarm = varve::test::BitAlarm::damage;
+      }
+    }
+    return seen;
   };
   const auto field_of = [](std::uint64_t offset) {
     static constexpr const char* k_pages[] = {"the older header", "the governing header",
@@ -142,9 +154,12 @@ TEST(KladdeEveryBit, IsNoticedOrChangesNothing) {
   const auto report =
       varve::test::every_bit(files.image(), k_path, look, field_of, varve::test::scaled_sampling());
   // Only the journal's last transaction can vanish without a word: nothing tells it from stale
-  // bytes (a note says that something stands there).
+  // bytes (a note says that something stands there). A header's flip may look like a torn write.
   for (const auto& [field, count] : report.unprotected_by_field) {
-    EXPECT_EQ(field, "the journal");
+    if (field != "the journal") {
+      EXPECT_EQ(field, "the governing header");
+      EXPECT_EQ(report.warned_by_field.at(field), count);
+    }
   }
   EXPECT_GT(report.noticed, 0U);
   EXPECT_TRUE(report.table("kladde: a small store, every bit").publish("kladde-every-bit"));

@@ -12,7 +12,6 @@
 namespace varve::tay::test {
 namespace {
 
-using varve::test::BitLook;
 using varve::test::BitReport;
 using varve::test::CutLook;
 using varve::test::CutReport;
@@ -79,6 +78,7 @@ TEST(Cuts, OfEachFile) {
 
 TEST(Bits, OfEachFileAreNoticed) {
   const auto image = two_segments();
+  io::SimulatedFileSystem healthy(image, {});
   varve::test::Table table("tay: every bit of a small store flipped",
                            {"file", "bits", "noticed", "without visible effect", "unprotected"});
   for (const auto& [what, path] : {std::pair("a sealed segment", segment_path(1)),
@@ -86,9 +86,8 @@ TEST(Bits, OfEachFileAreNoticed) {
                                    std::pair("STORE", std::string(k_root) + "/STORE")}) {
     const BitReport report = every_bit(
         image, path,
-        [](io::SimulatedFileSystem& files) {
-          const Sight sight = sight_of(files);
-          return BitLook{sight.warnings > 0, sight.code, sight.fingerprint()};
+        [whole = sight_of(healthy)](io::SimulatedFileSystem& files) {
+          return varve::test::bit_look(sight_of(files), whole);
         },
         [](std::uint64_t) { return std::string("any"); }, varve::test::scaled_sampling());
     EXPECT_EQ(report.noticed, report.bits) << path;

@@ -25,6 +25,13 @@ class StoreWithBackups : public BackedUpStore {
   bool lacks_records_of(std::size_t index) {
     return done(store::has_lost_records(format, disk, k_path, listed().at(index), k_options));
   }
+  std::string warning_of_restore(const std::string& backup) {
+    WriteRequest request = writing();
+    request.dry_run = true;
+    const auto restored = done(store::restore(formats(), disk, {backup, k_path, true, request}));
+    const Json* const said = restored.report.detail.find("warning");
+    return said != nullptr ? *said->as_text() : "";
+  }
 
  private:
   static inline const OpenOptions k_options{.threads = 1, .options = {}};
@@ -52,6 +59,8 @@ TEST(BackupsOfAStore, EachHasItsPlaceInTheStoresHistory) {
     EXPECT_EQ(store.kinship(0), Kinship::parted);
     EXPECT_EQ(store.kinship(1), Kinship::continued);
     EXPECT_FALSE(store.lacks_records_of(1));
+    EXPECT_EQ(store.warning_of_restore(older), "");
+    EXPECT_THAT(store.warning_of_restore(newer), ::testing::HasSubstr("of another history"));
   }
 }
 

@@ -26,6 +26,7 @@
 #include "model/job_queue_format.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/restored_access.hpp"
+#include "store/backup/store_backups.hpp"
 #include "store/open.hpp"
 #include "store/output_place.hpp"
 #include "varve/salvage.hpp"
@@ -211,6 +212,17 @@ class Restorer {
     }
   }
 
+  // After an earlier restore, the newest backup may be one whose records were given up.
+  void warn_of_another_history() {
+    const OpenOptions options{request_.write.threads, request_.write.max_memory_bytes, {}};
+    if (warning_.empty() && kinship_of(*format_, files_, request_.target, {source_}, options) ==
+                                model::Kinship::parted) {
+      warning_ =
+          "the backup is of another history: the store has other records in their place, as after "
+          "a restore or a salvage";
+    }
+  }
+
   std::unexpected<Error> target_in_the_way(std::string message) const {
     auto refusal = fail_errno(EEXIST, "create", request_.target);
     refusal.error().message = std::move(message);
@@ -293,6 +305,7 @@ class Restorer {
       guard_ = &own_guard_.emplace(std::move(guard));
     }
     warn_of_another_store();
+    warn_of_another_history();
     return {};
   }
 

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// After a repair that lost nothing, `--keep-last` holds again, even if the store's ordinary work
+// has removed the records by which the backups could be compared.
+#include <gmock/gmock.h>
+
+#include "engine/backup/replacement_marks.hpp"
+#include "jss/read/gap_notes.hpp"
+#include "tests/backup/backed_up_store.hpp"
+
+namespace varve::test {
+namespace {
+
+using ::testing::HasSubstr;
+
+// A store of several segments, and its backup `before`.
+class RepairedStore : public BackedUpStore {
+ public:
+  static constexpr const char* k_note = "/data/.store.varve-history";
+
+  explicit RepairedStore(const std::string& store_kind) : BackedUpStore(store_kind) {
+    for (int segments = 0; segments < 3; ++segments) {
+      append_segment(8);
+    }
+    append(2);
+    before = night();
+  }
+
+  // Damages the record that was appended as this one, counted from 1.
+  void harm_record(std::uint64_t number = 4) {
+    const std::size_t text = content(segment(0)).find(std::to_string(100000 + number) + "-text");
+    // Unlike rot, a write changes the file's time, so the next backup does not link its old copy.
+    const auto file = done(disk.open_file(segment(0), io::OpenMode::read_write));
+    done(file->write_at(base::as_bytes("!!!!"), text == std::string::npos ? 300 : text));
+  }
+
+  // The operator deletes the original at once, unless `keeps_original`.
+  SalvageReport repair(const FillOptions& options, bool keeps_original = false) {
+    SalvageReport report = done(fill(disk, options));
+    if (!keeps_original) {
+      done(disk.erase(*report.detail.find("original")->as_text()));
+    }
+    environment.advance_ns(2'000'000'000);
+    return report;
+  }
+
+  // Afterwards the contents alone cannot show that the store had the backup's records.
+  void outgrow_backups() {
+    append_segment(3);
+    append(2);
+    if (kind == "log") {
+      const auto log = journal();
+      done(log->drop_before_number(done(log->numbers()).end - 1));
+    } else if (kind == "tay2") {
+      append_lines({R"({"type":"cancelled","event":{"at":9000,"execution_token":null,)"
+                    R"("expected_revision":1,"job_id":"00000000000000000000000000000002"}})"});
+      done(format.compact(disk, k_path, writing({{"retention", "1h"}})));
+    } else if (kind == "jss") {
+      const std::string last = io::split_path(segment(3)).name;
+      for (int removed = 0; removed < 4; ++removed) {
+        done(disk.erase(segment(0)));
+      }
+      done(jss::record_removed_segment(*done(disk.open_directory(k_path)), {3, made - 2}, last));
+    } else {
+      append_segment(3);
+    }
+  }
+
+  std::string before;
+};
+
+class LosslessRepair : public ::testing::TestWithParam<std::string> {};
+INSTANTIATE_TEST_SUITE_P(, LosslessRepair, ::testing::Values("log", "tay2", "jss", "kladde"),
+                         [](const auto& test) { return test.param; });
+
+TEST_P(LosslessRepair, EndsTheWarningsAndTheSurplusOfBackups) {
+  for (const int nights_with_damage : {0, 2}) {
+    for (const bool keeps_original : {false, true}) {
+      SCOPED_TRACE(std::to_string(nights_with_damage) + (keeps_original ? " kept" : ""));
+      RepairedStore store(GetParam());
+      store.harm_record();
+      for (int nights = 0; nights < nights_with_damage; ++nights) {
+        ASSERT_EQ(store.night(2), "");
+      }
+      ASSERT_TRUE(is_filled_completely(store.repair({{"fill-from", "/backups"}}, keeps_original)));
+      store.outgrow_backups();
+      // The second night compares the old backups again, by what the first has recorded.
+      for (int nights = 0; nights < 2; ++nights) {
+        ASSERT_NE(store.night(2), "");
+        EXPECT_EQ(store.warning, "");
+      }
+      EXPECT_EQ(store.backups(), 2U);
+    }
+  }
+}
+
+TEST_P(LosslessRepair, IsNotBelievedWithoutAnIntactNote) {
+  for (const bool is_deleted : {false, true}) {
+    RepairedStore store(GetParam());
+    store.harm_record();
+    store.repair({{"fill-from", "/backups"}});
+    if (is_deleted) {
+      done(store.disk.erase(store.k_note));
+    } else {
+      store.overwrite(store.k_note, store.content(store.k_note).size() - 2, "x");
+    }
+    store.outgrow_backups();
+    store.night();
+    EXPECT_TRUE(store.exists(store.before));
+    EXPECT_THAT(store.warning, HasSubstr("it may have records that the store has lost"));
+  }
+}
+
+TEST_P(LosslessRepair, TwoInOneDayCountAsNone) {
+  RepairedStore store(GetParam());
+  for (const bool keeps_original : {true, false}) {
+    store.harm_record();
+    store.repair({{"fill-from", "/backups"}}, keeps_original);
+  }
+  store.outgrow_backups();
+  store.night();
+  EXPECT_EQ(store.warning, "");
+  EXPECT_EQ(store.backups(), 1U);
+}
+
+TEST_P(LosslessRepair, ExcusesNoRestoreBeforeOrAfterIt) {
+  for (const bool restores_first : {false, true}) {
+    RepairedStore store(GetParam());
+    store.append(1);
+    const std::string newer = store.night(2);
+    if (restores_first) {
+      store.restore(store.before + "/store");  // as with `cp`, which keeps no original
+    }
+    store.harm_record();
+    store.repair({{"fill-from", store.before}});
+    if (!restores_first) {
+      store.restore(store.before + "/store");
+    }
+    store.outgrow_backups();
+    store.night();
+    EXPECT_TRUE(store.exists(newer)) << restores_first;
+  }
+}
+
+TEST_P(LosslessRepair, ASalvageThatLosesRecordsIsNone) {
+  RepairedStore store(GetParam());
+  store.harm_record();
+  EXPECT_FALSE(model::loses_no_record(store.repair({})));
+  EXPECT_FALSE(store.exists(store.k_note));
+}
+
+}  // namespace
+}  // namespace varve::test

@@ -5,6 +5,7 @@
 
 #include <gmock/gmock.h>
 
+#include "model/common_entries.hpp"
 #include "model/descriptor.hpp"
 #include "tay/queue/hold_file.hpp"
 #include "tay/queue/policy_file.hpp"
@@ -19,7 +20,7 @@ const std::string k_first_gap = R"({"first":900,"last":909,"cause":"a"})"
 const std::string k_second_gap = R"({"first":950,"last":959,"cause":"b"})"
                                  "\n";
 
-enum class SideDamage : std::uint8_t { zeroed, overwritten, deleted };
+enum class SideDamage : std::uint8_t { zeroed, overwritten, cut, deleted };
 
 struct SideCase {
   std::string kind;
@@ -28,9 +29,11 @@ struct SideCase {
 
   std::string file() const {
     std::string name = rule->pattern;
-    return name.contains('*') ? name.replace(name.find('*'), 1, "mail") : name;
+    const std::size_t star = name.find('*');
+    return star != std::string::npos ? name.replace(star, 1, star == 0 ? "" : "mail") : name;
   }
   bool is_kept() const { return model::is_worth_keeping(rule->role); }
+  bool is_reader_place() const { return rule->role == model::SideRole::progress; }
   bool is_permanent() const { return rule->lifetime == model::SideLifetime::permanent; }
 };
 
@@ -39,7 +42,7 @@ std::vector<SideCase> all_side_cases() {
   for (const auto& [kind, format] : {std::pair("log", "arena"), {"tay2", "tay"}, {"jss", "jss"}}) {
     for (const model::EntryRule& rule : find_format(format)->descriptor().entries) {
       for (const SideDamage damage :
-           {SideDamage::zeroed, SideDamage::overwritten, SideDamage::deleted}) {
+           {SideDamage::zeroed, SideDamage::overwritten, SideDamage::cut, SideDamage::deleted}) {
         if (rule.role != model::SideRole::none) {
           cases.push_back({kind, &rule, damage});
         }
@@ -68,13 +71,20 @@ class SideFileStore : public BackedUpStore {
     const std::size_t bytes = done(disk.identity_of(path_of(file))).size_bytes;
     if (damage == SideDamage::deleted) {
       done(disk.erase(path_of(file)));
+    } else if (damage == SideDamage::cut && bytes != 0) {
+      done(disk.set_size(path_of(file), 1));
     } else if (bytes != 0) {
       overwrite(path_of(file), 0, std::string(bytes, damage == SideDamage::zeroed ? '\0' : '?'));
     }
     return damage == SideDamage::deleted || bytes != 0;
   }
-  bool is_reported() {
-    const auto view = done(format.open(disk, k_path, {.threads = 1, .options = {}}));
+  std::vector<Finding> salvage_to(const std::string& target) {
+    FindingList findings;
+    done(format.salvage(disk, k_path, {&environment, 1, 1U << 30, target, {}, {}}, findings));
+    return findings.findings();
+  }
+  bool is_reported(const std::string& store = k_path) {
+    const auto view = done(format.open(disk, store, {.threads = 1, .options = {}}));
     return done(model::damaged_side_files(format, *view)).contains(file);
   }
   bool has_it_intact(const std::string& store = k_path) {
@@ -117,6 +127,107 @@ void for_each_side_case(const std::function<void(const SideCase&, SideFileStore&
   }
 }
 
+// Runs `check` on one store for each file, without damage.
+void for_each_side_file(const std::function<void(const SideCase&, SideFileStore&)>& check) {
+  for (const SideCase& one : all_side_cases()) {
+    if (one.damage == SideDamage::zeroed) {
+      SCOPED_TRACE(one.kind + ' ' + one.file());
+      SideFileStore store(one);
+      check(one, store);
+    }
+  }
+}
+
+TEST(SideFiles, EachRoleHasItsFill) {
+  using enum model::SideFill;
+  using enum model::SideRole;
+  using enum model::SideCondition;
+  using model::Kinship;
+  constexpr auto k_permanent = model::SideLifetime::permanent;
+  constexpr auto k_removable = model::SideLifetime::removable;
+  struct Case {
+    model::SideRole role;
+    model::SideLifetime lifetime;
+    model::SideFillFacts facts;
+    model::SideFill fill;
+  };
+  const Case cases[] = {
+      {intent, k_permanent, {intact, Kinship::continued}, leave},
+      {intent, k_permanent, {absent, Kinship::continued}, take},
+      {intent, k_permanent, {absent, Kinship::unknown}, unproven},
+      {intent, k_permanent, {absent, Kinship::parted}, leave},
+      {intent, k_permanent, {reported, Kinship::unknown, true}, take},
+      {intent, k_permanent, {reported, Kinship::parted, true}, take},
+      {intent, k_removable, {absent, Kinship::continued, true}, leave},
+      {intent, k_removable, {reported, Kinship::continued, true}, unproven},
+      {intent, k_removable, {reported, Kinship::parted, true}, unproven},
+      {intent, k_removable, {one_wrong_byte, Kinship::unknown, true}, take},
+      {evidence, k_permanent, {absent, Kinship::continued}, take},
+      {evidence, k_permanent, {reported, Kinship::ahead, true}, unproven},
+      {evidence, k_permanent, {one_wrong_byte, Kinship::unknown}, unproven},
+      {evidence, k_permanent, {reported, Kinship::parted, true}, leave},
+      {evidence, k_permanent, {reported, Kinship::other_store}, leave},
+      {progress, k_removable, {reported, Kinship::continued}, take},
+      {progress, k_removable, {reported, Kinship::ahead}, leave},
+      {progress, k_removable, {absent, Kinship::continued}, leave},
+      {disposable, k_permanent, {absent, Kinship::continued}, leave},
+  };
+  for (const Case& one : cases) {
+    const model::EntryRule rule = model::side_file("file", one.role, one.lifetime);
+    EXPECT_EQ(model::fill_of_side_file({&rule, 10}, one.facts), one.fill) << &one - cases;
+  }
+}
+
+TEST(SideFiles, ABackupHasAllThatAreWorthKeepingAndNoneOfTheProcess) {
+  for_each_side_file([](const SideCase& one, SideFileStore& store) {
+    EXPECT_TRUE(!one.is_kept() || store.has_it_intact(store.backup + "/store"));
+    if (model::rule_for(model::k_uncopied_entries, store.file) != nullptr) {
+      EXPECT_FALSE(store.exists(store.backup + "/store/" + store.file));
+    }
+  });
+}
+
+TEST(SideFiles, ABackupHidesNoDamage) {
+  for_each_side_case([](const SideCase&, SideFileStore& store) {
+    EXPECT_EQ(store.is_reported(store.back_up()), store.is_reported());
+  });
+}
+
+TEST(SideFiles, ASalvageCarriesThemOver) {
+  for_each_side_file([](const SideCase& one, SideFileStore& store) {
+    store.salvage_to("/data/new");
+    // A salvage leaves out the dropped records instead, and holds only jobs that exist.
+    const bool is_applied = store.file == "first_record" || store.file == ".varve-held";
+    EXPECT_TRUE(!one.is_kept() || is_applied || store.has_it_intact("/data/new"));
+    EXPECT_FALSE(store.is_reported("/data/new"));
+  });
+}
+
+TEST(SideFiles, ASalvageHidesNoDamage) {
+  for_each_side_case([](const SideCase&, SideFileStore& store) {
+    const std::vector<Finding> said = store.salvage_to("/data/new");
+    if (store.is_reported()) {
+      EXPECT_TRUE(store.is_reported("/data/new") ||
+                  std::ranges::count(said, store.file, &Finding::file) != 0);
+    }
+  });
+}
+
+TEST(SideFiles, AnUnreadableOneCostsNoBackupAndIsFilled) {
+  for_each_side_file([](const SideCase& one, SideFileStore& store) {
+    if (!one.is_kept() || store.intact.empty()) {
+      return;
+    }
+    done(store.disk.make_unreadable(store.path_of(store.file), 0));
+    store.night();
+    EXPECT_TRUE(store.exists(store.backup));
+    if (one.is_permanent()) {
+      store.fill("/backups");
+      EXPECT_TRUE(store.has_it_intact());
+    }
+  });
+}
+
 TEST(SideFiles, VerifyReportsDamageOnlyToThoseWorthKeeping) {
   for_each_side_case([](const SideCase& one, SideFileStore& store) {
     // Nothing checks the lines of rejected events, which are whatever a server sent.
@@ -136,12 +247,14 @@ TEST(SideFiles, PruningSparesTheLastIntactCopy) {
   });
 }
 
-TEST(SideFiles, AFillPutsBackThoseThatNoWriterRemoves) {
+TEST(SideFiles, AFillPutsBackThoseWhoseOlderVersionDoesNoHarm) {
   for_each_side_case([](const SideCase& one, SideFileStore& store) {
     const auto records = store.rows(Face::log);
     const SalvageReport report = store.fill("/backups");
     EXPECT_EQ(store.rows(Face::log), records);
-    if (!one.is_kept() || !one.is_permanent()) {
+    // A list that was cut may have had other gaps than the copy's.
+    const bool is_cut_list = one.damage == SideDamage::cut && store.file == "varve-gaps.jsonl";
+    if (!one.is_kept() || !(one.is_permanent() || one.is_reader_place()) || is_cut_list) {
       EXPECT_THAT(fill_list(report, "filled"), ::testing::IsEmpty());
       return;
     }
@@ -158,6 +271,48 @@ TEST(SideFiles, ARestoreBringsBackAllThatAreWorthKeeping) {
     EXPECT_TRUE(!one.is_kept() || store.has_it_intact());
     EXPECT_FALSE(store.is_reported());
   });
+}
+
+// A log whose consumer had taken 3 records at the backup, and has taken 6 now.
+class FillOfAPlace : public ::testing::Test {
+ protected:
+  FillOfAPlace() {
+    log.append(9);
+    take(3);
+    log.night();
+    take(3);
+  }
+  // Returns the first number of the batch.
+  std::uint64_t take(std::size_t records) {
+    const auto consumer = done(arena::Consumer::open(log.disk, log.k_path, "mail"));
+    const std::uint64_t first = done(consumer->read_batch(records)).front().number;
+    done(consumer->commit());
+    return first;
+  }
+  bool fills_nothing() { return fill_list(log.fill("/backups"), "filled").empty(); }
+
+  BackedUpStore log{"log"};
+  const std::string place = log.path_of("consumers/mail.place");
+};
+
+TEST_F(FillOfAPlace, RepeatsOnlyWhatWasTakenSinceTheBackupAndSaysSo) {
+  done(log.disk.erase(place));
+  const SalvageReport report = log.fill("/backups");
+  EXPECT_EQ(std::ranges::count(report.consequences, "records_repeat", &Consequence::code), 1);
+  EXPECT_EQ(take(1), 3U);
+}
+
+TEST_F(FillOfAPlace, LeavesOneThatStillHasAValidSave) {
+  log.zero(place, 0, 16);
+  EXPECT_TRUE(fills_nothing());
+  EXPECT_GE(take(1), 3U);
+}
+
+TEST_F(FillOfAPlace, HidesNoDropOfRecordsThatTheConsumerHadNotTaken) {
+  done(log.journal()->drop_before_number(8));
+  EXPECT_TRUE(fills_nothing());
+  done(log.disk.erase(place));
+  EXPECT_TRUE(fills_nothing());
 }
 
 TEST(SideFiles, AFillTakesNoNoteOfAnotherHistory) {

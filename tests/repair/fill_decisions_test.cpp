@@ -26,51 +26,43 @@ TEST(FillDecisions, OfASideFile) {
     damaged,
     missing
   };
-  enum Extra { plain, better_than_none, foreign };
   const struct {
     SideFile::Kind kind;
     State state;
     SideFileFacts::Difference difference;
-    Extra extra;
     SideFileAction action;
     bool is_another_store = false;
   } rows[] = {
-      {checked, intact, more, plain, leave},
-      {checked, intact_beside_lost_segment, more, plain, leave},
-      {checked, intact_beside_bad_file, more, plain, take},
-      {checked, damaged, none, plain, leave},
-      {checked, damaged, more, plain, take},
-      {checked, missing, more, plain, take},
-      {identity, intact, more, plain, leave, true},
-      {identity, intact, one_byte, plain, leave},
-      {identity, intact_beside_lost_segment, more, plain, take, true},
-      {identity, damaged, more, plain, take},
-      {identity, missing, more, plain, take},
-      {constant, intact, more, plain, leave},
-      {constant, damaged, one_byte, plain, take},
-      {constant, damaged, more, plain, take_if_related},
-      {constant, missing, more, plain, take_if_related},
-      {changing, intact_beside_bad_file, more, better_than_none, leave},
-      {changing, damaged, one_byte, better_than_none, take},
-      {changing, damaged, more, plain, doubt},
-      {changing, missing, more, plain, leave},
-      {changing, warned, more, better_than_none, doubt},
-      {changing, damaged, more, better_than_none, put_back},
-      {changing, missing, more, better_than_none, put_back},
-      {changing, damaged, more, foreign, doubt},
-      {changing, missing, more, foreign, leave},
+      {checked, intact, more, leave},
+      {checked, intact_beside_lost_segment, more, leave},
+      {checked, intact_beside_bad_file, more, take},
+      {checked, damaged, none, leave},
+      {checked, damaged, more, take},
+      {checked, missing, more, take},
+      {identity, intact, more, leave, true},
+      {identity, intact, one_byte, leave},
+      {identity, intact_beside_lost_segment, more, take, true},
+      {identity, damaged, more, take},
+      {identity, missing, more, take},
+      {constant, intact, more, leave},
+      {constant, damaged, one_byte, take},
+      {constant, damaged, more, take_if_related},
+      {constant, missing, more, take_if_related},
+      {changing, intact_beside_bad_file, more, leave},
+      {changing, damaged, one_byte, take},
+      {changing, damaged, more, doubt},
+      {changing, missing, more, leave},
+      {changing, warned, more, doubt},
   };
   for (const auto& row : rows) {
     const bool has_fault = row.state == warned || row.state == damaged;
     const SideFileFacts facts{
         .kind = row.kind,
-        .is_better_than_none = row.extra != plain,
         .is_missing = row.state == missing,
         .has_fault = has_fault,
         .is_damaged = row.state == damaged,
         .any_fault_outside_log = row.state != intact && row.state != missing,
         .any_side_file_has_fault = has_fault || row.state == intact_beside_bad_file,
-        .is_of_another_store = row.extra == foreign,
         .difference = row.difference};
     EXPECT_EQ(decide_side_file(facts), row.action) << "row " << &row - rows;
     EXPECT_EQ(shows_another_store(facts), row.is_another_store) << "row " << &row - rows;

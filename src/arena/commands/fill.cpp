@@ -7,6 +7,7 @@
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/commands/append.hpp"
+#include "arena/log/consumer_place.hpp"
 #include "arena/log/record_index.hpp"
 #include "arena/read/store_map.hpp"
 #include "engine/fill/fill_rules.hpp"
@@ -192,6 +193,26 @@ Result<std::vector<SideFile>> arena_side_files(const model::FillWork& work) {
   return out;
 }
 
+// Drops the offer of a consumer's older place, unless it replaces a corrupt one and skips nothing.
+// A valid place that `verify` reports is newer, or is the only evidence of a loss.
+Result<void> fit_older_place(const model::FillWork& work, model::Offer& offer) {
+  VARVE_ASSIGN(const StoreMap own, map_store(work.files, work.store));
+  VARVE_ASSIGN(const auto places, read_places(*own.arena));
+  const auto place = std::ranges::find(places, offer.file, &PlaceFile::path);
+  if (place == places.end()) {
+    return {};  // another side file
+  }
+  VARVE_ASSIGN(const auto file, work.copy_files.open_file(offer.from, io::OpenMode::read));
+  const PlaceFile older = read_place(*file, place->name);
+  // Records after the older place may have been dropped before the consumer had taken them.
+  if (place->is_valid() || !older.is_valid() || own.refusal ||
+      older.number_in(own.live_name) < own.first_number() ||
+      !judge_place(older, NumberedLog::of(own))) {
+    offer.patch.read = nullptr;
+  }
+  return {};
+}
+
 struct ArenaFillRules final : model::LogFillRules {
   Result<std::vector<model::LogFile>> log_files(const model::FillWork& work) const override {
     return paired_segments(work);
@@ -202,6 +223,9 @@ struct ArenaFillRules final : model::LogFillRules {
   }
   Result<std::vector<SideFile>> side_files(const model::FillWork& work) const override {
     return arena_side_files(work);
+  }
+  Result<void> fit_side_file(const model::FillWork& work, model::Offer& offer) const override {
+    return fit_older_place(work, offer);
   }
   std::string_view thorough_option() const override { return "keep-frames-behind-end"; }
   bool repeats_records() const override { return true; }

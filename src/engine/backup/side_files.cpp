@@ -79,25 +79,27 @@ Result<std::set<std::string>> damaged_side_files(const Format& format, StoreView
   return damaged;
 }
 
-SideFill fill_of_side_file(const FoundSideFile& copied, SideCondition in_store, Kinship kinship) {
+SideFill fill_of_side_file(const FoundSideFile& copied, const SideFillFacts& facts) {
   const EntryRule& rule = *copied.rule;
   // One that a writer may remove could bring back what was removed on purpose.
-  const bool is_needed = in_store == SideCondition::reported ||
-                         (in_store == SideCondition::absent && copied.must_remain());
-  if (!is_needed || !is_worth_keeping(rule.role) || is_refuted(kinship)) {
+  const bool is_needed = facts.in_store == SideCondition::absent
+                             ? copied.must_remain()
+                             : facts.in_store != SideCondition::intact;
+  // An old pause or limit does less harm than none, whatever has become of the records.
+  const bool is_own_intent = rule.role == SideRole::intent && facts.has_same_id;
+  if (!is_needed || !is_worth_keeping(rule.role) || (is_refuted(facts.kinship) && !is_own_intent)) {
     return SideFill::leave;
   }
+  const bool is_related = is_own_intent || facts.kinship == Kinship::continued;
   // A place in another history could skip records. Without a place, the reader only repeats more.
   if (rule.role == SideRole::progress) {
-    return kinship == Kinship::continued ? SideFill::take : SideFill::leave;
+    return is_related ? SideFill::take : SideFill::leave;
   }
   // An older version may lack a hold or a drop, so that jobs run or records return.
   if (rule.lifetime == SideLifetime::removable) {
-    return SideFill::unproven;
+    return facts.in_store == SideCondition::one_wrong_byte ? SideFill::take : SideFill::unproven;
   }
-  // An old pause or limit does less harm than none, whatever has become of the records.
-  return rule.role == SideRole::intent || kinship == Kinship::continued ? SideFill::take
-                                                                        : SideFill::unproven;
+  return is_related ? SideFill::take : SideFill::unproven;
 }
 
 std::string effect_of_older_copy(const EntryRule& rule, const std::string& file) {

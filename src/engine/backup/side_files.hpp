@@ -39,8 +39,15 @@ Result<std::set<std::string>> damaged_side_files(const Format& format, StoreView
 // What a store has of a side file that a copy has intact.
 enum class SideCondition : std::uint8_t {
   intact,
-  reported,  // see shows_damaged_side_file()
-  absent,    // and `verify` says nothing
+  reported,        // see shows_damaged_side_file()
+  one_wrong_byte,  // likewise, and it is the copy's file but for that byte
+  absent,          // and `verify` says nothing
+};
+
+struct SideFillFacts {
+  SideCondition in_store = SideCondition::intact;
+  Kinship kinship = Kinship::unknown;
+  bool has_same_id = false;  // the format gives each store an id, and both show the same
 };
 
 enum class SideFill : std::uint8_t {
@@ -49,8 +56,8 @@ enum class SideFill : std::uint8_t {
   unproven,  // it may be out of date in a way that does harm, so the operator has to consent
 };
 
-// What a fill does with the copy's file: the second column of the table in model/entries.hpp.
-SideFill fill_of_side_file(const FoundSideFile& copied, SideCondition in_store, Kinship kinship);
+// What a fill does with the copy's file. The format may still refuse it (FillRules::fit_side_file).
+SideFill fill_of_side_file(const FoundSideFile& copied, const SideFillFacts& facts);
 
 // What follows if a store gets the older `file` of a copy: a clause for the report.
 std::string effect_of_older_copy(const EntryRule& rule, const std::string& file);

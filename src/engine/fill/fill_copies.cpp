@@ -14,7 +14,6 @@
 #include "engine/fill/fill_rules.hpp"
 #include "engine/piece.hpp"
 #include "engine/replace/inner_swap.hpp"
-#include "io/disk_reserve.hpp"
 #include "io/hard_link.hpp"
 #include "io/join.hpp"
 
@@ -198,9 +197,6 @@ Result<SalvageReport> salvage_by_copying(const Format& format, io::FileSystem& f
                                          const std::string& path, const SalvageRequest& request,
                                          const SalvageReport& report) {
   const auto rule = [&](const TreeEntry& entry) -> Treatment {
-    if (entry.name == io::k_reserve_name) {
-      return {Treatment::handled};  // a copy would have its length, but not its space
-    }
     return kind_of(format.descriptor().entries, entry.path) == EntryKind::temporary
                ? Treatment{Treatment::leave, "temporary"}
                : Treatment{};

@@ -10,10 +10,6 @@ namespace varve::model {
 
 namespace {
 
-bool can_be_put_back(const SideFileFacts& facts) {
-  return facts.is_better_than_none && !facts.is_of_another_store;
-}
-
 // Whether a salvage would keep every byte, and repair no fault.
 bool keeps_every_byte(const FillSurvey& survey) {
   const auto is_repairable = [](const Finding& finding) {
@@ -32,7 +28,7 @@ bool keeps_every_byte(const FillSurvey& survey) {
 bool may_be_faulty(const SideFileFacts& facts) {
   if (facts.kind == SideFile::changing) {
     // Such a file may have been removed on purpose.
-    return facts.has_fault || (facts.is_missing && can_be_put_back(facts));
+    return facts.has_fault;
   }
   // No survey is spent on a file that merely differs while a segment is missing.
   return facts.is_missing || (facts.any_fault_outside_log &&
@@ -46,10 +42,6 @@ SideFileAction decide_side_file(const SideFileFacts& facts) {
   // The copy's checksum shows which of the two has the wrong byte.
   if (facts.difference == SideFileFacts::Difference::one_byte) {
     return SideFileAction::take;
-  }
-  // A corrupt file is as good as a missing one.
-  if (can_be_put_back(facts) && (facts.is_missing || facts.is_damaged)) {
-    return SideFileAction::put_back;
   }
   switch (facts.kind) {
     case SideFile::changing:

@@ -16,20 +16,17 @@ struct SideFileFacts {
   enum class Difference : std::uint8_t { none, one_byte, more };  // a missing byte counts as more
 
   SideFile::Kind kind = SideFile::constant;
-  bool is_better_than_none = false;  // see SideFile::if_missing
   bool is_missing = false;
   bool has_fault = false;   // an error or a warning names it
   bool is_damaged = false;  // an error does
   bool any_fault_outside_log = false;
   bool any_side_file_has_fault = false;  // or the store does not open
-  bool is_of_another_store = false;      // an earlier side file has shown that of the copy
   Difference difference = Difference::none;
 };
 
 enum class SideFileAction : std::uint8_t {
   leave,
   take,             // if the store then has fewer faults
-  put_back,         // the same, with a note that later changes to the file are lost
   take_if_related,  // the same, if the two logs then share a record
   doubt,            // it may have changed since the copy was made
 };

@@ -147,7 +147,10 @@ void FilledStore::describe_fill(SalvageReport& report) const {
   std::set<std::string> notes;
   for (const Offer& offer : taken_) {
     filled.push_back(offer_json(offer));
-    if (!offer.note.empty() && notes.insert(offer.note).second) {
+    if (const EntryRule* const rule = rule_for(format_.descriptor().entries, offer.file);
+        rule != nullptr && rule->role == SideRole::progress) {
+      add_consequence(report, {"records_repeat", Harm::changed, Bound::at_least, 0, offer.note});
+    } else if (!offer.note.empty() && notes.insert(offer.note).second) {
       add_consequence(report, {"follow_up", Harm::none, Bound::exact, 1, offer.note});
     }
   }

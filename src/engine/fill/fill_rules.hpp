@@ -80,9 +80,6 @@ struct SideFile {
   std::string file;
   Kind kind = constant;
   std::string from = {};  // empty: the same name
-  // Set for a file that no writer removes, and whose older content is better than none. It is then
-  // put back if it is missing, with this note.
-  std::string_view if_missing = {};
 };
 
 // Whether a copy's bytes are those that the store has lost, or why that is in doubt.

@@ -3,6 +3,7 @@
 // rules. The others are taken after it, by their roles, because an outdated note must not decide
 // which records are proven.
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "base/assert.hpp"
@@ -16,43 +17,6 @@
 namespace varve::model {
 
 namespace {
-
-// How many of the copy's last numbers are compared with the store's.
-constexpr std::uint64_t k_compared_numbers = 4096;
-
-enum class CopyKinship : std::uint8_t {
-  continued,  // the store has the history up to the copy's end, so it once had the copy's notes
-  unknown,
-  refuted,  // the copy is of another store or history
-};
-
-Result<CopyKinship> kinship_of_copy(const Format& format, StoreView& copy, const FillWork& work) {
-  const OpenOptions options{work.request.threads, work.request.max_memory_bytes,
-                            work.request.options};
-  VARVE_ASSIGN(const auto store, format.open(work.files, work.store, options));
-  VARVE_ASSIGN(const LogExtent then, read_extent(copy));
-  VARVE_ASSIGN(const LogExtent now, read_extent(*store));
-  VARVE_ASSIGN(const auto copy_end, cursor_up_to(UINT64_MAX, then, format, copy));
-  VARVE_ASSIGN(const auto store_end, cursor_up_to(UINT64_MAX, now, format, *store));
-  if (then.store != 0 && now.store != 0 && then.store != now.store) {
-    return CopyKinship::refuted;
-  }
-  if (!copy_end || !store_end) {
-    return CopyKinship::unknown;
-  }
-  const std::uint64_t last = std::min(copy_end->last, store_end->last).value_or(0);
-  VARVE_ASSIGN(const auto shared,
-               shared_history(format, copy, *store,
-                              {.first = last - std::min(last, k_compared_numbers),
-                               .last = last,
-                               .threads = options.threads,
-                               .max_memory_bytes = options.max_memory_bytes}));
-  if (shared && shared->parted_at) {
-    return CopyKinship::refuted;
-  }
-  const bool is_continued = shared && shared->proven_to && store_end->last >= copy_end->last;
-  return is_continued ? CopyKinship::continued : CopyKinship::unknown;
-}
 
 Result<SideFileFacts::Difference> difference_between(FileWindow& own, FileWindow& good) {
   using Difference = SideFileFacts::Difference;
@@ -78,12 +42,23 @@ Offer offer_whole_file(const std::string& file, std::string from, const FileByte
   return {file, std::move(from), {0, good.size, good.read, 0, true}};
 }
 
+// What the copy is to the store, which is the same for each side file.
+Result<SideFillFacts> relation_of(const Format& format, StoreView& copy, const FillWork& work) {
+  const OpenOptions options{work.request.threads, work.request.max_memory_bytes,
+                            work.request.options};
+  VARVE_ASSIGN(const auto store, format.open(work.files, work.store, options));
+  VARVE_ASSIGN(const Kinship kinship, kinship_of(format, copy, *store, options));
+  const std::uint64_t id = read_extent(copy).value_or(LogExtent()).store;
+  return SideFillFacts{
+      .kinship = kinship,
+      .has_same_id = id != 0 && read_extent(*store).value_or(LogExtent()).store == id};
+}
+
 }  // namespace
 
 SideFileFacts FilledStore::facts_about(const SideFile& side, std::span<const SideFile> all) const {
   const auto has_fault = [this](const SideFile& one) { return survey_.has_fault_in(one.file); };
   return {.kind = side.kind,
-          .is_better_than_none = !side.if_missing.empty(),
           .is_missing = !is_in_store(side.file),
           .has_fault = has_fault(side),
           .is_damaged = survey_.damaged.contains(side.file),
@@ -106,7 +81,6 @@ Result<bool> FilledStore::fill_side_files(FillWork& work, Accept accept) {
   bool is_of_another_store = false;
   for (const SideFile& side : sides) {
     SideFileFacts facts = facts_about(side, sides);
-    facts.is_of_another_store = is_of_another_store;
     if ((!may_be_faulty(facts) && side.kind != SideFile::identity) || takes_from_copy(side.file) ||
         !store_.identity_of(io::split_path(io::join(path_, side.file)).parent)) {
       continue;
@@ -121,9 +95,7 @@ Result<bool> FilledStore::fill_side_files(FillWork& work, Accept accept) {
     if (action == SideFileAction::leave) {
       continue;
     }
-    if (action == SideFileAction::put_back) {
-      offer.note = side.if_missing;
-    } else if (action == SideFileAction::doubt) {
+    if (action == SideFileAction::doubt) {
       offer.proof = Proof::may_have_changed;
     } else if (action == SideFileAction::take_if_related) {
       VARVE_ASSIGN(offer.proof, prove_by_shared_record(work, offer));
@@ -141,29 +113,32 @@ Result<bool> FilledStore::fill_side_files(FillWork& work, Accept accept) {
   return false;
 }
 
-// The side files of the copy that the store needs, and that the format has no rule of its own for.
-Result<std::vector<std::string>> FilledStore::wanted_side_files(const FillWork& work) {
-  VARVE_ASSIGN(const std::vector<SideFile> of_format, rules_.side_files(work));
-  VARVE_ASSIGN(const auto copied, list_side_files(format_, copies_, work.copy));
-  std::vector<std::string> wanted;
-  for (const auto& entry : copied) {
-    const std::string& file = entry.first;
-    const std::string path = io::join(path_, file);
-    const bool is_damaged = std::ranges::any_of(survey_.faults, [&](const Finding& fault) {
-      return fault.file == file && shows_damaged_side_file(format_.descriptor().entries, fault);
-    });
-    // One that a writer may remove could bring back what was removed on purpose.
-    if (entry.second.must_remain() && (is_damaged || !store_.identity_of(path)) &&
-        store_.identity_of(io::split_path(path).parent) && !takes_from_copy(file) &&
-        std::ranges::count(of_format, file, &SideFile::file) == 0) {
-      wanted.push_back(file);
-    }
+SideCondition FilledStore::condition_of(const std::string& file) const {
+  const bool is_reported = std::ranges::any_of(survey_.faults, [&](const Finding& fault) {
+    return fault.file == file && shows_damaged_side_file(format_.descriptor().entries, fault);
+  });
+  if (is_reported) {
+    return SideCondition::reported;
   }
-  return wanted;
+  return is_in_store(file) ? SideCondition::intact : SideCondition::absent;
+}
+
+// The side files of the copy that the store may need, and that the log does not depend on.
+Result<std::map<std::string, FoundSideFile>> FilledStore::wanted_side_files(const FillWork& work) {
+  VARVE_ASSIGN(const std::vector<SideFile> of_format, rules_.side_files(work));
+  VARVE_ASSIGN(auto copied, list_side_files(format_, copies_, work.copy));
+  std::erase_if(copied, [&](const auto& entry) {
+    const std::string& file = entry.first;
+    const SideFillFacts at_best{condition_of(file), Kinship::continued, true};
+    return fill_of_side_file(entry.second, at_best) == SideFill::leave || takes_from_copy(file) ||
+           !store_.identity_of(io::split_path(io::join(path_, file)).parent) ||
+           std::ranges::count(of_format, file, &SideFile::file) != 0;
+  });
+  return copied;
 }
 
 Result<std::vector<Offer>> FilledStore::offer_side_files(const FillWork& work) {
-  VARVE_ASSIGN(std::vector<std::string> wanted, wanted_side_files(work));
+  VARVE_ASSIGN(auto wanted, wanted_side_files(work));
   std::vector<Offer> offers;
   if (wanted.empty()) {
     return offers;
@@ -172,21 +147,27 @@ Result<std::vector<Offer>> FilledStore::offer_side_files(const FillWork& work) {
                format_.open(copies_, work.copy,
                             {surveying_.threads, surveying_.max_memory_bytes, surveying_.options}));
   VARVE_ASSIGN(const auto damaged, damaged_side_files(format_, *copy));
-  std::erase_if(wanted, [&](const std::string& file) { return damaged.contains(file); });
+  std::erase_if(wanted, [&](const auto& entry) { return damaged.contains(entry.first); });
   if (wanted.empty()) {
     return offers;
   }
-  VARVE_ASSIGN(const CopyKinship kinship, kinship_of_copy(format_, *copy, work));
-  if (kinship == CopyKinship::refuted) {
-    return offers;
-  }
-  for (const std::string& file : wanted) {
-    VARVE_ASSIGN(const FileWindow good, work.in_copy(file));
+  VARVE_ASSIGN(SideFillFacts facts, relation_of(format_, *copy, work));
+  for (const auto& [file, found] : wanted) {
+    VARVE_ASSIGN(FileWindow own, work.in_store(file));
+    VARVE_ASSIGN(FileWindow good, work.in_copy(file));
+    VARVE_ASSIGN(const SideFileFacts::Difference difference, difference_between(own, good));
+    facts.in_store = difference == SideFileFacts::Difference::one_byte
+                         ? SideCondition::one_wrong_byte
+                         : condition_of(file);
+    const SideFill fill = fill_of_side_file(found, facts);
+    if (fill == SideFill::leave || difference == SideFileFacts::Difference::none) {
+      continue;
+    }
     Offer offer = offer_whole_file(file, io::join(work.copy, file), good.file);
-    offer.note = file + " is that of the copy, so any later change to it is lost";
+    offer.note = effect_of_older_copy(*found.rule, file);
     VARVE_TRY(rules_.fit_side_file(work, offer));
-    if (kinship != CopyKinship::continued) {
-      offer.proof = Proof::not_continued;
+    if (fill == SideFill::unproven) {
+      offer.proof = found.must_remain() ? Proof::not_continued : Proof::may_have_changed;
     }
     if (offer.patch.read) {
       offers.push_back(std::move(offer));

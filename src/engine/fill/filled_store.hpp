@@ -3,12 +3,14 @@
 // and fill_report.cpp what it adds to a report. The decisions are in fill_decisions.hpp.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
 #include <span>
 #include <string>
 #include <vector>
 
+#include "engine/backup/side_files.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/fill_decisions.hpp"
 #include "engine/fill/fill_rules.hpp"
@@ -52,7 +54,8 @@ class FilledStore final : public SalvageSource {
   Result<Proof> prove_by_shared_record(const FillWork& work, const Offer& offer);
   // The other side files.
   Result<void> fill_by_role(const std::string& copy, Accept accept);
-  Result<std::vector<std::string>> wanted_side_files(const FillWork& work);
+  SideCondition condition_of(const std::string& file) const;
+  Result<std::map<std::string, FoundSideFile>> wanted_side_files(const FillWork& work);
   Result<std::vector<Offer>> offer_side_files(const FillWork& work);
 
   bool is_in_store(const std::string& file) const;

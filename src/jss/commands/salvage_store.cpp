@@ -137,8 +137,10 @@ model::Treatment salvage_treatment(const model::TreeEntry& entry) {
   if (entry.name == k_gaps_note_name && entry.is_file() && kind == model::EntryKind::saved) {
     return {Treatment::handled};
   }
-  const bool aside = (kind == model::EntryKind::log && segment_number(entry.name)) ||
-                     (kind == model::EntryKind::saved && entry.name == ".varve-mirror");
+  const model::EntryRule* const rule = model::rule_for(k_entries, entry.path);
+  const bool aside =
+      (kind == model::EntryKind::log && segment_number(entry.name)) ||
+      (entry.is_directory() && rule != nullptr && rule->role == model::SideRole::disposable);
   return {aside ? Treatment::aside : Treatment::foreign};
 }
 

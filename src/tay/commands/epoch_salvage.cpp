@@ -9,6 +9,7 @@
 #include "base/words.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/tree_copy.hpp"
+#include "tay/codec/entries.hpp"
 #include "tay/commands/repair_impact.hpp"
 #include "tay/commands/salvage_from_backup.hpp"
 #include "tay/commands/salvage_retention.hpp"
@@ -456,8 +457,11 @@ model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEn
   if (is_own) {
     return {Treatment::handled};
   }
-  const bool is_ignored = entry.path == k_errors_name || entry.path == k_policies_name ||
-                          (!is_reserved && is_in(snapshot.listing.ignored));
+  // A salvage writes the holds again, for the jobs that it keeps.
+  const model::EntryRule* const rule = model::rule_for(k_entries, entry.path);
+  const bool is_side_file = rule != nullptr && rule->role != model::SideRole::none &&
+                            entry.parent.empty() && entry.path != k_holds_name;
+  const bool is_ignored = is_side_file || (!is_reserved && is_in(snapshot.listing.ignored));
   return {entry.is_file() && is_ignored ? Treatment::foreign : Treatment::aside};
 }
 

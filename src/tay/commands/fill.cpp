@@ -98,11 +98,7 @@ Result<std::vector<model::SideFile>> queue_side_files(const model::FillWork& wor
   VARVE_ASSIGN(const std::vector<std::string> epochs, epoch_folders(work));
   // Every segment has the store's id, and CURRENT has the manifest's digest.
   std::vector<SideFile> out = {
-      {std::string(epochs.empty() ? k_store_name : k_store_v2_name), SideFile::identity},
-      {std::string(k_policies_name), SideFile::changing, "",
-       "the policies are those of the copy, so a later pause or limit is lost; check them with "
-       "`varve job policy` before you start a worker"},
-      {std::string(k_holds_name), SideFile::changing}};
+      {std::string(epochs.empty() ? k_store_name : k_store_v2_name), SideFile::identity}};
   // The copy's CURRENT must not lead back to an epoch that was superseded since.
   std::vector<std::string> latest = epochs;
   for (const std::string& epoch : epochs) {
@@ -145,6 +141,14 @@ struct QueueFillRules final : model::LogFillRules {
   }
   Result<std::vector<model::SideFile>> side_files(const model::FillWork& work) const override {
     return queue_side_files(work);
+  }
+  Result<void> fit_side_file(const model::FillWork&, model::Offer& offer) const override {
+    if (offer.file == k_policies_name) {
+      offer.note =
+          "the policies are those of the copy, so a later pause or limit is lost; check them with "
+          "`varve job policy` before you start a worker";
+    }
+    return {};
   }
   Result<void> make_offers(model::FillWork& work) const override {
     VARVE_TRY(LogFillRules::make_offers(work));

@@ -5,6 +5,7 @@
 
 #include "engine/backup/replacement_marks.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "model/descriptor.hpp"
 #include "tests/backup/backed_up_store.hpp"
 
 namespace varve::test {
@@ -146,6 +147,32 @@ TEST_P(LosslessRepair, ASalvageThatLosesRecordsIsNone) {
   store.harm_record();
   EXPECT_FALSE(model::loses_no_record(store.repair({})));
   EXPECT_FALSE(store.exists(store.k_note));
+}
+
+// A mount point keeps its creation time, so only the originals inside it show a repair.
+TEST(LosslessRepairInAMountPoint, IsNotedInsideAndExcusesNoLaterOne) {
+  for (const char* const kind : {"log", "tay2", "jss"}) {
+    SCOPED_TRACE(kind);
+    BackedUpStore store(kind);
+    const auto marks = [&] {
+      return done(model::read_marks(store.format.descriptor().entries, store.disk, store.k_path));
+    };
+    const std::string kept =
+        store.path_of(store.kind == "tay2" ? "epochs/varve" : "varve") + ".before-salvage-2024010";
+    const model::ReplacementMarks before = marks();
+    done(store.disk.add_directory(kept + "1T000000Z"));
+    EXPECT_TRUE(model::replacements_between(before, marks()).repaired);
+
+    done(model::note_lossless_repair(store.disk, store.k_path, kept + "1T000000Z", before));
+    EXPECT_TRUE(store.exists(store.path_of(".varve-history")));
+    EXPECT_TRUE(store.is_clean(store.disk));
+    const model::Replacements noted = model::replacements_between(before, marks());
+    EXPECT_TRUE(noted.repaired_losslessly);
+    EXPECT_FALSE(noted.may_have_lost_records());
+
+    done(store.disk.add_directory(kept + "2T000000Z"));
+    EXPECT_TRUE(model::replacements_between(before, marks()).repaired);
+  }
 }
 
 }  // namespace

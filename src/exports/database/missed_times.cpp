@@ -193,8 +193,9 @@ void MissedTimes::end_at_complete_time() {
     reach(*complete_us);  // new tables count from now on
   }
   for (auto& [description, entry] : entries_) {
-    if (entry.time.until_us == k_open_end) {
-      entry.time.until_us = std::max(event_time(*complete_us), entry.time.since_us);
+    // The keeper may have stated its time long before the gap.
+    if (entry.time.until_us == k_open_end && *complete_us > entry.time.since_us) {
+      entry.time.until_us = event_time(*complete_us);
       has_changed_ = is_new_ = true;
     }
   }

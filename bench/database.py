@@ -4,17 +4,24 @@
 
 The peer is the database's own shell, which loads the same rows from a CSV file in one transaction
 with the same settings, and then builds the same indexes.
+
+`varve feed` and the two services that it replaces then follow one server at the same time, each
+into its own database. `--short` leaves out the first load, and takes about two minutes.
 """
 
 import contextlib
 import json
 import os
 import pathlib
+import re
 import resource
 import runpy
+import sqlite3
 import statistics
 import subprocess
+import threading
 import time
+from collections.abc import Iterator
 from typing import Any
 
 from measure import VARVE, Report, options, scratch_directory
@@ -22,7 +29,14 @@ from measure import VARVE, Report, options, scratch_directory
 DATABASES = runpy.run_path(str(pathlib.Path(__file__).parents[1] / "tests/exports/databases.py"))
 FEED = os.environ.get("VARVE_WEEK_FEED", "build/bench/bench/bench_week_feed")
 TABLES = ("posts", "likes")
-RATE, LAG_SECONDS = 2000, 15
+COLLECTIONS = ("app.bsky.feed.post", "app.bsky.feed.like")
+RATE, LAG_SECONDS, SERVICE_SECONDS = 2000, 15, 40
+BLOCK = RATE // 5
+PIPES: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+POST = (
+    '{"kind":"create","did":"did:web:u%d.example.org","collection":"app.bsky.feed.post",'
+    f'"rkey":"%d","record":{{"text":"{"varve " * 20}"}}}}\n'
+)
 
 
 def exporter(feed: pathlib.Path, database: Any) -> list[str]:
@@ -78,42 +92,139 @@ def bulk_load(loaded: Any, server: Any, work: pathlib.Path) -> str:
     return "\n".join([*script, "commit;"])
 
 
-def lags(feed: pathlib.Path, database: Any) -> list[float]:
-    """For each block, the seconds from its acknowledgement until a reader sees its commit."""
-    line = (
-        '{"kind":"create","did":"did:web:u%d.example.org","collection":"app.bsky.feed.post",'
-        f'"rkey":"%d","record":{{"text":"{"varve " * 20}"}}}}\n'
-    )
-    block = RATE // 5
-    pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
-    with (
-        subprocess.Popen([VARVE, "append", "--ack", f"--batch={block}", feed], **pipes) as writer,
-        subprocess.Popen([*exporter(feed, database), "--idle-exit=5"]),
-        subprocess.Popen(database.shell, **pipes) as reader,
-    ):
+@contextlib.contextmanager
+def appending(archive: pathlib.Path) -> Iterator[subprocess.Popen[str]]:
+    command = [VARVE, "append", "--ack", f"--batch={BLOCK}", str(archive)]
+    with subprocess.Popen(command, **PIPES) as child:
+        yield child
 
-        def reached() -> int:
-            assert reader.stdin and reader.stdout
-            print("select cursor from varve_place;", file=reader.stdin, flush=True)
-            return int(reader.stdout.readline().split("-")[0], 16)
 
-        assert writer.stdin and writer.stdout
-        time.sleep(2)
-        first, start = reached(), time.monotonic()
-        written: list[float] = []
-        found: list[float] = []
-        while len(found) < LAG_SECONDS * RATE // block:
-            if time.monotonic() - start >= len(written) * block / RATE:
-                keys = (time.time_ns() for _ in range(block))
-                writer.stdin.writelines(line % (key % 999_983, key) for key in keys)
-                writer.stdin.flush()
-                while json.loads(writer.stdout.readline())["acknowledged"] % block:
-                    pass
-                written.append(time.monotonic())
-            done = (reached() - first) // block
-            found += [time.monotonic() - at for at in written[len(found) : done]]
+def append_block(writer: subprocess.Popen[str]) -> None:
+    """Returns once the block is durable."""
+    assert writer.stdin and writer.stdout
+    keys = (time.time_ns() for _ in range(BLOCK))
+    writer.stdin.writelines(POST % (key % 999_983, key) for key in keys)
+    writer.stdin.flush()
+    while json.loads(writer.stdout.readline())["acknowledged"] % BLOCK:
+        pass
+
+
+def reached(reader: subprocess.Popen[str]) -> int:
+    """The seq of a database's cursor, from its shell."""
+    assert reader.stdin and reader.stdout
+    print("select cursor from varve_place;", file=reader.stdin, flush=True)
+    return int(reader.stdout.readline().split("-")[0] or "0", 16)
+
+
+def lags(writer: subprocess.Popen[str], databases: list[Any], seconds: int) -> list[list[float]]:
+    """For each database and block, the seconds from the acknowledgement until a reader sees its
+    commit. The databases must have all earlier events."""
+    blocks, written = seconds * RATE // BLOCK, list[float]()
+
+    def write() -> None:
+        start = time.monotonic()
+        for block in range(blocks):
+            time.sleep(max(0, start + block * BLOCK / RATE - time.monotonic()))
+            append_block(writer)
+            written.append(time.monotonic())
+
+    with contextlib.ExitStack() as stack:
+        readers = [stack.enter_context(subprocess.Popen(one.shell, **PIPES)) for one in databases]
+        firsts = [reached(reader) for reader in readers]
+        found: list[list[float]] = [[] for _ in databases]
+        threading.Thread(target=write, daemon=True).start()
+        deadline = time.monotonic() + 10 * seconds
+        while any(len(own) < blocks for own in found):
+            if time.monotonic() > deadline:
+                raise SystemExit("a database does not keep up")
+            for reader, first, own in zip(readers, firsts, found, strict=True):
+                done = (reached(reader) - first) // BLOCK
+                own += [time.monotonic() - at for at in written[len(own) : done]]
             time.sleep(0.01)
     return found
+
+
+def exporter_lag(feed: pathlib.Path, database: Any) -> float:
+    with appending(feed) as writer, subprocess.Popen([*exporter(feed, database), "--idle-exit=5"]):
+        time.sleep(2)
+        return max(lags(writer, [database], LAG_SECONDS)[0])
+
+
+@contextlib.contextmanager
+def service(*words: object) -> Iterator[subprocess.Popen[str]]:
+    command = [str(word) for word in words]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as child:
+        try:
+            yield child
+        finally:
+            child.terminate()
+
+
+def usage_of(children: list[subprocess.Popen[str]]) -> tuple[float, float]:
+    """The processor seconds and the sum of the peak MiB of running processes."""
+    ticks = kibibytes = 0
+    for child in children:
+        process = pathlib.Path("/proc", str(child.pid))
+        ticks += sum(map(int, (process / "stat").read_text().split()[13:15]))
+        kibibytes += int((process / "status").read_text().split("VmHWM:")[1].split()[0])
+    return ticks / os.sysconf("SC_CLK_TCK"), kibibytes / 1024
+
+
+def await_posts(writer: subprocess.Popen[str], databases: list[Any]) -> None:
+    """Appends until each database gets posts, and then waits until all have the last one."""
+    blocks = 0
+    for _ in range(120):
+        time.sleep(1)
+        try:
+            seqs = {one.rows("select max(seq) from posts")[0][0] for one in databases}
+        except (RuntimeError, sqlite3.OperationalError):  # the table does not exist yet
+            seqs = {None}
+        if seqs == {blocks * BLOCK}:
+            return
+        if None in seqs:
+            append_block(writer)
+            blocks += 1
+    raise SystemExit("the services do not start")
+
+
+def compare_feed(report: Report, name: str, server: Any) -> None:
+    """The recorder gets the options that `varve feed` implies."""
+    with scratch_directory() as scratch, contextlib.ExitStack() as stack:
+        work = pathlib.Path(scratch)
+        databases = [
+            server.database() if server else DATABASES["Sqlite"](work / file)
+            for file in ("two.db", "one.db")
+        ]
+        subprocess.run([VARVE, "init", "--format=jss", work / "source"], check=True)
+        writer = stack.enter_context(appending(work / "source"))
+        serve = service(VARVE, "serve", "--listen=127.0.0.1:0", work / "source")
+        source = stack.enter_context(serve)
+        assert source.stdout
+        (url,) = re.findall(r"http://[\d.:]+", source.stdout.readline())
+        recorder: list[Any] = [VARVE, "record", url, work / "two", "--progress=never", "--compress"]
+        recorder += ["--keep=7d", "--compact-every=6h", *(f"--collection={c}" for c in COLLECTIONS)]
+        feed: list[Any] = [VARVE, "feed", url, "--archive", work / "one", "--progress=never"]
+        feed += [*(f"--table={table}" for table in TABLES), "-o", databases[1].target[-1]]
+        contenders: dict[str, list[list[Any]]] = {
+            "two services": [recorder, exporter(work / "two", databases[0])],
+            "feed": [feed],
+        }
+        children = [
+            [stack.enter_context(service(*command)) for command in commands]
+            for commands in contenders.values()
+        ]
+        await_posts(writer, databases)
+        found = lags(writer, databases, SERVICE_SECONDS)
+        results = [
+            (*usage_of(own), statistics.mean(lag), max(lag))
+            for own, lag in zip(children, found, strict=True)
+        ]
+    figures = {"processor time": "s", "peak memory": "MiB", "mean lag": "s", "longest lag": "s"}
+    for index, (figure, unit) in enumerate(figures.items()):
+        for contender, result in zip(contenders, results, strict=True):
+            report.note(f"{name}, {contender}, {figure}", result[index], unit)
+        ratio = results[1][index] / results[0][index]
+        report.note(f"{name}, feed over two services, {figure}", ratio, "times")
 
 
 def measure(report: Report, name: str, feed: pathlib.Path, server: Any, rounds: int) -> None:
@@ -129,7 +240,7 @@ def measure(report: Report, name: str, feed: pathlib.Path, server: Any, rounds: 
             limit = timed(peer.shell, server, bulk_load(ours, server, work))
             results.append((elapsed, elapsed / limit[0], used / limit[1], peak))
             if turn == rounds - 1:
-                report.note(f"{name}, longest lag", max(lags(feed, ours)), "s")
+                report.note(f"{name}, longest lag", exporter_lag(feed, ours), "s")
             for database in (ours, peer) if server else ():
                 database.run(f"drop table {', '.join(TABLES)} cascade")
     figures = {
@@ -145,9 +256,15 @@ def measure(report: Report, name: str, feed: pathlib.Path, server: Any, rounds: 
 def main() -> None:
     parser = options(__doc__)
     parser.add_argument("--millions", type=float, nargs="+", default=[2, 20])
+    parser.add_argument("--short", action="store_true", help="compare only `varve feed`")
     arguments = parser.parse_args()
     report = Report("database")
-    for millions in arguments.millions:
+    if arguments.only in "SQLite":
+        compare_feed(report, "SQLite", None)
+    if arguments.only in "PostgreSQL":
+        with contextlib.closing(DATABASES["Server"]("")) as server:
+            compare_feed(report, "PostgreSQL", server)
+    for millions in [] if arguments.short else arguments.millions:
         with scratch_directory() as scratch:
             feed, events = pathlib.Path(scratch, "feed"), str(int(millions * 10**6))
             subprocess.run([VARVE, "init", "--format=jss", feed], check=True, capture_output=True)

@@ -195,7 +195,7 @@ def compare_feed(report: Report, name: str, server: Any) -> None:
             server.database() if server else DATABASES["Sqlite"](work / file)
             for file in ("two.db", "one.db")
         ]
-        subprocess.run([VARVE, "init", "--format=jss", work / "source"], check=True)
+        subprocess.run([VARVE, "init", "--format=jss", work / "source"], check=True, **PIPES)
         writer = stack.enter_context(appending(work / "source"))
         serve = service(VARVE, "serve", "--listen=127.0.0.1:0", work / "source")
         source = stack.enter_context(serve)

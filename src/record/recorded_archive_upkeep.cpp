@@ -155,14 +155,14 @@ Result<void> RecordedArchive::repeat_takedowns(
     return {};
   }
   std::vector<TakedownWatch::Takedown> takedowns;
-  VARVE_TRY(guarded([&]() -> Result<void> {
-    VARVE_TRY(sync());
+  const auto find = [&]() -> Result<void> {
     // An account may have returned since. After a failure, retention finds the takedowns again.
     if (watch_takedowns(takedowns_.last_seq(), UINT64_MAX)) {
       takedowns = takedowns_.endangered();
     }
     return {};
-  }));
+  };
+  VARVE_TRY(guarded(find));
   std::vector<jss::Event> rows;
   rows.reserve(takedowns.size());
   for (const TakedownWatch::Takedown& takedown : takedowns) {

@@ -261,8 +261,8 @@ Result<void> MissedTimes::close(std::int64_t complete_since_us) {
   return {};
 }
 
-Result<void> MissedTimes::store(const char* table, const Entry& entry,
-                                const std::string& description) {
+Result<void> MissedTimes::put(const char* table, const Entry& entry,
+                              const std::string& description) {
   VARVE_TRY(database_.run(
       fmt::format("insert into {} values (cast(cast($1 as text) as bigint), "
                   "cast(cast($2 as text) as bigint), $3, $4, $5) on conflict (description) do "
@@ -281,13 +281,13 @@ Result<void> MissedTimes::write(const model::Cursor& cursor) {
   if (std::exchange(has_changed_, false)) {
     VARVE_TRY(database_.run("delete from " + layout_.own(k_missed_table)));
     for (const auto& [description, entry] : entries_) {
-      VARVE_TRY(store(k_missed_table, entry, description));
+      VARVE_TRY(put(k_missed_table, entry, description));
     }
   }
   if (std::exchange(has_moved_, false) && read_us_) {
     const Hashes recent = recent_resyncs();
     std::erase_if(resyncs_, [&](const auto& one) { return !recent.contains(one.first); });
-    VARVE_TRY(store(k_reached_table, {{INT64_MIN, *read_us_}, last_records_, recent}, "read"));
+    VARVE_TRY(put(k_reached_table, {{INT64_MIN, *read_us_}, last_records_, recent}, "read"));
   }
   return {};
 }

@@ -70,7 +70,7 @@ class MissedTimes {
   void see_resync(const model::Change& change);
   Hashes recent_resyncs() const;
   Result<void> close(std::int64_t complete_since_us);
-  Result<void> store(const char* table, const Entry& entry, const std::string& description);
+  Result<void> put(const char* table, const Entry& entry, const std::string& description);
 
   Database& database_;
   const DatabaseLayout& layout_;

@@ -17,7 +17,9 @@ struct Announcement {
     for (const Json& one : consequences.is_null() ? Json::Array() : *consequences.as_array()) {
       const std::string code = text_at(one, "code");
       count[code] = text_at(one, "bound") == "at_least" ? UINT64_MAX : *number_at(one, "count");
-      if (const Json::Array* const items = json_at(one, "items").as_array()) {
+      // A job that comes from a backup is also listed under its fate, if that is any harm.
+      const Json::Array* const items = json_at(one, "items").as_array();
+      if (items != nullptr && code != "jobs_recovered") {
         for (const Json& item : *items) {
           code_of[text_at(item, "job_id")] = code;
         }
@@ -120,7 +122,6 @@ class QueueLife final : public FaultyQueue {
     // The loss of the file of errors, or of bytes that nothing reads, needs no repair.
     set_situation("damage", false);
     may_have_garbage_ = false;
-    damages_.clear();
     proof_.clear();
     VARVE_RULE(repair_works, open_store(), "the server does not start");
     if (told) {
@@ -135,6 +136,7 @@ class QueueLife final : public FaultyQueue {
       job.is_touched = false;
     }
     is_end_cut_ = false;
+    damages_.clear();
     nightly_.end_damage();
     check_jobs();
     has_unseen_starts_ = false;
@@ -191,6 +193,9 @@ class QueueLife final : public FaultyQueue {
       return std::nullopt;
     }
     Announcement told(run.consequences());
+    VARVE_RULE(repair_works,
+               !run.had_backups || has_lost_retention_ || !told.count.contains("retention_lost"),
+               "a backup has the retention: " + run.printed.text());
     told.is_of_repair = true;
     told.claims_no_harm = run.claims_no_harm();
     told.keeps_untouched = !run.discards_newer() && !run.takes_unproven();
@@ -321,12 +326,17 @@ class QueueLife final : public FaultyQueue {
 
   // The retention stays, and so does each pause and limit that the repair has not named.
   void judge_settings(const Announcement& told) {
-    if (is_v2_) {
+    const auto hit_manifest = [](const Damage& one) { return one.path.ends_with("MANIFEST"); };
+    if (told.count.contains("retention_lost")) {
+      VARVE_RULE(repair_works, std::ranges::any_of(damages_, hit_manifest) || damages_.size() > 1,
+                 "the retention is lost, although its file is intact: " + told.text);
+      has_lost_retention_ = true;
+    }
+    if (is_v2_ && !has_lost_retention_) {
       const Printed info = varve({"info", "--json", k_store});
       VARVE_RULE(trouble_ends,
                  info.out.contains(fmt::format(R"("terminal_retention":{{"minutes":{}}})",
-                                               k_retention_ms / k_minute_ms)) ||
-                     (!told.is_of_repair && told.text.contains("retention")),
+                                               k_retention_ms / k_minute_ms)),
                  "the retention has changed; the repair said " + told.text + '\n' + info.text());
     }
     tay::QueuePolicies stored = server_->engine.policies();
@@ -422,6 +432,8 @@ class QueueLife final : public FaultyQueue {
       }
     }
   }
+
+  bool has_lost_retention_ = false;  // with its manifest, as a repair has said
 };
 
 LifePlan queue_plan() {

@@ -94,6 +94,11 @@ std::optional<Damage> LifeBackups::watch(const std::string& path,
 }
 
 void LifeBackups::end_damage() {
+  const auto now = life_.disk.identity_of(store_);
+  if (const auto then = std::exchange(seen_damaged_, std::nullopt);
+      then && now && now->same_object(*then)) {
+    note_loss();
+  }
   for (const auto& [name, before] : std::exchange(undamaged_, {})) {
     if (content_of(store_ + '/' + name) != before) {
       note_loss();
@@ -169,6 +174,10 @@ Printed LifeBackups::back_up(bool is_healthy, const Printed::Command& more) {
   }
   if (night.says("has the last intact")) {
     life_.note("spared part");
+  }
+  if (const auto store = life_.disk.identity_of(store_);
+      store && night.says(".unverified") && night.exit_code != 0) {
+    seen_damaged_ = *store;
   }
   if (is_healthy && night.exit_code == 0) {
     check_surplus(night);

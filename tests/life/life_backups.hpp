@@ -10,6 +10,8 @@
 // Pruning cannot know that a side file is lost in these cases:
 // - The file has no checksum or has a second slot, and still reads as a valid one.
 // - A writer may have removed it on purpose, and nothing else shows that it should be there.
+// And if damage that a backup has seen ends without a repair, as by a drop or a compaction, nothing
+// shows what it had taken. That counts as a loss.
 #pragma once
 
 #include "tests/life/product_life.hpp"
@@ -59,7 +61,8 @@ class LifeBackups {
   const std::string store_;
   const std::uint64_t keep_last_;
   std::set<std::string> before_loss_;
-  std::set<std::string> before_repair_;  // that lost nothing
+  std::set<std::string> before_repair_;           // that lost nothing
+  std::optional<io::FileIdentity> seen_damaged_;  // the store, when a backup did not verify
   // By a side file's path in the store: what it was before its damage, until that ends; and all
   // that damage has ever made of it.
   std::map<std::string, std::optional<std::string>> undamaged_;

@@ -180,6 +180,19 @@ class Repair(StoreTest):
         self.repair(moved, "--backups", backup, expect=0)
         self.assertEqual(self.records_in("jss", moved), ALL)
 
+    def test_a_data_directory_is_repaired_tenant_by_tenant(self):
+        tenants = [self.work / "data/tenants" / name for name in ("61", "62", "63")]
+        tenants[0].parent.mkdir(parents=True)
+        for tenant in tenants:
+            extents = self.make("arena", tenant, 3)
+        self.varve("backup", "data", "--into", "backups")
+        for tenant in tenants[1:]:
+            self.damage(tenant, extents[1])
+        self.assertIn("other tenants", self.repair("data", "--backups", "backups", expect=1)[-1])
+        self.repair("data", "--backups", "backups", expect=0)
+        self.assert_left_alone("data", "--backups", "backups")
+        self.assertEqual([self.records_in("arena", one) for one in tenants], [{0, 1, 2}] * 3)
+
     def test_a_live_writer_is_refused(self):
         store = self.work / "archive"
         self.make("jss", store, 1)

@@ -65,6 +65,16 @@ class Routine(unittest.TestCase):
             self.varve("diff", "wal", copy)
             self.assertEqual(self.numbers("cat", copy), list(range(23, 55)))
 
+    def test_a_repair_rewinds_a_consumer_that_has_lost_its_place(self):
+        varve.Consumer("wal", "mailer").close()
+        self.log.close()
+        Path("wal/consumers/mailer.place").write_bytes(b"damaged")
+        self.assertEqual(varve.repair("wal")["outcome"], "needs_consent")
+        self.assertIn("a consumer's place", varve.repair("wal", yes=True)["summary"])
+        report = varve.repair("wal")
+        self.assertEqual((report["outcome"], report["consequences"]), ("healthy", []))
+        varve.Consumer("wal", "mailer").close()
+
     def test_the_latest_backup_of_another_store_replaces_nothing(self):
         self.night()
         self.filled("other").close()

@@ -48,11 +48,26 @@ Result<void> register_newer_consumers(io::Directory& restored,
   return {};
 }
 
+std::vector<model::LostPlace> find_lost_places(const io::Directory& store) {
+  std::vector<model::LostPlace> lost;
+  if (store.identity_of(k_arena_directory)) {
+    return lost;
+  }
+  for (const PlaceFile& place : read_places(store).value_or(std::vector<PlaceFile>())) {
+    // A file that cannot be read may be intact.
+    if (place.is_registered && !place.failure && !place.is_valid()) {
+      lost.push_back({place.name, place.path(), "rewind-consumer"});
+    }
+  }
+  return lost;
+}
+
 }  // namespace
 
 const model::IntentRules& intent_rules() {
   static const model::IntentRules rules{.compare = compare_consumers,
-                                        .keep = register_newer_consumers};
+                                        .keep = register_newer_consumers,
+                                        .lost_places = find_lost_places};
   return rules;
 }
 

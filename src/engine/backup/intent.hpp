@@ -30,6 +30,13 @@ struct IntentChange {
   Json restored = {};
 };
 
+// A registered consumer whose saved place is missing or corrupt, so that it cannot continue.
+struct LostPlace {
+  std::string consumer;
+  std::string file;           // relative to the store
+  std::string rewind_option;  // of the format's recovery; it takes the consumer's name
+};
+
 struct IntentRules {
   // Takes the roots of the two. What cannot be read is a change of an `unknown` kind, because a
   // damaged store must still be restored.
@@ -37,6 +44,8 @@ struct IntentRules {
                                        const io::Directory& store) = nullptr;
   // Durably adds to the restored copy what must outlive the restore. May be null.
   Result<void> (*keep)(io::Directory& restored, std::span<const IntentChange> changes) = nullptr;
+  // Takes the root of a store. May be null.
+  std::vector<LostPlace> (*lost_places)(const io::Directory& store) = nullptr;
 };
 
 // The differences between the stores at the two paths, in order of name.

@@ -81,7 +81,7 @@ bool is_backup_or_its_store(io::FileSystem& files, const std::string& path) {
 
 std::unexpected<Error> refuse_foreign_backups(const std::string& store,
                                               const std::string& directory) {
-  return fail(ErrorCode::not_a_store, "backups",
+  return fail(ErrorCode::not_a_store, k_foreign_backups_reason,
               "there is no backup here that is known to be of " + store +
                   ", so nothing was changed; check that the volume is mounted, and name a "
                   "directory of `varve backup --into` or one backup",

@@ -26,6 +26,7 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
 // Neither is ever repaired in place.
 bool is_backup_or_its_store(io::FileSystem& files, const std::string& path);
 
+inline constexpr const char* k_foreign_backups_reason = "backups";
 std::unexpected<Error> refuse_foreign_backups(const std::string& store,
                                               const std::string& directory);
 

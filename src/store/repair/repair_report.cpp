@@ -56,18 +56,20 @@ constexpr Phrase k_uncounted_losses[] = {
     {"start_lost", "the rows before its first segment"},
     {"settings_lost", "its policies"},
     {"retention_lost", "its retention"},
+    {"consumer_rewound", "a consumer's place"},
     {"numbers_change", "the records' numbers"},
 };
 
 constexpr Phrase k_next_steps[] = {
     {"bad_sectors", "check the disk"},
     {"fault_remains", "run `varve verify STORE` for the fault that remains"},
+    {"tenants_remain", "repair the data directory again, for its other tenants"},
     {"jobs_held", "review `varve job list STORE --held`"},
     {"settings_lost policy_changes", "check `varve job policy STORE`"},
     {"schedules_go_back", "check `varve job schedules STORE`"},
     {"retention_lost", "run `varve compact STORE --retention TIME`"},
     {"gaps", "let a recorder refetch the gaps, or pass --allow-gap to readers"},
-    {"records_repeat consumer_kept", "expect consumers to repeat records"},
+    {"records_repeat consumer_kept consumer_rewound", "expect consumers to repeat records"},
     {"follow_up", "read the notes above"},
 };
 

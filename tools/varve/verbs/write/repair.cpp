@@ -47,7 +47,8 @@ std::string backup_words(const RepairReport& plan) {
 std::string method_words(const RepairReport& plan) {
   switch (plan.method) {
     case RepairMethod::recover:
-      return "finish or remove the write that was cut short";
+      return plan.verdict == Verdict::torn ? "finish or remove the write that was cut short"
+                                           : "recover it in place";
     case RepairMethod::fill:
       return "take what is damaged or missing from " + backup_words(plan);
     case RepairMethod::restore:

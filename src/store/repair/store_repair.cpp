@@ -1,0 +1,503 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/repair/store_repair.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <functional>
+#include <iterator>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "base/assert.hpp"
+#include "base/shell_word.hpp"
+#include "engine/backup/intent.hpp"
+#include "engine/fill/fill.hpp"
+#include "engine/fill/overlay.hpp"
+#include "engine/function_sink.hpp"
+#include "engine/replace/salvage_in_place.hpp"
+#include "engine/salvage_context.hpp"
+#include "model/descriptor.hpp"
+#include "model/table_options.hpp"
+#include "store/backup/restore.hpp"
+#include "store/repair/repair_backups.hpp"
+#include "store/repair/repair_ways.hpp"
+
+namespace varve::store {
+
+namespace {
+
+using model::Bound;
+using model::Harm;
+
+// Whether an error of a salvage says that the store is broken, and not that the request or the
+// machine is at fault. Only then may a backup take its place.
+bool shows_broken_store(const Error& error) {
+  return error.code == ErrorCode::damaged || error.code == ErrorCode::torn ||
+         error.code == ErrorCode::not_a_store || error.system_errno == ENOENT;
+}
+
+std::unexpected<Error> refuse_unknown_verdict(const std::string& path) {
+  return fail(ErrorCode::unsupported, "repair",
+              "the store is not repaired, because this build cannot determine whether it is "
+              "intact; `varve verify` names the version, key or limit that is needed",
+              path);
+}
+
+// What a `verify` has found.
+struct StoreCondition {
+  Verdict verdict = Verdict::clean;
+  std::optional<Finding> first_error = {};
+  std::vector<Consequence> warnings = {};  // one for each code
+};
+
+class StoreRepair {
+ public:
+  StoreRepair(std::span<const Format* const> formats, const Format& format, io::FileSystem& files,
+              const std::string& path, const RepairRequest& request)
+      : formats_(formats),
+        format_(format),
+        files_(files),
+        request_(request),
+        open_{request.threads, request.max_memory_bytes, request.options} {
+    report_.path = path;
+    report_.format = format.name();
+  }
+
+  Result<RepairReport> run() {
+    VARVE_ASSIGN(model::HeldStore held, model::HeldStore::take(format_, files_, report_.path,
+                                                               write_request(request_.dry_run)));
+    path_ = held.path();
+    held_.emplace(std::move(held));
+    if (!request_.backups.empty()) {
+      VARVE_ASSIGN(RepairBackups found,
+                   backups_for_repair(format_, files_, path_, request_.backups, open_));
+      backups_ = std::move(found.all);
+      are_backups_doubtful_ = found.is_doubtful;
+      report_.backups_found = backups_.size();
+    }
+    VARVE_TRY(make_plan());
+    plan_rewinds();
+    if (report_.method == RepairMethod::none) {
+      return std::move(report_);
+    }
+    finish_plan();
+    if (request_.dry_run) {
+      report_.outcome = RepairOutcome::planned;
+    } else if (!has_consent()) {
+      report_.outcome = RepairOutcome::needs_consent;
+    } else {
+      VARVE_TRY(carry_out());
+      VARVE_TRY(check_result());
+      report_.outcome = RepairOutcome::repaired;
+    }
+    return std::move(report_);
+  }
+
+ private:
+  WriteRequest write_request(bool dry_run) const {
+    return {request_.environment, request_.threads, request_.max_memory_bytes, dry_run,
+            request_.options};
+  }
+
+  Result<StoreCondition> examine(bool is_quick) const {
+    StoreCondition out;
+    model::FindingTap findings(nullptr, [&out](const Finding& finding) {
+      if (finding.severity == Severity::error && !out.first_error) {
+        out.first_error = finding;
+      } else if (finding.severity == Severity::warning &&
+                 std::ranges::none_of(out.warnings, [&](const Consequence& known) {
+                   return known.items.front().text() == Json(finding.code).text();
+                 })) {
+        out.warnings.push_back({"warning",
+                                Harm::none,
+                                Bound::exact,
+                                1,
+                                (finding.file.empty() ? "" : finding.file + ": ") + finding.message,
+                                {Json(finding.code)}});
+      }
+    });
+    VerifyRequest verify;
+    verify.quick = is_quick;
+    verify.threads = request_.threads;
+    VARVE_ASSIGN(const auto view, format_.open(files_, path_, open_));
+    VARVE_ASSIGN(const VerifyReport verified, view->verify(verify, findings));
+    out.verdict = verified.verdict;
+    return out;
+  }
+
+  Result<model::SalvageTrial> try_salvage() const {
+    VARVE_ASSIGN(auto source, model::SalvageSource::open(format_, files_, path_, salvage_));
+    return model::try_salvage(format_, std::move(source), salvage_, nullptr);
+  }
+
+  // Unset if the store is too broken for a salvage.
+  Result<std::optional<model::SalvageTrial>> first_trial() {
+    salvage_ = {request_.environment, request_.threads, request_.max_memory_bytes, {}, {},
+                request_.options};
+    model::remember_intact_files(salvage_);
+    for (const StoreBackup& backup : backups_) {
+      std::string& copies = salvage_.options[model::k_fill_from_option];
+      copies += (copies.empty() ? "" : std::string(1, model::k_value_separator)) + backup.path;
+    }
+    auto trial = try_salvage();
+    // Only now, so that a readable store is not surveyed for bad sectors.
+    if (!trial && model::is_unreadable(trial.error()) && request_.skip_unreadable) {
+      salvage_.options.emplace(model::k_skip_unreadable_option, "1");
+      trial = try_salvage();
+    }
+    if (!trial && shows_broken_store(trial.error())) {
+      obstacle_ = trial.error();
+      return std::nullopt;
+    }
+    VARVE_TRY(trial);
+    if (trial->report.verdict == Verdict::unknown) {
+      return refuse_unknown_verdict(path_);
+    }
+    return *std::move(trial);
+  }
+
+  Result<void> make_plan() {
+    VARVE_ASSIGN(auto first, first_trial());
+    report_.verdict = first ? first->report.verdict : Verdict::damaged;
+    const bool looks_clean = first && is_clean_by_itself(*first);
+    // Bytes that the store has proven also show whose backups these are.
+    are_backups_doubtful_ = are_backups_doubtful_ && !(first && first->source->outcome().is_filled);
+    if (are_backups_doubtful_ && !looks_clean) {
+      return refuse_foreign_backups(report_.path, request_.backups);
+    }
+    RepairWays ways(format_, files_, path_, salvage_, std::move(first), UnfinishedEnd::is_unknown);
+    if (looks_clean) {
+      return plan_for_clean_store(ways);
+    }
+    report_.verdict = worse(report_.verdict, Verdict::torn);
+    return plan_for_damage(ways);
+  }
+
+  Result<void> plan_for_clean_store(RepairWays& ways) {
+    VARVE_ASSIGN(StoreCondition found, examine(false));
+    report_.verdict = found.verdict;
+    if (found.verdict == Verdict::unknown) {
+      return refuse_unknown_verdict(path_);
+    }
+    if (found.verdict == Verdict::torn && held_ && held_->guard().is_recoverable()) {
+      report_.method = RepairMethod::recover;
+      return {};
+    }
+    if (are_backups_doubtful_ && found.verdict != Verdict::clean) {
+      return refuse_foreign_backups(report_.path, request_.backups);
+    }
+    if (found.verdict != Verdict::clean) {  // in a part that a salvage only copies
+      obstacle_ = to_error(found.first_error.value_or(Finding()));
+      for (std::size_t i = 0; i < ways.all().size(); ++i) {
+        if (ways.all()[i].kind != RepairWay::Kind::unproven) {
+          ways.rule_out(i);
+        }
+      }
+      return plan_for_damage(ways);
+    }
+    VARVE_TRY(compare_with_backups(ways));
+    if (report_.method == RepairMethod::none) {
+      std::ranges::move(found.warnings, std::back_inserter(report_.consequences));
+    } else {
+      report_.verdict = Verdict::damaged;
+    }
+    return {};
+  }
+
+  // A store that has lost its last segment is clean, and only a backup shows the loss.
+  Result<void> compare_with_backups(RepairWays& ways) {
+    if (are_backups_doubtful_) {
+      report_.consequences.push_back({"backups_unused", Harm::none, Bound::exact, backups_.size(),
+                                      "the backups were made from another path, and nothing shows "
+                                      "that they are this store's"});
+      return {};
+    }
+    const auto newest = std::ranges::find(backups_, true, &StoreBackup::verified);
+    const RepairWay& best = ways.all()[ways.choice_of_salvage().index];
+    if (best.kind == RepairWay::Kind::unproven && best.facts.is_counted) {
+      if (!is_restored_on_purpose(format_, files_, path_, backups_, open_)) {
+        adopt_salvage(ways, best);
+      }
+      return {};
+    }
+    // The operator has seen what an earlier repair or restore gave up.
+    if (newest == backups_.end() || newest->replaced_since) {
+      return {};
+    }
+    const auto has_lost = has_lost_records(format_, files_, path_, *newest, open_);
+    if (!has_lost && model::is_inconclusive(has_lost.error())) {
+      return std::unexpected(has_lost.error());
+    }
+    if (!has_lost.value_or(false)) {
+      return {};
+    }
+    VARVE_ASSIGN(const model::Kinship kinship, kinship_of(format_, files_, path_, *newest, open_));
+    if (kinship == model::Kinship::ahead && newest->created_us != 0) {
+      ways.weigh_restore_of_superset();
+      VARVE_ASSIGN(const bool works, adopt_restore(ways.all().back(), *newest));
+      if (works) {
+        return {};
+      }
+    }
+    report_.consequences.push_back(
+        {"backup_has_more", Harm::none, Bound::at_least, 0,
+         newest->path + " has records that the store lacks, and that no repair can put back; "
+                        "keep it unless they were removed on purpose"});
+    return {};
+  }
+
+  // Each round takes a way, or rules one out.
+  Result<void> plan_for_damage(RepairWays& ways) {
+    auto backup = backups_.begin();
+    for (;;) {
+      backup = std::find_if(backup, backups_.end(), [](const StoreBackup& one) {
+        return one.verified && one.created_us != 0;
+      });
+      if (backup != backups_.end()) {
+        ways.weigh_restore(backup->path);
+      } else {
+        ways.withdraw_restore();
+      }
+      const model::RepairChoice choice = ways.choice();
+      const RepairWay& way = ways.all()[choice.index];
+      if (!choice.is_recommended) {
+        return refuse_hopeless(way);
+      }
+      if (way.kind == RepairWay::Kind::restore) {
+        VARVE_ASSIGN(const bool works, adopt_restore(way, *backup++));
+        if (works) {
+          return {};
+        }
+        continue;
+      }
+      adopt_salvage(ways, way);
+      const auto checked = held_ && trial_ ? held_->check(*trial_) : Result<void>();
+      if (checked || !shows_broken_store(checked.error())) {
+        return checked;
+      }
+      obstacle_ = checked.error();
+      ways.rule_out(choice.index);
+    }
+  }
+
+  std::unexpected<Error> refuse_hopeless(const RepairWay& way) const {
+    std::string why = obstacle_
+                          ? obstacle_->message
+                          : "every salvage may give wrong values, or a store that does not open";
+    why += backups_.empty() ? "; pass --backups DIR if you have any"
+                            : "; none of the backups can be restored";
+    if (!obstacle_ && way.trial) {
+      why += fmt::format(", and otherwise see what `varve salvage {}` can save",
+                         base::shell_word(report_.path));
+    }
+    return fail(ErrorCode::damaged, "repair",
+                "the store cannot be repaired, and is unchanged: " + why, report_.path);
+  }
+
+  void adopt_salvage(const RepairWays& ways, const RepairWay& way) {
+    VARVE_ASSERT(way.trial);
+    trial_ = way.trial;
+    if (!trial_) {
+      return;
+    }
+    const model::FillOutcome& fill = trial_->source->outcome();
+    report_.consequences = way.consequences;
+    report_.needs = model::consent_needed(way.facts);
+    report_.method = fill.is_filled ? RepairMethod::fill : RepairMethod::salvage;
+    if (ways.is_recovery(way) && held_ && held_->guard().is_recoverable()) {
+      report_.method = RepairMethod::recover;
+    }
+    report_.backups_used.clear();
+    report_.backup_time_us.reset();
+    for (const StoreBackup& backup : backups_) {
+      if (std::ranges::count(fill.used_copies, backup.path) != 0) {
+        use_backup(backup);
+      }
+    }
+    if (way.facts.keeps_nothing) {
+      add_harm(
+          {"nothing_kept", Harm::lost, Bound::at_least, 0, "the repaired store will be empty"});
+    }
+    trial_->faults.drop_damaged_settings();
+    for (const auto& [file, code] : trial_->faults.damaged_settings) {
+      add_harm({"settings_lost", Harm::changed, Bound::at_least, 0,
+                file + " is damaged and is left out, so every pause and limit ends"});
+    }
+    for (const auto& [code, message] : trial_->faults.beyond_salvage) {
+      add_harm({"fault_remains", Harm::delayed, Bound::exact, 1, "a fault remains: " + message});
+    }
+    if (fill.has_unreadable) {
+      report_.consequences.push_back({"bad_sectors", Harm::none, Bound::at_least, 1,
+                                      "the disk cannot read some sectors; check it (dmesg, "
+                                      "smartctl) before you use it again"});
+    }
+  }
+
+  void add_harm(Consequence consequence) {
+    report_.consequences.push_back(std::move(consequence));
+    report_.needs.harm = true;
+  }
+
+  // Older backups follow newer ones.
+  void use_backup(const StoreBackup& backup) {
+    report_.backups_used.push_back(backup.path);
+    report_.backup_time_us = static_cast<std::int64_t>(backup.created_us);
+  }
+
+  Result<Restored> restore_from(const std::string& backup, bool dry_run) {
+    RestoreRequest request{backup, path_, true, write_request(dry_run)};
+    request.carries_over = true;
+    request.guard = held_ ? &held_->guard() : nullptr;
+    return restore(formats_, files_, request);
+  }
+
+  // False if the backup is damaged, or of another store or history.
+  Result<bool> adopt_restore(const RepairWay& way, const StoreBackup& backup) {
+    if (model::is_refuted(
+            kinship_of(format_, files_, path_, backup, open_).value_or(model::Kinship::unknown))) {
+      passed_over_.push_back({"backup_unrelated", Harm::none, Bound::exact, 1,
+                              backup.path + " is passed over, because it is of another history"});
+      return false;
+    }
+    auto tried = restore_from(backup.path, true);
+    if (!tried && (shows_broken_store(tried.error()) || model::is_unreadable(tried.error()))) {
+      passed_over_.push_back({"backup_damaged", Harm::none, Bound::exact, 1,
+                              backup.path + " is passed over, because it is damaged"});
+      return false;
+    }
+    VARVE_TRY(tried);
+    report_.method = RepairMethod::restore;
+    report_.needs = model::consent_needed(way.facts);
+    report_.consequences = std::move(tried->consequences);
+    std::ranges::copy_if(way.consequences, std::back_inserter(report_.consequences),
+                         [](const Consequence& one) { return one.count != 0; });
+    report_.backups_used.clear();
+    use_backup(backup);
+    return true;
+  }
+
+  // A restore brings the backup's places instead.
+  void plan_rewinds() {
+    const model::IntentRules* const rules = format_.descriptor().intent;
+    if (rules == nullptr || rules->lost_places == nullptr ||
+        report_.method == RepairMethod::restore) {
+      return;
+    }
+    if (const auto root = files_.open_directory(path_)) {
+      rewinds_ = rules->lost_places(**root);
+    }
+    for (const model::LostPlace& place : rewinds_) {
+      std::erase_if(report_.consequences, [&](const Consequence& one) {
+        return one.code == "warning" && one.message.starts_with(place.file);
+      });
+      add_harm({"consumer_rewound", Harm::changed, Bound::at_least, 0,
+                "consumer " + place.consumer +
+                    " has lost its place, so it continues at the first record"});
+    }
+    if (!rewinds_.empty() && report_.method == RepairMethod::none) {
+      report_.method = RepairMethod::recover;
+      report_.verdict = Verdict::damaged;
+      only_rewinds_ = true;
+    }
+  }
+
+  void finish_plan() {
+    std::ranges::move(passed_over_, std::back_inserter(report_.consequences));
+    std::ranges::stable_sort(report_.consequences, std::greater(), &Consequence::harm);
+    report_.needs.harm = report_.needs.harm || report_.harm() != Harm::none;
+    std::string& command = report_.command;
+    command = "varve repair " + base::shell_word(report_.path);
+    if (!request_.backups.empty()) {
+      command += " --backups " + base::shell_word(request_.backups);
+    }
+    for (const auto& [name, value] : request_.options) {
+      command += " --" + name + ' ' + base::shell_word(value);
+    }
+    if (request_.max_memory_bytes != RepairRequest().max_memory_bytes) {
+      command += fmt::format(" --max-memory {}", request_.max_memory_bytes);
+    }
+    command += report_.needs.harm ? " --yes" : "";
+    command += report_.needs.discard_newer ? " --discard-newer" : "";
+    command += report_.needs.unproven ? " --accept-unproven" : "";
+  }
+
+  bool has_consent() {
+    report_.outcome = RepairOutcome::planned;
+    if (!request_.consent.covers(report_.needs)) {
+      return request_.confirm && request_.confirm(report_);
+    }
+    if (request_.announce) {
+      request_.announce(report_);
+    }
+    return true;
+  }
+
+  Result<void> carry_out() {
+    if (report_.method == RepairMethod::recover) {
+      // A recovery takes the writer's lock, and refuses a store that is more than torn by then.
+      held_.reset();
+      if (!only_rewinds_) {
+        VARVE_TRY(format_.recover(files_, path_, write_request(false)));
+      }
+    } else if (report_.method == RepairMethod::restore) {
+      VARVE_ASSIGN(const Restored done, restore_from(report_.backups_used.front(), false));
+      report_.original = done.original;
+    } else if (held_ && trial_) {
+      VARVE_ASSIGN(const model::SalvagedInPlace done, held_->replace(*trial_));
+      report_.original = done.original;
+      report_.lost_and_found = done.report.lost_and_found;
+    }
+    held_.reset();
+    for (const model::LostPlace& place : rewinds_) {
+      WriteRequest rewind = write_request(false);
+      rewind.options.emplace(place.rewind_option, place.consumer);
+      VARVE_TRY(format_.recover(files_, path_, rewind));
+    }
+    return {};
+  }
+
+  // Each method has read back what it wrote. This adds the files around the log, in their place.
+  Result<void> check_result() {
+    auto found = examine(true);
+    if (!found) {
+      found.error().message.insert(0, "the store was repaired, but could not be checked: ");
+    }
+    VARVE_TRY(found);
+    if (found->verdict != Verdict::clean && !has_code(report_.consequences, "fault_remains")) {
+      report_.consequences.push_back(
+          {"fault_remains", Harm::delayed, Bound::exact, 1,
+           "a fault remains: " + found->first_error.value_or(Finding()).message});
+    }
+    return {};
+  }
+
+  std::span<const Format* const> formats_;
+  const Format& format_;
+  io::FileSystem& files_;
+  const RepairRequest& request_;
+  OpenOptions open_;
+  RepairReport report_;
+  std::string path_;  // does not end in a link
+  std::optional<model::HeldStore> held_;
+  std::vector<StoreBackup> backups_;
+  bool are_backups_doubtful_ = false;         // see RepairBackups
+  SalvageRequest salvage_;                    // of every dry run
+  std::optional<model::SalvageTrial> trial_;  // of the plan
+  std::optional<Error> obstacle_;             // why no salvage works
+  std::vector<Consequence> passed_over_;
+  std::vector<model::LostPlace> rewinds_;
+  bool only_rewinds_ = false;
+};
+
+}  // namespace
+
+Result<RepairReport> repair_store(std::span<const Format* const> formats, const Format& format,
+                                  io::FileSystem& files, const std::string& path,
+                                  const RepairRequest& request) {
+  return StoreRepair(formats, format, files, path, request).run();
+}
+
+}  // namespace varve::store

@@ -334,8 +334,7 @@ Result<void> HistoryDiff::fold_recorded(const std::function<bool()>& stop) {
   // Damage is in no span until it is listed, so nothing shows what its rows have changed.
   if (terms.is_partial && watch.refusal()) {
     return fail(ErrorCode::damaged, watch.refusal()->reason,
-                "the archive is damaged; run `varve salvage --replace` first",
-                watch.refusal()->path);
+                "the archive is damaged; run `varve repair` on it first", watch.refusal()->path);
   }
   has_folded_ = true;
   return {};

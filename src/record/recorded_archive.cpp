@@ -22,6 +22,7 @@
 #include "jss/write/compaction_note.hpp"
 #include "jss/write/merge_blocks.hpp"
 #include "jss/write/seq_resumption.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::serve {
 
@@ -195,7 +196,7 @@ Result<void> RecordedArchive::open_writer() {
   auto opened =
       retry_while_locked([&] { return jss::Writer::open(world_.files, path_, settings); });
   if (!opened && opened.error().code == ErrorCode::damaged) {
-    opened.error().message += "; run `varve salvage --replace` on the archive, and record again";
+    opened.error().message += "; " + model::repair_advice(path_) + ", and then record again";
   }
   VARVE_ASSIGN(writer_, std::move(opened));
   sealed_by_writer_ = 0;

@@ -17,7 +17,7 @@ QUEUE_OWNERS = "job.serve python.jobs c.jobs"
 LOG_CALLS = "*.reader *.consumer *.log"
 # These need the store's lock.
 OWNERS = ("append seal compact recover *.seal *.compact *.recover *.replace *.writer *.log "
-          f"{QUEUE_OWNERS}")
+          f"repair *.repair {QUEUE_OWNERS}")
 CHANGES = f"{OWNERS} {JOB_CHANGES} recover.re* index feed record mirror *.consumer"
 COPIES = "backup backup.into salvage restore convert *.backup *.salvage *.restore"
 NO_ARCHIVE = "no jss archive at this address|a jss store|formats: jss|404|remote archive|local"
@@ -100,6 +100,7 @@ OF_ADDRESSES = [
      "they need an archive's server"),
 ]
 OF_LOCAL_PLACES = [
+    ("repair *.repair", "*", "backup", (64,), "this is a backup", "a backup stays as it was made"),
     (CHANGES, "*", "read-only", (77,), "Read-only file system", "nothing can be written"),
     (f"{OWNERS} feed record", "*", "running", (75,), "another process", "a store has one writer"),
     ("feed record mirror", "*", "backup", (73,), "this is a backup", "they would hide the backup"),
@@ -113,10 +114,12 @@ REFUSALS = [Refusal(*row) for row in OF_ADDRESSES + OF_STORES + OF_LOCAL_PLACES]
 
 # These write nothing to a healthy document, and need no lock file.
 IDLE = Refusal("recover *.recover salvage.replace", "document", "read-only", (), "", "")
+# A repair writes nothing to a healthy store.
+HEALTHY = Refusal("repair *.repair", "*", "read-only", (), "", "")
 
 
 @functools.cache
 def refusal_of(way, kind, place):
-    if IDLE.covers(way, kind, place):
+    if IDLE.covers(way, kind, place) or HEALTHY.covers(way, kind, place):
         return None
     return next((one for one in REFUSALS if one.covers(way, kind, place)), None)

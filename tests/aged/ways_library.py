@@ -210,6 +210,12 @@ def upkeep(at, verb):
     check(at.path, at.model)
 
 
+@python("repair", writes=True)
+def repair(at):
+    same(varve.repair(at.path, at.store.backups)["outcome"], "healthy")
+    check(at.path, at.model)
+
+
 @python("", "backup", "salvage", "restore")
 def copy(at, verb):
     getattr(varve, verb)(at.path, "copy")

@@ -73,6 +73,12 @@ def replace_clean(at):
     check(at.path, at.model)
 
 
+@way("repair", writes=True)
+def repair_healthy(at):
+    same(report("repair", at.path, "--backups", at.store.backups)["outcome"], "healthy")
+    check(at.path, at.model)
+
+
 @way("restore.replace", writes=True)
 def restore_over(at):
     name, model = list(at.store.nights.items())[-2]

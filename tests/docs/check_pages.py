@@ -22,7 +22,7 @@ HEADINGS = ["Start", "Bluesky archives", "Job queue", "Logs and documents", "Que
 # What a reader must reach from the README in two links: the page, and a text in one of its blocks.
 TASKS = {
     "check a store": ("docs/safety/verify.md", "varve verify"),
-    "repair a store after a crash": ("docs/safety/recovery.md", "varve recover"),
+    "repair a store after a crash": ("docs/safety/recovery.md", "varve repair"),
     "record a feed": ("docs/archives/record.md", "varve record"),
     "query from Python": ("docs/query/python.md", "import varve"),
     "run a task": ("docs/queue/first-job.md", "@app.task"),

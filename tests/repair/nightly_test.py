@@ -120,7 +120,7 @@ class Routine(unittest.TestCase):
         policies = Path("jobs/.varve-policies")
         good = policies.read_bytes()
         policies.write_bytes(good[:-9])
-        self.assertIn("--fill-from COPY", self.varve("verify", "jobs", code=2))
+        self.assertIn("varve repair jobs", self.varve("verify", "jobs", code=2))
         said = self.varve("salvage", "--replace", "--fill-from", "b", "jobs", code=2)
         self.assertIn("the policies are those of the copy", said)
         self.assertEqual(policies.read_bytes(), good)

@@ -317,7 +317,7 @@ Result<void> HeldStore::refuse_if_better(const SalvageTrial& trial,
   }
   const std::string how =
       reading.value.empty() ? "without --" + option : "with " + option_text(reading);
-  if (needs_no_salvage(*report)) {
+  if (needs_no_salvage(*report) && !needs_no_salvage(trial.report)) {
     return cannot_replace(path_, "it is clean " + how +
                                      "; read it that way, or salvage it into "
                                      "a new store with -o");

@@ -61,7 +61,7 @@ constexpr Phrase k_uncounted_losses[] = {
 };
 
 constexpr Phrase k_next_steps[] = {
-    {"bad_sectors", "check the disk"},
+    {"bad_sectors unreadable_bytes", "check the disk"},
     {"fault_remains", "run `varve verify STORE` for the fault that remains"},
     {"tenants_remain", "repair the data directory again, for its other tenants"},
     {"jobs_held", "review `varve job list STORE --held`"},

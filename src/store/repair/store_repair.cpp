@@ -142,12 +142,10 @@ class StoreRepair {
       std::string& copies = salvage_.options[model::k_fill_from_option];
       copies += (copies.empty() ? "" : std::string(1, model::k_value_separator)) + backup.path;
     }
-    auto trial = try_salvage();
-    // Only now, so that a readable store is not surveyed for bad sectors.
-    if (!trial && model::is_unreadable(trial.error()) && request_.skip_unreadable) {
+    if (request_.skip_unreadable) {
       salvage_.options.emplace(model::k_skip_unreadable_option, "1");
-      trial = try_salvage();
     }
+    auto trial = try_salvage();
     if (!trial && shows_broken_store(trial.error())) {
       obstacle_ = trial.error();
       return std::nullopt;
@@ -449,6 +447,12 @@ class StoreRepair {
       VARVE_ASSIGN(const model::SalvagedInPlace done, held_->replace(*trial_));
       report_.original = done.original;
       report_.lost_and_found = done.report.lost_and_found;
+      // The copy reads files that no dry run does, and may meet more bad sectors.
+      for (const Consequence& one : done.report.consequences) {
+        if (one.code == "unreadable_bytes" && !has_code(report_.consequences, one.code)) {
+          report_.consequences.insert(report_.consequences.begin(), one);
+        }
+      }
     }
     held_.reset();
     for (const model::LostPlace& place : rewinds_) {

@@ -13,6 +13,7 @@
 #include "jss/format.hpp"
 #include "jss/index/index_layout.hpp"
 #include "jss/payload/identifiers.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/note_file.hpp"
 
 namespace varve::feed {
@@ -188,7 +189,7 @@ Result<void> ArchiveHome::settle() {
   if (note.repair_us) {
     VARVE_TRY(clear_up_repair(world_.files, path(), *std::exchange(note.repair_us, std::nullopt)));
   }
-  if (segments.empty() && has_entry(jss::k_record_note_name)) {
+  if (segments.empty() && (lock_ || has_entry(jss::k_record_note_name))) {
     VARVE_TRY(set_remains_aside(*directory_, now_us));  // those notes describe other rows
   }
   if (origin == ArchiveOrigin::note_lost || origin == ArchiveOrigin::taken_over) {
@@ -202,6 +203,7 @@ Result<void> ArchiveHome::settle() {
       origin == ArchiveOrigin::taken_over ? last : std::min(note.inherited_seq, last);
   // Later rows will take the numbers of a lost end, and hide that a fetch has lost its rows.
   std::erase_if(note.fetched_gaps, [&](const auto& gap) { return gap.second > last; });
+  has_lost_all_rows = last == 0 && has_entry(jss::k_retention_note_name);
   has_lost_source = origin != ArchiveOrigin::taken_over && last != 0 && recorded.source.empty() &&
                     note.inherited_seq != last;
   VARVE_ASSIGN(CombinedSettings combined, combine_settings(origin, note.settings, options_.asked));

@@ -45,6 +45,8 @@ class ArchiveHome {
   std::vector<std::string> messages;  // for the user
   // A feed has recorded the rows, but the note that names their server is gone.
   bool has_lost_source = false;
+  // No row can be read, although retention has removed some. A recorder would use their seqs again.
+  bool has_lost_all_rows = false;
 
  private:
   ArchiveHome(serve::RecordWorld& world, const FeedOptions& options)

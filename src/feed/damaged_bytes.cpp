@@ -11,7 +11,6 @@
 #include "engine/replace/swap_note.hpp"
 #include "engine/tree_walk.hpp"
 #include "io/access.hpp"
-#include "jss/read/note_file.hpp"
 #include "jss/read/server_directory.hpp"
 
 namespace varve::feed {
@@ -88,10 +87,11 @@ Result<void> clear_up_repair(io::FileSystem& files, const std::string& archive,
 Result<void> set_remains_aside(io::Directory& archive, std::int64_t now_us) {
   VARVE_ASSIGN(auto entries, archive.list());
   std::erase_if(entries, [](const auto& entry) { return !describes_old_rows(entry.name); });
-  // The recorder's note goes last, because it makes the next run finish this work.
-  std::ranges::sort(entries, {}, [](const io::DirectoryEntry& entry) {
-    return std::tuple(entry.name == jss::k_record_note_name, std::string_view(entry.name));
-  });
+  if (entries.empty()) {
+    return {};
+  }
+  // The segments go first, because their absence makes the next run finish this work.
+  std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
   VARVE_ASSIGN(const auto folder, model::open_aside(archive, k_damaged_folder));
   VARVE_ASSIGN(const auto remains, model::open_aside(*folder, free_name_in(*folder, now_us)));
   for (const io::DirectoryEntry& entry : entries) {

@@ -9,12 +9,11 @@
 #include <utility>
 
 #include "base/interrupt.hpp"
-#include "engine/replace/salvage_in_place.hpp"
 #include "feed/damaged_bytes.hpp"
 #include "feed/round.hpp"
 #include "feed/tables.hpp"
-#include "jss/format.hpp"
 #include "record/stream_address.hpp"
+#include "varve/repair.hpp"
 
 namespace varve::feed {
 
@@ -57,6 +56,11 @@ class Supervisor {
     }
     if (!std::exchange(has_started_, true)) {
       std::ranges::for_each((*home)->messages, std::cref(options_.record.notify));
+    }
+    if ((*home)->has_lost_all_rows) {
+      return PartFault{
+          Part::check,
+          fail(ErrorCode::damaged, "no-rows", "no row is left", options_.archive).error()};
     }
     return Round({world_, **home, options_, observer_, counters_}).run();
   }
@@ -131,20 +135,33 @@ class Supervisor {
           home->change_note([&](Note& note) { note.repair_us = world_.environment.now_us(); }));
     }
     // Without backups there is nothing to restore, and what is lost is fetched again.
-    SalvageRequest request;
+    RepairRequest request;
+    request.consent = {.harm = true, .discard_newer = true, .unproven = false};
+    request.skip_unreadable = false;
+    request.files = &world_.files;
     request.environment = &world_.environment;
     request.threads = options_.record.threads;
     try {
       const base::InterruptScope scope(stop_);
-      FindingList ignored(0);
-      VARVE_TRY(
-          model::salvage_in_place(jss::format(), world_.files, options_.archive, request, ignored));
-      options_.record.notify(options_.archive + ": repaired the archive");
+      VARVE_ASSIGN(const RepairReport report, repair(options_.archive, request));
+      if (report.outcome == RepairOutcome::needs_consent) {
+        return fail(ErrorCode::damaged, "consent",
+                    "the repair needs a decision; run `varve repair`", options_.archive);
+      }
+      options_.record.notify(fmt::format(
+          "{}: {}", options_.archive,
+          report.original.empty()
+              ? "the archive is intact now"
+              : fmt::format("repaired the archive, and will fetch what it has lost; the damaged "
+                            "bytes stay in its folder {}",
+                            k_damaged_folder)));
     } catch (const base::Interrupted&) {
       return {};
     }
-    VARVE_TRY(ArchiveHome::open(world_, options_));
-    return {};
+    VARVE_ASSIGN(const auto home, ArchiveHome::open(world_, options_));
+    return home->has_lost_all_rows
+               ? set_remains_aside(home->directory(), world_.environment.now_us())
+               : Result<void>();
   }
 
   serve::RecordWorld& world_;

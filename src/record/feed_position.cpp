@@ -23,8 +23,11 @@ Result<void> FeedPosition::load(const std::string& first_host) {
   note_ = stored_note_;
   note_.fit_to(counters_.last_seq);
   // The stream does not repeat such rows, and only an unfinished fetch continues by itself.
+  // Whoever gives orders repeats those too.
+  const bool were_ordered =
+      options_.orders != nullptr && note_.history_seq == stored_note_.history_seq;
   if (note_.unplaced != stored_note_.unplaced && note_.refetch.empty() &&
-      stored_note_.incomplete.empty()) {
+      stored_note_.incomplete.empty() && !were_ordered) {
     options_.notify(
         "warning: the archive has lost its last rows, including some that a refetch or a history "
         "had added; repeat that with --refetch");
@@ -67,7 +70,8 @@ Result<void> FeedPosition::load(const std::string& first_host) {
     has_jumped_ = note_.jumped_at_us.has_value();
     contiguous_us_ = note_.jumped_at_us.value_or(anchor_->time_us);
   }
-  if (!note_.source.empty() && note_.filters != filter_.hash() && !options_.history) {
+  if (!note_.source.empty() && note_.filters != filter_.hash() && !options_.history &&
+      options_.orders == nullptr) {
     options_.notify(
         "warning: the filters differ from those of the last recorded row; they apply only to new "
         "events, unless you pass --history");

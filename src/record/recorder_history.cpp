@@ -404,9 +404,11 @@ Result<void> Recorder::record_gap(const Hole& hole) {
   }
   VARVE_TRY(archive_.record_gap(gap));
   ++counters_.gaps;
-  options_.notify("warning: " + host().name + ": " + gap.text() +
-                  "; continuing without them; `record --refetch gaps` repairs the records from a "
-                  "server that has them");
+  options_.notify("warning: " + host().name + ": " + gap.text() + "; continuing without them" +
+                  (options_.orders != nullptr
+                       ? ""
+                       : "; `record --refetch gaps` repairs the records from a "
+                         "server that has them"));
   return {};
 }
 

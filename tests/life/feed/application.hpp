@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The application of a feed's life: it deletes rows, backs its database up and restores it, and
+// compares the tables with the true repositories.
+#pragma once
+
+#include <fmt/format.h>
+
+#include "exports/database/export_database.hpp"
+#include "tests/life/archive/copies.hpp"
+#include "tests/support.hpp"
+
+namespace varve::test {
+
+// The index of the version that was the latest just before this time.
+inline std::size_t version_before(const std::vector<Repositories::Version>& versions,
+                                  std::int64_t time_us) {
+  std::size_t at = 0;
+  while (at + 1 < versions.size() && versions[at + 1].time_us < time_us) {
+    ++at;
+  }
+  return at;
+}
+
+inline bool has_value_from(const std::vector<Repositories::Version>& versions, std::size_t first,
+                           const std::string& value) {
+  return std::ranges::count(versions.begin() + static_cast<std::ptrdiff_t>(first), versions.end(),
+                            value, &Repositories::Version::value) != 0;
+}
+
+class FeedApplication {
+ public:
+  // An empty `url` means SQLite.
+  FeedApplication(ProductLife& life, const Repositories& truth, const std::string& url)
+      : life_(life), truth_(truth) {
+    options.choice.tables = {"posts", "profiles"};
+    options.postgres_url = url;
+    options.source.idle_exit = std::chrono::seconds(0);
+    options.source.open.threads = options.source.scan.threads = 1;
+    options.resync_wait = std::chrono::seconds(0);
+    if (!url.empty()) {
+      sql_ = must(exports::open_postgres(url, "life_"));
+      run("drop schema public cascade");
+      run("create schema public");
+      return;
+    }
+    options.sqlite_path = scratch_ / "app.db";
+    // Each new directory ticks the clock, which must not depend on the depth of TMPDIR.
+    const std::int64_t start_ns = life_.environment.now_ns();
+    must(life_.disk.add_directory(scratch_.path()));
+    life_.environment.set_now_ns(start_ns + 4'000'000);
+    must(life_.disk.put(options.sqlite_path, {}));  // for the lock next to it
+    life_.disk.settle();
+    sql_ = must(exports::open_sqlite(life_.disk, options.sqlite_path, "life_"));
+    run("pragma synchronous = off");
+  }
+
+  void delete_rows() {
+    for (const auto& [subject, value] : values()) {
+      if (subject.contains(k_life_posts) && life_.one_in(2)) {
+        must(sql_->run("delete from posts where uri = $1", {subject}));
+        state_.deleted[subject] = value;
+        life_.tell(subject);
+      }
+    }
+  }
+
+  void back_up() {
+    for (const std::string& table : tables()) {
+      run("drop table if exists saved_" + table);
+      run(fmt::format("create table saved_{0} as select * from {0}", table));
+    }
+    saved_ = state_;
+  }
+  void restore() {
+    if (!saved_) {
+      return;
+    }
+    for (const std::string& table : tables()) {
+      run("delete from " + table);
+      run(fmt::format("insert into {0} select * from saved_{0}", table));
+    }
+    state_ = *saved_;
+    life_.note("restored database");
+  }
+
+  std::size_t listed_gaps() { return run("select 1 from varve_gaps").size(); }
+  // The tables were exact at this time, so they lack no earlier event.
+  std::int64_t exact_us() const { return state_.exact_us; }
+
+  // The server never rests, so each subject may have any version from `time_us` on. While a gap is
+  // listed, it may have any from the last exact time on.
+  void judge(std::int64_t time_us) {
+    if (listed_gaps() == 0) {
+      state_.exact_us = time_us;
+    }
+    const TableValues found = values();
+    for (const auto& [subject, value] : found) {
+      VARVE_RULE(one_meaning, truth_.versions.contains(subject), "the tables invent " + subject);
+    }
+    for (const auto& [subject, versions] : truth_.versions) {
+      if (!truth_.unjudged.contains(Repositories::did_of(subject))) {
+        judge(subject, versions, found.contains(subject) ? found.at(subject) : "");
+      }
+    }
+  }
+
+  std::string text() {
+    std::string out;
+    for (const std::string& row : run("select description from varve_gaps")) {
+      out += "listed: " + row + '\n';
+    }
+    return out + "cursor: " + run("select cursor from varve_place").at(0) + '\n';
+  }
+
+  exports::DatabaseOptions options;
+
+ private:
+  // What a backup has, besides the tables.
+  struct State {
+    TableValues deleted;  // by the application
+    std::int64_t exact_us = 0;
+  };
+
+  void judge(const std::string& subject, const std::vector<Repositories::Version>& versions,
+             const std::string& value) {
+    const std::size_t first = version_before(versions, state_.exact_us);
+    const auto deleted = state_.deleted.find(subject);
+    if (deleted != state_.deleted.end() && value == deleted->second) {
+      // A resync sends the record again, as a new event.
+      VARVE_RULE(told_beforehand,
+                 std::ranges::count(versions, value, &Repositories::Version::value) > 1,
+                 fmt::format("the application has deleted {}, but '{}' is back", subject, value));
+    } else if (deleted != state_.deleted.end() && value.empty() &&
+               has_value_from(versions, first, deleted->second)) {
+      life_.note("row stays deleted");
+      return;
+    }
+    VARVE_RULE(loss_is_told, has_value_from(versions, first, value),
+               fmt::format("the tables have '{}' for {}, and not '{}' of event {}", value, subject,
+                           versions[first].value, versions[first].event + 1));
+  }
+
+  exports::Database::Texts run(const std::string& text) {
+    return must(sql_->run(text), text.c_str());
+  }
+  exports::Database::Texts tables() {
+    auto names = run(options.postgres_url.empty()
+                         ? "select name from sqlite_master where type = 'table'"
+                         : "select tablename from pg_tables where schemaname = 'public'");
+    std::erase_if(names, [](const std::string& name) { return name.starts_with("saved_"); });
+    return names;
+  }
+  TableValues values() {
+    TableValues found;
+    for (const std::string& row :
+         run("select uri || ' ' || text from posts union all "
+             "select uri || ' ' || display_name from profiles union all "
+             "select did || ' ' || coalesce(status, 'active') from accounts")) {
+      found[row.substr(0, row.find(' '))] = row.substr(row.find(' ') + 1);
+    }
+    return found;
+  }
+
+  ProductLife& life_;
+  const Repositories& truth_;
+  ScratchDirectory scratch_;
+  std::unique_ptr<exports::Database> sql_;
+  State state_;
+  std::optional<State> saved_;
+};
+
+}  // namespace varve::test

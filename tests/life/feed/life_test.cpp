@@ -1,0 +1,378 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `varve feed` through kills, power failures, damage, a full disk, outages, a lost archive and a
+// restored database. Nothing but a restart of the same command follows any of them.
+// VARVE_LIFE_POSTGRES names a database that the lives may empty.
+//
+// Once a run has settled:
+// - The tables equal the true repositories, except for the rows that the application has deleted.
+// - A gap is open only if the server lacks events. The tables are then no older than before it.
+// - Nothing lies beside the archive, and retention removes all segments and damaged bytes in time.
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include <cerrno>
+
+#include "feed/faults.hpp"
+#include "feed/feed.hpp"
+#include "jss/write/record_note.hpp"
+#include "tests/life/feed/application.hpp"
+#include "tests/life/feed/network.hpp"
+
+namespace varve::test {
+namespace {
+
+constexpr const char* k_feed_archive = "/data/feed";
+constexpr std::int64_t k_minute_ns = 60'000'000'000;
+constexpr std::int64_t k_day_ns = 24 * 60 * k_minute_ns;
+
+class FeedLife final : public ProductLife, private exports::DatabaseObserver {
+ public:
+  FeedLife(std::uint64_t seed, const std::string& url)
+      : ProductLife(seed), app_(*this, truth_, url) {
+    options_.urls = {"http://host"};
+    options_.archive = k_feed_archive;
+    options_.database = app_.options;
+    options_.record.threads = 1;
+    options_.record.window_rows = 64;
+    options_.record.notify = [this](const std::string& message) { say(message); };
+    if (!one_in(3)) {
+      options_.asked.keep = {std::chrono::hours(4 + below(12)), {}};
+    }
+    if (one_in(8)) {
+      pass(5, k_minute_ns);
+      options_.record.from.seq = 1;
+    }
+    network_.server.has_key = true;
+    must(disk.add_directory("/data"));
+    settle();
+  }
+
+  std::vector<Step> steps() override {
+    const auto step = [this](void (FeedLife::*run)()) { return std::bind_front(run, this); };
+    return {
+        {"settle", 22, step(&FeedLife::settle)},
+        {"short run", 8, [this] { run_for(1 + below(12)); }},
+        {"crash", 12, step(&FeedLife::crash_feed)},
+        {"harm", 12, [this] { sometimes_during_a_run([this] { harm(); }); }},
+        {"lose archive", 3, [this] { sometimes_during_a_run([this] { lose_archive(); }); }},
+        {"full disk", 4, step(&FeedLife::run_on_full_disk)},
+        {"server outage", 3, step(&FeedLife::run_without_server)},
+        {"database outage", 7, step(&FeedLife::run_without_database)},
+        {"long outage", 6, step(&FeedLife::stay_down)},
+        {"key", 3, [this] { network_.server.has_key = !may_lose_events_ || one_in(2); }},
+        {"delete rows", 8, [this] { app_.delete_rows(); }},
+        {"backup", 5, [this] { app_.back_up(); }},
+        {"restore", 5, [this] { app_.restore(); }},
+    };
+  }
+
+  void check() override {}
+
+  void finish() override {
+    network_.server.has_key = true;
+    pass(3, k_day_ns / 2);  // the daily check finds the damage that no reader has met
+    settle();
+    const Printed verified = varve({"verify", k_feed_archive});
+    VARVE_RULE(repair_works, verified.exit_code == 0, verified.text());
+    judge_archive();
+    if ((options_.record.from.seq || has_lost_note_) && !options_.asked.keep) {
+      return;  // it keeps everything
+    }
+    const std::vector<std::string> before = segments();
+    for (int round = 0; round < 2; ++round) {
+      pass(2, 4 * k_day_ns);
+      settle();
+      run_for(24);  // up to the next pass of retention
+    }
+    run_for(3);
+    for (const std::string& path : files_below(k_feed_archive)) {
+      VARVE_RULE(model,
+                 std::ranges::count(before, path) == 0 && !path.contains("varve-damaged") &&
+                     !path.contains("lost+found"),
+                 "retention has left " + path);
+    }
+    note("bounded disk");
+  }
+
+  std::string state() override {
+    std::string text = app_.text();
+    for (const auto& [seq, row] : read_archive(disk, k_feed_archive)) {
+      text += fmt::format("{}: {}\n", seq, row.identity());
+    }
+    for (const std::string& path : files_below("/data")) {
+      const auto bytes = disk.get(path).value_or(std::vector<std::byte>());
+      const bool is_note = path.contains(".json") && !path.contains("varve-damaged");
+      text += path + ' ' + (is_note ? std::string(base::as_text(bytes)) : "\n");
+    }
+    return text;
+  }
+
+  // One process, which a signal stops once `is_done`. `meanwhile` gets the number of each wait.
+  Result<void> run_feed(const std::function<bool(std::uint64_t naps)>& is_done,
+                        const std::function<void(std::uint64_t naps)>& meanwhile = {}) {
+    counters_.emplace();
+    const std::uint64_t first_nap = network_.naps;
+    bool is_stopped = false;
+    network_.between_tasks = [&] {
+      if (meanwhile) {
+        meanwhile(network_.naps - first_nap);
+      }
+      is_stopped = is_stopped || is_done(network_.naps - first_nap);
+    };
+    options_.remote.interrupted = [&] { return is_stopped || disk.died(); };
+    Result<void> done = feed::run(network_, options_, *this, *counters_);
+    network_.between_tasks = nullptr;
+    note_counters();
+    return done;
+  }
+
+  // Runs until the feed has caught up and has had nothing to fetch for a while.
+  void settle() {
+    constexpr std::uint64_t k_max_naps = 600;
+    constexpr std::uint64_t k_calm_naps = 7;
+    const std::int64_t start_us = environment.now_us();
+    std::uint64_t calm = 0;
+    const auto is_settled = [&](std::uint64_t naps) {
+      VARVE_RULE(
+          repair_works, naps < k_max_naps,
+          fmt::format("it does not settle; {} gap(s) are open", counters_->open_gaps.load()));
+      const bool is_calm = counters_->database.last_time_us > start_us &&
+                           counters_->record.history_pending == 0 &&
+                           (counters_->open_gaps == 0 || network_.reach() != 0);
+      calm = is_calm ? calm + 1 : 0;
+      return calm >= (counters_->open_gaps == 0 ? k_calm_naps : 4 * k_calm_naps);
+    };
+    must(run_feed(is_settled), "the feed");
+    const bool lacks_events =
+        network_.reach() != 0 && truth_.events[network_.reach()].time_us >= app_.exact_us();
+    const std::size_t listed = app_.listed_gaps();
+    VARVE_RULE(repair_works, listed == 0 || lacks_events, "a gap stays open");
+    VARVE_RULE(loss_is_told, listed == 0 || counters_->open_gaps != 0, "the metric hides a gap");
+    note(listed == 0 ? "true tables" : "listed gap");
+    app_.judge(counters_->database.last_time_us);
+    for (const std::string& name : disk.paths("/data")) {
+      const bool is_note = name == ".feed.varve-history";  // of a repair that has lost nothing
+      VARVE_RULE(model, (name.starts_with("feed/") && !name.contains(".before-")) || is_note,
+                 "it keeps a second archive: " + name);
+    }
+  }
+
+  void pass(std::uint64_t events, std::int64_t pause_ns) {
+    for (; events != 0; --events) {
+      truth_.change(pause_ns);
+    }
+  }
+
+  std::vector<std::string> segments() {
+    std::vector<std::string> files = files_below(k_feed_archive);
+    std::erase_if(files, [](const std::string& path) {
+      return !path.ends_with(".jss") || path.contains("varve-damaged");
+    });
+    return files;
+  }
+
+ private:
+  void add(Finding finding) override { say(finding.message); }
+  void warn(const std::string& text) override { say("warning: " + text); }
+  void say(const std::string& text) override {
+    if (!text.starts_with("connected") && !text.starts_with("--keep")) {
+      tell('[' + text + ']');
+    }
+  }
+  void would_remove(const std::string&, const std::string&) override {}
+
+  void note_counters() {
+    for (const auto& [event, count] : {std::pair{"repair", &counters_->repairs},
+                                       {"recorder's gap", &counters_->record.gaps},
+                                       {"retention", &counters_->record.segments_removed},
+                                       {"compaction", &counters_->record.compactions},
+                                       {"fetched row", &counters_->record.restated}}) {
+      if (*count != 0) {
+        note(event);
+      }
+    }
+    if (counters_->database.gaps != 0) {
+      note("database's gap");
+    }
+  }
+
+  void run_for(std::uint64_t count, const std::function<void(std::uint64_t naps)>& meanwhile = {}) {
+    pass(below(4), 20 * k_minute_ns);
+    must(run_feed([&](std::uint64_t naps) { return naps >= count; }, meanwhile), "the feed");
+  }
+  void sometimes_during_a_run(const std::function<void()>& fault) {
+    if (one_in(2)) {
+      return fault();
+    }
+    const std::uint64_t when = 1 + below(8);
+    run_for(when + below(12), [&](std::uint64_t naps) {
+      if (naps == when) {
+        fault();
+        note("fault in a run");
+      }
+    });
+  }
+
+  void crash_feed() {
+    pass(below(4), 20 * k_minute_ns);
+    const auto run = [this] {
+      std::ignore = run_feed([](std::uint64_t naps) { return naps >= 30; });
+    };
+    crash(one_in(2), one_in(2) ? 30 : 150, run, [] {});
+  }
+
+  void harm() {
+    std::vector<std::string> files = segments();
+    if (files.empty()) {
+      return;
+    }
+    std::vector<DamageKind> kinds = k_all_damage;
+    std::erase(kinds, DamageKind::unreadable_sector);  // that is for a person
+    if (one_in(6)) {
+      // These notes have no checksum, so they cannot show other damage.
+      const char* const notes[] = {"feed.json", "record.json", "record-scope.json"};
+      files = {fmt::format("{}/varve-{}", k_feed_archive, one_of(notes))};
+      kinds = {DamageKind::overwritten_sector, DamageKind::emptied_file, DamageKind::missing_file};
+    }
+    const auto done = damage(one_in(3) ? files.back() : one_of(files), kinds);
+    set_situation("damage", false);
+    has_lost_rows_ = has_lost_rows_ || (done && done->path == files.front());
+    has_lost_note_ = has_lost_note_ || (done && done->path.ends_with("feed.json"));
+  }
+  void lose_archive() {
+    if (one_in(2)) {
+      std::ignore = disk.erase(k_feed_archive);
+    }
+    for (const std::string& path : segments()) {
+      must(disk.erase(path));
+    }
+    disk.settle();
+    has_lost_rows_ = true;
+    note("lost archive");
+  }
+
+  void run_on_full_disk() {
+    const std::uint64_t until = 2 + below(30);
+    fill_disk(2048);
+    run_for(2 + below(40), [&](std::uint64_t naps) {
+      if (naps == until) {
+        free_disk();
+      }
+    });
+    free_disk();
+  }
+  void run_without_server() {
+    const std::uint64_t from = below(6);
+    const std::uint64_t until = from + 1 + below(10);
+    run_for(until + below(8),
+            [&](std::uint64_t naps) { network_.is_up = naps < from || naps >= until; });
+    network_.is_up = true;
+  }
+  void run_without_database() {
+    network_.has_database = false;
+    for (std::uint64_t runs = 1 + below(3); runs != 0; --runs) {
+      pass(below(5), 60 * k_minute_ns);
+      run_for(4 + below(8));
+    }
+    network_.has_database = true;
+  }
+  // For longer than the stream reaches back.
+  void stay_down() {
+    pass(3 + below(8), 30 * k_minute_ns);
+    network_.server.window = truth_.events.size() - 1 - below(3);
+    if (may_lose_events_ && one_in(4)) {
+      network_.server.forget();
+      tell("the server forgets");
+    }
+  }
+
+  // The archive must serve a new table too.
+  void judge_archive() {
+    if (network_.reach() != 0) {
+      return;
+    }
+    const ArchiveRows rows = read_archive(disk, k_feed_archive);
+    TableValues live;
+    for (const auto& [seq, row] : rows) {
+      for (const std::string& uri : truth_.records_of(row.ended_did)) {
+        live[uri] = "";
+      }
+      live[row.subject] = row.value;
+    }
+    const bool has_all =
+        !has_lost_rows_ && !disk.identity_of(std::string(k_feed_archive) + "/varve-retention.json");
+    for (const auto& [subject, versions] : truth_.versions) {
+      const std::string value = live[subject];
+      const std::size_t first = version_before(versions, rows.rbegin()->second.time_us);
+      VARVE_RULE(repair_works,
+                 has_value_from(versions, first, value) || (value.empty() && !has_all),
+                 fmt::format("the archive has '{}' for {}, and not '{}'", value, subject,
+                             versions[first].value));
+    }
+    note(has_all ? "true archive" : "true rest of an archive");
+  }
+
+  Repositories truth_{*this};
+  BusyNetwork network_{*this, truth_};
+  FeedApplication app_;
+  feed::FeedOptions options_;
+  std::optional<feed::FeedCounters> counters_;  // of the last process
+  const bool may_lose_events_ = one_in(3);      // the server forgets some, or lacks the key
+  bool has_lost_rows_ = false;                  // from the archive's start, where no gap is listed
+  bool has_lost_note_ = false;
+};
+
+LifePlan feed_plan(const std::string& url) {
+  return {.make = [url](std::uint64_t seed) { return std::make_unique<FeedLife>(seed, url); },
+          .seeds = 16,
+          .steps = 40,
+          .also = {"kill", "power failure", "damage", "fault in a run", "repair", "lost archive",
+                   "full disk", "restored database", "retention", "compaction", "database's gap",
+                   "fetched row", "row stays deleted", "true tables", "bounded disk"}};
+}
+
+TEST(FeedLife, KeepsTheTablesTrueWithSqlite) { run_lives(feed_plan("")); }
+
+TEST(FeedLife, KeepsTheTablesTrueWithPostgres) {
+  const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
+  if (url == nullptr) {
+    GTEST_SKIP() << "tests/life/with_postgres.py runs it";
+  }
+  LifePlan plan = feed_plan(url);
+  plan.seeds = 2;
+  plan.also = {"fetched row", "true tables"};
+  run_lives(plan);
+}
+
+constexpr std::uint64_t k_patient_naps = 400;
+
+TEST(FeedStops, AtAnUnreadableSectorAndChangesNothing) {
+  FeedLife life(1, "");
+  const std::string segment = life.segments().front();
+  ASSERT_TRUE(life.damage(segment, {DamageKind::unreadable_sector}, 0, 256));
+  life.pass(2, k_day_ns);
+  const auto done = life.run_feed([](std::uint64_t naps) { return naps > k_patient_naps; });
+  ASSERT_FALSE(done);
+  EXPECT_EQ(done.error().system_errno, EIO) << done.error().text();
+  EXPECT_EQ(life.segments().front(), segment);
+  EXPECT_FALSE(life.disk.identity_of(std::string(k_feed_archive) + "/varve-damaged"));
+}
+
+TEST(FeedStops, WhenDamageKeepsReturning) {
+  FeedLife life(1, "");
+  unsigned damages = 0;
+  const auto done = life.run_feed([](std::uint64_t naps) { return naps > k_patient_naps; },
+                                  [&](std::uint64_t naps) {
+                                    if (naps % 20 == 0) {
+                                      must(life.disk.set_size(life.segments().back(), 100));
+                                      ++damages;
+                                    }
+                                  });
+  ASSERT_FALSE(done);
+  EXPECT_EQ(done.error().reason, "damage-returns") << done.error().text();
+  EXPECT_EQ(damages, feed::k_max_recent_repairs + 1);
+  life.settle();  // a person has started it again
+}
+
+}  // namespace
+}  // namespace varve::test

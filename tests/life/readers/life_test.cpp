@@ -185,8 +185,8 @@ TEST(RareLife, ARecorderNamesALossBeforeTheFirstRowOfItsSource) {
 TEST(RareLife, ASecondSalvageDoesNotNameRowsThatAMirrorHas) {
   for (const char* const kind : {"jss", "feed"}) {
     tell_story(kind, 2,
-               "append, append, seal, mirror, mark the last record, append, append, seal, append, "
-               "append, harm the mark, repair, harm the mark, repair, mirror",
+               "append, append, seal, mirror, mark the last record, append, append, append, "
+               "harm the mark, repair, harm the mark, repair, seal, mirror",
                {"mirror: gap after a second salvage"});
   }
 }
@@ -202,7 +202,7 @@ TEST(RareLife, AMirrorReportsARestoreBeforeTheGapsAroundIt) {
 }
 
 TEST(RareLife, AFollowerNoticesThatAnEarlierSegmentGrewPastItsRecord) {
-  tell_story("feed", 12,
+  tell_story("feed", 4,
              "append, backup, seal, append, follow, restore, append, append, append, append, seal, "
              "append, follow",
              {"follow: went back and grew"});

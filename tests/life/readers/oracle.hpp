@@ -40,7 +40,8 @@ class ReaderOracle {
     };
     const bool is_enclosed = store_.is_sparse() && store_.sealed_end() != 0 &&
                              records[store_.sealed_end() - 1].number > last_delivered_number_ &&
-                             std::ranges::count(records, last_number_, &LifeRecord::number) == 0;
+                             std::ranges::count(records, last_number_, &LifeRecord::number) == 0 &&
+                             !is_overgrown();
     // A restore can also reopen the segment that the reader had finished, which then grows.
     const auto next = std::ranges::upper_bound(records, last_number_, {}, &LifeRecord::number);
     const bool may_have_grown =
@@ -167,6 +168,18 @@ class ReaderOracle {
            std::ranges::count(store_.log.records, last_, &LifeRecord::id) == 0;
   }
 
+  static std::string segment_of(const LifeRecord& record) {
+    return record.line.substr(record.line.rfind("seg_"), 18);
+  }
+  // Whether an earlier segment than that of the reader's last record now reaches past its number. A
+  // cursor names its segment, so it shows that restore.
+  bool is_overgrown() const {
+    const std::vector<LifeRecord>& records = store_.log.records;
+    const auto next = std::ranges::upper_bound(records, last_number_, {}, &LifeRecord::number);
+    return (reader_ == "follow" || reader_ == "cursor") && wanted_.empty() &&
+           next != records.end() && segment_of(*next) < last_segment_;
+  }
+
   void note_place_of(const model::Gap& gap) {
     const std::vector<LifeRecord>& records = store_.log.records;
     const auto first = std::ranges::find(records, Fate::present, &LifeRecord::fate);
@@ -191,6 +204,8 @@ class ReaderOracle {
         passed_.insert(record.id);
         last_ = record.id;
         last_number_ = record.number;
+        last_segment_ =
+            store_.is_sparse() && record.fate == Fate::present ? segment_of(record) : "";
       }
     }
     restores_at_sealed_end_.reset();
@@ -292,6 +307,7 @@ class ReaderOracle {
   std::uint64_t last_delivered_ = 0;
   std::uint64_t last_number_ = 0;
   std::uint64_t last_delivered_number_ = 0;
+  std::string last_segment_;                   // of record `last_`, in a sparse archive
   std::optional<int> restores_at_sealed_end_;  // so far, if it stopped at the end of a segment
 };
 

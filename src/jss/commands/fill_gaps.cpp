@@ -14,12 +14,14 @@ namespace {
 // Whether zeros and one run of other bytes turn `copied` into `line`. Gaps are closed and removed,
 // so a line that differs in more places may be another gap in the same place.
 bool is_damaged_form_of(std::string_view line, std::string_view copied) {
+  // Within noise, a byte or two can be zero or right by chance.
+  constexpr std::size_t k_min_bytes_between_runs = 4;
   std::size_t runs = 0;
-  bool in_run = false;
+  std::size_t agreeing = k_min_bytes_between_runs;
   for (std::size_t at = 0; at < std::min(line.size(), copied.size()); ++at) {
     const bool differs = line[at] != '\0' && line[at] != copied[at];
-    runs += differs && !in_run ? 1 : 0;
-    in_run = differs;
+    runs += differs && agreeing >= k_min_bytes_between_runs ? 1 : 0;
+    agreeing = differs ? 0 : agreeing + 1;
   }
   return runs <= 1;
 }

@@ -352,7 +352,7 @@ void add_gap_consequences(const Archive& log, std::span<const model::Gap> gaps,
                              is_unknown && lost != 0 ? "at least " : "",
                              lost != 0 ? model::count_of(lost, "row") : "an unknown number of rows",
                              lost != 0 || report.unknown_records != 0 ? "will" : "may")});
-  } else if (report.verdict == Verdict::torn && gaps.empty() && log.is_directory()) {
+  } else if (report.verdict == Verdict::torn && gaps.empty()) {
     model::add_consequence(report, unfinished_end());
   }
   Json::Array closed;

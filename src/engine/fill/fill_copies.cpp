@@ -137,8 +137,14 @@ Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& 
     return fail(ErrorCode::invalid_argument, "fill-from", "this is the store itself, not a copy",
                 copy);
   }
-  const bool is_plain =
-      !read_catalogue(files, copy) && format.detect(files, copy) != Confidence::none;
+  // A backup's store may be too damaged to be recognised. It is then of no use, but no mistake.
+  const auto is_in_backup = [&] {
+    const io::SplitPath place = io::split_path(copy);
+    const auto around = read_catalogue(files, place.parent);
+    return around && around->store == place.name && around->format == format.name();
+  };
+  const bool is_plain = !read_catalogue(files, copy) &&
+                        (format.detect(files, copy) != Confidence::none || is_in_backup());
   if (is_plain && identity.type == own.type) {
     return std::vector<FillCopy>{{copy, is_unverified(io::split_path(copy).parent)}};
   }

@@ -8,17 +8,23 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "varve/salvage.hpp"
 
 namespace varve::model {
 
 struct SalvageContext {
+  // The stores that `--fill-from` stands for, the newest first. Their bytes have been tried, but a
+  // format may still find its lost jobs or entries in them.
+  std::vector<std::string> copies;
   // Set if a copy shows that the log's end may be missing: the number of bytes that the copy has
   // there and that were not taken.
   std::optional<std::uint64_t> lost_end_bytes;
   // The files that the new store may share with the original. See allow_sharing().
   std::set<std::string> shareable;
+  // The caller writes the receipt, so the salvage leaves only a blank one.
+  bool defers_receipt = false;
   // If not empty, a format that can count what a restore of this copy would change does so.
   std::string compared_backup;
   // If not null, the format may note here which files it has found intact, so that later passes

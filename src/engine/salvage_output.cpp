@@ -266,7 +266,7 @@ Result<SalvageReport> salvage_with(io::FileSystem& files, const SalvageRequest& 
   VARVE_TRY(carry_over(others, &output, report));
   report.target = request.target;
   report.lost_and_found = output.lost_and_found();
-  VARVE_TRY(output.publish(report));
+  VARVE_TRY(output.publish(context_of(request).defers_receipt ? SalvageReport() : report));
   return report;
 }
 

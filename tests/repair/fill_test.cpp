@@ -402,7 +402,11 @@ TEST(Fill, StatesTheConsequencesOfARestoreOnlyWhereItMayKeepMore) {
       done(store.format.compact(store.disk, store.k_path, store.writing()));
     }
     store.zero(store.segment(0), 1024, 200);
-    const std::string restore = store.fill(copy).detail.find("fill")->find("restore")->text();
+    const SalvageRequest request{&store.environment, 1, 1U << 30, {}, {}, {{"fill-from", copy}}};
+    FindingList findings;
+    const auto salvaged = done(
+        varve::store::salvage(store.format, store.disk, store.k_path, request, true, findings));
+    const std::string restore = salvaged.report.detail.find("fill")->find("restore")->text();
     EXPECT_THAT(restore, HasSubstr(is_compacted ? "jobs_vanish" : "null"));
     EXPECT_EQ(restore.contains(copy), is_compacted);
   }

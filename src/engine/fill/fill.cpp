@@ -3,12 +3,12 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <iterator>
 #include <ranges>
 #include <utility>
 
 #include "base/assert.hpp"
 #include "base/checksum.hpp"
-#include "engine/backup/intent.hpp"
 #include "engine/fill/filled_store.hpp"
 #include "engine/piece.hpp"
 #include "engine/replace/store_guard.hpp"
@@ -121,6 +121,8 @@ Result<void> FilledStore::find_requested_copies(const SalvageRequest& request) {
                  find_copies(format_, files_, path_, std::string(part.begin(), part.end())));
     outcome_.copies.insert(outcome_.copies.end(), found.begin(), found.end());
   }
+  std::ranges::transform(outcome_.copies, std::back_inserter(change_context(surveying_).copies),
+                         &FillCopy::store);
   return {};
 }
 
@@ -281,9 +283,6 @@ void FilledStore::consider_restore() {
     return;
   }
   outcome_.restore_from = best->store;
-  restore_.set("from", best->store);
-  tell_restore(format_, files_, best->store, path_, restore_);
-  tell_intent_changes(intent_changes(format_, files_, best->store, path_), restore_);
 }
 
 Result<void> FilledStore::refuse_unreadable() {
@@ -357,11 +356,13 @@ Result<SalvageReport> FilledStore::salvage(const SalvageRequest& request, Findin
   if (!is_prepared_) {
     return format_.salvage(files_, path_, filled, findings);
   }
+  change_context(filled).copies = context_of(surveying_).copies;
   change_context(filled).lost_end_bytes = lost_end_bytes_;
   VARVE_ASSIGN(SalvageReport report, is_exact_ ? copy_exactly(filled, findings)
                                                : format_.salvage(store_, path_, filled, findings));
   describe(report);
-  if (!report.target.empty()) {  // the receipt was written without that
+  // The receipt was written without that.
+  if (!report.target.empty() && !context_of(request).defers_receipt) {
     std::string text;
     to_json(report).write_pretty(text);
     VARVE_ASSIGN(const auto place, files_.open_directory(report.lost_and_found));

@@ -147,6 +147,10 @@ void FilledStore::describe_fill(SalvageReport& report) const {
   std::set<std::string> notes;
   for (const Offer& offer : taken_) {
     filled.push_back(offer_json(offer));
+    if (offer.may_undo_intent) {
+      add_consequence(report, {"policy_changes", Harm::changed, Bound::at_least, 0,
+                               "any change to " + offer.file + " since the copy is undone"});
+    }
     if (const EntryRule* const rule = rule_for(format_.descriptor().entries, offer.file);
         rule != nullptr && rule->role == SideRole::progress) {
       add_consequence(report, {"records_repeat", Harm::changed, Bound::at_least, 0, offer.note});
@@ -182,7 +186,7 @@ void FilledStore::describe_fill(SalvageReport& report) const {
                                 .set("complete", outcome_.is_complete)
                                 .set("filled", std::move(filled))
                                 .set("unfilled", std::move(unfilled))
-                                .set("restore", restore_));
+                                .set("restore", Json()));
 }
 
 }  // namespace varve::model

@@ -111,11 +111,12 @@ struct Offer {
   Patch patch = {};  // without `read`, the offer cannot be taken
   std::uint64_t records = 0;
   Proof proof = Proof::proven;
-  std::string error = {};   // why the copy is unusable
-  std::string note = {};    // what the user should do after it is taken
-  bool is_end = false;      // of an archive, which may have lost still later rows
-  bool is_useless = false;  // a restore of this copy would not bring the records back either
-  std::string copy = {};    // the copy's store; set when the offer is taken or declined
+  std::string error = {};        // why the copy is unusable
+  std::string note = {};         // what the user should do after it is taken
+  bool is_end = false;           // of an archive, which may have lost still later rows
+  bool is_useless = false;       // a restore of this copy would not bring the records back either
+  bool may_undo_intent = false;  // an operator may have changed this file since the copy
+  std::string copy = {};         // the copy's store; set when the offer is taken or declined
 
   bool is_proven() const { return proof == Proof::proven; }
 };
@@ -166,6 +167,13 @@ struct FillRules {
   virtual Result<void> check_quickly(const Format& format, io::FileSystem& files,
                                      const std::string& path, const SalvageRequest& request,
                                      FindingSink& findings) const;
+  // A dry run of Format::recover() before a repair. It need not look for damage that a recovery
+  // would not touch, since the repair reads the store anyway.
+  virtual Result<WriteReport> probe_recovery(const Format& format, io::FileSystem& files,
+                                             const std::string& path,
+                                             const WriteRequest& dry_run) const {
+    return format.recover(files, path, dry_run);
+  }
   // The option with which a salvage finds every intact record, if it needs one.
   virtual std::string_view thorough_option() const { return {}; }
   // Sentences on what a clean store may have lost without a trace.

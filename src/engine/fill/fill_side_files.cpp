@@ -165,6 +165,8 @@ Result<std::vector<Offer>> FilledStore::offer_side_files(const FillWork& work) {
     }
     Offer offer = offer_whole_file(file, io::join(work.copy, file), good.file);
     offer.note = effect_of_older_copy(*found.rule, file);
+    offer.may_undo_intent = found.rule->role == SideRole::intent && good.file.size != 0 &&
+                            facts.in_store != SideCondition::one_wrong_byte;
     VARVE_TRY(rules_.fit_side_file(work, offer));
     if (fill == SideFill::unproven) {
       offer.proof = found.must_remain() ? Proof::not_continued : Proof::may_have_changed;

@@ -81,7 +81,6 @@ class FilledStore final : public SalvageSource {
   std::vector<Offer> declined_;
   std::set<std::uint64_t> refuted_;   // digests of the offers that failed since the last fill
   std::set<std::string> restorable_;  // the copies that may have what no fill can take
-  Json restore_;                      // the consequences of restoring FillOutcome::restore_from
   std::optional<std::uint64_t> lost_end_bytes_;  // see SalvageContext
   bool is_exact_ = false;
   FillOutcome outcome_;

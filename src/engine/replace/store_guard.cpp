@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/reasons.hpp"
+#include "engine/fill/fill_rules.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
 #include "io/range_lock.hpp"
@@ -160,7 +161,7 @@ Result<void> refuse_other_level(const Format& format, io::FileSystem& files,
 Result<StoreGuard> StoreGuard::take(const Format& format, io::FileSystem& files,
                                     const std::string& path, WriteRequest probe) {
   probe.dry_run = true;
-  auto probed = format.recover(files, path, probe);
+  auto probed = fill_rules_of(format).probe_recovery(format, files, path, probe);
   if (!probed && probed.error().code == ErrorCode::locked) {
     return std::unexpected(std::move(probed).error());
   }

@@ -387,6 +387,10 @@ struct ArchiveFillRules final : model::LogFillRules {
                              const SalvageRequest& request, FindingSink& findings) const override {
     return verify_all_but_intact(files, path, request, findings);
   }
+  Result<WriteReport> probe_recovery(const Format&, io::FileSystem& files, const std::string& path,
+                                     const WriteRequest& dry_run) const override {
+    return recover_unchecked(files, path, dry_run);
+  }
   bool covers_whole_file(const Finding& finding) const override {
     return finding.code == k_verify_mismatch;
   }

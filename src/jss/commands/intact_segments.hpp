@@ -11,6 +11,7 @@
 
 #include "jss/read/archive.hpp"
 #include "varve/salvage.hpp"
+#include "varve/store.hpp"
 
 namespace varve::jss {
 
@@ -37,5 +38,8 @@ class IntactSegments {
 // A quick `verify` that does not open the intact segments of the request. In verify.cpp.
 Result<void> verify_all_but_intact(io::FileSystem& files, const std::string& path,
                                    const SalvageRequest& request, FindingSink& findings);
+// As recover_store(), but without a look at the blocks of sealed segments. In recover.cpp.
+Result<WriteReport> recover_unchecked(io::FileSystem& files, const std::string& path,
+                                      const WriteRequest& dry_run);
 
 }  // namespace varve::jss

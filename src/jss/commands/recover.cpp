@@ -6,8 +6,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
+#include "jss/commands/intact_segments.hpp"
 #include "jss/commands/salvage_gaps.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/segment_directory.hpp"
@@ -129,10 +131,10 @@ Result<Json> recover_segment(const StorePlace& place, const std::string& name,
                        .set("rows_end", decision.frames_end));
 }
 
-}  // namespace
+enum class SealedSegments : std::uint8_t { verified, unchecked };
 
-Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path,
-                                  const WriteRequest& request) {
+Result<WriteReport> recover_active_segments(io::FileSystem& files, const std::string& path,
+                                            const WriteRequest& request, SealedSegments sealed) {
   WriteReport report;
   report.dry_run = request.dry_run;
   VARVE_ASSIGN(const StorePlace place, open_place_to_write(files, path));
@@ -140,7 +142,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
   if (!request.dry_run) {
     VARVE_TRY(refuse_writer(place, names));
   }
-  if (place.is_archive() || names.empty()) {
+  if (sealed == SealedSegments::verified && (place.is_archive() || names.empty())) {
     std::vector<std::string> active;
     for (const std::string& name : names) {
       active.push_back(place.prefix + name);
@@ -160,6 +162,19 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
     }
   }
   return report;
+}
+
+}  // namespace
+
+Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path,
+                                  const WriteRequest& request) {
+  return recover_active_segments(files, path, request, SealedSegments::verified);
+}
+
+Result<WriteReport> recover_unchecked(io::FileSystem& files, const std::string& path,
+                                      const WriteRequest& dry_run) {
+  VARVE_ASSERT(dry_run.dry_run);
+  return recover_active_segments(files, path, dry_run, SealedSegments::unchecked);
 }
 
 }  // namespace varve::jss

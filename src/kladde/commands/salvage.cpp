@@ -8,6 +8,7 @@
 #include "kladde/codec/roots.hpp"
 #include "kladde/commands/append.hpp"
 #include "kladde/commands/salvage_consequences.hpp"
+#include "kladde/commands/salvage_from_backup.hpp"
 #include "kladde/commands/salvage_pages.hpp"
 #include "kladde/commands/salvage_restore.hpp"
 #include "kladde/commands/salvage_value.hpp"
@@ -254,6 +255,22 @@ class Salvage {
                : nullptr;
   }
 
+  // What would be dropped is taken from a backup, if there is one that has it.
+  Result<ValueDamage> find_damage(const DocumentBytes& own, bool drops) const {
+    const std::vector<std::string>& backups = model::context_of(request_).copies;
+    const bool takes_from_backup = drops && !backups.empty();
+    Digests digests = is_compared() ? Digests::yes : Digests::no;
+    if (takes_from_backup) {
+      digests = Digests::with_parts;
+    }
+    VARVE_ASSIGN(ValueDamage damage, find_value_damage(own.pages, own.world, own.state,
+                                                       request_.max_memory_bytes, digests));
+    if (takes_from_backup) {
+      VARVE_TRY(take_values_from_backup(files_, backups, source_, own, damage));
+    }
+    return damage;
+  }
+
   // Names the damaged parts of a typed file's value, and drops them if that was asked for.
   Result<void> examine_value(const State& state, const Journal& journal, const char* unnamed,
                              bool cut, FindingSink& sink) {
@@ -263,8 +280,7 @@ class Salvage {
     CheckedPages pages(*source_.file, world_, journal.sums);
     pages.add_repairs(journal.repairs);
     const bool drops = request_.options.contains("drop-damaged");
-    auto damage = find_value_damage(pages, world_, state, request_.max_memory_bytes,
-                                    is_compared() ? Digests::yes : Digests::no);
+    auto damage = find_damage({pages, world_, state}, drops);
     if (!damage) {
       if (drops || damage.error().code != ErrorCode::limit) {
         return std::unexpected(damage.error());
@@ -311,7 +327,7 @@ class Salvage {
     }
     VARVE_TRY(store_->commit(damage_->repair));
     // Otherwise the loss of a header or of the journal's end would bring the damage back.
-    return world_.bad_pages.empty() && damage_->values.empty()
+    return world_.bad_pages.empty() && damage_->values.empty() && damage_->from_backup.empty()
                ? Result<void>()
                : StoreCore::of(*store_).flush_to_both_slots();
   }

@@ -73,6 +73,10 @@ void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, 
       "the document loses the contents of " + count_of(reset.size(), "field") +
           ", with an unknown number of entries",
       reset);
+  add("entries_from_backup", Harm::changed, Bound::at_most, damage.from_backup.size(),
+      entries_text(damage.from_backup.size()) + " will be taken from " + damage.backup +
+          ", which undoes any later change to them",
+      Json::Array(damage.from_backup.begin(), damage.from_backup.end()));
   const std::uint64_t more = other - std::min(other, damage.entries);
   add("entries_of_other_state", Harm::lost, Bound::at_most, more,
       "the document lacks " + entries_text(more) + " that the file's other state shows");

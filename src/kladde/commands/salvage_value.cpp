@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <utility>
 
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
@@ -31,16 +32,6 @@ std::uint64_t chain_digest(std::uint64_t before, base::ByteSpan bytes) {
   return base::xxh3_64(std::as_bytes(std::span(both)));
 }
 
-// An allocation with zeros for its lost bytes.
-struct HoledBytes {
-  base::Bytes bytes;
-  PageSet lost;  // offsets
-  bool is_intact(std::size_t from, std::size_t to) const {
-    const auto next = lost.runs().lower_bound(from);
-    return from == to || (!lost.contains(from) && (next == lost.runs().end() || next->first >= to));
-  }
-};
-
 class DamageWalk {
  public:
   DamageWalk(CheckedPages& pages, const World& world, const State& state, std::uint64_t max_bytes,
@@ -49,7 +40,8 @@ class DamageWalk {
         world_(world),
         state_(state),
         max_bytes_(max_bytes),
-        wants_digests_(digests == Digests::yes) {}
+        wants_digests_(digests != Digests::no),
+        wants_parts_(digests == Digests::with_parts) {}
 
   Result<ValueDamage> run() {
     const Header& header = world_.header;
@@ -94,14 +86,14 @@ class DamageWalk {
       outcome_ = fail(ErrorCode::limit, word::limit, "an allocation exceeds --max-memory");
       return out;
     }
-    out.bytes.resize(state_.size(id));
-    state_.for_runs(id, 0, state_.size(id), [&](const ByteRun& run) {
-      if (!holds(world_, run)) {
-        out.lost.insert_run(run.start, std::uint64_t{run.start} + run.size);
-      } else if (!run.zero && outcome_) {
-        outcome_ = pages_.read(run.address, std::span(out.bytes).subspan(run.start, run.size));
+    if (outcome_) {
+      auto bytes = read_with_holes(pages_, world_, state_, id);
+      if (bytes) {
+        return *std::move(bytes);
       }
-    });
+      outcome_ = std::unexpected(std::move(bytes).error());
+    }
+    out.bytes.resize(state_.size(id));
     return out;
   }
 
@@ -122,6 +114,7 @@ class DamageWalk {
     if (!state_.exists(id) || !owned_.insert(id)) {
       return false;
     }
+    pointers_.push_back(id);
     const bool packed = table_[type].kind == TypeKind::packed;
     const std::uint32_t content = packed ? table_[type].references.front() : type;
     if (!is_string(content)) {
@@ -249,17 +242,28 @@ class DamageWalk {
   // Ends a field or an element that began at `from`, when `queued` targets were waiting.
   bool keep_if_intact(Health health, std::uint32_t type, Encoding encoding, std::size_t from,
                       std::size_t queued) {
-    if (health == Health::intact) {
+    ValuePart part{.from = static_cast<std::uint32_t>(from),
+                   .is_intact = health == Health::intact,
+                   .pointers = std::exchange(pointers_, {}),
+                   .value = out_.values.size()};
+    part.repaired_from = part.repaired_to = static_cast<std::uint32_t>(kept_.size());
+    if (part.is_intact) {
       kept_.insert(kept_.end(), held_.bytes.data() + from, held_.bytes.data() + at_);
-      return true;
+    } else {
+      waiting_.resize(queued);
+      if (encoding == Encoding::slotted) {
+        part.has_known_end = pass_slot(type, from);
+      } else if (health == Health::unreadable) {
+        at_ = held_.bytes.size();
+        part.has_known_end = false;
+      }
     }
-    waiting_.resize(queued);
-    if (encoding == Encoding::slotted) {
-      pass_slot(type, from);
-    } else if (health == Health::unreadable) {
-      at_ = held_.bytes.size();
+    part.to = static_cast<std::uint32_t>(at_);
+    if (!wants_parts_) {
+      parts_.clear();
     }
-    return false;
+    parts_.push_back(std::move(part));
+    return health == Health::intact;
   }
 
   // Zero, empty, or the first variant.
@@ -314,6 +318,7 @@ class DamageWalk {
     if (wants_digests_ && has_room(sizeof(ValueDigest))) {
       out_.digests.push_back(
           {chain_digest(is_element ? digest_ : 0, base::as_bytes(path)), digest_});
+      parts_.back().digest = out_.digests.back();
     }
   }
 
@@ -344,6 +349,7 @@ class DamageWalk {
     } else {
       name({path, DamagedValue::Part::value, 1, false, is_in_entry_ || !is_container(type)});
       put_default(type, encoding);
+      parts_.back().repaired_to = static_cast<std::uint32_t>(kept_.size());
     }
   }
 
@@ -395,8 +401,12 @@ class DamageWalk {
       } else if (named) {
         name({path, DamagedValue::Part::value, 1, true});
       }
+      parts_.back().key = path;
       ++out_.entries;
       nameless += named ? 0 : 1;
+    }
+    for (ValuePart& part : parts_) {
+      part.value = part.key.empty() ? out_.values.size() : part.value;
     }
     if (nameless > 0) {
       name({map.path, DamagedValue::Part::unknown_keys, nameless});
@@ -409,10 +419,13 @@ class DamageWalk {
     kept_.clear();
     is_in_entry_ = target.is_in_entry || table_[target.type].kind == TypeKind::sequence;
     const std::size_t named = out_.values.size();
+    ValueParts::Kind kind = ValueParts::Kind::elements;
     if (table_[target.type].kind != TypeKind::sequence) {
+      kind = ValueParts::Kind::fields;
       visit_field(target.type, target.encoding, target.path);
     } else if (const std::uint32_t element = table_[target.type].references.front();
                target.encoding == Encoding::slotted && is_map_slot(table_, element)) {
+      kind = ValueParts::Kind::entries;
       visit_slots(element, target);
     } else if (reader_->fixed_size(element) != 0) {
       visit_elements(element, target);
@@ -423,6 +436,9 @@ class DamageWalk {
     if (out_.values.size() > named) {
       out_.repair.splice(target.id, 0, state_.size(target.id), kept_);
     }
+    if (wants_parts_) {
+      out_.parts[target.id] = {kind, target.path, std::exchange(parts_, {})};
+    }
   }
 
   CheckedPages& pages_;
@@ -430,6 +446,7 @@ class DamageWalk {
   const State& state_;
   std::uint64_t max_bytes_;
   bool wants_digests_;
+  bool wants_parts_;
   std::uint64_t spent_bytes_ = 0;
   TypeTable table_;
   std::optional<ValueReader> reader_;
@@ -437,14 +454,32 @@ class DamageWalk {
   std::deque<Target> waiting_;
   HoledBytes held_;  // the allocation at hand
   std::size_t at_ = 0;
-  base::Bytes kept_;          // its bytes without the damage
-  bool is_in_entry_ = false;  // its values are entries or elements, or parts of one
-  std::uint64_t digest_ = 0;  // of the value at hand, so far
+  base::Bytes kept_;              // its bytes without the damage
+  bool is_in_entry_ = false;      // its values are entries or elements, or parts of one
+  std::uint64_t digest_ = 0;      // of the value at hand, so far
+  std::vector<Id> pointers_;      // likewise
+  std::vector<ValuePart> parts_;  // of the allocation at hand; at least the last one
   Result<void> outcome_;
   ValueDamage out_;
 };
 
 }  // namespace
+
+Result<HoledBytes> read_with_holes(CheckedPages& pages, const World& world, const State& state,
+                                   Id id) {
+  HoledBytes out;
+  out.bytes.resize(state.size(id));
+  Result<void> outcome;
+  state.for_runs(id, 0, state.size(id), [&](const ByteRun& run) {
+    if (!holds(world, run)) {
+      out.lost.insert_run(run.start, std::uint64_t{run.start} + run.size);
+    } else if (!run.zero && outcome) {
+      outcome = pages.read(run.address, std::span(out.bytes).subspan(run.start, run.size));
+    }
+  });
+  VARVE_TRY(outcome);
+  return out;
+}
 
 Result<ValueDamage> find_value_damage(CheckedPages& pages, const World& world, const State& state,
                                       std::uint64_t max_memory_bytes, Digests digests) {

@@ -8,6 +8,7 @@
 // is freed, so whatever is intact stays in the file.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -37,17 +38,55 @@ struct ValueDigest {
   std::uint64_t content = 0;
   friend auto operator<=>(const ValueDigest&, const ValueDigest&) = default;
 };
-enum class Digests : std::uint8_t { no, yes };
+enum class Digests : std::uint8_t { no, yes, with_parts };
+
+// A field, element or map entry, as a range of the allocation that has it.
+struct ValuePart {
+  std::uint32_t from = 0;
+  std::uint32_t to = 0;
+  bool is_intact = false;
+  bool has_known_end = true;  // a packed value loses it with its bytes
+  std::vector<Id> pointers = {};
+  std::string key = {};     // the path of a map's entry, unless its key is lost
+  ValueDigest digest = {};  // if it is intact
+  // If it is damaged: what replaces it after ValueDamage::repair, and which of the values names it.
+  std::uint32_t repaired_from = 0;
+  std::uint32_t repaired_to = 0;
+  std::size_t value = 0;
+};
+
+struct ValueParts {
+  enum class Kind : std::uint8_t { fields, elements, entries };
+  Kind kind = Kind::fields;
+  std::string path = {};
+  std::vector<ValuePart> parts = {};
+};
 
 struct ValueDamage {
   std::vector<DamagedValue> values;
   std::uint64_t entries = 0;  // of all maps and vectors that were reached, damaged ones included
-  std::vector<ValueDigest> digests;  // sorted; only on request
+  std::vector<ValueDigest> digests;      // sorted; only on request
+  std::map<Id, ValueParts> parts;        // likewise; of the allocations reached, apart from strings
+  std::vector<std::string> from_backup;  // the paths of the parts that a backup has supplied
+  std::string backup;
   Transaction repair;
   bool lost_types = false;
   bool examined = false;               // the types are intact and understood
   const char* needs_backup = nullptr;  // the reason, if the value cannot be examined
 };
+
+// An allocation with zeros for its lost bytes.
+struct HoledBytes {
+  base::Bytes bytes;
+  PageSet lost;  // offsets
+  bool is_intact(std::size_t from, std::size_t to) const {
+    const auto next = lost.runs().lower_bound(from);
+    return from == to || (!lost.contains(from) && (next == lost.runs().end() || next->first >= to));
+  }
+};
+
+Result<HoledBytes> read_with_holes(CheckedPages& pages, const World& world, const State& state,
+                                   Id id);
 
 // Finds nothing in a file whose types are intact but not understood. Errors are those of reading,
 // and ErrorCode::limit for a container above `max_memory_bytes`.

@@ -7,10 +7,7 @@
 #include <utility>
 
 #include "base/assert.hpp"
-#include "engine/fill/fill.hpp"
-#include "engine/fill/fill_copies.hpp"
-#include "model/table_options.hpp"
-#include "tay/format.hpp"
+#include "engine/salvage_context.hpp"
 #include "tay/payload/v2_records.hpp"
 #include "tay/read/job_values.hpp"
 #include "tay/state/replay.hpp"
@@ -19,23 +16,6 @@
 namespace varve::tay {
 
 namespace {
-
-// The stores that `--fill-from` stands for, the newest first.
-std::vector<std::string> requested_copies(io::FileSystem& files, const Snapshot& snapshot,
-                                          const SalvageRequest& request) {
-  std::vector<std::string> out;
-  const auto named = request.options.find(model::k_fill_from_option);
-  if (named == request.options.end()) {
-    return out;
-  }
-  for (const auto part : std::views::split(named->second, model::k_value_separator)) {
-    const std::string place(part.begin(), part.end());
-    if (const auto copies = model::find_copies(format(), files, snapshot.path, place)) {
-      std::ranges::transform(*copies, std::back_inserter(out), &model::FillCopy::store);
-    }
-  }
-  return out;
-}
 
 // Empty unless the copy is a Store v2 with the store's id and an intact manifest.
 std::optional<Snapshot> open_copy_of(io::FileSystem& files, const Snapshot& store,
@@ -380,7 +360,7 @@ Result<BackupJobs> find_jobs_in_backups(io::FileSystem& files, const Snapshot& s
     return BackupJobs();
   }
   std::optional<BaseLoss> loss;
-  for (const std::string& path : requested_copies(files, snapshot, request)) {
+  for (const std::string& path : model::context_of(request).copies) {
     const std::optional<Snapshot> copy = open_copy_of(files, snapshot, path);
     // A copy of this epoch has been asked for the lost bytes themselves.
     if (!copy || copy->v2->manifest->epoch_id == manifest->epoch_id) {
@@ -446,7 +426,7 @@ Result<void> for_each_salvaged_job(const Snapshot& snapshot, const Examination& 
 
 std::optional<Manifest> find_manifest_in_backups(io::FileSystem& files, const Snapshot& snapshot,
                                                  const SalvageRequest& request) {
-  for (const std::string& path : requested_copies(files, snapshot, request)) {
+  for (const std::string& path : model::context_of(request).copies) {
     if (const std::optional<Snapshot> copy = open_copy_of(files, snapshot, path)) {
       return copy->v2->manifest;
     }

@@ -417,7 +417,8 @@ class DocumentLife final : public DocumentUsers {
     note("salvaged with a loss");
     VARVE_RULE(repair_works, damages_[0].kind != DamageKind::flipped_bit,
                "one flipped bit has cost something: " + done.text());
-    if (said.contains("changes_undone") || possible_.size() > 1) {
+    if (said.contains("changes_undone") || said.contains("entries_from_backup") ||
+        possible_.size() > 1) {
       return;
     }
     const Shop& before = possible_.back();

@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A document that has lost a page which is newer than its backup still gets the backup's entries.
+#include <gmock/gmock.h>
+
+#include <random>
+#include <set>
+
+#include "tests/repair/fill_stores.hpp"
+#include "varve/kladde_document.hpp"
+
+namespace varve::test {
+namespace {
+
+struct Larder {
+  std::vector<std::string> list;
+  std::map<std::string, std::string> stock;
+  std::map<std::uint32_t, std::uint32_t> counts;
+  std::map<std::uint32_t, std::vector<std::string>> tags;
+  VARVE_KLADDE_CHECKED_STRUCT(Larder, list, stock, counts, tags)
+};
+
+using LarderEntries = std::set<std::string>;
+
+LarderEntries entries_of(const Larder& value) {
+  LarderEntries out;
+  for (const std::string& item : value.list) {
+    EXPECT_TRUE(out.insert("list " + item).second) << item << " is repeated";
+  }
+  for (const auto& [key, text] : value.stock) {
+    out.insert("stock " + key + " = " + text);
+  }
+  for (const auto& [key, count] : value.counts) {
+    out.insert("counts " + std::to_string(key) + " = " + std::to_string(count));
+  }
+  for (const auto& [key, tags] : value.tags) {
+    for (const std::string& tag : tags) {
+      out.insert("tags " + std::to_string(key) + " has " + tag);
+    }
+  }
+  return out;
+}
+
+// All texts have one length, so that a reused id has the size that it had before.
+class FillOfEntries : public ::testing::Test {
+ protected:
+  static constexpr const char* k_path = "/larder";
+  static constexpr std::uint64_t k_page_bytes = 4096;
+
+  std::string next_text() { return std::to_string(100000 + ++made) + std::string(90, 'x'); }
+
+  void change(kladde::Document<Larder>& document) {
+    const auto key = static_cast<std::uint32_t>(chance() % 150);
+    const auto root = document.root();
+    const std::string text = next_text();
+    switch (chance() % 12) {
+      case 0:
+        if (done(root.field(&Larder::list).size()) != 0) {
+          done(root.field(&Larder::list).erase(0));
+        }
+        return;
+      case 1:
+        done(root.field(&Larder::stock).erase("key " + std::to_string(1000 + key)));
+        return;
+      case 2:
+        done(root.field(&Larder::tags).erase(key % 20));
+        return;
+      case 3:
+        past.insert("tags " + std::to_string(key % 20) + " has " + text);
+        return done(root.field(&Larder::tags).put(key % 20, std::vector{text}));
+      case 4:
+      case 5:
+      case 6:
+        past.insert("list " + text);
+        return done(root.field(&Larder::list).push_back(text));
+      case 7:
+      case 8:
+        past.insert("counts " + std::to_string(key) + " = " + std::to_string(made));
+        return done(root.field(&Larder::counts).put(key, made));
+      default:
+        past.insert("stock key " + std::to_string(1000 + key) + " = " + text);
+        return done(root.field(&Larder::stock).put("key " + std::to_string(1000 + key), text));
+    }
+  }
+
+  void run_program(int changes) {
+    auto document = done(kladde::Document<Larder>::open_or_create(disk, k_path));
+    for (int i = 0; i < changes; ++i) {
+      change(document);
+    }
+    done(document.close());
+  }
+
+  Larder value_at(const std::string& path) {
+    return done(done(kladde::Document<Larder>::open(disk, path, {.read_only = true})).root().get());
+  }
+
+  SalvageReport salvage_without_page(const base::Bytes& intact, std::uint64_t page) {
+    done(disk.put(k_path, intact));
+    done(disk.rot(k_path, page * k_page_bytes, base::Bytes(k_page_bytes)));
+    const std::string target = "/salvaged-" + std::to_string(++made);
+    const SalvageRequest request{&environment, 1,  1U << 30,
+                                 target,       {}, {{"fill-from", "/copy"}, {"drop-damaged", "1"}}};
+    FindingList findings;
+    const auto source = model::SalvageSource::open(*find_format("kladde"), disk, k_path, request);
+    return done(done(source)->salvage(request, findings));
+  }
+
+  static std::uint64_t count_of(const SalvageReport& report, std::string_view code) {
+    const auto found = std::ranges::find(report.consequences, code, &Consequence::code);
+    return found != report.consequences.end() ? found->count : 0;
+  }
+
+  io::FixedEnvironment environment{1'704'067'200'000'000'000, 1'000'000};
+  io::SimulatedFileSystem disk{{&environment, false}};
+  std::mt19937 chance{7};
+  std::uint32_t made = 0;
+  LarderEntries past;
+};
+
+TEST_F(FillOfEntries, NoneThatIsUnchangedSinceTheBackupIsLostAndNoneIsInvented) {
+  std::uint64_t taken = 0;
+  run_program(400);
+  for (int round = 0; round < 3; ++round) {
+    done(disk.put("/copy", done(disk.get(k_path))));
+    for (int runs = 0; runs < 3; ++runs) {
+      run_program(40);
+    }
+    const base::Bytes intact = done(disk.get(k_path));
+    LarderEntries unchanged;
+    std::ranges::set_intersection(entries_of(value_at("/copy")), entries_of(value_at(k_path)),
+                                  std::inserter(unchanged, unchanged.end()));
+    for (std::uint64_t page = 2; page < intact.size() / k_page_bytes; ++page) {
+      SCOPED_TRACE("round " + std::to_string(round) + ", page " + std::to_string(page));
+      const SalvageReport report = salvage_without_page(intact, page);
+      if (std::ranges::count(report.consequences, Consequence::Harm::wrong, &Consequence::harm)) {
+        continue;  // a page of the address table, so only a restore helps
+      }
+      const Larder value = value_at(report.target);
+      const LarderEntries entries = entries_of(value);
+      EXPECT_TRUE(std::ranges::includes(past, entries));
+      EXPECT_TRUE(std::ranges::is_sorted(value.list));
+      LarderEntries lost;
+      std::ranges::set_difference(unchanged, entries, std::inserter(lost, lost.end()));
+      EXPECT_THAT(lost, ::testing::IsEmpty());
+      if (count_of(report, "entries_from_backup") != 0) {
+        EXPECT_EQ(count_of(report, "entries_kept"), entries.size() + value.tags.size());
+        taken += count_of(report, "entries_from_backup");
+      }
+    }
+    done(disk.put(k_path, intact));
+  }
+  EXPECT_GT(taken, 100U);
+}
+
+TEST_F(FillOfEntries, NoneComesFromAnotherHistory) {
+  run_program(300);
+  const base::Bytes common = done(disk.get(k_path));
+  run_program(40);
+  done(disk.put("/copy", done(disk.get(k_path))));
+  done(disk.put(k_path, common));
+  run_program(40);
+  run_program(40);
+  const base::Bytes intact = done(disk.get(k_path));
+  std::uint64_t taken = 0;
+  for (std::uint64_t page = 2; page < intact.size() / k_page_bytes; ++page) {
+    taken += count_of(salvage_without_page(intact, page), "entries_from_backup");
+  }
+  EXPECT_EQ(taken, 0U);
+}
+
+TEST_F(FillOfEntries, NoneComesFromAnEarlierDocumentAtTheSamePath) {
+  const auto count_up = [this](std::uint32_t from) {
+    auto document = done(kladde::Document<Larder>::open_or_create(disk, k_path));
+    for (std::uint32_t key = 0; key < 1500; ++key) {
+      done(document.root().field(&Larder::counts).put(key, from + key));
+    }
+    done(document.close());
+  };
+  count_up(0);
+  done(disk.put("/copy", done(disk.get(k_path))));
+  done(disk.erase(k_path));
+  for (const std::uint32_t from : {10'000U, 20'000U, 30'000U}) {
+    count_up(from);
+  }
+  const base::Bytes intact = done(disk.get(k_path));
+  std::uint64_t lost = 0;
+  for (std::uint64_t page = 2; page < intact.size() / k_page_bytes; ++page) {
+    const SalvageReport report = salvage_without_page(intact, page);
+    EXPECT_EQ(count_of(report, "entries_from_backup"), 0U) << page;
+    lost += count_of(report, "unnamed_entries_lost");
+  }
+  EXPECT_GT(lost, 0U);
+}
+
+}  // namespace
+}  // namespace varve::test

@@ -290,6 +290,7 @@ class Document:
     def __init__(self):
         self.value = {"season": "summer", "shopping": [], "stock": {}}
         self.allocations, self.journal = [], []
+        self.ever_wanted, self.ever_stocked = set(), {}
 
     def create(self, path, env):
         pass  # its program creates it
@@ -311,9 +312,11 @@ class Document:
             for number in range(1000 * day, 1000 * day + 61):
                 shopping.append(f"{WORDS[number % len(WORDS)] * (1 + number % 11)} {number}")
                 obey("want", shopping[-1].encode())
+            self.ever_wanted.update(shopping)
             for count in range(53):
                 stock[shopping.pop(0)] = count
                 obey("buy", count)
+            self.ever_stocked |= stock
             for name in list(stock)[day::13]:
                 del stock[name]
                 obey("use", name.encode())

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A file system that counts the bytes that are read through it.
+// A file system that counts the bytes that are read and written through it.
 #pragma once
 
 #include <atomic>
@@ -16,6 +16,7 @@ class CountingFileSystem final : public io::ForwardingFileSystem {
  public:
   explicit CountingFileSystem(io::FileSystem& files) : ForwardingFileSystem(files) {}
   std::uint64_t take_count() { return count_.exchange(0); }
+  std::uint64_t written_bytes() const { return written_; }
   // If set, runs after each read, on the reading thread, with the number of bytes read.
   std::function<void(std::size_t)> after_read;
 
@@ -41,6 +42,10 @@ class CountingFileSystem final : public io::ForwardingFileSystem {
         files_.after_read(got.value_or(0));
       }
       return got;
+    }
+    Result<void> write_at(std::span<const std::byte> bytes, std::uint64_t offset) override {
+      files_.written_ += bytes.size();
+      return inner().write_at(bytes, offset);
     }
 
    private:
@@ -77,6 +82,7 @@ class CountingFileSystem final : public io::ForwardingFileSystem {
   }
 
   std::atomic<std::uint64_t> count_{0};
+  std::atomic<std::uint64_t> written_{0};
 };
 
 }  // namespace varve::test

@@ -1,0 +1,207 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Damages an aged store once, runs `varve repair` with its backups, and judges it by the model.
+
+    single_damage_test.py [--damages N] [--first SEED] [--missed-nights N] [--verbose] [STORE]...
+
+1. The repaired store verifies, its application can use it, and it has no wrong value.
+2. Nothing is lost that a backup has.
+3. No other command that gives no wrong value does less harm. A held job is no harm.
+4. The exit code is 0 only if no harm was done, or if no file shows it."""
+
+import argparse
+import collections
+import dataclasses
+import itertools
+import json
+import os
+import pathlib
+import random
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "aged"))
+
+import aged_stores
+from harm import Unusable, call, judge_of
+
+SECTOR_BYTES = 512
+KINDS = ("flipped bit", "zeroed sector", "overwritten sector", "cut", "emptied", "missing")
+KIND_WEIGHTS = (3, 3, 3, 2, 1, 1)
+DATA_FILE = re.compile(r"seg_\d+\.(bin|jss)|\d+\.tay|.*\.kladde")
+CONSENT = ("--yes", "--discard-newer", "--accept-unproven")
+RECOVERIES = {"log": [[], ["--keep-valid-prefix"], ["--discard-frames-behind-end"]]}
+SALVAGES = {"log": [[], ["--keep-frames-behind-end"]], "queue": [[], ["--hold"]], "recording": [[]],
+            "document": [[], ["--drop-damaged"], ["--drop-damaged", "--world", "older"],
+                         ["--drop-damaged", "--world", "newer"]]}
+
+
+@dataclasses.dataclass
+class Damage:
+    file: pathlib.Path  # relative to the store's parent
+    kind: str
+    offset: int
+    noise: bytes
+
+    def __str__(self):
+        place = "" if self.kind in ("emptied", "missing") else f" at {self.offset}"
+        return f"{self.file.name}: {self.kind}{place}"
+
+    def apply(self, home):
+        """As a disk does it, without changing the file's times."""
+        path = home / self.file
+        before = path.stat()
+        if self.kind == "missing":
+            path.unlink()
+            return
+        with path.open("r+b") as file:
+            if self.kind in ("cut", "emptied"):
+                file.truncate(self.offset if self.kind == "cut" else 0)
+            elif self.kind == "flipped bit":
+                byte = os.pread(file.fileno(), 1, self.offset)[0] ^ 1 << self.noise[0] % 8
+                os.pwrite(file.fileno(), bytes([byte]), self.offset)
+            else:
+                sector = self.offset - self.offset % SECTOR_BYTES
+                data = self.noise if self.kind == "overwritten sector" else bytes(SECTOR_BYTES)
+                os.pwrite(file.fileno(), data[: before.st_size - sector], sector)
+        os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+class Trials:
+    """Copies of one aged store, which all take the same place beside its backups."""
+
+    def __init__(self, kind, directory, missed_nights):
+        self.original = aged_stores.original(kind)
+        self.store = aged_stores.copy(kind, directory)
+        for _ in range(missed_nights):
+            shutil.rmtree(self.store.backups / self.store.nights.popitem()[0])
+        self.judge = judge_of(self.store)
+        self.staying = set(directory.iterdir()) - {self.store.path}
+        root = self.original.path
+        files = [root] if root.is_file() else sorted(filter(pathlib.Path.is_file, root.rglob("*")))
+        # The zeros after a log's end are most of its file.
+        self.used_bytes = {file: len(file.read_bytes().rstrip(b"\0")) for file in files}
+        self.data_files = [file for file in files if DATA_FILE.fullmatch(file.name)]
+        self.side_files = [file for file in files if file not in self.data_files]
+
+    def damage(self, seed):
+        chance = random.Random(f"{self.store.model.kind} {seed}")
+        is_side = self.side_files and chance.random() < 0.3
+        file = chance.choice(self.side_files if is_side else self.data_files)
+        used = self.used_bytes[file]
+        kind = chance.choices(KINDS, KIND_WEIGHTS)[0] if used else "missing"
+        return Damage(file.relative_to(self.original.home), kind, chance.randrange(used or 1),
+                      chance.randbytes(SECTOR_BYTES))
+
+    def run(self, damage, *words):
+        """Runs a command on a newly damaged copy."""
+        for path in set(self.store.home.iterdir()) - self.staying:
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
+        subprocess.run(["cp", "-a", "--sparse=always", self.original.path, self.store.home],
+                       check=True)
+        self.adopt_backups()
+        damage.apply(self.store.home)
+        return call(*words)
+
+    def adopt_backups(self):
+        """Makes the backups those of the new copy, which they would take for another store."""
+        born = subprocess.run(["stat", "-c", "%.6W", self.store.path], capture_output=True,
+                              text=True, check=True).stdout
+        for path in self.store.backups.glob("*/backup.json"):
+            catalogue = json.loads(path.read_text()) | {"origin": str(self.store.path)}
+            if catalogue.get("origin_birth"):
+                catalogue["origin_birth"] = int(re.sub(r"\D", "", born))
+            path.write_text(json.dumps(catalogue))
+
+    def rivals(self):
+        kind, path, backups = self.store.model.kind, self.store.path, self.store.backups
+        for options in RECOVERIES.get(kind, [[]]):
+            yield ["recover", path, *options]
+        fills = [], ["--fill-from", backups], ["--fill-from", backups, "--fill-unproven"]
+        for options, fill in itertools.product(SALVAGES[kind], fills):
+            yield ["salvage", "--replace", path, *options, *fill]
+        yield ["restore", self.store.last_night()[0], "-o", path, "--replace"]
+
+    def best_rival(self, damage):
+        """The least harm that another command does without a wrong value, and that command."""
+        found = []
+        for words in self.rivals():
+            # A refusal leaves the damaged store, which `repair` must beat only if it is usable.
+            if self.run(damage, *words).returncode > 2:
+                continue
+            try:
+                harm = self.judge(self.store.path)
+            except Unusable:
+                continue
+            if not harm.wrong:
+                found.append((harm, " ".join(word for word in words if isinstance(word, str))))
+        return min(found, key=lambda one: one[0].total, default=(None, None))
+
+    def try_damage(self, damage):
+        """Returns what happened, and which of the rules it breaks."""
+        done = self.run(damage, "repair", self.store.path, "--backups", self.store.backups,
+                        "--json", *CONSENT)
+        if done.returncode > 1:
+            return f"exit code {done.returncode}: {done.stderr or done.stdout:.400}", ["unrepaired"]
+        method = json.loads(done.stdout)["method"]
+        try:
+            harm = self.judge(self.store.path)
+        except Unusable as error:
+            return f"{method}, but {error}", ["unrepaired"]
+        story, notes = f"{method}, exit code {done.returncode}, {harm}", []
+        notes += ["wrong value"] if harm.wrong else []
+        notes += ["a backup had it"] if harm.in_backup else []
+        if harm.total:
+            notes += ["harm"] if done.returncode else ["harm", "unannounced"]
+            least, command = self.best_rival(damage)
+            if least and least.total < harm.total:
+                story += f"; `{command}`: {least}"
+                notes.append("a rival did less")
+        return story, notes
+
+
+def excuse(kind, damage, note):
+    """Why a damage may break a rule, or None."""
+    if (kind, damage.kind, note) == ("document", "missing", "unrepaired"):
+        return "a missing store may be an unmounted volume, so `repair` only advises a restore"
+    return None
+
+
+def try_store(kind, options):
+    """Prints the counts, and returns the number of damages that break a rule without an excuse."""
+    seeds = range(options.first, options.first + options.damages)
+    counts, failures = collections.Counter(), 0
+    with tempfile.TemporaryDirectory() as scratch:
+        trials = Trials(kind, pathlib.Path(scratch).resolve(), options.missed_nights)
+        for seed in seeds:
+            damage = trials.damage(seed)
+            story, notes = trials.try_damage(damage)
+            counts.update(notes)
+            broken = {note: excuse(kind, damage, note) for note in notes if note != "harm"}
+            failures += None in broken.values()
+            if broken or options.verbose:
+                print(f"{kind} {seed}: {damage}: {story}", flush=True)
+            for note, reason in broken.items():
+                print(f"  {note}: {reason or 'FAILED'}")
+    names = ("harm", "unrepaired", "wrong value", "a backup had it", "a rival did less",
+             "unannounced")
+    print(f"{kind}: {len(seeds)} damages;", "; ".join(f"{name} {counts[name]}" for name in names))
+    return failures
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("stores", nargs="*", default=list(SALVAGES))
+    parser.add_argument("--damages", type=int, default=6)
+    parser.add_argument("--first", type=int, default=0)
+    parser.add_argument("--missed-nights", type=int, default=0,
+                        help="remove the newest backups; the queue has compacted since the others")
+    parser.add_argument("--verbose", action="store_true")
+    options = parser.parse_args()
+    return 1 if sum(try_store(kind, options) for kind in options.stores) else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

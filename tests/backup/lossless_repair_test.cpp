@@ -149,6 +149,25 @@ TEST_P(LosslessRepair, ASalvageThatLosesRecordsIsNone) {
   EXPECT_FALSE(store.exists(store.k_note));
 }
 
+TEST(LosslessRepairOfALog, LetsGoOfABackupThatLacksTheFirstSegment) {
+  RepairedStore log("log");
+  done(log.disk.erase(log.segment(0)));
+  ASSERT_EQ(log.night(), "");
+  ASSERT_TRUE(is_filled_completely(log.repair({{"fill-from", "/backups"}})));
+  log.append(3);
+  log.night();
+  EXPECT_EQ(log.warning, "");
+  EXPECT_EQ(log.backups(), 1U);
+}
+
+TEST(LosslessRepairOfAQueue, ACutEndIsNone) {
+  RepairedStore queue("tay2");
+  const std::string last = queue.segment(9);
+  done(queue.disk.set_size(last, done(queue.disk.identity_of(last)).size_bytes - 20));
+  queue.repair({{"hold", "1"}});
+  EXPECT_FALSE(queue.exists(queue.k_note));
+}
+
 // A mount point keeps its creation time, so only the originals inside it show a repair.
 TEST(LosslessRepairInAMountPoint, IsNotedInsideAndExcusesNoLaterOne) {
   for (const char* const kind : {"log", "tay2", "jss"}) {

@@ -161,13 +161,14 @@ Replacements replacements_between(ReplacementMarks then, const ReplacementMarks&
 }
 
 bool loses_no_record(const SalvageReport& report) {
-  const bool omits_bytes = report.missing_bytes() != 0 || report.unknown_records != 0;
-  if ((omits_bytes && report.verdict != Verdict::torn) || report.lost.records != 0 ||
-      report.set_aside.records != 0 || report.absent_bytes != 0 || report.absent_unknown) {
+  // A torn end counts too, because a cut file can look the same.
+  if (report.missing_bytes() != 0 || report.unknown_records != 0 || report.lost.records != 0 ||
+      report.absent_bytes != 0 || report.absent_unknown) {
     return false;
   }
-  return std::ranges::none_of(report.consequences, [](const Consequence& one) {
-    return one.harm >= Consequence::Harm::lost;
+  // Jobs are held only if events of theirs may be lost.
+  return std::ranges::all_of(report.consequences, [](const Consequence& one) {
+    return one.harm == Consequence::Harm::none || one.harm == Consequence::Harm::changed;
   });
 }
 

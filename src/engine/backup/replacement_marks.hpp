@@ -45,8 +45,8 @@ struct Replacements {
 // What has happened to a store between the two times.
 Replacements replacements_between(ReplacementMarks then, const ReplacementMarks& now);
 
-// Whether a salvage gives up at most the unfinished write of a crash, by its report. The caller
-// must also know that it took no unproven bytes, and chose no older state.
+// Whether a salvage gives up nothing, by its report. The caller must also know that it took no
+// unproven bytes, and chose no older state.
 bool loses_no_record(const SalvageReport& report);
 
 // Step 2, after the swap that has moved the original of `store` to `kept`. `before` are the marks

@@ -14,10 +14,13 @@
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/replacement_marks.hpp"
 #include "engine/backup/shared_history.hpp"
+#include "engine/function_sink.hpp"
 #include "engine/replace/staging_directory.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/read_meter.hpp"
 #include "model/consequences.hpp"
+#include "model/cursor.hpp"
+#include "model/extra_columns.hpp"
 #include "model/lost_records.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/compare_copies.hpp"
@@ -223,6 +226,29 @@ class SeriesBackup {
            !replacements_since(last, now).value_or(model::Replacements()).repaired_losslessly;
   }
 
+  // Whether damage to a backup hides the numbers of records, which a comparison then counts
+  // wrongly.
+  bool hides_numbers(const std::string& name) const {
+    const auto view = view_of(place_of(name));
+    if (!view) {
+      return false;
+    }
+    const model::CursorMaker maker(format_, (*view)->schema(Face::log));
+    if (maker.has_sequence() || maker.counts_rows()) {
+      return false;
+    }
+    ScanRequest request;
+    request.threads = request_.threads;
+    request.max_memory_bytes = request_.max_memory_bytes;
+    model::FunctionSink sink([](const Batch&) { return true; });
+    FindingList ignored(0);
+    const auto all = (*view)->scan(request, sink, ignored);
+    request.predicate.terms = {{std::string(model::k_number_column), "0.."}};
+    const auto numbered = (*view)->scan(request, sink, ignored);
+    return all &&
+           (numbered ? numbered->rows < all->rows : model::is_caused_by_damage(numbered.error()));
+  }
+
   // Compares `earlier_[index]` with the copy or store at `later`, which has the marks `marks`.
   Result<void> compare(std::size_t index, const std::string& later,
                        const Result<model::ReplacementMarks>& marks, bool is_due,
@@ -235,10 +261,14 @@ class SeriesBackup {
         facts.recreated || facts.repaired || facts.held || since.repaired_losslessly;
     auto found = compare_copies(format_, files_, store_path(files_, place_of(earlier_[index].name)),
                                 store_path(files_, later), open_options(), {replaced, is_due});
-    // It is a copy of the very damage that the repair has undone, so it has nothing of its own.
-    if (!found && !facts.verified && since.repaired_losslessly &&
-        model::is_caused_by_damage(found.error())) {
-      found = model::Succession::undecided;
+    // If it is a copy of the very damage that the repair has undone, it has nothing of its own.
+    if (!facts.verified && since.repaired_losslessly) {
+      const bool is_incomparable =
+          found ? *found == model::Succession::lost && hides_numbers(earlier_[index].name)
+                : model::is_caused_by_damage(found.error());
+      if (is_incomparable) {
+        found = model::Succession::undecided;
+      }
     }
     VARVE_ASSIGN(facts.succession, std::move(found));
     return {};

@@ -134,6 +134,7 @@ class InPlaceSalvage {
   Result<void> build(const std::string& staged) {
     SalvageRequest writing = request_;
     writing.target = staged;
+    change_context(writing).defers_receipt = true;  // see rewrite_receipt()
     for (const std::string& file : intact_) {
       allow_sharing(writing, file);
     }

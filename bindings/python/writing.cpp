@@ -144,13 +144,14 @@ std::pair<RawText, RawText> salvage(const std::string& path, const std::string& 
 
 // `consent` has the members of RepairConsent, in their order.
 RawText repair(const std::string& path, const std::string& backups, const std::string& format,
-               unsigned threads, bool dry_run, const std::tuple<bool, bool, bool>& consent,
-               const Words& words) {
+               unsigned threads, std::uint64_t max_memory_bytes, bool dry_run,
+               const std::tuple<bool, bool, bool>& consent, const Words& words) {
   RepairRequest request;
   request.backups = backups;
   request.dry_run = dry_run;
   request.consent = {std::get<0>(consent), std::get<1>(consent), std::get<2>(consent)};
   request.threads = threads;
+  request.max_memory_bytes = max_memory_bytes;
   request.options.insert(words.begin(), words.end());
   return {to_json(unwrap(store::repair(formats(), path, request, format))).text()};
 }

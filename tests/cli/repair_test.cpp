@@ -378,7 +378,7 @@ TEST_F(Repair, RefusalsNameTheStoreAndTheNextCommand) {
     refuses("varve " + verb + " my-jss other", 64, "did you mean -o other?");
   }
   refuses("varve check my-jss", 64, "`varve verify STORE`");
-  refuses("varve repair my-jss", 64, "neither writes");
+  refuses("varve fix my-jss", 64, "`varve repair STORE`");
   refuses("varve serve my-jss --port 1", 64, "did you mean --listen?");
   refuses("varve serve my-jss --listen 9000x", 64, "ADDR:PORT");
   refuses("varve append absent </dev/null", 66, "`varve init");

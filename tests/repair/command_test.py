@@ -188,10 +188,24 @@ class Repair(StoreTest):
         self.varve("backup", "data", "--into", "backups")
         for tenant in tenants[1:]:
             self.damage(tenant, extents[1])
-        self.assertIn("other tenants", self.repair("data", "--backups", "backups", expect=1)[-1])
+        self.assertIn("other tenants", self.repair("data", "--backups", "backups", expect=2)[-1])
         self.repair("data", "--backups", "backups", expect=0)
         self.assert_left_alone("data", "--backups", "backups")
         self.assertEqual([self.records_in("arena", one) for one in tenants], [{0, 1, 2}] * 3)
+        shutil.rmtree(tenants[0])
+        self.repair("data", "--backups", "backups", expect=2)
+
+    def test_a_wrecked_backup_is_passed_over_and_a_known_loss_is_never_healthy(self):
+        store, extents = self.backed_up("jss")
+        oldest = next((self.work / "backups").iterdir())
+        self.varve("backup", store, "--into", "backups")
+        for segment in oldest.rglob("*.jss"):
+            segment.unlink()
+        self.assert_left_alone(store, "--backups", "backups")
+        (store / extents[-1].file).unlink()
+        self.add("jss", store, RECORDS)
+        self.assertIn("has lost records",
+                      self.varve("repair", store, "--backups", "backups", expect=2).stderr)
 
     def test_a_live_writer_is_refused(self):
         store = self.work / "archive"

@@ -330,7 +330,7 @@ def writer(path, format="", **options):
 
 
 def repair(path, backups=None, *, yes=False, discard_newer=False, accept_unproven=False,
-           dry_run=False, format="", threads=0, **options):
+           dry_run=False, format="", threads=0, max_memory_bytes=1 << 30, **options):
     """Repairs the store in the way that does the least harm, as `varve repair` does, and keeps the
     original. `backups` is a directory of nightly backups, or one backup. A healthy store is left
     alone, and one that a writer has open raises varve.Error.
@@ -342,8 +342,8 @@ def repair(path, backups=None, *, yes=False, discard_newer=False, accept_unprove
     report["summary"] says what was lost and what to do next. Returns the report, schema
     varve.repair/1."""
     return json.loads(_varve.repair(
-        os.fsencode(path), os.fsencode(backups or ""), format, threads, bool(dry_run),
-        (bool(yes), bool(discard_newer), bool(accept_unproven)), _words(options)))
+        os.fsencode(path), os.fsencode(backups or ""), format, threads, max_memory_bytes,
+        bool(dry_run), (bool(yes), bool(discard_newer), bool(accept_unproven)), _words(options)))
 
 
 def salvage(path, target=None, format="", threads=0, *, max_loss=None, replace=False,

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/shell_word.hpp"
 #include "base/words.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
@@ -70,6 +71,30 @@ std::vector<std::string> tenants_in(const Format& format, io::FileSystem& files,
   return out;
 }
 
+Result<void> refuse_lost_tenant(const Format& format, io::FileSystem& files,
+                                const std::string& path, const RepairRequest& request) {
+  if (request.backups.empty()) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto backups, backups_of(format, files, path, request.backups));
+  const auto newest = std::ranges::find(backups, true, &StoreBackup::verified);
+  if (newest == backups.end()) {
+    return {};
+  }
+  for (const std::string& saved : tenants_in(format, files, newest->path, request)) {
+    if (const std::string tenant = path + saved.substr(newest->path.size());
+        !files.identity_of(tenant)) {
+      return fail(
+          ErrorCode::damaged, "repair",
+          fmt::format("this tenant is missing; unless it was removed on purpose, run `varve "
+                      "restore {} -o {}`",
+                      base::shell_word(saved), base::shell_word(tenant)),
+          tenant);
+    }
+  }
+  return {};
+}
+
 // Each tenant has its own plan, which needs its own consent. So one run repairs one of them.
 Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
                                         const Format& format, io::FileSystem& files,
@@ -78,6 +103,7 @@ Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
                                         const RepairRequest& request) {
   RepairReport healthy{.path = path, .format = std::string(format.name())};
   std::vector<std::pair<std::string, std::string>> broken;  // with the place of their backups
+  std::vector<Error> hopeless;
   for (const std::string& tenant : tenants) {
     RepairRequest dry_run = request;
     dry_run.dry_run = true;
@@ -85,6 +111,10 @@ Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
     if (!plan && plan.error().reason == k_foreign_backups_reason) {  // it may be newer than they
       dry_run.backups.clear();
       plan = repair_store(formats, format, files, tenant, dry_run);
+    }
+    if (!plan && plan.error().code == ErrorCode::damaged) {  // it must not block the others
+      hopeless.push_back(plan.error());
+      continue;
     }
     VARVE_TRY(plan);
     healthy.backups_found = std::max(healthy.backups_found, plan->backups_found);
@@ -94,17 +124,21 @@ Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
       std::ranges::move(plan->consequences, std::back_inserter(healthy.consequences));
     }
   }
+  if (broken.empty() && !hopeless.empty()) {
+    return std::unexpected(hopeless.front());
+  }
   if (!request.backups.empty() && healthy.backups_found == 0) {
     return refuse_foreign_backups(path, request.backups);
   }
   if (broken.empty()) {
+    VARVE_TRY(refuse_lost_tenant(format, files, path, request));
     return healthy;
   }
   RepairRequest first = request;
   first.backups = broken.front().second;
   VARVE_ASSIGN(RepairReport report,
                repair_store(formats, format, files, broken.front().first, first));
-  if (const std::uint64_t others = broken.size() - 1; others != 0) {
+  if (const std::uint64_t others = broken.size() - 1 + hopeless.size(); others != 0) {
     report.consequences.push_back(
         {"tenants_remain", model::Harm::delayed, model::Bound::exact, others,
          "a repair is also needed by " + model::count_of(others, "other tenant")});
@@ -135,6 +169,9 @@ Result<RepairReport> repair(std::span<const Format* const> formats, const std::s
     if (const auto tenants = tenants_in(*found, files, path, request); !tenants.empty()) {
       return repair_next_tenant(formats, *found, files, path, tenants, request);
     }
+  }
+  if (report && !report->command.empty() && !format.empty()) {
+    report->command += " --format " + std::string(format);
   }
   return report;
 }

@@ -11,6 +11,7 @@
 #include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/fill/overlay.hpp"
+#include "engine/other_reading.hpp"
 #include "io/join.hpp"
 #include "store/backup/backup_directory.hpp"
 
@@ -71,6 +72,11 @@ bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::s
          share_most_pages(files, store, backup.path).value_or(false);
 }
 
+Consequence damaged_backup(const StoreBackup& backup) {
+  return {"backup_damaged", Consequence::Harm::none, Consequence::Bound::exact, 1,
+          backup.path + " is passed over, because it is damaged"};
+}
+
 }  // namespace
 
 bool is_backup_or_its_store(io::FileSystem& files, const std::string& path) {
@@ -96,8 +102,16 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
     return refuse_foreign_backups(store, directory);
   }
   VARVE_ASSIGN(std::vector<StoreBackup> backups, std::move(found));
+  std::vector<Consequence> passed_over;
+  std::erase_if(backups, [&](const StoreBackup& backup) {
+    const bool is_no_store = format.detect(files, backup.path) == Confidence::none;
+    if (is_no_store) {
+      passed_over.push_back(damaged_backup(backup));
+    }
+    return is_no_store;
+  });
   if (std::ranges::any_of(backups, &StoreBackup::is_of_this_path)) {
-    return RepairBackups{std::move(backups)};
+    return RepairBackups{std::move(backups), false, std::move(passed_over)};
   }
   // The store may have been moved or copied, which only its contents can show.
   const std::string id = store_id_of(format, files, store);
@@ -106,7 +120,7 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
     VARVE_ASSIGN(const model::Kinship kinship, kinship_of(format, files, store, backup, options));
     if (kinship == model::Kinship::continued || kinship == model::Kinship::ahead ||
         (!id.empty() && id == store_id_of(format, files, backup.path))) {
-      return RepairBackups{std::move(backups)};
+      return RepairBackups{std::move(backups), false, std::move(passed_over)};
     }
     is_refuted = is_refuted || model::is_refuted(kinship);
   }
@@ -115,7 +129,39 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
   }
   const bool is_doubtful = !is_of_moved_store(files, store, backups.front()) &&
                            !is_copy_of_origin(format, files, store, backups.front(), options);
-  return RepairBackups{std::move(backups), is_doubtful};
+  return RepairBackups{std::move(backups), is_doubtful, std::move(passed_over)};
+}
+
+Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::FileSystem& files,
+                                                    const std::string& store,
+                                                    std::span<const StoreBackup> backups,
+                                                    const OpenOptions& options,
+                                                    std::vector<Consequence>& passed_over) {
+  for (const StoreBackup& backup : backups) {
+    if (backup.replaced_since) {  // the operator has seen what that repair or restore gave up
+      break;
+    }
+    if (!backup.verified) {  // it has the damage that the store had then
+      continue;
+    }
+    const auto has_lost = has_lost_records(format, files, store, backup, options);
+    if (has_lost) {
+      return *has_lost ? &backup : nullptr;
+    }
+    if (model::is_inconclusive(has_lost.error()) && has_lost.error().system_errno != ENOENT) {
+      return std::unexpected(has_lost.error());
+    }
+    passed_over.push_back(damaged_backup(backup));
+  }
+  return nullptr;
+}
+
+std::unexpected<Error> refuse_lost_records(const std::string& store, const StoreBackup& backup) {
+  return fail(ErrorCode::damaged, "repair",
+              "the store verifies, but has lost records of " + backup.path +
+                  ", and no repair can put them back among its newer ones; nothing was changed. "
+                  "Keep that backup, and read them from there",
+              store);
 }
 
 const Format* format_of_backups(std::span<const Format* const> formats, io::FileSystem& files,

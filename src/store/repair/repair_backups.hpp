@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "store/backup/store_backups.hpp"
+#include "varve/consequence.hpp"
 #include "varve/store.hpp"
 
 namespace varve::store {
@@ -16,6 +17,7 @@ struct RepairBackups {
   // They were made from another path, and nothing shows whether from this store. Only bytes that
   // the store itself proves may then be taken.
   bool is_doubtful = false;
+  std::vector<Consequence> passed_over = {};  // one for each that is no store any more
 };
 
 // Fails if `directory` cannot be read, or has no backup that may be of this store.
@@ -29,6 +31,15 @@ bool is_backup_or_its_store(io::FileSystem& files, const std::string& path);
 inline constexpr const char* k_foreign_backups_reason = "backups";
 std::unexpected<Error> refuse_foreign_backups(const std::string& store,
                                               const std::string& directory);
+
+// Compares a store that verifies with the newest backup that can be compared. Returns that backup
+// if the store has lost records of it, and otherwise null. Adds the damaged ones to `passed_over`.
+Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::FileSystem& files,
+                                                    const std::string& store,
+                                                    std::span<const StoreBackup> backups,
+                                                    const OpenOptions& options,
+                                                    std::vector<Consequence>& passed_over);
+std::unexpected<Error> refuse_lost_records(const std::string& store, const StoreBackup& backup);
 
 // For a store that is too damaged to be detected: the format of the backups that were made from its
 // path, or null.

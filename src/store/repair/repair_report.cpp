@@ -53,6 +53,8 @@ constexpr Phrase k_uncounted_losses[] = {
     {"newer_changes_lost", "whatever is newer than the backup"},
     {"unproven_fill", "anything that followed the backup's records"},
     {"end_unproven", "nothing if a crash explains its end"},
+    {"backup_has_more", "records that only a backup has"},
+    {"entries_from_backup", "any later changes to the entries that come from the backup"},
     {"start_lost", "the rows before its first segment"},
     {"settings_lost", "its policies"},
     {"retention_lost", "its retention"},
@@ -63,6 +65,8 @@ constexpr Phrase k_uncounted_losses[] = {
 constexpr Phrase k_next_steps[] = {
     {"bad_sectors unreadable_bytes", "check the disk"},
     {"fault_remains", "run `varve verify STORE` for the fault that remains"},
+    {"backup_has_more", "run the repair again, to see whether those can come back"},
+    {"unproven_records", "check the log's last records"},
     {"tenants_remain", "repair the data directory again, for its other tenants"},
     {"jobs_held", "review `varve job list STORE --held`"},
     {"settings_lost policy_changes", "check `varve job policy STORE`"},
@@ -174,7 +178,8 @@ int exit_code(const RepairReport& report) {
   if (report.outcome == RepairOutcome::healthy) {
     return 0;
   }
-  if (report.outcome == RepairOutcome::repaired) {
+  if (report.outcome == RepairOutcome::repaired &&
+      std::ranges::count(report.consequences, "tenants_remain", &Consequence::code) == 0) {
     return report.harm() == Harm::none ? 0 : 1;
   }
   return exit_code(Verdict::damaged);

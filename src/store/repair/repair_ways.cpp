@@ -271,7 +271,7 @@ void RepairWays::weigh_restore(const std::string& backup) {
     facts.lost = best.facts.lost;
     facts.lost.count += unseen_loss_ + undone;
     facts.lost.count -= regained;
-    facts.discards_newer = undone != 0;
+    facts.discards_newer = undone != 0 || best.facts.discards_newer;
     // The damage may hide later changes, so even a restore that undoes nothing may lose some.
     facts.delayed.unknown_parts = 1;
   } else {

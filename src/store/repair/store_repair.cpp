@@ -13,6 +13,7 @@
 
 #include "base/assert.hpp"
 #include "base/shell_word.hpp"
+#include "base/words.hpp"
 #include "engine/backup/intent.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/overlay.hpp"
@@ -35,8 +36,9 @@ using model::Harm;
 // Whether an error of a salvage says that the store is broken, and not that the request or the
 // machine is at fault. Only then may a backup take its place.
 bool shows_broken_store(const Error& error) {
-  return error.code == ErrorCode::damaged || error.code == ErrorCode::torn ||
-         error.code == ErrorCode::not_a_store || error.system_errno == ENOENT;
+  return error.reason != model::k_fill_from_option &&
+         (error.code == ErrorCode::damaged || error.code == ErrorCode::torn ||
+          error.code == ErrorCode::not_a_store || error.system_errno == ENOENT);
 }
 
 std::unexpected<Error> refuse_unknown_verdict(const std::string& path) {
@@ -76,10 +78,12 @@ class StoreRepair {
                    backups_for_repair(format_, files_, path_, request_.backups, open_));
       backups_ = std::move(found.all);
       are_backups_doubtful_ = found.is_doubtful;
+      passed_over_ = std::move(found.passed_over);
       report_.backups_found = backups_.size();
     }
     VARVE_TRY(make_plan());
     plan_rewinds();
+    std::ranges::move(passed_over_, std::back_inserter(report_.consequences));
     if (report_.method == RepairMethod::none) {
       return std::move(report_);
     }
@@ -146,13 +150,23 @@ class StoreRepair {
       salvage_.options.emplace(model::k_skip_unreadable_option, "1");
     }
     auto trial = try_salvage();
-    if (!trial && shows_broken_store(trial.error())) {
+    const auto is_to_blame = [&](const StoreBackup& backup) {
+      return trial.error().path.starts_with(backup.path);
+    };
+    if (!trial && shows_broken_store(trial.error()) &&
+        std::ranges::none_of(backups_, is_to_blame)) {
       obstacle_ = trial.error();
       return std::nullopt;
     }
     VARVE_TRY(trial);
     if (trial->report.verdict == Verdict::unknown) {
       return refuse_unknown_verdict(path_);
+    }
+    // In the wrong dialect a healthy store looks damaged, and a restore would seem to help.
+    VARVE_ASSIGN(const model::OtherReading* const required,
+                 model::required_reading(format_, files_, path_, salvage_, trial->faults.reading));
+    if (required != nullptr) {
+      return fail(ErrorCode::invalid_argument, "repair", model::advice_to_use(*required), path_);
     }
     return *std::move(trial);
   }
@@ -180,7 +194,8 @@ class StoreRepair {
     if (found.verdict == Verdict::unknown) {
       return refuse_unknown_verdict(path_);
     }
-    if (found.verdict == Verdict::torn && held_ && held_->guard().is_recoverable()) {
+    if (found.verdict == Verdict::torn && held_ && held_->guard().is_recoverable() &&
+        ways.all()[ways.choice_of_salvage().index].kind != RepairWay::Kind::unproven) {
       report_.method = RepairMethod::recover;
       return {};
     }
@@ -213,7 +228,6 @@ class StoreRepair {
                                       "that they are this store's"});
       return {};
     }
-    const auto newest = std::ranges::find(backups_, true, &StoreBackup::verified);
     const RepairWay& best = ways.all()[ways.choice_of_salvage().index];
     if (best.kind == RepairWay::Kind::unproven && best.facts.is_counted) {
       if (!is_restored_on_purpose(format_, files_, path_, backups_, open_)) {
@@ -221,15 +235,9 @@ class StoreRepair {
       }
       return {};
     }
-    // The operator has seen what an earlier repair or restore gave up.
-    if (newest == backups_.end() || newest->replaced_since) {
-      return {};
-    }
-    const auto has_lost = has_lost_records(format_, files_, path_, *newest, open_);
-    if (!has_lost && model::is_inconclusive(has_lost.error())) {
-      return std::unexpected(has_lost.error());
-    }
-    if (!has_lost.value_or(false)) {
+    VARVE_ASSIGN(const StoreBackup* const newest,
+                 backup_with_lost_records(format_, files_, path_, backups_, open_, passed_over_));
+    if (newest == nullptr) {
       return {};
     }
     VARVE_ASSIGN(const model::Kinship kinship, kinship_of(format_, files_, path_, *newest, open_));
@@ -240,11 +248,7 @@ class StoreRepair {
         return {};
       }
     }
-    report_.consequences.push_back(
-        {"backup_has_more", Harm::none, Bound::at_least, 0,
-         newest->path + " has records that the store lacks, and that no repair can put back; "
-                        "keep it unless they were removed on purpose"});
-    return {};
+    return refuse_lost_records(report_.path, *newest);
   }
 
   // Each round takes a way, or rules one out.
@@ -267,18 +271,39 @@ class StoreRepair {
       if (way.kind == RepairWay::Kind::restore) {
         VARVE_ASSIGN(const bool works, adopt_restore(way, *backup++));
         if (works) {
+          state_intact_records(ways.all()[ways.choice_of_salvage().index]);
           return {};
         }
         continue;
       }
       adopt_salvage(ways, way);
-      const auto checked = held_ && trial_ ? held_->check(*trial_) : Result<void>();
+      const auto checked = check_salvage();
       if (checked || !shows_broken_store(checked.error())) {
         return checked;
       }
       obstacle_ = checked.error();
       ways.rule_out(choice.index);
     }
+  }
+
+  // Where the format cannot count what a restore discards, this is the most that it can be.
+  void state_intact_records(const RepairWay& best) {
+    const auto lost =
+        std::ranges::find(report_.consequences, "newer_changes_lost", &Consequence::code);
+    const std::uint64_t count =
+        best.trial ? best.trial->report.kept.records + best.trial->report.set_aside.records : 0;
+    if (lost != report_.consequences.end() && count != 0 && !format_.descriptor().entries.empty()) {
+      lost->message += "; that is up to " + model::count_of(count, "intact record");
+    }
+  }
+
+  Result<void> check_salvage() const {
+    // The way that holds them has failed its dry run.
+    if (has_code(report_.consequences, "jobs_run_again") ||
+        has_code(report_.consequences, "jobs_may_run_again")) {
+      return fail(ErrorCode::damaged, "repair", "the jobs that could run again cannot be held");
+    }
+    return held_ && trial_ ? held_->check(*trial_) : Result<void>();
   }
 
   std::unexpected<Error> refuse_hopeless(const RepairWay& way) const {
@@ -311,7 +336,14 @@ class StoreRepair {
     report_.backups_used.clear();
     report_.backup_time_us.reset();
     for (const StoreBackup& backup : backups_) {
-      if (std::ranges::count(fill.used_copies, backup.path) != 0) {
+      // A format that takes jobs or entries instead of bytes names their backup only to people.
+      const auto names_it = [&backup](const Consequence& one) {
+        return base::lists_word("jobs_recovered results_recovered entries_from_backup", one.code) &&
+               one.message.contains(backup.path);
+      };
+      if (std::ranges::count(fill.used_copies, backup.path) != 0 ||
+          std::ranges::any_of(way.consequences, names_it)) {
+        report_.method = RepairMethod::fill;
         use_backup(backup);
       }
     }
@@ -387,6 +419,9 @@ class StoreRepair {
     if (const auto root = files_.open_directory(path_)) {
       rewinds_ = rules->lost_places(**root);
     }
+    std::erase_if(rewinds_, [this](const model::LostPlace& place) {
+      return report_.method == RepairMethod::fill && trial_ && trial_->source->alters(place.file);
+    });
     for (const model::LostPlace& place : rewinds_) {
       std::erase_if(report_.consequences, [&](const Consequence& one) {
         return one.code == "warning" && one.message.starts_with(place.file);
@@ -403,7 +438,6 @@ class StoreRepair {
   }
 
   void finish_plan() {
-    std::ranges::move(passed_over_, std::back_inserter(report_.consequences));
     std::ranges::stable_sort(report_.consequences, std::greater(), &Consequence::harm);
     report_.needs.harm = report_.needs.harm || report_.harm() != Harm::none;
     std::string& command = report_.command;
@@ -458,7 +492,11 @@ class StoreRepair {
     for (const model::LostPlace& place : rewinds_) {
       WriteRequest rewind = write_request(false);
       rewind.options.emplace(place.rewind_option, place.consumer);
-      VARVE_TRY(format_.recover(files_, path_, rewind));
+      auto rewound = format_.recover(files_, path_, rewind);
+      if (!rewound) {
+        rewound.error().message.insert(0, "the log is repaired, but its consumer is not: ");
+      }
+      VARVE_TRY(rewound);
     }
     return {};
   }
@@ -474,6 +512,17 @@ class StoreRepair {
       report_.consequences.push_back(
           {"fault_remains", Harm::delayed, Bound::exact, 1,
            "a fault remains: " + found->first_error.value_or(Finding()).message});
+    }
+    // The damage may have hidden a loss that only a backup shows.
+    std::vector<Consequence> ignored;
+    if (report_.harm() == Harm::none) {
+      if (const StoreBackup* const backup =
+              backup_with_lost_records(format_, files_, path_, backups_, open_, ignored)
+                  .value_or(nullptr)) {
+        report_.consequences.insert(report_.consequences.begin(),
+                                    {"backup_has_more", Harm::lost, Bound::at_least, 0,
+                                     backup->path + " has records that the store lacks"});
+      }
     }
     return {};
   }

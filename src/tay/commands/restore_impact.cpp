@@ -68,6 +68,10 @@ class RestoreComparison {
   std::optional<std::chrono::minutes> other_retention() const {
     return saved_.retention && saved_.retention != old_.retention ? old_.retention : std::nullopt;
   }
+  // Whether the restored store may have another retention than the old one, even so.
+  bool may_change_retention() const {
+    return saved_.retention.has_value() != old_.retention.has_value();
+  }
 
  private:
   JobChangeSince change_since(const Job& job, const Job* later, bool is_held) const {
@@ -136,6 +140,10 @@ std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string
                                         const std::string& replaced, bool carries_over) {
   RestoreComparison comparison(files, backup, replaced);
   std::vector<Consequence> out = std::move(comparison.affected).consequences(carries_over);
+  if (carries_over && comparison.may_change_retention()) {
+    out.push_back({"retention_lost", model::Harm::changed, model::Bound::exact, 1,
+                   "the queue's retention cannot be carried over, so the backup's applies"});
+  }
   if (comparison.is_backup_torn()) {
     out.push_back({"backup_torn", model::Harm::none, model::Bound::exact, 1,
                    "the backup ends in an unfinished write, which a job server or "

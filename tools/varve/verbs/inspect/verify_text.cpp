@@ -217,7 +217,11 @@ std::string next_steps(const Session& session, const Format& format, const Verif
   if (may_be_repaired(session, report, findings)) {
     suggest_for_each("repair", "the least harmful repair; add --backups DIR if you can");
   }
-  const std::size_t repairs = steps.size();
+  std::string repair;
+  if (!steps.empty()) {
+    repair = session.style().bold("repair") + '\n' + steps_text(steps, session.width());
+    steps.clear();
+  }
   std::string advice = printable(format.advice(report.verdict));
   if (report.verdict != Verdict::damaged &&
       std::ranges::any_of(findings.findings(), model::hides_records)) {
@@ -258,11 +262,11 @@ std::string next_steps(const Session& session, const Format& format, const Verif
         "--max-memory). This verdict does not mean that the store is damaged.";
   }
   if (steps.empty() && advice.empty()) {
-    return {};
+    return repair;
   }
-  std::string out = session.style().bold("next") + '\n';
+  std::string out = repair + session.style().bold("next") + '\n';
   if (has_finding(findings, model::k_unreadable_code)) {
-    steps.resize(repairs);
+    steps.clear();
     suggest("salvage --skip-unreadable", "", "dry run: treat the unreadable sectors as lost");
     advice.clear();
     out += advice_lines(session,

@@ -20,8 +20,7 @@ namespace varve::cli {
 
 namespace {
 
-// With the place of the original and the last line, the whole output has at most 15 lines.
-constexpr std::size_t k_max_plan_lines = 13;
+constexpr std::size_t k_max_output_lines = 15;
 
 std::string plan_line(const Session& session, const std::string& text, std::size_t indent = 0) {
   return std::string(indent, ' ') +
@@ -82,6 +81,17 @@ std::string risks_text(const Session& session, const RepairReport& plan) {
   return out;
 }
 
+// A pipe gets one line. A terminal gets it wrapped, and its command in one piece on the last line.
+std::string summary_text(const Session& session, const RepairReport& report) {
+  std::string text = terminal::printable(summary(report));
+  if (const std::string command = terminal::printable(report.command);
+      terminal::is_terminal(session.context().output) && !command.empty() &&
+      text.ends_with(command)) {
+    text.replace(text.size() - command.size() - 1, 1, "\n  ");
+  }
+  return terminal::fitted(text + '\n', session.width());
+}
+
 std::string plan_text(const Session& session, const RepairReport& plan) {
   std::string out;
   if (plan.method != RepairMethod::none) {
@@ -93,11 +103,14 @@ std::string plan_text(const Session& session, const RepairReport& plan) {
                                           method_words(plan)));
     out += risks_text(session, plan);
   }
+  // One line is left for the place of the original.
+  const std::size_t end_lines = 1 + lines_in(summary_text(session, plan));
   const bool lists = session.has("list");
   std::size_t left = plan.consequences.size();
   for (const Consequence& one : plan.consequences) {
     const std::string line = plan_line(session, one.message, 2);
-    if (!lists && lines_in(out) + lines_in(line) + (left > 1 ? 1 : 0) > k_max_plan_lines) {
+    if (!lists &&
+        lines_in(out) + lines_in(line) + (left > 1 ? 1 : 0) + end_lines > k_max_output_lines) {
       return out + fmt::format("  and {} more; --list shows all\n", left);
     }
     out += line;
@@ -184,10 +197,9 @@ Result<int> run_repair(Session& session, const std::string& path) {
   }
   show(report);
   if (!report.original.empty()) {
-    session.out().print("The original is kept as " + terminal::printable(report.original) + '\n');
+    session.print_report("The original is kept as " + terminal::printable(report.original) + '\n');
   }
-  // In one piece, so that it stays the last line and its command can be copied.
-  session.out().print(terminal::printable(summary(report)) + '\n');
+  session.out().print(summary_text(session, report));
   return exit_code(report);
 }
 

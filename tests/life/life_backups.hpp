@@ -40,6 +40,12 @@ class LifeBackups {
 
   // The store has lost something that the present backups may have.
   void note_loss();
+  // The same if a repair has not been able to rule that out, by the consequences in its JSON.
+  void note_doubt(std::string_view report) {
+    if (report.contains(R"("harm":"lost")")) {
+      note_loss();
+    }
+  }
   // Runs `harm`, which damages the file at `path` unless it returns nullopt.
   std::optional<Damage> watch(const std::string& path,
                               const std::function<std::optional<Damage>()>& harm);

@@ -546,6 +546,7 @@ class ArchiveLife final : public ProductLife {
            seq > now_.rows.begin()->first && seq < now_.rows.rbegin()->first;
   }
   void check_salvaged(bool must_fill, const Printed& done) {
+    nightly_.note_doubt(done.out);
     for (const auto& [seq, lost] : stranded_) {
       VARVE_RULE(repair_works, now_.rows.contains(seq) || keep_.age,
                  fmt::format("salvage lost the intact row {}\n{}", seq, done.text()));

@@ -374,6 +374,7 @@ class DocumentLife final : public DocumentUsers {
     VARVE_RULE(told_beforehand, said == announced_in(json_at(done.json(), "detail.consequences")),
                "the salvage did not do what its dry run said: " + done.text());
     note("salvaged");
+    nightly_->note_doubt(done.out);
     if (json_at(done.json(), "detail.fill.complete").text() == "true") {
       note("filled");
       VARVE_RULE(repair_works, is_among(*value, possible_) || journal_hit_,

@@ -95,6 +95,7 @@ class LogOperator {
 
   void judge(const RepairRun& run, bool is_covered) {
     const LogModel old = log_;
+    now_.nightly.note_doubt(run.printed.out);
     if (run.printed.says("records_repeat")) {
       consumer_.allow_repeats();
     }
@@ -288,7 +289,7 @@ class LogOperator {
     VARVE_RULE(repair_works, kept.empty(),
                "a record of another history has returned\n" + done.text());
     const bool renumbered = log_.first > old.end;
-    if (renumbered || has_foreign || log_.end < old.end) {
+    if (renumbered || has_foreign || log_.end < old.end || announced.says("may have had some")) {
       now_.nightly.note_loss();
     }
     if (renumbered) {

@@ -126,6 +126,7 @@ class QueueLife final : public FaultyQueue {
     VARVE_RULE(repair_works, open_store(), "the server does not start");
     if (told) {
       judge_settings(*told);
+      nightly_.note_doubt(told->text);
     }
     if (told && !is_end_cut_) {
       judge(*told);

@@ -185,7 +185,8 @@ TEST(RareLife, ARecorderNamesALossBeforeTheFirstRowOfItsSource) {
 TEST(RareLife, ASecondSalvageDoesNotNameRowsThatAMirrorHas) {
   for (const char* const kind : {"jss", "feed"}) {
     tell_story(kind, 2,
-               "append, append, seal, mirror, mark the last record, harm the mark, repair, "
+               "append, seal, mark the next record, append one, seal, mirror, "
+               "harm the mark, repair, "
                "append, append, append, harm the mark, repair, seal, mirror",
                {"mirror: gap after a second salvage"});
   }

@@ -104,6 +104,7 @@ class LifeStore {
             step("harm the mark", 0, &LifeStore::harm_marked),
             {"mark the last record", 0, mark(1)},
             {"mark the next record", 0, mark(0)},
+            {"append one", 0, [this] { append_up_to(1); }},
             {"repair", 0, [this] { repair(); }}};
   }
   // How many operations so far have had one of these names.
@@ -269,8 +270,8 @@ class LifeStore {
     }
   }
 
-  std::vector<std::string> new_lines() {
-    std::vector<std::string> lines(1 + below(4));
+  std::vector<std::string> new_lines(std::uint64_t most) {
+    std::vector<std::string> lines(1 + below(most));
     std::uint64_t seq = log.records.empty() ? 0 : log.records.back().number;
     for (std::string& line : lines) {
       const std::string id = std::to_string(++ids_);
@@ -289,12 +290,13 @@ class LifeStore {
     }
     return lines;
   }
-  void append() {
+  void append() { append_up_to(4); }
+  void append_up_to(std::uint64_t most) {
     if (!appender_) {
       appender_ = must(format.open_appender(files, path, writing()), "opening the writer");
       observe_flush();
     }
-    const std::vector<std::string> lines = new_lines();
+    const std::vector<std::string> lines = new_lines(most);
     for (const std::string& line : lines) {
       must(appender_->append_line(line), "appending");
       must(appender_->sync(), "syncing");

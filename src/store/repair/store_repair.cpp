@@ -25,6 +25,7 @@
 #include "store/backup/restore.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/repair_ways.hpp"
+#include "store/repair/unreadable_files.hpp"
 
 namespace varve::store {
 
@@ -83,6 +84,7 @@ class StoreRepair {
     }
     VARVE_TRY(make_plan());
     plan_rewinds();
+    plan_for_other_files();
     std::ranges::move(passed_over_, std::back_inserter(report_.consequences));
     if (report_.method == RepairMethod::none) {
       return std::move(report_);
@@ -409,6 +411,24 @@ class StoreRepair {
     return true;
   }
 
+  void plan_for_other_files() {
+    const bool copies_them =
+        report_.method == RepairMethod::fill || report_.method == RepairMethod::salvage;
+    if (!copies_them || !trial_ || has_code(report_.consequences, "unreadable_bytes")) {
+      return;
+    }
+    if (const auto found = unreadable_other_files(format_, files_, path_, *trial_);
+        !found.empty()) {
+      add_harm({"unreadable_bytes",
+                Harm::lost,
+                Bound::at_least,
+                0,
+                "the disk cannot read a part of " + model::count_of(found.size(), "file") +
+                    " outside the log, such as " + found.front(),
+                {found.begin(), found.end()}});
+    }
+  }
+
   // A restore brings the backup's places instead.
   void plan_rewinds() {
     const model::IntentRules* const rules = format_.descriptor().intent;
@@ -481,7 +501,7 @@ class StoreRepair {
       VARVE_ASSIGN(const model::SalvagedInPlace done, held_->replace(*trial_));
       report_.original = done.original;
       report_.lost_and_found = done.report.lost_and_found;
-      // The copy reads files that no dry run does, and may meet more bad sectors.
+      // A failing disk may have lost more sectors since the plan was made.
       for (const Consequence& one : done.report.consequences) {
         if (one.code == "unreadable_bytes" && !has_code(report_.consequences, one.code)) {
           report_.consequences.insert(report_.consequences.begin(), one);

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/repair/unreadable_files.hpp"
+
+#include <cstdint>
+#include <set>
+
+#include "base/bytes.hpp"
+#include "engine/fill/fill.hpp"
+#include "engine/fill/overlay.hpp"
+#include "engine/piece.hpp"
+#include "engine/tree_walk.hpp"
+#include "io/join.hpp"
+#include "model/descriptor.hpp"
+
+namespace varve::store {
+
+namespace {
+
+Result<void> read_all_data(io::FileSystem& files, const std::string& path) {
+  VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
+  base::Bytes piece(model::k_piece_bytes);
+  for (std::uint64_t at = 0;;) {
+    VARVE_ASSIGN(const auto data, file->next_data(at));
+    if (!data) {
+      return {};
+    }
+    VARVE_ASSIGN(const std::size_t count, file->read_at(piece, *data));
+    if (count == 0) {
+      return {};
+    }
+    at = *data + count;
+  }
+}
+
+}  // namespace
+
+std::vector<std::string> unreadable_other_files(const Format& format, io::FileSystem& files,
+                                                const std::string& path,
+                                                const model::SalvageTrial& trial) {
+  std::vector<std::string> unreadable;
+  const auto root = files.open_directory(path);
+  if (!root) {  // a store of one file has no others
+    return unreadable;
+  }
+  std::set<std::string> known;
+  for (const SalvageRange& range : trial.report.ranges) {
+    known.insert(range.file);
+  }
+  const auto rule = [&format](const model::TreeEntry& entry) {
+    const model::EntryKind kind = model::kind_of(format.descriptor().entries, entry.path);
+    return kind == model::EntryKind::cache || kind == model::EntryKind::temporary
+               ? model::Treatment{model::Treatment::handled}
+               : model::Treatment{};
+  };
+  const model::TreeSurvey survey =
+      model::survey_tree(**root, rule, model::Unreadable::leave).value_or(model::TreeSurvey());
+  for (const model::TreeSurvey::Item& item : survey.items) {
+    const std::string& file = item.entry.path;
+    if (item.entry.is_file() && !known.contains(file) && !trial.source->alters(file)) {
+      if (const auto read = read_all_data(files, io::join(path, file));
+          !read && model::is_unreadable(read.error())) {
+        unreadable.push_back(file);
+      }
+    }
+  }
+  return unreadable;
+}
+
+}  // namespace varve::store

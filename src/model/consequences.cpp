@@ -97,13 +97,6 @@ std::vector<Consequence> restore_consequences(const Format& format, io::FileSyst
            "new records will take its numbers"}};
 }
 
-void tell_restore(const Format& format, io::FileSystem& files, const std::string& backup,
-                  const std::string& replaced, Json& detail) {
-  for (Consequence& one : restore_consequences(format, files, backup, replaced, false)) {
-    add_consequence(detail, std::move(one));
-  }
-}
-
 std::string count_of(std::uint64_t count, std::string_view one, std::string_view many) {
   std::string out = std::to_string(count);
   for (std::size_t end = out.size(); end > 3; end -= 3) {

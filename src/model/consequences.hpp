@@ -40,9 +40,6 @@ std::vector<Consequence> consequences_in(const Json& detail);
 std::vector<Consequence> restore_consequences(const Format& format, io::FileSystem& files,
                                               const std::string& backup,
                                               const std::string& replaced, bool carries_over);
-// Adds those of a plain restore to `detail`.
-void tell_restore(const Format& format, io::FileSystem& files, const std::string& backup,
-                  const std::string& replaced, Json& detail);
 
 // "1 job" or "12,293 jobs", for messages. `many` defaults to `one` with an "s".
 std::string count_of(std::uint64_t count, std::string_view one, std::string_view many = {});

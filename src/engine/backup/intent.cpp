@@ -59,10 +59,4 @@ Consequence consequence_of_intent(const IntentChange& change) {
   return {"policy_changes", Harm::changed, Bound::exact, 1, policy_change_text(change)};
 }
 
-void tell_intent_changes(std::span<const IntentChange> changes, Json& detail) {
-  for (const IntentChange& change : changes) {
-    add_consequence(detail, consequence_of_intent(change));
-  }
-}
-
 }  // namespace varve::model

@@ -53,7 +53,5 @@ std::vector<IntentChange> intent_changes(const Format& format, io::FileSystem& f
                                          const std::string& backup, const std::string& store);
 
 Consequence consequence_of_intent(const IntentChange& change);
-// Adds a consequence (model/consequences.hpp) to `detail` for each.
-void tell_intent_changes(std::span<const IntentChange> changes, Json& detail);
 
 }  // namespace varve::model

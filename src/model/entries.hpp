@@ -27,7 +27,7 @@ enum class EntryKind : std::uint8_t {
 //   role         a fill                       `restore --replace`     pruning
 //   intent       takes it, and says so        names what it changes   spares its last intact copy
 //   evidence     takes it within one history  reverts it              likewise
-//   progress     leaves it                    reverts it              likewise
+//   progress     takes it; records repeat     reverts it              likewise
 //   disposable   leaves it                    reverts or renews it    ignores it
 enum class SideRole : std::uint8_t {
   none,        // not a side file

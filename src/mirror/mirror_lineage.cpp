@@ -97,7 +97,11 @@ bool is_filled(const model::Gap& gap, const RemoteSegment& segment,
   const auto copied = std::ranges::count_if(both.segments, [&](const model::SegmentBounds& one) {
     return one.id > after && one.id < segment.index;
   });
-  return copied != 0 && std::cmp_equal(copied, segment.index - after - 1);
+  // A gap that begins after the copied rows is at the start of `segment` itself.
+  const bool reaches_gap = std::ranges::any_of(both.segments, [&](const model::SegmentBounds& one) {
+    return one.id < segment.index && one.last >= gap.first;
+  });
+  return copied != 0 && reaches_gap && std::cmp_equal(copied, segment.index - after - 1);
 }
 
 Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,

@@ -131,6 +131,18 @@ class GapFinder {
     }
   }
 
+  // An earlier loss is not named again: a mirror may still have its rows, and must learn of the
+  // rest.
+  model::Gap without_earlier_losses(model::Gap gap) const {
+    for (const model::Gap& one : log_.gaps()) {
+      if (is_own_loss(one) && one.first <= gap.first && gap.first <= one.last &&
+          one.last < gap.last) {
+        gap.first = one.last.value_or(0) + 1;
+      }
+    }
+    return gap;
+  }
+
   // Readers suspect a hole after any segment whose header is damaged. The salvage may have found
   // rows in it, or the footer that shows where it ends.
   void add_hole(const model::Gap& hole) {
@@ -144,7 +156,7 @@ class GapFinder {
     };
     if (hole.last && !hole.recorded && !has_rows &&
         std::ranges::adjacent_find(log_.members(), is_closed) == log_.members().end()) {
-      add(hole);
+      add(without_earlier_losses(hole));
     }
   }
 
@@ -162,15 +174,8 @@ class GapFinder {
         gap.last = std::max<std::uint64_t>(next->first_seq.value_or(0), 1) - 1;
       }
       VARVE_ASSIGN(const bool had_rows, narrow_by_index(log_, *range, gap));
-      // An earlier loss is not named again: a mirror may still have its rows.
-      for (const model::Gap& one : log_.gaps()) {
-        if (is_own_loss(one) && one.first <= gap.first && gap.first <= one.last &&
-            one.last < gap.last) {
-          gap.first = one.last.value_or(0) + 1;
-        }
-      }
       if (had_rows && gap.last) {
-        add(std::move(gap));
+        add(without_earlier_losses(std::move(gap)));
       }
     }
     return {};

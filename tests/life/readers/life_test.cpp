@@ -183,13 +183,14 @@ TEST(RareLife, ARecorderNamesALossBeforeTheFirstRowOfItsSource) {
 }
 
 TEST(RareLife, ASecondSalvageDoesNotNameRowsThatAMirrorHas) {
-  for (const char* const kind : {"jss", "feed"}) {
-    tell_story(kind, 2,
-               "append, seal, mark the next record, append one, seal, mirror, "
-               "harm the mark, repair, "
-               "append, append, append, harm the mark, repair, seal, mirror",
-               {"mirror: gap after a second salvage"});
-  }
+  tell_story("jss", 2,
+             "append, seal, mark the next record, append, seal, mirror, append, append, append, "
+             "delete the marked segment, repair, harm the mark, repair, seal, mirror",
+             {"mirror: gap after a second salvage"});
+  tell_story("feed", 2,
+             "append, append, seal, mirror, mark the last record, append, append, append, "
+             "harm the mark, repair, harm the mark, repair, seal, mirror",
+             {"mirror: gap after a second salvage"});
 }
 
 TEST(RareLife, AMirrorReportsARestoreBeforeTheGapsAroundIt) {

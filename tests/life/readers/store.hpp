@@ -93,19 +93,20 @@ class LifeStore {
     const auto mark = [this](std::size_t back) {
       return [=, this] { mark_ = log.records.size() - back; };
     };
-    return {step("append", 5, &LifeStore::append),
-            step("kill", 1, &LifeStore::kill),
-            step("seal", 3, &LifeStore::seal),
-            step("compact", 1, &LifeStore::compact),
-            step("retain", 2, &LifeStore::retain),
-            step("backup", 1, &LifeStore::backup),
-            step("restore", 1, &LifeStore::restore),
-            step("harm", 1, &LifeStore::harm_any),
-            step("harm the mark", 0, &LifeStore::harm_marked),
-            {"mark the last record", 0, mark(1)},
-            {"mark the next record", 0, mark(0)},
-            {"append one", 0, [this] { append_up_to(1); }},
-            {"repair", 0, [this] { repair(); }}};
+    return {
+        step("append", 5, &LifeStore::append),
+        step("kill", 1, &LifeStore::kill),
+        step("seal", 3, &LifeStore::seal),
+        step("compact", 1, &LifeStore::compact),
+        step("retain", 2, &LifeStore::retain),
+        step("backup", 1, &LifeStore::backup),
+        step("restore", 1, &LifeStore::restore),
+        step("harm", 1, &LifeStore::harm_any),
+        {"harm the mark", 0, [this] { harm(marked(), {}); }},
+        {"mark the last record", 0, mark(1)},
+        {"mark the next record", 0, mark(0)},
+        {"delete the marked segment", 0, [this] { harm(marked(), {DamageKind::missing_file}); }},
+        {"repair", 0, [this] { repair(); }}};
   }
   // How many operations so far have had one of these names.
   int done(std::string_view names) const {
@@ -270,8 +271,8 @@ class LifeStore {
     }
   }
 
-  std::vector<std::string> new_lines(std::uint64_t most) {
-    std::vector<std::string> lines(1 + below(most));
+  std::vector<std::string> new_lines() {
+    std::vector<std::string> lines(1 + below(4));
     std::uint64_t seq = log.records.empty() ? 0 : log.records.back().number;
     for (std::string& line : lines) {
       const std::string id = std::to_string(++ids_);
@@ -290,13 +291,12 @@ class LifeStore {
     }
     return lines;
   }
-  void append() { append_up_to(4); }
-  void append_up_to(std::uint64_t most) {
+  void append() {
     if (!appender_) {
       appender_ = must(format.open_appender(files, path, writing()), "opening the writer");
       observe_flush();
     }
-    const std::vector<std::string> lines = new_lines(most);
+    const std::vector<std::string> lines = new_lines();
     for (const std::string& line : lines) {
       must(appender_->append_line(line), "appending");
       must(appender_->sync(), "syncing");
@@ -426,21 +426,23 @@ class LifeStore {
       return;
     }
     // Fewer readers have passed a recent record.
-    harm(life.one_in(2) ? below(count - 2) : count - 3 - below(std::min<std::size_t>(count - 2, 6)),
-         life.one_in(2));
+    const std::size_t index =
+        life.one_in(2) ? below(count - 2) : count - 3 - below(std::min<std::size_t>(count - 2, 6));
+    harm(index, life.one_in(2) ? k_all_damage : std::vector<DamageKind>());
     // Damage to a document's journal or to an archive's last block can look like the end.
     if (kind == "kladde" || hurt_.contains(present().back()->id) || life.one_in(4)) {
       repair();
     }
   }
-  void harm_marked() {
-    close();
-    const auto is_present = [](const LifeRecord& one) { return one.fate == Fate::present; };
-    const auto before = std::ranges::count_if(std::span(log.records).first(mark_), is_present);
-    harm(static_cast<std::size_t>(before), false);
+  // The index among the present records of the first from the mark on.
+  std::size_t marked() const {
+    return static_cast<std::size_t>(
+        std::ranges::count(std::span(log.records).first(mark_), Fate::present, &LifeRecord::fate));
   }
-  // `may_be_wide`: any kind of damage to the record's segment, if its neighbours show its bounds.
-  void harm(std::size_t index, bool may_be_wide) {
+  // One of `kinds` befalls the record's segment if its neighbours show its bounds. Otherwise a byte
+  // of the record changes.
+  void harm(std::size_t index, const std::vector<DamageKind>& kinds) {
+    close();
     const std::vector<LifeRecord*> records = present();
     LifeRecord& victim = *records.at(index);
     victim_ = index;
@@ -449,10 +451,10 @@ class LifeStore {
     victim.lost_unindexed = is_jss() && !is_sealed;
     const auto [file, offset] = place_of(victim.line);
     const std::string name = io::split_path(file).name;
-    const bool is_wide = may_be_wide && kind == "jss" && !records.front()->line.contains(name) &&
+    const bool is_wide = !kinds.empty() && kind == "jss" && !records.front()->line.contains(name) &&
                          !records.back()->line.contains(name);
     if (is_wide) {
-      life.damage(file);
+      life.damage(file, kinds);
     } else {
       std::byte byte{};
       must(must(files.open_file(file, io::OpenMode::read))->read_at({&byte, 1}, offset));

@@ -176,7 +176,9 @@ class Repair(StoreTest):
         moved = shutil.move(store, self.work / "moved")
         self.damage(moved, extents[1])
         backup = next((self.work / "backups").iterdir())
-        self.repair(backup, expect=64)
+        (self.work / "link").symlink_to(backup / "jss")
+        for name in (backup, "link"):
+            self.repair(name, expect=64)
         self.repair(moved, "--backups", backup, expect=0)
         self.assertEqual(self.records_in("jss", moved), ALL)
 

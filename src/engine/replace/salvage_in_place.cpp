@@ -101,6 +101,7 @@ class InPlaceSalvage {
  private:
   bool is_lossless() const {
     return loses_no_record(report_) && source_->outcome().unproven_bytes == 0 &&
+           source_->outcome().untaken_records == 0 &&
            as_opened(format_, request_).options == request_.options;
   }
 

@@ -12,8 +12,10 @@
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/other_reading.hpp"
+#include "io/access.hpp"
 #include "io/join.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/backup/backup_series.hpp"
 
 namespace varve::store {
 
@@ -80,7 +82,7 @@ Consequence damaged_backup(const StoreBackup& backup) {
 }  // namespace
 
 bool is_backup_or_its_store(io::FileSystem& files, const std::string& path) {
-  const io::SplitPath place = io::split_path(path);
+  const io::SplitPath place = io::split_path(io::resolve_last_component(files, path));
   const auto around = store_in_backup(files, place.parent);
   return store_in_backup(files, path) || (around && io::split_path(*around).name == place.name);
 }
@@ -137,6 +139,16 @@ Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::Fi
                                                     std::span<const StoreBackup> backups,
                                                     const OpenOptions& options,
                                                     std::vector<Consequence>& passed_over) {
+  // A nightly backup has already reported such a loss, and the later ones no longer show it.
+  const auto kept = std::ranges::find_if(backups, [&files](const StoreBackup& one) {
+    return !one.replaced_since &&
+           files.identity_of(io::join(io::split_path(one.path).parent, k_hold_name));
+  });
+  if (kept != backups.end()) {
+    passed_over.push_back(
+        {"backup_has_more", Consequence::Harm::none, Consequence::Bound::at_least, 0,
+         kept->path + " is kept, because it may have records that the store has lost"});
+  }
   for (const StoreBackup& backup : backups) {
     if (backup.replaced_since) {  // the operator has seen what that repair or restore gave up
       break;

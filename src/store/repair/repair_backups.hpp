@@ -33,7 +33,8 @@ std::unexpected<Error> refuse_foreign_backups(const std::string& store,
                                               const std::string& directory);
 
 // Compares a store that verifies with the newest backup that can be compared. Returns that backup
-// if the store has lost records of it, and otherwise null. Adds the damaged ones to `passed_over`.
+// if the store has lost records of it, and otherwise null. Adds a note on each that is damaged, or
+// that pruning keeps for an earlier loss, to `passed_over`.
 Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::FileSystem& files,
                                                     const std::string& store,
                                                     std::span<const StoreBackup> backups,

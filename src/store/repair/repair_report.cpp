@@ -160,7 +160,7 @@ std::string_view to_text(RepairOutcome outcome) {
 std::string summary(const RepairReport& report) {
   if (report.outcome == RepairOutcome::healthy) {
     return report.consequences.empty()
-               ? report.path + " is healthy. Nothing is lost, and nothing was changed."
+               ? report.path + " is healthy. Nothing was changed."
                : fmt::format("{} is healthy, apart from {}. Nothing was changed.", report.path,
                              model::count_of(report.consequences.size(), "warning"));
   }

@@ -17,7 +17,7 @@
 #include "engine/backup/intent.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/overlay.hpp"
-#include "engine/function_sink.hpp"
+#include "engine/other_reading.hpp"
 #include "engine/replace/salvage_in_place.hpp"
 #include "engine/salvage_context.hpp"
 #include "model/descriptor.hpp"
@@ -25,7 +25,7 @@
 #include "store/backup/restore.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/repair_ways.hpp"
-#include "store/repair/unreadable_files.hpp"
+#include "store/repair/store_condition.hpp"
 
 namespace varve::store {
 
@@ -49,13 +49,6 @@ std::unexpected<Error> refuse_unknown_verdict(const std::string& path) {
               path);
 }
 
-// What a `verify` has found.
-struct StoreCondition {
-  Verdict verdict = Verdict::clean;
-  std::optional<Finding> first_error = {};
-  std::vector<Consequence> warnings = {};  // one for each code
-};
-
 class StoreRepair {
  public:
   StoreRepair(std::span<const Format* const> formats, const Format& format, io::FileSystem& files,
@@ -74,6 +67,12 @@ class StoreRepair {
                                                                write_request(request_.dry_run)));
     path_ = held.path();
     held_.emplace(std::move(held));
+    // A swap moves the working directory along with the original.
+    const std::string name = io::split_path(report_.path).name;
+    const bool is_entered = name == "." || name == "..";
+    if (is_entered) {
+      report_.path = path_;
+    }
     if (!request_.backups.empty()) {
       VARVE_ASSIGN(RepairBackups found,
                    backups_for_repair(format_, files_, path_, request_.backups, open_));
@@ -88,6 +87,11 @@ class StoreRepair {
     std::ranges::move(passed_over_, std::back_inserter(report_.consequences));
     if (report_.method == RepairMethod::none) {
       return std::move(report_);
+    }
+    if (is_entered && report_.method != RepairMethod::recover) {
+      report_.consequences.push_back(
+          {"follow_up", Harm::none, Bound::exact, 1,
+           "your working directory will be in the original; enter " + path_ + " again"});
     }
     finish_plan();
     if (request_.dry_run) {
@@ -106,32 +110,6 @@ class StoreRepair {
   WriteRequest write_request(bool dry_run) const {
     return {request_.environment, request_.threads, request_.max_memory_bytes, dry_run,
             request_.options};
-  }
-
-  Result<StoreCondition> examine(bool is_quick) const {
-    StoreCondition out;
-    model::FindingTap findings(nullptr, [&out](const Finding& finding) {
-      if (finding.severity == Severity::error && !out.first_error) {
-        out.first_error = finding;
-      } else if (finding.severity == Severity::warning &&
-                 std::ranges::none_of(out.warnings, [&](const Consequence& known) {
-                   return known.items.front().text() == Json(finding.code).text();
-                 })) {
-        out.warnings.push_back({"warning",
-                                Harm::none,
-                                Bound::exact,
-                                1,
-                                (finding.file.empty() ? "" : finding.file + ": ") + finding.message,
-                                {Json(finding.code)}});
-      }
-    });
-    VerifyRequest verify;
-    verify.quick = is_quick;
-    verify.threads = request_.threads;
-    VARVE_ASSIGN(const auto view, format_.open(files_, path_, open_));
-    VARVE_ASSIGN(const VerifyReport verified, view->verify(verify, findings));
-    out.verdict = verified.verdict;
-    return out;
   }
 
   Result<model::SalvageTrial> try_salvage() const {
@@ -191,7 +169,7 @@ class StoreRepair {
   }
 
   Result<void> plan_for_clean_store(RepairWays& ways) {
-    VARVE_ASSIGN(StoreCondition found, examine(false));
+    VARVE_ASSIGN(StoreCondition found, examine_store(format_, files_, path_, open_, false));
     report_.verdict = found.verdict;
     if (found.verdict == Verdict::unknown) {
       return refuse_unknown_verdict(path_);
@@ -523,7 +501,7 @@ class StoreRepair {
 
   // Each method has read back what it wrote. This adds the files around the log, in their place.
   Result<void> check_result() {
-    auto found = examine(true);
+    auto found = examine_store(format_, files_, path_, open_, true);
     if (!found) {
       found.error().message.insert(0, "the store was repaired, but could not be checked: ");
     }
@@ -535,7 +513,7 @@ class StoreRepair {
     }
     // The damage may have hidden a loss that only a backup shows.
     std::vector<Consequence> ignored;
-    if (report_.harm() == Harm::none) {
+    if (report_.harm() < Harm::lost) {
       if (const StoreBackup* const backup =
               backup_with_lost_records(format_, files_, path_, backups_, open_, ignored)
                   .value_or(nullptr)) {

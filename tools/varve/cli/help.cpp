@@ -116,10 +116,10 @@ std::string full_description(const Command& command) {
 
 std::vector<HelpSection> help_sections() {
   constexpr std::pair<const char*, const char*> k_tasks[] = {
-      {"Keep and query a Bluesky feed", "record sql export index serve mirror plan seal"},
+      {"Keep and query a Bluesky feed", "record feed sql export index serve mirror plan seal"},
       {"Run a job queue", "job"},
       {"Write and read a log or a document", "init append cat follow get state compact convert"},
-      {"Check and repair", "info verify backup restore recover salvage"},
+      {"Check and repair", "info verify repair backup restore recover salvage"},
       {"Inspect in detail", "stats map explain diff torture"}};
   std::vector<HelpSection> sections;
   std::vector<const Command*> others(commands().begin(), commands().end());

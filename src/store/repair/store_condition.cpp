@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "store/repair/unreadable_files.hpp"
+#include "store/repair/store_condition.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <set>
 
 #include "base/bytes.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/overlay.hpp"
+#include "engine/function_sink.hpp"
 #include "engine/piece.hpp"
 #include "engine/tree_walk.hpp"
 #include "io/join.hpp"
@@ -33,6 +35,34 @@ Result<void> read_all_data(io::FileSystem& files, const std::string& path) {
 }
 
 }  // namespace
+
+Result<StoreCondition> examine_store(const Format& format, io::FileSystem& files,
+                                     const std::string& path, const OpenOptions& options,
+                                     bool is_quick) {
+  StoreCondition out;
+  model::FindingTap findings(nullptr, [&out](const Finding& finding) {
+    if (finding.severity == Severity::error && !out.first_error) {
+      out.first_error = finding;
+    } else if (finding.severity == Severity::warning &&
+               std::ranges::none_of(out.warnings, [&](const Consequence& known) {
+                 return known.items.front().text() == Json(finding.code).text();
+               })) {
+      out.warnings.push_back({"warning",
+                              Consequence::Harm::none,
+                              Consequence::Bound::exact,
+                              1,
+                              (finding.file.empty() ? "" : finding.file + ": ") + finding.message,
+                              {Json(finding.code)}});
+    }
+  });
+  VerifyRequest verify;
+  verify.quick = is_quick;
+  verify.threads = options.threads;
+  VARVE_ASSIGN(const auto view, format.open(files, path, options));
+  VARVE_ASSIGN(const VerifyReport verified, view->verify(verify, findings));
+  out.verdict = verified.verdict;
+  return out;
+}
 
 std::vector<std::string> unreadable_other_files(const Format& format, io::FileSystem& files,
                                                 const std::string& path,

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <tuple>
 #include <utility>
 
 #include "engine/replace/inner_swap.hpp"
@@ -106,7 +107,11 @@ Result<void> ArchiveHome::open_directory() {
     }
   }
   // An interrupted repair may have left the archive under another name.
-  model::StagingDirectory::clear_abandoned(files, io::resolve_last_component(files, path()));
+  const std::string own_path = io::resolve_last_component(files, path());
+  model::StagingDirectory::clear_abandoned(files, own_path);
+  const io::SplitPath split = io::split_path(own_path);
+  VARVE_ASSIGN(parent_, files.open_directory(split.parent));
+  copy_name_ = '.' + split.name + ".varve-feed";
   VARVE_TRY(files.make_directories(path()));
   VARVE_ASSIGN(jss::StorePlace place, jss::open_place(files, path()));
   directory_ = std::move(place.directory);
@@ -149,21 +154,19 @@ Result<Settings> ArchiveHome::read_signs() const {
   VARVE_ASSIGN(const std::string text,
                jss::read_note_file(*directory_, jss::k_scope_note_name, k_max_note_bytes));
   const auto covered = serve::parse_covered_scope(text, UINT64_MAX);
-  Settings signs{.index = has_entry(jss::k_index_folder)};
-  // A lost note has no filter either, and then only the scope knows of one.
-  if (recorded.filters.empty() && (!covered || !recorded.source.empty())) {
-    signs.collections.is_all = true;
+  const serve::HistoryScope scope = covered ? covered->scope : serve::HistoryScope::of({});
+  Settings signs{.index = has_entry(jss::k_index_folder),
+                 .collections = scope.collections,
+                 .lists_accounts = !scope.accounts.names.empty()};
+  if (!recorded.collections.empty() || (recorded.filters.empty() && !recorded.source.empty())) {
+    const auto& names = recorded.collections;
+    signs.collections = {names.empty(), {names.begin(), names.end()}};
+    signs.lists_accounts = signs.lists_accounts && !recorded.filters.empty();
     return signs;
   }
-  const serve::HistoryScope scope = covered.value_or(serve::CoveredScope()).scope;
-  signs.collections = scope.collections;
-  signs.lists_accounts = !scope.accounts.is_all;
-  // The scope lacks the collections that were added without their history. An earlier release did
-  // not name them in the recorder's note either.
-  if (!recorded.collections.empty()) {
-    signs.collections = {false, {recorded.collections.begin(), recorded.collections.end()}};
-    return signs;
-  }
+  // The note is lost, or is of an earlier release. The scope lacks the collections that were added
+  // without their history, but the newest rows show those.
+  constexpr std::uint64_t k_max_sampled_rows = 1'000'000;
   const auto add = [&](std::span<const jss::Event> rows) {
     for (const jss::Event& row : rows) {
       if (!signs.collections.includes(row.collection) && jss::is_nsid(row.collection)) {
@@ -173,16 +176,38 @@ Result<Settings> ArchiveHome::read_signs() const {
     return true;
   };
   if (const auto view = open_view(); view && !signs.collections.is_all) {
-    VARVE_TRY(serve::scan_readable(**view, {}, UINT64_MAX, false, add));
+    VARVE_TRY(serve::scan_readable(**view, {}, k_max_sampled_rows, true, add));
   }
   return signs;
+}
+
+// The copy of a deleted application must not pass its settings on to a new one.
+std::optional<Note> ArchiveHome::read_copy() const {
+  const std::string& file = options_.database.sqlite_path;
+  if (!file.empty() &&
+      world_.files.identity_of(file).value_or(io::FileIdentity()).size_bytes == 0) {
+    return std::nullopt;
+  }
+  const auto text = jss::read_note_file(*parent_, copy_name_, k_max_note_bytes);
+  return parse_note(text.value_or("")).value_or(std::nullopt);
+}
+
+// Best effort, because the directory above a mount point need not be writable.
+void ArchiveHome::write_copy(const Settings& settings) {
+  const std::string text = note_text({.settings = settings});
+  if (jss::read_note_file(*parent_, copy_name_, k_max_note_bytes).value_or("") != text) {
+    std::ignore = jss::write_note_file(*parent_, copy_name_, text, {});
+  }
 }
 
 Result<void> ArchiveHome::settle() {
   VARVE_ASSIGN(const std::string text,
                jss::read_note_file(*directory_, k_feed_note_name, k_max_note_bytes));
-  VARVE_ASSIGN(const std::optional<Note> stored, parse_note(text));
+  VARVE_ASSIGN(std::optional<Note> stored, parse_note(text));
   VARVE_ASSIGN(const auto segments, jss::list_segments(*directory_));
+  if (!stored && segments.empty()) {
+    stored = read_copy();
+  }
   VARVE_ASSIGN(const ArchiveOrigin origin, find_origin(stored.has_value(), !segments.empty()));
   const std::int64_t now_us = world_.environment.now_us();
   Note note = stored.value_or(Note());
@@ -224,6 +249,7 @@ Note ArchiveHome::note() const {
 Result<void> ArchiveHome::change_note(const std::function<void(Note&)>& change) {
   const base::MutexLock lock(mutex_);
   change(note_);
+  write_copy(note_.settings);
   std::string text = note_text(note_);
   if (text != stored_text_) {
     VARVE_TRY(

@@ -3,6 +3,8 @@
 //
 // The note is written before the first segment, and the lock file after the note. An archive with
 // that lock file and no note has therefore lost it, and one with neither is another recorder's.
+// A copy of the settings lies beside the directory, as .NAME.varve-feed, and serves the archive
+// that follows a lost one.
 #pragma once
 
 #include <functional>
@@ -56,11 +58,15 @@ class ArchiveHome {
   Result<void> settle();
   Result<ArchiveOrigin> find_origin(bool has_note, bool has_segments) const;
   Result<Settings> read_signs() const;
+  std::optional<Note> read_copy() const;
+  void write_copy(const Settings& settings);
   Result<std::uint64_t> last_seq() const;
   bool has_entry(std::string_view name) const { return directory_->identity_of(name).has_value(); }
 
   serve::RecordWorld& world_;
   const FeedOptions& options_;
+  std::unique_ptr<io::Directory> parent_;
+  std::string copy_name_;
   std::unique_ptr<io::Directory> directory_;
   std::unique_ptr<io::File> lock_;
 

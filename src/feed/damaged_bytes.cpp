@@ -26,22 +26,6 @@ std::string free_name_in(const io::Directory& folder, std::int64_t time_us) {
   return name;
 }
 
-// The first entry STEM.before-salvage-TIME from this time on; empty if there is none.
-Result<std::string> original_since(const io::Directory& place, const std::string& stem,
-                                   std::int64_t since_us) {
-  const std::string start = stem + ".before-salvage-";
-  const std::string earliest = start + model::time_in_name(since_us);
-  VARVE_ASSIGN(const auto entries, place.list());
-  std::string found;
-  for (const io::DirectoryEntry& entry : entries) {
-    if (entry.name.starts_with(start) && !entry.name.ends_with(model::k_lost_and_found_suffix) &&
-        entry.name >= earliest && (found.empty() || entry.name < found)) {
-      found = entry.name;
-    }
-  }
-  return found;
-}
-
 Result<void> keep_damaged_bytes(io::Directory& archive, const std::string& saved,
                                 std::int64_t time_us) {
   if (!archive.identity_of(saved)) {
@@ -63,24 +47,23 @@ bool describes_old_rows(const std::string& name) {
 }  // namespace
 
 Result<void> clear_up_repair(io::FileSystem& files, const std::string& archive,
-                             std::int64_t began_us) {
+                             std::int64_t time_us) {
   const io::SplitPath split = io::split_path(io::resolve_last_component(files, archive));
   VARVE_ASSIGN(const auto parent, files.open_directory(split.parent));
   VARVE_ASSIGN(const auto directory, files.open_directory(archive));
-  VARVE_ASSIGN(const std::string outside, original_since(*parent, split.name, began_us));
+  const std::string suffix = ".before-salvage-" + model::time_in_name(time_us);
   // A directory that cannot be renamed has its original inside.
-  VARVE_ASSIGN(const std::string inside,
-               original_since(*directory, std::string(model::k_inner_original_stem), began_us));
-  if (outside.empty() && inside.empty()) {
+  const bool is_outside = parent->identity_of(split.name + suffix).has_value();
+  io::Directory& place = is_outside ? *parent : *directory;
+  const std::string original =
+      (is_outside ? split.name : std::string(model::k_inner_original_stem)) + suffix;
+  if (!place.identity_of(original)) {
     return {};
   }
-  VARVE_TRY(keep_damaged_bytes(*directory,
-                               outside.empty()
-                                   ? inside + std::string(model::k_lost_and_found_suffix)
-                                   : std::string(model::k_lost_and_found_name),
-                               began_us));
-  io::Directory& place = outside.empty() ? *directory : *parent;
-  model::remove_tree(place, outside.empty() ? inside : outside);
+  const std::string saved = is_outside ? std::string(model::k_lost_and_found_name)
+                                       : original + std::string(model::k_lost_and_found_suffix);
+  VARVE_TRY(keep_damaged_bytes(*directory, saved, time_us));
+  model::remove_tree(place, original);
   return place.sync();
 }
 

@@ -13,11 +13,11 @@ namespace varve::feed {
 
 inline constexpr std::string_view k_damaged_folder = "varve-damaged";
 
-// Moves the saved bytes of the repair that began at this time into that folder, and then removes
+// Moves the saved bytes of the repair that was given this time into that folder, and then removes
 // its original. It does nothing if the repair replaced nothing, and can be repeated after a crash.
-// The originals of earlier repairs are a person's, and stay.
+// The originals of other repairs are a person's, and stay.
 Result<void> clear_up_repair(io::FileSystem& files, const std::string& archive,
-                             std::int64_t began_us);
+                             std::int64_t time_us);
 
 // Moves the segments and the recorder's notes into that folder, so that a new archive can begin.
 // The caller keeps recorders out.

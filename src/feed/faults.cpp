@@ -4,7 +4,6 @@
 #include <array>
 #include <cerrno>
 
-#include "exports/database/database.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/watched_file.hpp"
 #include "record/decisions.hpp"
@@ -32,8 +31,6 @@ constexpr std::array k_fault_cases = std::to_array<serve::DecisionCase<FaultFact
     // A failing disk is not written to, and a repair would take unreadable bytes for lost ones.
     {[](const FaultFacts& f) { return is_refused_by_system(f) || io::is_out_of_space(f.error); },
      Remedy::stop},
-    {[](const FaultFacts& f) { return f.error.reason == exports::k_database_replaced; },
-     Remedy::reopen_database},
     // Which error a vanished directory causes depends on the call that meets it.
     {[](const FaultFacts& f) { return f.had_archive && f.content == ArchiveContent::no_segments; },
      Remedy::replace_archive},

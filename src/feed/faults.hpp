@@ -33,7 +33,6 @@ enum class Remedy : std::uint8_t {
   stop,             // with the error, for a person
   give_up,          // likewise, although a single such fault would be repaired
   wait_for_space,   // and start again
-  reopen_database,  // it was replaced, as by a restore
   repair,           // the archive
   replace_archive,  // set its remains aside, and begin a new one
 };

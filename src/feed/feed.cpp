@@ -4,8 +4,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "base/interrupt.hpp"
@@ -21,6 +21,22 @@ namespace {
 
 constexpr std::int64_t k_recent_repairs_us = serve::in_us(std::chrono::hours(24));
 constexpr std::int64_t k_full_disk_pause_us = serve::in_us(std::chrono::seconds(10));
+
+// A repair names its original after the time, which so shows that the original is the feed's own.
+class StoppedClock final : public io::Environment {
+ public:
+  explicit StoppedClock(io::Environment& machine) : machine_(machine), now_ns_(machine.now_ns()) {}
+
+  std::int64_t now_us() override { return now_ns_ / 1000; }
+  std::int64_t now_ns() override { return now_ns_; }
+  void random(std::span<std::byte> out) override { machine_.random(out); }
+  std::uint64_t process_id() override { return machine_.process_id(); }
+  std::int64_t monotonic_ns() override { return machine_.monotonic_ns(); }
+
+ private:
+  io::Environment& machine_;
+  std::int64_t now_ns_;
+};
 
 class Supervisor {
  public:
@@ -54,8 +70,10 @@ class Supervisor {
     if (!home) {
       return PartFault{Part::preparation, std::move(home).error()};
     }
-    if (!std::exchange(has_started_, true)) {
-      std::ranges::for_each((*home)->messages, std::cref(options_.record.notify));
+    for (const std::string& message : (*home)->messages) {
+      if (said_.insert(message).second) {
+        options_.record.notify(message);
+      }
     }
     if ((*home)->has_lost_all_rows) {
       return PartFault{
@@ -97,10 +115,6 @@ class Supervisor {
       world_.wait(k_full_disk_pause_us, stop_);
       return std::nullopt;
     }
-    if (remedy == Remedy::reopen_database) {
-      notify("warning: the database was replaced or removed; opening it again");
-      return std::nullopt;
-    }
     const bool replaces = remedy == Remedy::replace_archive;
     // The error's own advice is for a person who has no such supervisor.
     notify(
@@ -129,17 +143,17 @@ class Supervisor {
 
   // The next ArchiveHome::open() removes the original, as it does after a crash.
   Result<void> repair_archive() {
+    StoppedClock clock(world_.environment);
     {
       VARVE_ASSIGN(const auto home, ArchiveHome::open(world_, options_));
-      VARVE_TRY(
-          home->change_note([&](Note& note) { note.repair_us = world_.environment.now_us(); }));
+      VARVE_TRY(home->change_note([&](Note& note) { note.repair_us = clock.now_us(); }));
     }
     // Without backups there is nothing to restore, and what is lost is fetched again.
     RepairRequest request;
     request.consent = {.harm = true, .discard_newer = true, .unproven = false};
     request.skip_unreadable = false;
     request.files = &world_.files;
-    request.environment = &world_.environment;
+    request.environment = &clock;
     request.threads = options_.record.threads;
     try {
       const base::InterruptScope scope(stop_);
@@ -174,7 +188,7 @@ class Supervisor {
     return options_.remote.interrupted && options_.remote.interrupted();
   };
   std::vector<std::int64_t> repaired_us_;  // steady times
-  bool has_started_ = false;
+  std::set<std::string> said_;             // about the settings
 };
 
 }  // namespace
@@ -183,10 +197,15 @@ Result<void> run(serve::RecordWorld& world, FeedOptions options,
                  exports::DatabaseObserver& observer, FeedCounters& counters) {
   // A mistake in these must not leave an archive behind, or widen its stored filter.
   for (const std::string& url : options.urls) {
-    VARVE_TRY(serve::StreamAddress::parse(url, options.record));
+    serve::RecordOptions unused = options.record;  // the recorder applies the address's query
+    VARVE_TRY(serve::StreamAddress::parse(url, unused));
   }
   VARVE_TRY(choose_tables(options.database, options.asked.collections));
-  options.asked.lists_accounts = !options.record.did_file.empty();
+  std::erase_if(options.record.filters, [](const FilterTerm& term) { return term.name != "did"; });
+  options.asked.database_lists_accounts = !options.record.filters.empty();
+  options.asked.lists_accounts =
+      options.asked.database_lists_accounts || !options.record.did_file.empty();
+  options.asked.fetches_history = options.record.history;
   VARVE_TRY(check_filter(world, options));
 
   std::shared_ptr<void> ticker;

@@ -27,8 +27,8 @@ struct FeedOptions {
   bool has_default_archive = false;  // the path derives from the database's, so it is a feed's
   AskedSettings asked;               // its collections are those that no table needs
   serve::RemoteOptions remote;       // `interrupted` ends the run
-  // The settings replace its filters, retention, compaction and index. `notify` must be set, and
-  // gets all messages except the exporter's. `tick` is also called during a repair.
+  // The settings replace its collections, retention, compaction and index. `notify` must be set,
+  // and gets all messages except the exporter's. `tick` is also called during a repair.
   serve::RecordOptions record;
   // Without tables, it has all that its lexicons define.
   exports::DatabaseOptions database;

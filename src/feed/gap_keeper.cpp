@@ -13,6 +13,7 @@
 #include "jss/format.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "model/gap_list.hpp"
+#include "record/stream_address.hpp"
 
 namespace varve::feed {
 
@@ -49,7 +50,8 @@ GapKeeper::GapKeeper(serve::RecordWorld& world, ArchiveHome& home,
       database_(database),
       check_(check),
       counters_(counters),
-      inherited_seq_(home.note().inherited_seq) {}
+      inherited_seq_(home.note().inherited_seq),
+      has_switched_(home.note().settings.has_switched) {}
 
 Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
   VARVE_ASSIGN(const auto view, home_.open_view());
@@ -63,6 +65,14 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
     if (!note.fetched_gaps.contains(gap_key(gap)) && takes_fetched_rows(gap, recorded)) {
       std::erase_if(fetched, [&](const auto& one) { return gap.first <= one.second; });
     }
+  }
+  if (fetched != note.fetched_gaps) {
+    // The next order may close the loss, and not reach the gaps whose corrections it took.
+    std::ignore = home_.change_note([&](Note& stored) {
+      std::erase_if(stored.fetched_gaps, [&](const auto& one) {
+        return note.fetched_gaps.contains(one.first) && !fetched.contains(one.first);
+      });
+    });
   }
   std::int64_t start_us = recorded.from_time_us.value_or(INT64_MIN);
   if (const auto age = note.settings.keep.age) {
@@ -85,7 +95,8 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
       span = {start_us, INT64_MAX};  // its line is damaged
     } else if (takes_fetched_rows(gap, recorded) &&
                gap.first <= std::max(recorded.history_seq, inherited_seq_)) {
-      span = {};  // the rows of a history can be of any time
+      // The rows of a history can be of any time, and those of a refetch of any recorded one.
+      span = {note.settings.has_history ? INT64_MIN : start_us, INT64_MAX};
     }
     open.push_back({gap_key(gap), span});
   }
@@ -109,6 +120,9 @@ void GapKeeper::read_gaps_if_changed() {
   list_version_ = version;
   const base::MutexLock lock(mutex_);
   gaps_ = *std::move(open);
+  // The reading may have begun before an order closed them.
+  std::erase_if(gaps_,
+                [&closed = closed_gaps_](const OpenGap& gap) { return closed.contains(gap.key); });
   count_open_gaps();
 }
 
@@ -161,6 +175,32 @@ void GapKeeper::lacks(const std::vector<MissedTime>& missed, bool is_new) {
 
 std::uint64_t GapKeeper::history_seq() {
   return std::max(counters_.record.history_seq.load(), inherited_seq_);
+}
+
+bool GapKeeper::records(std::string_view collection) {
+  return home_.note().settings.collections.includes(collection);
+}
+
+// A margin lets in the rows that the application deleted just before a gap, so it needs a reason.
+std::chrono::microseconds GapKeeper::time_margin() {
+  return has_switched_ ? serve::RecordOptions().rewind : std::chrono::microseconds(0);
+}
+
+void GapKeeper::watch_source(const std::string& first_url) {
+  const std::array version{counters_.record.switches.load(), counters_.record.caught_up.load()};
+  if (has_switched_ || std::exchange(source_version_, version) == version) {
+    return;
+  }
+  serve::RecordOptions unused;
+  const auto first = serve::StreamAddress::parse(first_url, unused);
+  const auto recorded = jss::read_record_note(home_.directory());
+  if (first && recorded &&
+      std::ranges::any_of(recorded->ranges, [&](const jss::SourceRange& range) {
+        return range.source != first->server.archive_url();
+      })) {
+    has_switched_ = true;
+    std::ignore = home_.change_note([](Note& note) { note.settings.has_switched = true; });
+  }
 }
 
 std::optional<exports::FetchedTimes> GapKeeper::fetched() {
@@ -225,6 +265,7 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
       tried_gaps_.insert(gap.key);
       if (gap.span.since_us >= result.complete_since_us) {
         closed.push_back(gap.key);
+        closed_gaps_.insert(gap.key);
       }
     }
     std::erase_if(gaps_, [&](const OpenGap& gap) { return std::ranges::count(closed, gap.key); });

@@ -13,6 +13,8 @@
 #pragma once
 
 #include <array>
+#include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -36,6 +38,8 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
 
   // Usually costs one stat call. For one thread. After a failure the next call tries again.
   void read_gaps_if_changed();
+  // Notes it if the rows have come from another server than the first. For the same thread.
+  void watch_source(const std::string& first_url);
   // Call it several times per second while the recorder runs.
   void watch_recorder();
   // It has caught up, and has made all rows durable.
@@ -44,6 +48,8 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   std::optional<std::int64_t> complete_us() override;
   void lacks(const std::vector<exports::MissedTime>& missed, bool is_new) override;
   std::uint64_t history_seq() override;
+  bool records(std::string_view collection) override;
+  std::chrono::microseconds time_margin() override;
   std::optional<exports::FetchedTimes> fetched() override;
 
   bool has_order() override;
@@ -78,7 +84,10 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   FeedCounters& counters_;
   const std::uint64_t inherited_seq_;
 
-  // Only for read_gaps_if_changed().
+  std::atomic<bool> has_switched_;
+
+  // Only for read_gaps_if_changed() and watch_source().
+  std::optional<std::array<std::uint64_t, 2>> source_version_;
   std::optional<std::array<std::int64_t, 4>> list_version_;
 
   // Times of events are the server's, and all others are steady ones.
@@ -87,6 +96,7 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   std::vector<exports::MissedTime> missed_ VARVE_GUARDED_BY(mutex_);
   Taken taken_ VARVE_GUARDED_BY(mutex_);
   std::optional<exports::FetchedTimes> fetched_ VARVE_GUARDED_BY(mutex_);
+  std::set<std::string> closed_gaps_ VARVE_GUARDED_BY(mutex_);  // a new loss ends the round
   // What has had its order since the last retry.
   std::set<std::string> tried_gaps_ VARVE_GUARDED_BY(mutex_);
   std::int64_t tried_until_us_ VARVE_GUARDED_BY(mutex_) = INT64_MIN;

@@ -23,7 +23,7 @@ struct Note {
   // fetch.
   std::map<std::string, std::uint64_t> fetched_gaps = {};
   std::int64_t checked_us = 0;  // when the last check of all segments began
-  // When a repair began, until its original has been removed.
+  // The time that a repair was given, until its original has been removed.
   std::optional<std::int64_t> repair_us = {};
 };
 

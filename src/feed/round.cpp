@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <iterator>
 #include <new>
 #include <utility>
 
@@ -33,7 +34,11 @@ Round::Round(const Parts& parts)
       recorder_heartbeat_(counters_.record.heartbeat),
       maintenance_failures_(counters_.record.maintenance_failures) {
   const Settings settings = home_.note().settings;
-  record_.filters = filter_terms(settings.collections);
+  if (!settings.lists_accounts) {
+    record_.filters.clear();
+    record_.did_file.clear();
+  }
+  std::ranges::copy(filter_terms(settings.collections), std::back_inserter(record_.filters));
   record_.keep = settings.keep;
   record_.compact_every =
       settings.compact_every.count() != 0 ? std::optional(settings.compact_every) : std::nullopt;
@@ -120,6 +125,7 @@ void Round::do_upkeep() {
   if (std::exchange(maintenance_failures_, failures) != failures) {
     check_.suspect_damage();
   }
+  gaps_.watch_source(options_.urls.front());
   gaps_.read_gaps_if_changed();
   note_fault(Part::check, check_.run_if_due());
   expire_damaged_bytes_if_due();
@@ -158,7 +164,12 @@ std::optional<PartFault> Round::run() {
     }
     // The recorder has ended by itself. The database may only now find that it has missed a time.
     gaps_.recorder_has_ended();
-    do_upkeep();
+    try {
+      const base::InterruptScope scope([this] { return is_over(); });
+      do_upkeep();
+    } catch (const base::Interrupted&) {
+      break;
+    }
     if (!is_over()) {
       keep_database(last_pass, [this] { return is_over(); });
     }

@@ -53,26 +53,33 @@ void combine_upkeep(ArchiveOrigin origin, const AskedSettings& asked, CombinedSe
   settings.index = asked.index.value_or(settings.index);
 }
 
-Result<void> combine_filter(ArchiveOrigin origin, const AskedSettings& asked,
-                            CombinedSettings& out) {
-  Settings& settings = out.settings;
-  if (origin == ArchiveOrigin::created || asked.narrows) {
-    settings.collections = asked.collections;
-    settings.lists_accounts = asked.lists_accounts;
-    return {};
+Result<void> combine_accounts(ArchiveOrigin origin, const AskedSettings& asked,
+                              Settings& settings) {
+  const bool has_stored = origin == ArchiveOrigin::noted || origin == ArchiveOrigin::taken_over;
+  // The database would get every account, and its own guard does not know of the file.
+  if (has_stored && settings.lists_accounts && !asked.lists_accounts && !asked.all_accounts) {
+    return fail(ErrorCode::invalid_argument, "all-accounts",
+                "the archive has recorded only some accounts so far; pass its --did-file or --did, "
+                "or --all-accounts to record all from now on");
   }
-  // Recording all accounts in spite of the file would put them all into the database.
-  if (asked.lists_accounts && !settings.lists_accounts) {
+  if (has_stored && asked.lists_accounts && !settings.lists_accounts && !asked.narrows) {
+    if (asked.database_lists_accounts) {
+      return {};
+    }
     return fail(ErrorCode::invalid_argument, "narrow",
                 "the archive has recorded all accounts so far; pass --narrow to record only those "
                 "of --did-file from now on");
   }
-  if (settings.lists_accounts && !asked.lists_accounts) {
-    out.messages.emplace_back(
-        "warning: the archive had a list of accounts; without --did-file, it records all accounts "
-        "from now on");
-  }
   settings.lists_accounts = asked.lists_accounts;
+  return {};
+}
+
+void combine_collections(ArchiveOrigin origin, const AskedSettings& asked, CombinedSettings& out) {
+  Settings& settings = out.settings;
+  if (origin == ArchiveOrigin::created || asked.narrows) {
+    settings.collections = asked.collections;
+    return;
+  }
   const serve::NameSet unused = settings.collections.without(asked.collections);
   const serve::NameSet added = asked.collections.without(settings.collections);
   if (!unused.empty()) {
@@ -80,12 +87,12 @@ Result<void> combine_filter(ArchiveOrigin origin, const AskedSettings& asked,
         "the archive still records {}; pass --narrow to record only what this command names",
         unused.is_all ? "all collections" : fmt::to_string(fmt::join(unused.names, ", "))));
   }
-  if (!added.empty()) {
-    out.messages.push_back(fmt::format("warning: the archive records {} only from now on",
-                                       fmt::join(added.names, ", ")));
+  if (!added.empty() && !asked.fetches_history) {
+    out.messages.push_back(fmt::format(
+        "warning: the archive records {} only from now on; --history fetches the earlier records",
+        fmt::join(added.names, ", ")));
   }
   settings.collections.add(asked.collections);
-  return {};
 }
 
 }  // namespace
@@ -93,9 +100,11 @@ Result<void> combine_filter(ArchiveOrigin origin, const AskedSettings& asked,
 Result<CombinedSettings> combine_settings(ArchiveOrigin origin, const Settings& found,
                                           const AskedSettings& asked) {
   CombinedSettings out{found};
+  out.settings.has_history = found.has_history || asked.fetches_history;
   VARVE_TRY(combine_retention(origin, asked, out));
   combine_upkeep(origin, asked, out);
-  VARVE_TRY(combine_filter(origin, asked, out));
+  VARVE_TRY(combine_accounts(origin, asked, out.settings));
+  combine_collections(origin, asked, out);
   return out;
 }
 

@@ -33,6 +33,8 @@ struct Settings {
   bool lists_accounts = false;  // otherwise it records all
   // It has, or has had, records from before the recording began, which no stream brings back.
   bool has_history = false;
+  // Its rows have come from several servers, whose times of one event differ.
+  bool has_switched = false;
 };
 
 // The command line. An absent member was not given.
@@ -42,7 +44,10 @@ struct AskedSettings {
   std::optional<bool> index = {};
   serve::NameSet collections = {};  // of the tables and --collection
   bool lists_accounts = false;
-  bool narrows = false;  // the filter may shrink to the two members above
+  bool narrows = false;                  // the filter may shrink to the two members above
+  bool all_accounts = false;             // a list of accounts may end
+  bool database_lists_accounts = false;  // by --did, so it ignores the archive's other accounts
+  bool fetches_history = false;
 };
 
 enum class ArchiveOrigin : std::uint8_t {

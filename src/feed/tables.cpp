@@ -2,6 +2,7 @@
 #include "feed/tables.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <string>
 
 #include "jss/commands/table_view.hpp"
@@ -9,6 +10,7 @@
 #include "jss/payload/table_spec.hpp"
 #include "model/typed_tables.hpp"
 #include "record/feed_filter.hpp"
+#include "record/history_keeper.hpp"
 
 namespace varve::feed {
 
@@ -46,8 +48,10 @@ std::vector<FilterTerm> filter_terms(const serve::NameSet& collections) {
 Result<void> check_filter(serve::RecordWorld& world, const FeedOptions& options) {
   serve::RecordOptions silent = options.record;  // the recorder gives the warnings
   silent.notify = [](const std::string&) {};
-  silent.filters = filter_terms(options.asked.collections);
-  return serve::FeedFilter(world, silent).load();
+  std::ranges::copy(filter_terms(options.asked.collections), std::back_inserter(silent.filters));
+  serve::FeedFilter filter(world, silent);
+  VARVE_TRY(filter.load());
+  return serve::check_refetch(silent, filter);
 }
 
 }  // namespace varve::feed

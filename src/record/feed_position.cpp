@@ -289,7 +289,11 @@ Result<void> FeedPosition::append_unplaced(std::span<const jss::Event> rows) {
                  : time().value_or(archive_.latest_plausible_us() - options_.rewind.count());
   // Where damage hides the last rows, these would precede their own events, and expire too early.
   if (time_us == 0 || absent_seq_ == last_placed()) {
-    time_us = std::max(time_us, std::ranges::max(rows, {}, &jss::Event::witnessed_at).witnessed_at);
+    // Whoever gives orders recognizes a fetched row by its two times.
+    const std::int64_t newest_us =
+        std::ranges::max(rows, {}, &jss::Event::witnessed_at).witnessed_at;
+    time_us =
+        std::max(time_us, options_.orders != nullptr ? clamped_time(newest_us) + 1 : newest_us);
   }
   if (!note_.is_unplaced(next_row_ - 1)) {
     if (note_.unplaced.size() >= k_max_unplaced_ranges) {

@@ -128,7 +128,7 @@ Result<void> record(RecordWorld& world, const std::vector<std::string>& urls,
   }
   Result<void> outcome =
       record_through_full_disks({world, *archive, hosts, filter, options, counters}, stop);
-  is_stopping = stop();
+  is_stopping = !outcome || stop();
   compactor.reset();
   if (outcome && !is_stopping) {
     // A run that ends by itself leaves every sealed segment indexed, unless it is told to stop.

@@ -101,8 +101,10 @@ class Feed(RecordTest):
         return json.loads((self.archive / "varve-feed.json").read_text())
 
     def test_it_repairs_a_tail_a_block_and_a_lost_archive(self):
-        words = self.words("--table", "posts", "--seal-age", "1s", "--metrics", "127.0.0.1:0")
-        feed = self.start(*words)
+        # The second server is never needed, so no margin for its clock brings deleted rows back.
+        words = self.words("--table", "posts", "--seal-age", "1s", "--metrics", "127.0.0.1:0",
+                           self.serve(self.source).url)
+        feed = self.start(*words, "--keep", "30d")
         self.wait_for_posts(feed, 30)
         wait_until(lambda: len(segments(self.archive)) > 2)
         feed.stop(signal.SIGKILL)
@@ -127,6 +129,7 @@ class Feed(RecordTest):
                 feed.wait_for("(?s)repaired the archive.*fetched")
                 self.assertTrue(list(self.archive.glob("varve-damaged/*/*.bin")))
             self.wait_for_posts(feed, 15)
+            wait_until(lambda: self.sql("select count(*) from varve_missed") == [0])
             wait_until(lambda at=address: "\nvarve_feed_open_gaps 0\n" in fetch(at + "metrics"))
             wait_until(lambda at=address: fetch(at + "healthz") == "ok\n")
             self.assertEqual(feed.stop(), 0, feed.output())
@@ -134,6 +137,31 @@ class Feed(RecordTest):
             self.assertEqual(self.sql("select count(*) from varve_gaps"), [0])
             varve("verify", self.archive)
             self.assertEqual(list(self.directory.glob("*.before-*")), [])
+            self.assertEqual(self.note()["keep_us"], 30 * 86400 * 10**6)
+
+    def test_it_spares_the_original_of_a_persons_repair(self):
+        self.pass_posts(5)
+        self.catch_up("--table", "posts", "--from", 1)
+        varve("seal", self.archive)
+        with segments(self.archive)[0].open("r+b") as file:
+            file.seek(280)
+            file.write(bytes(32))
+        varve("repair", self.archive, "--yes", code=1)
+        self.catch_up("--table", "posts")
+        self.assertEqual(len(list(self.directory.glob("*.before-*"))), 1)
+
+    def test_a_list_of_accounts_ends_only_by_an_option(self):
+        members = self.directory / "members"
+        members.write_text("did:web:nobody.example.org\n")
+        for _ in range(2):  # the archive has no row
+            self.catch_up("--table", "posts", "--did-file", members)
+        self.assertEqual((self.posts(), self.sql("select count(*) from varve_gaps")), ([], [0]))
+        self.assertIn("--all-accounts", self.catch_up("--table", "posts", code=64))
+        self.pass_posts(15)
+        members.write_text(self.truth.did)
+        self.catch_up("--table", "posts", "--did-file", members, "--history")
+        self.check_posts(0)
+        self.assertIsNone(self.note()["keep_us"])
 
     def test_it_stores_its_filter_and_retention(self):
         self.catch_up("--table", "posts", "--collection", LIKE, "--keep", "30d")

@@ -151,7 +151,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     note(listed == 0 ? "true tables" : "listed gap");
     app_.judge(counters_->database.last_time_us);
     for (const std::string& name : disk.paths("/data")) {
-      const bool is_note = name == ".feed.varve-history";  // of a repair that has lost nothing
+      const bool is_note = name.starts_with(".feed.varve-") && !name.contains('/');
       VARVE_RULE(model, (name.starts_with("feed/") && !name.contains(".before-")) || is_note,
                  "it keeps a second archive: " + name);
     }

@@ -30,7 +30,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"feed",
      "output table lexicon columns containing prefix did-file archive keep compact-every "
      "collection "
-     "narrow from catch-up metrics api-key-file"},
+     "narrow from history catch-up metrics api-key-file"},
     {"follow",
      "from cursor-file table columns numbers payload did collection kind active-only limit "
      "idle-exit allow-gap lexicon json"},

@@ -107,7 +107,8 @@ Result<void> read_destination(const Session& session, feed::FeedOptions& options
 
 Result<feed::AskedSettings> asked_settings(const Session& session,
                                            const serve::RecordOptions& record) {
-  feed::AskedSettings asked{.narrows = session.has("narrow")};
+  feed::AskedSettings asked{.narrows = session.has("narrow"),
+                            .all_accounts = session.has("all-accounts")};
   if (session.has("keep")) {
     asked.keep = record.keep;
   }
@@ -139,6 +140,7 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   VARVE_ASSIGN(const Target target, target_of(session, *format, options.archive));
   options.database.source.open = open_options(target);
   VARVE_ASSIGN(options.database.source.scan, scan_request(session, target, Face::log));
+  options.database.source.scan.predicate.since_us.reset();  // that option is the recorder's
   return options;
 }
 
@@ -172,8 +174,11 @@ Result<int> keep_feed(Session& session) {
     status.tick();
     // A feed that is refused at its start must not have been ready.
     const exports::DatabaseCounters& database = counters.database;
+    const serve::RecordCounters& record = counters.record;
     if (database.loading + database.transactions + database.retries != 0 ||
-        counters.repairing + counters.record.retries + counters.record.disk_full != 0) {
+        counters.repairing + record.durable + record.caught_up + record.retries +
+                record.disk_full !=
+            0) {
       service.tick(counters.heartbeat);
     }
   };
@@ -218,6 +223,11 @@ std::vector<Option> options_of_feed() {
        "remove deleted and replaced records this often, or `never` (stored; at first 6h)"},
       {"collection", "NSID", "also record this collection; NSID.* is a prefix (stored)", 0, true},
       {"narrow", "", "stop recording the collections and accounts that this command does not name"},
+      {"all-accounts", "", "record all accounts from now on, although the archive had a list"},
+      {"history", "",
+       "also fetch the earlier records of each table or account that is added, from the server's "
+       "archive"},
+      {"since", "TIME", "--history: fetch only the events from this time on"},
       {"index", "", "index each sealed segment for fast lookups (stored)"},
       {"no-index", "", "stop indexing (stored)"},
       {"catch-up", "", "stop once the database has caught up with the server"},

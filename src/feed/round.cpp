@@ -50,9 +50,6 @@ Round::Round(const Parts& parts)
   record_.tick = [this] { watch_recorder(); };
   database_.source.path = home_.path();
   database_.keeper = &gaps_;
-  if (options_.urls.size() > 1 || record_.switch_source) {
-    database_.time_margin = record_.rewind;
-  }
   counters_.record.last_time_us = 0;  // it may be that of a lost archive
 }
 

@@ -460,6 +460,21 @@ class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
         self.assertIn(f"pass --table {own}", run(*words, "status", code=64).stderr)
         self.assertRegex(run(*words, own).stderr, r"\b1 row\b")
 
+    def test_a_database_that_is_moved_into_place_does_not_get_the_old_log(self):
+        self.append(commit(0, 0))
+        self.export()
+        backup = shutil.copy(self.db.path, self.home / "backup.db")
+        with self.service() as child:
+            self.said("following")
+            self.append(commit(0, 1))
+            wait_for(lambda: len(self.posts()) == 2)
+            os.replace(backup, self.db.path)
+            self.append(commit(0, 2))
+            self.assertEqual(child.wait(180), 74)
+        self.assertEqual(len(self.posts()), 1)
+        self.export()
+        self.expect_model()
+
     def test_a_new_lock_gets_the_owner_and_mode_of_the_database(self):
         self.append(commit(0, 0))
         self.export()

@@ -210,6 +210,20 @@ TEST_F(KeptDatabase, EndsAnInterruptedResyncOnlyAfterTheFetch) {
   EXPECT_EQ(keys(), "abd");
 }
 
+TEST_F(KeptDatabase, DoubtsAnArchiveWithoutRowsOncePerKeeper) {
+  ASSERT_TRUE(jss::Writer::create(files_, archive_));
+  EXPECT_EQ(keys(), "");
+  for (const std::int64_t second : {2000, 3000}) {
+    awaits_first_row = false;
+    complete_us_ = keeper_time(second);
+    EXPECT_EQ(keys(), "");
+    EXPECT_THAT(missed_, ElementsAre(MissedTime{keeper_time(second - 1000), keeper_time(second)}));
+    fetched_ = {missed_, INT64_MIN, 0};
+    EXPECT_EQ(keys(), "");
+    EXPECT_THAT(missed_, IsEmpty());
+  }
+}
+
 TEST_F(KeptDatabase, NamesAnAccountsRecordsBeforeATime) {
   append({{1, 10, "a"}, {2, 20, "b"}});
   EXPECT_EQ(keys(), "ab");

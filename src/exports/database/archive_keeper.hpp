@@ -8,8 +8,10 @@
 // 4. Once it has applied the last correction, it closes the times that the server could supply.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 namespace varve::exports {
@@ -47,6 +49,14 @@ class ArchiveKeeper {
   // Polled before each commit and wait. It must be nullopt again once lacks() has had `is_new` or
   // another list.
   virtual std::optional<FetchedTimes> fetched() = 0;
+  // Whether the archive gets the events of this collection.
+  virtual bool records(std::string_view /*collection*/) { return true; }
+  // How much a fetched event's time may differ from that of the same event in the archive.
+  virtual std::chrono::microseconds time_margin() { return {}; }
+
+  // The exporter's own: its last commit was before the first row of this keeper's archive. Its next
+  // connection then need not doubt that this is the same archive.
+  bool awaits_first_row = false;
 };
 
 }  // namespace varve::exports

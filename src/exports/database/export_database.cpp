@@ -7,6 +7,8 @@
 //    restated nothing for a while, its unconfirmed rows are deleted.
 #include "exports/database/export_database.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <thread>
 #include <utility>
@@ -70,7 +72,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     }
     VARVE_TRY(followed);
     if (missed_ != nullptr) {
-      missed_->end_at_complete_time();
+      missed_->end_at_complete_time(reached_);
     }
     const std::int64_t recent_us = io::system_environment().now_us() -
                                    std::chrono::microseconds(run_.options.resync_wait).count();
@@ -145,7 +147,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   void warn_of_unrecorded_tables() {
     filter_checked_at_ = DatabaseClock::now();
     if (missed_ != nullptr) {
-      return;  // a keeper derives the filter from the tables
+      return;  // check_recorded() has asked the keeper
     }
     std::vector<std::string> warnings = run_.feed.unrecorded_tables();
     for (const std::string& warning : warnings) {
@@ -231,7 +233,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     const auto now = DatabaseClock::now();
     const Database::Texts ended = take_resyncs(run_.options.resync_wait + (now - polled_at_));
     if (missed_ != nullptr) {
-      missed_->end_at_complete_time();
+      missed_->end_at_complete_time(reached_);
     }
     const bool is_due =
         !ended.empty() || has_news_of_gaps() || now - committed_at_ >= k_quiet_commit_interval;
@@ -312,6 +314,15 @@ Result<void> run_session(DatabaseRun& run, Database& database, io::FileSystem& f
   }
 }
 
+// The connections name the options of `export`.
+void name_feed_options(Error& error) {
+  if (error.reason == "url") {
+    error.message.replace(0, error.message.find(':'), "-o");
+  } else if (error.reason == "libpq") {
+    error.message.replace(0, error.message.find(" needs"), "PostgreSQL");
+  }
+}
+
 // Holds a run from its first connection on, because the database decides what its tables contain.
 class DatabaseExporter {
  public:
@@ -342,9 +353,13 @@ class DatabaseExporter {
   }
 
   Result<std::unique_ptr<Database>> connect() const {
-    return options_.sqlite_path.empty()
-               ? open_postgres(options_.postgres_url, options_.prefix)
-               : open_sqlite(files_, options_.sqlite_path, options_.prefix);
+    auto opened = options_.sqlite_path.empty()
+                      ? open_postgres(options_.postgres_url, options_.prefix)
+                      : open_sqlite(files_, options_.sqlite_path, options_.prefix);
+    if (!opened && options_.keeper != nullptr) {
+      name_feed_options(opened.error());
+    }
+    return opened;
   }
 
   Result<Verdict> run(Database& database) {
@@ -353,6 +368,7 @@ class DatabaseExporter {
       if (!run_ || !choice.sources.empty()) {
         VARVE_TRY(start(choice));
       }
+      VARVE_TRY(check_recorded());
       is_bound_ = true;
     }
     VARVE_TRY(run_session(*run_, database, files_));
@@ -360,6 +376,19 @@ class DatabaseExporter {
   }
 
  private:
+  // A keeper chooses what it records without the database, where a short name may mean another
+  // type.
+  Result<void> check_recorded() const {
+    for (const DatabaseLayout::Table& table : run_->layout.tables) {
+      if (options_.keeper != nullptr && !options_.keeper->records(table.collection)) {
+        return usage_error("the table " + table.name + " has records of " + table.collection +
+                           ", which this command does not record; name it as --table " +
+                           table.collection);
+      }
+    }
+    return {};
+  }
+
   Result<void> start(const store::TableChoice& choice) {
     run_.reset();
     VARVE_ASSIGN(auto feed, store::ChangeFeed::open(format_, files_, options_.source, choice));

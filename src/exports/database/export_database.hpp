@@ -31,8 +31,6 @@ struct DatabaseOptions {
   // If set, the exporter passes every listed gap and a changed archive, and stops only at damage.
   // It outlives the run.
   ArchiveKeeper* keeper = nullptr;
-  // How much a fetched event's time may differ from that of the same event in the archive.
-  std::chrono::microseconds time_margin{0};
 };
 
 // Any thread may read these during a run.

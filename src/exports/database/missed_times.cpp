@@ -153,7 +153,7 @@ bool MissedTimes::admits(const model::Change& change, const store::FeedRow& row)
     return true;
   }
   const std::int64_t time_us = event_time(change.indexed_at);
-  const std::int64_t margin_us = options_.time_margin.count();
+  const std::int64_t margin_us = options_.keeper->time_margin().count();
   return std::ranges::any_of(entries_, [&](const auto& one) {
     const Entry& entry = one.second;
     const bool is_at_edge = time_us == entry.time.since_us || time_us == entry.time.until_us;
@@ -184,13 +184,14 @@ void MissedTimes::add(std::int64_t since_us, std::optional<std::int64_t> until_u
   has_changed_ = is_new_ = true;
 }
 
-void MissedTimes::end_at_complete_time() {
+void MissedTimes::end_at_complete_time(const model::Cursor& cursor) {
   const std::optional<std::int64_t> complete_us = options_.keeper->complete_us();
   if (!complete_us) {
     return;
   }
-  if (!read_us_) {
-    reach(*complete_us);  // new tables count from now on
+  // Until the first row, only the keeper shows how far the database is current.
+  if (!read_us_ || (!cursor.last && *complete_us > *read_us_)) {
+    reach(*complete_us);
   }
   for (auto& [description, entry] : entries_) {
     // The keeper may have stated its time long before the gap.

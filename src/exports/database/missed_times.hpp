@@ -45,7 +45,7 @@ class MissedTimes {
   void add(std::int64_t since_us, std::optional<std::int64_t> until_us,
            const std::string& description);
   // Call it only when the archive has been read to its end.
-  void end_at_complete_time();
+  void end_at_complete_time(const model::Cursor& cursor);
   // Makes the keeper fetch the open times again.
   void renew_request() { is_new_ = true; }
 

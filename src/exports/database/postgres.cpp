@@ -222,7 +222,7 @@ class PostgresDatabase final : public Database {
 
   std::unexpected<Error> other_exporter(const char* reason) const {
     return fail(ErrorCode::locked, reason,
-                std::string("another `varve export --follow` keeps this database") +
+                std::string("another `varve export --follow` keeps this database, or a feed does") +
                     (is_pooled_ ? ", or the connection pooler has kept the lock of an earlier "
                                   "one; in that case, restart the pooler"
                                 : ""),

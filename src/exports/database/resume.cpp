@@ -52,7 +52,7 @@ class Resumption {
     if (!continues || std::ranges::any_of(extent_.holes, took_row)) {
       return place_by_time(cursor, *read_us);
     }
-    if (!cursor.last) {
+    if (!cursor.last && !session_.run.options.keeper->awaits_first_row) {
       VARVE_TRY(doubt_start(*read_us));
     }
     return cursor;

@@ -115,6 +115,7 @@ Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   VARVE_TRY(database.run("commit"));
   run.committed = cursor;
   if (missed) {
+    run.options.keeper->awaits_first_row = !cursor.last;
     missed->report();
   }
   DatabaseCounters& counters = run.counters;

@@ -75,7 +75,7 @@ class SqliteDatabase final : public Database {
     auto locked = lock_->lock(io::LockKind::exclusive);
     if (!locked && locked.error().code == ErrorCode::locked) {
       return fail(ErrorCode::locked, k_second_exporter,
-                  "another `varve export --follow` keeps this database", path_);
+                  "another `varve export --follow` keeps this database, or a feed does", path_);
     }
     return locked;
   }
@@ -86,8 +86,16 @@ class SqliteDatabase final : public Database {
     int moved = 0;
     sqlite3_file_control(connection_.get(), "main", SQLITE_FCNTL_HAS_MOVED, &moved);
     if (moved != 0) {
+      // SQLite leaves a moved database's log behind, and would apply it to the new file.
+      const bool has_emptied_log =
+          sqlite3_wal_checkpoint_v2(connection_.get(), "main", SQLITE_CHECKPOINT_TRUNCATE, nullptr,
+                                    nullptr) == SQLITE_OK;
       return fail(ErrorCode::io, k_database_replaced,
-                  "the database was replaced or removed; run the command again", path_);
+                  std::string("the database was replaced or removed; run the command again") +
+                      (has_emptied_log ? ""
+                                       : ", but first stop its other users, remove its files -wal "
+                                         "and -shm, and put the new database in place once more"),
+                  path_);
     }
     VARVE_TRY(run("begin immediate", {}));
     return {};

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "engine/backup/replacement_marks.hpp"
+#include "io/join.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "model/descriptor.hpp"
 #include "tests/backup/backed_up_store.hpp"
@@ -158,6 +159,18 @@ TEST(LosslessRepairOfALog, LetsGoOfABackupThatLacksTheFirstSegment) {
   log.night();
   EXPECT_EQ(log.warning, "");
   EXPECT_EQ(log.backups(), 1U);
+}
+
+TEST(LosslessRepairOfALog, AFillThatLeavesRecordsInTheBackupIsNone) {
+  RepairedStore log("log");
+  log.harm_record();
+  const std::string last = log.segment(9);
+  done(log.disk.erase(last));
+  done(log.disk.erase(io::join(io::split_path(last).parent, "committed_end")));
+  done(log.disk.erase(log.path_of(".varve-counts")));
+  const SalvageReport report = log.repair({{"fill-from", "/backups"}});
+  ASSERT_THAT(fill_list(report, "unfilled"), ::testing::Not(::testing::IsEmpty()));
+  EXPECT_FALSE(log.exists(log.k_note));
 }
 
 TEST(LosslessRepairOfAQueue, ACutEndIsNone) {

@@ -81,19 +81,23 @@ Result<ScanSummary> send_log(const ExportJob& job, const ScanRequest& request,
   scan.repeat_up_to(history.last().value_or(job.options.allow_gap ? 0 : UINT64_MAX));
   CountingSink counted(table, job.observer);
   ScanRequest sent = request;
-  VARVE_ASSIGN(const bool is_unchecked, history.is_last_unreadable());
+  VARVE_ASSIGN(const bool is_hidden, history.is_last_unreadable());
+  const bool is_unchecked = is_hidden && !job.options.force;
   if (is_unchecked) {
     // If the log was restored meanwhile, its earlier rows would replace other records. The scan
     // starts at the unreadable record, so that it reports the damage.
     sent.predicate.seq_first = std::max(sent.predicate.seq_first, history.last());
     job.observer.warn(
         "the record at which the last load ended is damaged, so the earlier rows are not sent "
-        "again");
+        "again; repair the store, or pass --force");
   }
   auto summary = scan.run(job.view, sent, counted, job.observer);
   if (summary || stopped_at_gap) {
     VARVE_TRY(table.finish());
-    VARVE_TRY(history.advance(scan.cursor()));
+    // The next load has to check the same record, once a repair may have brought it back.
+    if (!is_unchecked) {
+      VARVE_TRY(history.advance(scan.cursor()));
+    }
   }
   return summary;
 }

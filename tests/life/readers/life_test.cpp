@@ -163,7 +163,8 @@ TEST(RareLife, ALoadReplacesNoRowWhileDamageHidesARestore) {
   for (const char* const kind : {"tay", "jss"}) {
     tell_story(kind, 1,
                "append, backup, append, append, clickhouse, mark the last record, restore, append, "
-               "append, append, append, append, append, append, append, harm the mark, clickhouse",
+               "append, append, append, append, append, append, append, harm the mark, "
+               "clickhouse, clickhouse",
                {"clickhouse: met damage"});
   }
 }

@@ -105,16 +105,16 @@ TEST(LossRules, JudgeTheEndOfAClosedSegment) {
 
 TEST(LossRules, JudgeTheEndOfTheLog) {
   constexpr LogPlace k_before{1, 900};
-  constexpr LogPlace k_end{2, 100};
+  constexpr LogPlace k_log_end{2, 100};
   constexpr LogPlace k_after{2, 200};
   const std::pair<TailFacts, TailLoss> cases[] = {
-      {{k_end, std::nullopt, {}, false}, TailLoss::none},
-      {{k_end, k_before, k_before, false}, TailLoss::none},
-      {{k_end, k_end, k_end, true}, TailLoss::none},
-      {{k_end, k_before, k_before, true}, TailLoss::file_was_cut},
-      {{k_end, std::nullopt, {}, true}, TailLoss::file_was_cut},
-      {{k_end, k_end, k_after, false}, TailLoss::before_first_record},
-      {{k_end, k_after, k_after, false}, TailLoss::before_committed_end},
+      {{k_log_end, std::nullopt, {}, false}, TailLoss::none},
+      {{k_log_end, k_before, k_before, false}, TailLoss::none},
+      {{k_log_end, k_log_end, k_log_end, true}, TailLoss::none},
+      {{k_log_end, k_before, k_before, true}, TailLoss::file_was_cut},
+      {{k_log_end, std::nullopt, {}, true}, TailLoss::file_was_cut},
+      {{k_log_end, k_log_end, k_after, false}, TailLoss::before_first_record},
+      {{k_log_end, k_after, k_after, false}, TailLoss::before_committed_end},
   };
   for (const auto& one : cases) {
     EXPECT_EQ(judge_tail(one.first), one.second) << &one - cases;

@@ -171,6 +171,25 @@ class Repair(StoreTest):
                                 "--accept-unproven", expect=66)
                 self.assertEqual(contents(store), before)
 
+    def test_an_emptied_store_has_lost_an_unknown_amount(self):
+        for kind in ("arena", "jss", "tay2"):
+            with self.subTest(kind):
+                store, _ = self.backed_up(kind)
+                shutil.rmtree(store)
+                store.mkdir()
+                self.assertNotIn("Nothing was lost",
+                                 self.consent(self.repair(store, "--backups", "backups",
+                                                          expect=2))[-1])
+                self.assertEqual(self.records_in(kind, store), ALL)
+        self.assertEqual(self.held(store), RECORDS)
+
+    def test_a_queue_that_was_created_again_is_not_healthy(self):
+        store, _ = self.backed_up("tay2")
+        shutil.rmtree(store)
+        self.make("tay2", store, 0)
+        self.assertIn("varve restore",
+                      self.varve("repair", store, "--backups", "backups", expect=2).stderr)
+
     def test_a_moved_store_takes_one_backup(self):
         store, extents = self.backed_up("jss")
         moved = shutil.move(store, self.work / "moved")
@@ -225,13 +244,15 @@ class Repair(StoreTest):
         self.damage(store, self.make("jss", store, 3)[1])
         for answer, code in ((b"\n", 2), (b"y\n", 1)):
             ours, theirs = pty.openpty()
-            os.write(ours, answer)
-            done = subprocess.run([self.program, "repair", store], stdin=theirs, stdout=theirs,
-                                  stderr=subprocess.PIPE, timeout=120, check=False)
+            with subprocess.Popen([self.program, "repair", store], stdin=theirs, stdout=theirs,
+                                  stderr=subprocess.PIPE) as asking:
+                self.assertEqual(asking.stderr.read(17), b"Repair it? [y/N] ")
+                with self.assertRaises(subprocess.TimeoutExpired):  # a person takes a while
+                    asking.wait(1.5)
+                os.write(ours, answer)
             os.close(theirs)
             os.close(ours)
-            self.assertIn(b"[y/N]", done.stderr)
-            self.assertEqual(done.returncode, code)
+            self.assertEqual(asking.returncode, code)
         self.assertEqual(self.records_in("jss", store), {0, 2})
 
 

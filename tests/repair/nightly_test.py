@@ -75,6 +75,14 @@ class Routine(unittest.TestCase):
         self.assertEqual((report["outcome"], report["consequences"]), ("healthy", []))
         varve.Consumer("wal", "mailer").close()
 
+    def test_a_repair_offers_the_backups_note_of_a_drop(self):
+        self.log.drop_before_number(3)
+        self.night()
+        self.log.close()
+        Path("wal/first_record").unlink()
+        self.assertEqual(varve.repair("wal", "b", yes=True, accept_unproven=True)["method"], "fill")
+        self.assertEqual(self.numbers("cat", "wal"), list(range(3, 55)))
+
     def test_the_latest_backup_of_another_store_replaces_nothing(self):
         self.night()
         self.filled("other").close()

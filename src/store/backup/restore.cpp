@@ -85,7 +85,7 @@ class Restorer {
           warning_ = "the store's owner was user " + std::to_string(*owner) +
                      ", but this copy is yours; restore as root to keep the owner";
         }
-        return {};
+        return keep_intent(staged);
       }
       VARVE_TRY(keep_intent(staged));
       renew_reserve(staged);

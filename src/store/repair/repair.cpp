@@ -37,9 +37,9 @@ Result<const Format*> format_to_repair(std::span<const Format* const> formats,
   }
   if (auto there = files.identity_of(path); !there) {
     if (there.error().system_errno == ENOENT && !request.backups.empty()) {
-      there.error().message +=
-          "; check that its volume is mounted, and otherwise restore it with "
-          "`varve restore`";
+      there.error().message += fmt::format(
+          "; check that its volume is mounted, and otherwise run `varve restore {} --latest -o {}`",
+          base::shell_word(request.backups), base::shell_word(path));
     }
     return std::unexpected(std::move(there).error());
   }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/repair/repair_backups.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -8,8 +10,10 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/shell_word.hpp"
 #include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/replacement_marks.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/other_reading.hpp"
 #include "io/access.hpp"
@@ -72,6 +76,25 @@ bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::s
   return kinship == model::Kinship::continued || kinship == model::Kinship::ahead ||
          share_most_pages(files, store, catalogue->origin).value_or(false) ||
          share_most_pages(files, store, backup.path).value_or(false);
+}
+
+// A program that finds no store may create an empty one, which must not pass for the old one.
+Result<void> refuse_successor(const Format& format, io::FileSystem& files, const std::string& store,
+                              const StoreBackup& backup, const OpenOptions& options) {
+  const auto marks =
+      model::read_marks(format.descriptor().entries, files, model::absolute_origin(files, store));
+  // A salvage that renumbers a queue gives it a new id too.
+  if (!marks || !marks->last_repair.empty() ||
+      kinship_of(format, files, store, backup, options).value_or(model::Kinship::unknown) !=
+          model::Kinship::other_store) {
+    return {};
+  }
+  return fail(ErrorCode::damaged, "repair",
+              fmt::format("the store verifies, but it has taken the place of the one in the "
+                          "backups; unless that is intended, `varve restore {} -o {} --replace` "
+                          "brings the old one back",
+                          base::shell_word(backup.path), base::shell_word(store)),
+              store);
 }
 
 Consequence damaged_backup(const StoreBackup& backup) {
@@ -151,6 +174,7 @@ Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::Fi
   }
   for (const StoreBackup& backup : backups) {
     if (backup.replaced_since) {  // the operator has seen what that repair or restore gave up
+      VARVE_TRY(refuse_successor(format, files, store, backup, options));
       break;
     }
     if (!backup.verified) {  // it has the damage that the store had then

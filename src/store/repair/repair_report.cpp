@@ -51,8 +51,7 @@ struct Phrase {
 constexpr Phrase k_uncounted_losses[] = {
     {"nothing_kept", "all of its contents"},
     {"newer_changes_lost", "whatever is newer than the backup"},
-    {"unproven_fill", "anything that followed the backup's records"},
-    {"end_unproven", "nothing if a crash explains its end"},
+    {"policy_changes", "any change to its policies since the backup"},
     {"backup_has_more", "records that only a backup has"},
     {"entries_from_backup", "any later changes to the entries that come from the backup"},
     {"start_lost", "the rows before its first segment"},
@@ -60,6 +59,14 @@ constexpr Phrase k_uncounted_losses[] = {
     {"retention_lost", "its retention"},
     {"consumer_rewound", "a consumer's place"},
     {"numbers_change", "the records' numbers"},
+};
+
+// Of a repair that may well have lost nothing.
+constexpr Phrase k_doubts[] = {
+    {"unproven_fill",
+     "nothing proves that the records from the backup are the right ones, or that none is missing "
+     "after them"},
+    {"end_unproven", "its last records are gone unless a crash explains its end"},
 };
 
 constexpr Phrase k_next_steps[] = {
@@ -120,12 +127,17 @@ std::string harm_text(const RepairReport& report, bool is_done) {
   for (std::string& loss : phrases_for(report, k_uncounted_losses)) {
     losses.push_back(std::move(loss));
   }
-  if (losses.empty() && report.harm() >= Harm::lost) {
+  const std::vector<std::string> doubts = phrases_for(report, k_doubts);
+  if (losses.empty() && doubts.empty() && report.harm() >= Harm::lost) {
     losses.emplace_back("an unknown amount");
   }
   std::string out = is_done ? "Nothing was lost." : "The repair loses nothing.";
   if (!losses.empty()) {
-    out = fmt::format("{} {}.", is_done ? "Lost:" : "The repair loses", fmt::join(losses, ", "));
+    out = fmt::format("{} {}.", is_done ? "Lost:" : "The repair loses", fmt::join(losses, "; "));
+  } else if (!doubts.empty()) {
+    out = fmt::format("No loss is known, but {}.", fmt::join(doubts, ", and "));
+  } else if (report.harm() != Harm::none) {
+    out = is_done ? "No record was lost." : "The repair loses no record.";
   }
   const auto held = std::ranges::find(report.consequences, "jobs_held", &Consequence::code);
   if (held != report.consequences.end()) {

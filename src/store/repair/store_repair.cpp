@@ -18,6 +18,7 @@
 #include "engine/fill/fill.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/other_reading.hpp"
+#include "engine/replace/inner_swap.hpp"
 #include "engine/replace/salvage_in_place.hpp"
 #include "engine/salvage_context.hpp"
 #include "model/descriptor.hpp"
@@ -47,6 +48,17 @@ std::unexpected<Error> refuse_unknown_verdict(const std::string& path) {
               "the store is not repaired, because this build cannot determine whether it is "
               "intact; `varve verify` names the version, key or limit that is needed",
               path);
+}
+
+// Whether a backup has an unproven copy of a side file about which a clean store warns.
+bool puts_back_side_file(const RepairWay& way, const RepairWay& proven) {
+  if (way.kind != RepairWay::Kind::unproven || !way.trial || !proven.trial) {
+    return false;
+  }
+  const model::SalvageSource& source = *way.trial->source;
+  return source.is_copied_exactly() && !source.outcome().has_contradicted_bytes &&
+         proven.trial->source->outcome().untaken_records == 0 &&
+         source.faults().size() < proven.trial->source->faults().size();
 }
 
 class StoreRepair {
@@ -218,6 +230,9 @@ class StoreRepair {
     VARVE_ASSIGN(const StoreBackup* const newest,
                  backup_with_lost_records(format_, files_, path_, backups_, open_, passed_over_));
     if (newest == nullptr) {
+      if (const RepairWay& last = ways.all().back(); puts_back_side_file(last, best)) {
+        adopt_salvage(ways, last);
+      }
       return {};
     }
     VARVE_ASSIGN(const model::Kinship kinship, kinship_of(format_, files_, path_, *newest, open_));
@@ -384,6 +399,14 @@ class StoreRepair {
     report_.consequences = std::move(tried->consequences);
     std::ranges::copy_if(way.consequences, std::back_inserter(report_.consequences),
                          [](const Consequence& one) { return one.count != 0; });
+    if (const auto root = files_.open_directory(path_);
+        root && model::is_vacant(**root).value_or(false)) {
+      // A restore has then nothing to compare the backup with.
+      report_.needs.discard_newer = false;
+      add_harm({"newer_changes_lost", Harm::lost, Bound::at_least, 0,
+                "the directory is empty, so check that its volume is mounted; otherwise whatever "
+                "was written after the backup is lost, and new records will take its numbers"});
+    }
     report_.backups_used.clear();
     use_backup(backup);
     return true;

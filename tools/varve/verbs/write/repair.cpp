@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/json_writer.hpp"
+#include "base/shell_word.hpp"
 #include "cli/open.hpp"
 #include "cli/text_input.hpp"
 #include "model/consequences.hpp"
@@ -26,6 +27,15 @@ std::string plan_line(const Session& session, const std::string& text, std::size
   return std::string(indent, ' ') +
          terminal::wrap_words(terminal::printable(text), session.width() - indent, indent + 2) +
          '\n';
+}
+
+// The formats do not know how the user has named the store.
+std::string with_store_named(std::string message, const std::string& path) {
+  constexpr std::string_view k_placeholder = " STORE --";
+  if (const std::size_t at = message.find(k_placeholder); at != std::string::npos) {
+    message.replace(at, k_placeholder.size(), ' ' + base::shell_word(path) + " --");
+  }
+  return message;
 }
 
 std::size_t lines_in(const std::string& text) {
@@ -108,7 +118,7 @@ std::string plan_text(const Session& session, const RepairReport& plan) {
   const bool lists = session.has("list");
   std::size_t left = plan.consequences.size();
   for (const Consequence& one : plan.consequences) {
-    const std::string line = plan_line(session, one.message, 2);
+    const std::string line = plan_line(session, with_store_named(one.message, plan.path), 2);
     if (!lists &&
         lines_in(out) + lines_in(line) + (left > 1 ? 1 : 0) + end_lines > k_max_output_lines) {
       return out + fmt::format("  and {} more; --list shows all\n", left);
@@ -133,7 +143,7 @@ bool ask_at_terminal(Session& session, const RepairReport& plan) {
   std::string answer;
   while (!answer.contains('\n')) {
     const auto event = input.read(Deadline::max());
-    if (!event || event->status != InputStatus::data) {
+    if (!event || event->status == InputStatus::end) {
       session.err().print("\n");
       session.err().flush();
       return false;

@@ -75,7 +75,8 @@ void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, 
       reset);
   add("entries_from_backup", Harm::changed, Bound::at_most, damage.from_backup.size(),
       entries_text(damage.from_backup.size()) + " will be taken from " + damage.backup +
-          ", which undoes any later change to them",
+          ", which undoes any later change to them; a deleted one may return in place of a newer "
+          "one",
       Json::Array(damage.from_backup.begin(), damage.from_backup.end()));
   const std::uint64_t more = other - std::min(other, damage.entries);
   add("entries_of_other_state", Harm::lost, Bound::at_most, more,

@@ -93,6 +93,23 @@ Result<model::Kinship> kinship_by_format(const Format& format, io::FileSystem& f
   return backwards == contained ? model::Kinship::ahead : model::Kinship::unknown;
 }
 
+// The salvage of a document counts its epochs from the start again, even if it has lost nothing.
+bool has_new_history(const Format& format, io::FileSystem& files, const std::string& store,
+                     const StoreBackup& backup) {
+  const model::EntryRules entries = format.descriptor().entries;
+  if (!entries.empty()) {
+    return false;
+  }
+  const auto then = model::read_recorded_marks(files, io::split_path(backup.path).parent);
+  const auto now = model::read_marks(entries, files, model::absolute_origin(files, store));
+  if (!now) {
+    return false;
+  }
+  const model::Replacements since =
+      model::replacements_between(then.value_or(model::ReplacementMarks()), *now);
+  return since.repaired || since.repaired_losslessly;
+}
+
 }  // namespace
 
 Result<std::vector<StoreBackup>> backups_of(const Format& format, io::FileSystem& files,
@@ -130,9 +147,9 @@ Result<model::Kinship> kinship_of(const Format& format, io::FileSystem& files,
 
 Result<bool> has_lost_records(const Format& format, io::FileSystem& files, const std::string& store,
                               const StoreBackup& backup, const OpenOptions& options) {
+  const bool replaced = backup.replaced_since || has_new_history(format, files, store, backup);
   VARVE_ASSIGN(const model::Succession found,
-               compare_copies(format, files, backup.path, store, options,
-                              {.replaced = backup.replaced_since}));
+               compare_copies(format, files, backup.path, store, options, {.replaced = replaced}));
   return found == model::Succession::lost;
 }
 

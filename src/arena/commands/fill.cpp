@@ -5,11 +5,13 @@
 #include <algorithm>
 #include <ranges>
 
+#include "arena/codec/codec.hpp"
 #include "arena/codec/generation_name.hpp"
 #include "arena/commands/append.hpp"
 #include "arena/log/consumer_place.hpp"
 #include "arena/log/record_index.hpp"
 #include "arena/read/store_map.hpp"
+#include "base/compression.hpp"
 #include "engine/fill/fill_rules.hpp"
 #include "io/join.hpp"
 
@@ -106,6 +108,26 @@ Result<model::FileBytes> moved_frames(const model::FillWork& work, const model::
                           }};
 }
 
+// A drop at the end of a segment keeps either its end marker as segment 0, or nothing of it. It was
+// the latter if the store's first segment is its only one, or has a record.
+Result<LogPlace> skip_dropped_segment(const model::FillWork& work, const StoreMap& own,
+                                      const StoreMap& copy, LogPlace begin) {
+  const auto cut = std::ranges::find(copy.segments, begin.segment, &SegmentFile::number);
+  if (begin.offset == 0 || cut == copy.segments.end() || cut + 1 == copy.segments.end() ||
+      !work.survey.report) {
+    return begin;
+  }
+  VARVE_ASSIGN(model::FileWindow file, work.in_copy(copy.segment_path(*cut)));
+  VARVE_ASSIGN(const auto unit, frame_unit_at(file, begin.offset));
+  const std::string first = own.live_prefix + segment_name(0);
+  const bool has_record = std::ranges::any_of(work.survey.report->ranges, [&](const auto& range) {
+    return range.file == first && range.fate != Fate::lost && range.records != 0;
+  });
+  const bool is_only = own.segments.size() == 1 && own.segments.front().number == 0;
+  const bool is_dropped = unit && unit->kind == FillUnit::end && (has_record || is_only);
+  return is_dropped ? LogPlace{begin.segment + 1, 0} : begin;
+}
+
 Result<std::vector<model::LogFile>> paired_segments(const model::FillWork& work) {
   VARVE_ASSIGN(const StoreMap own,
                map_store(work.files, work.store, MapOptions::of(work.request.options)));
@@ -127,7 +149,7 @@ Result<std::vector<model::LogFile>> paired_segments(const model::FillWork& work)
     return fail(overlaps ? ErrorCode::invalid_argument : ErrorCode::damaged, "fill-from",
                 "the log was dropped, truncated or renumbered since, so the copy has none of it");
   }
-  const LogPlace begin = start.place;
+  VARVE_ASSIGN(const LogPlace begin, skip_dropped_segment(work, own, copy, start.place));
   LogPlace last = {copy.segments.back().number, UINT64_MAX};
   if (cut != UINT64_MAX) {
     VARVE_ASSIGN(const RecordMark shared, seek_in_copy(copy, cut - copy_first));

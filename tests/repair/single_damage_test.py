@@ -185,6 +185,8 @@ def excuse(trials, damage, note):
         return "no file shows that a segment began after the backup; the recorder fetches it again"
     if (kind, damage.kind, note) == ("document", "missing", "unrepaired"):
         return "a missing store may be an unmounted volume, so `repair` only advises a restore"
+    if damage.file.suffix == ".place" and "sector" in damage.kind and note == "unannounced":
+        return "a lost slot looks like a torn save, after which a consumer repeats one batch"
     if note == "a lucky rival did less":
         return "that salvage may give a key another's value, which nothing but the model can show"
     return None

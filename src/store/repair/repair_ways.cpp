@@ -7,6 +7,7 @@
 #include "base/assert.hpp"
 #include "base/words.hpp"
 #include "engine/fill/fill.hpp"
+#include "engine/fill/fill_rules.hpp"
 #include "engine/salvage_context.hpp"
 #include "model/descriptor.hpp"
 
@@ -209,7 +210,15 @@ void RepairWays::add_unproven_way() {
   if (format_.descriptor().job_queue != nullptr && !request_.options.contains(k_hold_option)) {
     added.emplace(k_hold_option, "1");
   }
-  auto way = try_way(WayKind::unproven, std::move(added));
+  auto way = try_way(WayKind::unproven, added);
+  // The copy's last record may pass for the log's end, so that intact ones now lie past it.
+  const std::string_view thorough = model::fill_rules_of(format_).thorough_option();
+  if (way && way->trial && way->trial->report.set_aside.records != 0 && !thorough.empty()) {
+    added.emplace(thorough, "1");
+    if (auto keeping = try_way(WayKind::unproven, std::move(added))) {
+      way = std::move(keeping);
+    }
+  }
   if (!way || !way->trial) {
     return;
   }

@@ -139,6 +139,11 @@ TEST(RareLogLife, ASalvageRenewsALostEndMarker) {
   run_life(log_life_plan(), 276, "shortened file");
 }
 
+TEST(RareLogLife, AnUnprovenFillKeepsTheIntactRecordsAfterIt) {
+  run_life(log_life_plan(), 910034, "damage");
+  run_life(log_life_plan(), 910253, "damage");
+}
+
 TEST(RareLogLife, AnEmptyLogHasAReserve) {
   run_life(log_life_plan(), 298, "truncate during full disk");
 }

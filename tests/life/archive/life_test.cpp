@@ -467,8 +467,14 @@ class ArchiveLife final : public ProductLife {
     const bool fills = !nightly_.verified().empty() && !one_in(3);
     const bool must_fill = fills && has_whole_copy() && !could_revive() && !lacks_witness();
     const bool regains_gaps = fills && must_regain_gaps();
-    const RepairRun run =
-        run_repair(*this, {k_life_archive, fills ? LifeBackups::k_directory : ""});
+    RepairRun run = run_repair(*this, {k_life_archive, fills ? LifeBackups::k_directory : ""});
+    if (run.printed.says("the store verifies, but")) {
+      // An earlier loss went unnoticed, and the archive has been written to since.
+      VARVE_RULE(loss_is_told,
+                 !destroyed_.empty() || nightly_.precedes_loss(nightly_.verified().back()),
+                 run.printed.text());
+      run = run_repair(*this, {k_life_archive});
+    }
     const Printed& done = run.printed;
     if (run.end == RepairRun::End::refused) {
       VARVE_RULE(repair_works, !has_segment(), done.text());

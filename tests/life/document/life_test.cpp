@@ -153,6 +153,7 @@ class DocumentLife final : public DocumentUsers {
     if (!listed.empty() && listed.front().verified && !backups_.contains(listed.front().name)) {
       const std::string copy = k_nightly + ('/' + listed.front().name) + k_shop;
       inspect(copy);
+      has_own_backup_ = true;
       backups_[listed.front().name] = must(value_at(copy)).payloads();
     }
     VARVE_RULE(
@@ -238,14 +239,24 @@ class DocumentLife final : public DocumentUsers {
   void run_the_command() {
     const bool fills = !backups_.empty() && !one_in(3);
     const auto readable = value_at(k_shop);
-    const RepairRun run = run_repair(*this, {k_shop, fills ? k_nightly : ""});
+    RepairRun run = run_repair(*this, {k_shop, fills ? k_nightly : ""});
+    if (run.printed.says("the store verifies, but")) {
+      // The damage has looked like the end of the journal, or an earlier loss went unnoticed.
+      const auto value = value_at(k_shop);
+      VARVE_RULE(loss_is_told,
+                 nightly_->precedes_loss(nightly_->verified().back()) ||
+                     (value && !is_among(*value, possible_)),
+                 run.printed.text());
+      run = run_repair(*this, {k_shop});
+    }
     const Printed& done = run.printed;
     if (run.end == RepairRun::End::refused) {
       VARVE_RULE(repair_works, !is_one_flipped_bit(),
                  "one flipped bit ends the document: " + done.text());
       // A file that has lost both of its headers is no longer known to be a document.
       const int verdict = varve({"verify", k_shop}).exit_code;
-      VARVE_RULE(repair_works, !fills || verdict > 2, "a restore would repair it: " + done.text());
+      VARVE_RULE(repair_works, !fills || !has_own_backup_ || verdict > 2,
+                 "a restore would repair it: " + done.text());
       return restore() ? void() : give_up();
     }
     const auto value = value_at(k_shop);

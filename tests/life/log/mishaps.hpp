@@ -20,7 +20,8 @@ class LogMishaps {
       return (place.parent != k_log && place.parent != now_.live_directory() &&
               !file.ends_with(".place")) ||
              arena::segment_number(place.name).has_value() != of_segment ||
-             place.name == ".hms.lock" || place.name == ".varve-reserve";
+             place.name == ".hms.lock" || place.name == ".varve-reserve" ||
+             place.name.starts_with(".CURRENT.");
     });
     if (files.empty()) {
       return;

@@ -68,6 +68,13 @@ class LogOperator {
     const bool is_covered = fills && keeper_.is_covered();
     const RepairCall call{k_log, fills ? LifeBackups::k_directory : ""};
     RepairRun run = run_repair(life_, call);
+    if (run.printed.says("the store verifies, but")) {
+      // An earlier loss went unnoticed, and the log has been written to since.
+      VARVE_RULE(loss_is_told,
+                 !log_.hurt.empty() || now_.nightly.precedes_loss(now_.nightly.verified().back()),
+                 run.printed.text());
+      run = run_repair(life_, {k_log});
+    }
     if (run.end == RepairRun::End::refused && !is_understood()) {
       restore_manifest();
       run = run_repair(life_, call);
@@ -95,7 +102,9 @@ class LogOperator {
 
   void judge(const RepairRun& run, bool is_covered) {
     const LogModel old = log_;
-    now_.nightly.note_doubt(run.printed.out);
+    if (!run.claims_no_harm()) {
+      now_.nightly.note_loss();
+    }
     if (run.printed.says("records_repeat")) {
       consumer_.allow_repeats();
     }

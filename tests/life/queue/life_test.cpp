@@ -17,6 +17,7 @@ struct Announcement {
     for (const Json& one : consequences.is_null() ? Json::Array() : *consequences.as_array()) {
       const std::string code = text_at(one, "code");
       count[code] = text_at(one, "bound") == "at_least" ? UINT64_MAX : *number_at(one, "count");
+      harms_jobs = harms_jobs || (text_at(one, "harm") != "none" && code != "policy_changes");
       // A job that comes from a backup is also listed under its fate, if that is any harm.
       const Json::Array* const items = json_at(one, "items").as_array();
       if (items != nullptr && code != "jobs_recovered") {
@@ -36,6 +37,7 @@ struct Announcement {
   bool keeps_untouched = false;                // every job whose records are all intact
   bool is_of_repair = false;                   // `repair`, which holds what could run again
   bool claims_no_harm = false;
+  bool harms_jobs = false;
 };
 
 class QueueLife final : public FaultyQueue {
@@ -176,6 +178,14 @@ class QueueLife final : public FaultyQueue {
     const bool is_covered_by_copy = fills && is_covered();
     const bool shows_cut = fills && has_longer_copy();
     RepairRun run = run_repair(*this, {k_store, fills ? k_backups : "", true});
+    if (text_at(run.report, "outcome") == "planned") {
+      nightly_.note_loss();  // it was interrupted, and may have left no note that it lost nothing
+    }
+    if (run.printed.says("the store verifies, but")) {
+      // An earlier loss went unnoticed, and the store has been written to since.
+      VARVE_RULE(loss_is_told, nightly_.precedes_loss(backups().back()), run.printed.text());
+      run = run_repair(*this, {k_store});
+    }
     if (run.end == RepairRun::End::refused && !fills) {
       VARVE_RULE(repair_works, run.printed.says("backup") && !backups().empty(),
                  run.printed.text());
@@ -200,7 +210,7 @@ class QueueLife final : public FaultyQueue {
     told.is_of_repair = true;
     told.claims_no_harm = run.claims_no_harm();
     told.keeps_untouched = !run.discards_newer() && !run.takes_unproven();
-    VARVE_RULE(repair_works, !is_covered_by_copy || told.claims_no_harm,
+    VARVE_RULE(repair_works, !is_covered_by_copy || !told.harms_jobs,
                "a backup has the bytes: " + run.printed.text());
     if (run.is_by("restore")) {
       after_restore(run.backup(), told);
@@ -233,6 +243,7 @@ class QueueLife final : public FaultyQueue {
         return told;
       }
       note("interrupted repair");
+      nightly_.note_loss();  // it may have left no note that it lost nothing
       free_disk();
       // A power failure also takes what a failed server had not synced, which changes the plan.
       const Printed again = varve(command);
@@ -398,12 +409,17 @@ class QueueLife final : public FaultyQueue {
                      (how.empty() && !runs_again),
                  why("changed although its records are intact"));
       VARVE_RULE(told_beforehand,
-                 is_held == (code == "jobs_held") || (is_held && (job.is_held || is_restored)),
+                 is_held == (code == "jobs_held") ||
+                     (is_held && (job.is_held || is_restored || vanished_held_.contains(id))),
                  why("is held, or is not"));
       VARVE_RULE(loss_is_told,
                  !told.claims_no_harm ||
                      ((how.empty() || is_regained) && !runs_again && (!is_held || job.is_held)),
                  why("is lost or held, although the exit code was 0"));
+      // The hold of a job that vanishes stays in the file, and applies if a backup brings it back.
+      if (job.is_held && stored == nullptr) {
+        vanished_held_.insert(id);
+      }
       if (!how.empty() || runs_again || job.is_unsure || !code.empty()) {
         nightly_.note_loss();
       }
@@ -434,6 +450,7 @@ class QueueLife final : public FaultyQueue {
     }
   }
 
+  std::set<std::string> vanished_held_;
   bool has_lost_retention_ = false;  // with its manifest, as a repair has said
 };
 

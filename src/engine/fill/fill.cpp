@@ -13,6 +13,7 @@
 #include "engine/piece.hpp"
 #include "engine/replace/store_guard.hpp"
 #include "io/publish.hpp"
+#include "model/beyond_salvage.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
 #include "model/table_options.hpp"
@@ -101,7 +102,8 @@ Result<void> FilledStore::prepare(const SalvageRequest& request) {
   copies_.admit_no_more_unreadable();
   is_exact_ = needs_no_rewrite(rules_, survey_) && !lost_end_bytes_ &&
               (!taken_.empty() || !store_.unreadable().empty()) &&
-              !selects_another_state(format_, request);
+              !selects_another_state(format_, request) &&
+              std::ranges::none_of(survey_.faults, hides_records);
   consider_restore();
   sum_up();
   if (!request.options.contains(k_skip_unreadable_option)) {

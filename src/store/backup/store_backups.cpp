@@ -21,9 +21,11 @@ namespace varve::store {
 
 namespace {
 
-// Adds what the catalogue above the copy says, if there is one.
-void add_catalogue_facts(const Format& format, io::FileSystem& files, const std::string& origin,
-                         StoreBackup& backup) {
+// Adds what the catalogue above the copy says, if there is one. Returns what has replaced the store
+// since.
+model::Replacements add_catalogue_facts(const Format& format, io::FileSystem& files,
+                                        const std::string& origin, StoreBackup& backup) {
+  model::Replacements since;
   std::string directory = backup.path;
   for (int level = 0; level < model::k_max_levels_in_backup; ++level) {
     const io::SplitPath split = io::split_path(directory);
@@ -37,12 +39,15 @@ void add_catalogue_facts(const Format& format, io::FileSystem& files, const std:
         !catalogue->origin.empty() && (origin + '/').starts_with(catalogue->origin + '/');
     const auto then = model::read_recorded_marks(files, directory);
     if (then && !catalogue->origin.empty()) {
-      const auto now = model::read_marks(format.descriptor().entries, files, catalogue->origin);
-      backup.replaced_since =
-          now && model::replacements_between(*then, *now).may_have_lost_records();
+      if (const auto now =
+              model::read_marks(format.descriptor().entries, files, catalogue->origin)) {
+        since = model::replacements_between(*then, *now);
+      }
+      backup.replaced_since = since.may_have_lost_records();
     }
-    return;
+    break;
   }
+  return since;
 }
 
 // A backup that has lost its catalogue is of no use, which is no error.
@@ -150,7 +155,19 @@ Result<bool> has_lost_records(const Format& format, io::FileSystem& files, const
   const bool replaced = backup.replaced_since || has_new_history(format, files, store, backup);
   VARVE_ASSIGN(const model::Succession found,
                compare_copies(format, files, backup.path, store, options, {.replaced = replaced}));
-  return found == model::Succession::lost;
+  if (found != model::Succession::lost || replaced) {
+    return found == model::Succession::lost;
+  }
+  // A repair may have started a new history without losing anything, even since `backup` was
+  // listed. Allowing for that can read every record, so it comes second.
+  StoreBackup again = backup;
+  const model::Replacements since = add_catalogue_facts(format, files, store, again);
+  if (!since.repaired_losslessly && !since.may_have_lost_records()) {
+    return true;
+  }
+  VARVE_ASSIGN(const model::Succession after_repair,
+               compare_copies(format, files, backup.path, store, options, {.replaced = true}));
+  return after_repair == model::Succession::lost;
 }
 
 }  // namespace varve::store

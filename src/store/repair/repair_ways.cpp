@@ -339,7 +339,7 @@ bool RepairWays::is_recovery(const RepairWay& way) const {
   };
   return way.kind == WayKind::salvage && way.added.empty() && way.trial &&
          way.trial->report.verdict == Verdict::torn && format_.recovers_torn() &&
-         !way.trial->source->outcome().is_filled &&
+         !way.trial->source->outcome().is_filled && !way.trial->faults.hides_records &&
          std::ranges::all_of(way.consequences, is_as_in_recovery);
 }
 

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "io/join.hpp"
 #include "model/consequences.hpp"
 #include "tay/commands/affected_jobs.hpp"
 #include "tay/commands/append.hpp"
@@ -143,6 +144,15 @@ std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string
   if (carries_over && comparison.may_change_retention()) {
     out.push_back({"retention_lost", model::Harm::changed, model::Bound::exact, 1,
                    "the queue's retention cannot be carried over, so the backup's applies"});
+  }
+  // carry_over() then leaves the backup's.
+  const auto has_policies = [&files](const std::string& store) {
+    return files.identity_of(io::join(store, k_policies_name)).has_value();
+  };
+  if (carries_over && !has_policies(replaced) && has_policies(backup)) {
+    out.push_back({"policy_changes", model::Harm::changed, model::Bound::at_least, 0,
+                   "the queue has no policies, and gets those of the backup; check them with "
+                   "`varve job policy` before you start a worker"});
   }
   if (comparison.is_backup_torn()) {
     out.push_back({"backup_torn", model::Harm::none, model::Bound::exact, 1,

@@ -145,7 +145,10 @@ std::set<std::string> LifeBackups::lost_parts() const {
         continue;
       }
       const auto own = life_.disk.identity_of(store_ + '/' + name);
-      if (!own || (own->size_bytes == 0 && spoiled_.contains(name))) {
+      // An empty list of gaps is a valid one, which users make when they have filled its gaps.
+      const bool is_emptied =
+          own && own->size_bytes == 0 && spoiled_.contains(name) && name != "varve-gaps.jsonl";
+      if (!own || is_emptied) {
         parts.insert(name);
       }
     }

@@ -466,6 +466,9 @@ class ArchiveLife final : public ProductLife {
   void run_the_command() {
     const bool fills = !nightly_.verified().empty() && !one_in(3);
     const bool must_fill = fills && has_whole_copy() && !could_revive() && !lacks_witness();
+    const auto directory = disk.open_directory(k_life_archive);
+    const auto listed = directory ? jss::read_gaps(**directory).value_or(std::vector<model::Gap>())
+                                  : std::vector<model::Gap>();
     const bool regains_gaps = fills && must_regain_gaps();
     RepairRun run = run_repair(*this, {k_life_archive, fills ? LifeBackups::k_directory : ""});
     if (run.printed.says("the store verifies, but")) {
@@ -497,7 +500,11 @@ class ArchiveLife final : public ProductLife {
       note("list of gaps regained");
     }
     for (const auto& [seq, lost] : destroyed_) {
-      VARVE_RULE(loss_is_told, !run.claims_no_harm() || !needs_gap(seq, lost),
+      // The recorder may have listed it already.
+      const auto covers = [seq](const model::Gap& gap) { return gap.overlaps(seq, seq); };
+      VARVE_RULE(loss_is_told,
+                 !run.claims_no_harm() || !needs_gap(seq, lost) ||
+                     std::ranges::any_of(listed, covers) || now_.truth.unlisted_until_us != 0,
                  fmt::format("row {} is lost, although the exit code was 0\n{}", seq, done.text()));
     }
     if (run.end == RepairRun::End::repaired) {

@@ -59,6 +59,7 @@ class LifeDatabase {
     const std::uint64_t last = cursor.last.value_or(0);
     const bool has_reconciled = reconciles && has_finished;
     const bool undoes = has_reconciled && (done.says("undoes the later changes") ||
+                                           now_.truth.unlisted_until_us != 0 ||
                                            std::ranges::count(more, "--trust-archive") != 0);
     // A reconcile takes all rows again, except those that it names and the database had read.
     std::uint64_t after = has_reconciled ? 0 : seq_;

@@ -234,6 +234,12 @@ Result<void> ArchiveHome::settle() {
   VARVE_ASSIGN(CombinedSettings combined, combine_settings(origin, note.settings, options_.asked));
   note.settings = std::move(combined.settings);
   messages = std::move(combined.messages);
+  if (segments.empty() && stored && stored->settings.has_history &&
+      options_.asked.fetches_history) {
+    messages.emplace_back(
+        "warning: --history fetches the lost archive's history again, which also brings back the "
+        "rows that your application has deleted");
+  }
   return change_note([&](Note& to) {
     mutex_.assume_held();
     stored_text_ = text;

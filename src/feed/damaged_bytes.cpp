@@ -40,7 +40,8 @@ Result<void> keep_damaged_bytes(io::Directory& archive, const std::string& saved
 bool describes_old_rows(const std::string& name) {
   using enum model::EntryKind;
   const model::EntryKind kind = model::kind_of(jss::k_entries, name);
-  return (kind == log || kind == cache || (kind == saved && name.starts_with("varve-"))) &&
+  const bool is_own = name.starts_with("varve-") || name.starts_with("seg_");
+  return (kind == log || kind == cache || (kind == saved && is_own)) &&
          !name.starts_with("varve-feed.") && name != k_damaged_folder;
 }
 

@@ -6,12 +6,14 @@
 #include <algorithm>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "base/interrupt.hpp"
 #include "feed/damaged_bytes.hpp"
 #include "feed/round.hpp"
 #include "feed/tables.hpp"
+#include "jss/read/note_file.hpp"
 #include "record/stream_address.hpp"
 #include "varve/repair.hpp"
 
@@ -65,7 +67,22 @@ class Supervisor {
   }
 
  private:
+  std::optional<Note> read_note() const {
+    const auto directory = world_.files.open_directory(options_.archive);
+    const auto text = directory ? jss::read_note_file(**directory, k_feed_note_name, SIZE_MAX)
+                                : Result<std::string>();
+    return parse_note(text.value_or("")).value_or(std::nullopt);
+  }
+
+  // The exporter can judge its options only once the recorder runs, and so after they were stored.
+  bool was_refused(const PartFault& fault) const {
+    return fault.part == Part::exporter && counters_.database.transactions == 0 &&
+           (fault.error.code == ErrorCode::invalid_argument ||
+            fault.error.code == ErrorCode::locked);
+  }
+
   std::optional<PartFault> run_round() {
+    const std::optional<Note> earlier = read_note();
     auto home = ArchiveHome::open(world_, options_);
     if (!home) {
       return PartFault{Part::preparation, std::move(home).error()};
@@ -80,7 +97,14 @@ class Supervisor {
           Part::check,
           fail(ErrorCode::damaged, "no-rows", "no row is left", options_.archive).error()};
     }
-    return Round({world_, **home, options_, observer_, counters_}).run();
+    auto fault = Round({world_, **home, options_, observer_, counters_}).run();
+    if (earlier && fault && was_refused(*fault)) {
+      std::ignore = (*home)->change_note([&](Note& note) {
+        note.settings.keep = earlier->settings.keep;
+        note.settings.keep_reason = earlier->settings.keep_reason;
+      });
+    }
+    return fault;
   }
 
   FaultFacts facts_of(const PartFault& fault) {
@@ -199,6 +223,10 @@ Result<void> run(serve::RecordWorld& world, FeedOptions options,
   for (const std::string& url : options.urls) {
     serve::RecordOptions unused = options.record;  // the recorder applies the address's query
     VARVE_TRY(serve::StreamAddress::parse(url, unused));
+  }
+  if (options.record.since_us && !options.record.history) {
+    return fail(ErrorCode::invalid_argument, "since",
+                "--since limits --history; --from sets the start of a new archive");
   }
   VARVE_TRY(choose_tables(options.database, options.asked.collections));
   std::erase_if(options.record.filters, [](const FilterTerm& term) { return term.name != "did"; });

@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <iterator>
 #include <new>
+#include <tuple>
 #include <utility>
 
 #include "base/interrupt.hpp"
@@ -12,12 +13,30 @@
 #include "feed/tables.hpp"
 #include "jss/format.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "jss/write/cut_tail.hpp"
+#include "record/retention.hpp"
 
 namespace varve::feed {
 
 namespace {
 
 constexpr std::int64_t k_expiry_interval_us = serve::in_us(std::chrono::minutes(10));
+
+// Retention removes saved tails with their segment, and so misses those of a lost one.
+void remove_orphaned_tails(io::Directory& directory) {
+  const auto segments = jss::list_segments(directory);
+  const auto entries = directory.list();
+  if (!segments || segments->empty() || !entries) {
+    return;
+  }
+  for (const io::DirectoryEntry& entry : *entries) {
+    const std::string segment = entry.name.substr(0, segments->front().name.size());
+    if (segment.starts_with("seg_") && segment < segments->front().name &&
+        entry.name == jss::saved_tails(segment)) {
+      std::ignore = serve::remove_saved_tails(directory, segment);
+    }
+  }
+}
 
 }  // namespace
 
@@ -104,8 +123,11 @@ void Round::expire_damaged_bytes_if_due() {
   }
   expiry_due_us_ = world_.steady_us() + k_expiry_interval_us;
   io::Directory& directory = home_.directory();
-  if (record_.keep.empty() || !directory.identity_of(k_damaged_folder) ||
-      !directory.identity_of(jss::k_retention_note_name)) {
+  if (record_.keep.empty() || !directory.identity_of(jss::k_retention_note_name)) {
+    return;
+  }
+  remove_orphaned_tails(directory);
+  if (!directory.identity_of(k_damaged_folder)) {
     return;
   }
   // The rows' times decide, because a wrong local clock must not remove them early.

@@ -61,8 +61,9 @@ Result<void> FeedPosition::load(const std::string& first_host) {
   VARVE_TRY(load_last_rows());
   if (options_.from.seq <= 1U && options_.from.seq && (note_.from_time_us || note_.from_seq > 1U) &&
       !note_.is_unplaced(1)) {
-    options_.notify(
-        "--from applies only to an empty archive; --refetch all fetches earlier records");
+    const bool can_refetch = options_.orders == nullptr;  // a feed has no such option
+    options_.notify(std::string("--from applies only to an empty archive") +
+                    (can_refetch ? "; --refetch all fetches earlier records" : ""));
   }
   if (note_.exact_from_seq) {
     seq_ = last_placed() - static_cast<std::uint64_t>(note_.seq_offset);

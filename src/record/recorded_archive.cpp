@@ -391,6 +391,10 @@ Result<void> RecordedArchive::seal() {
     VARVE_TRY(jss::ActiveSegment::create(*place_->directory, *name));
   }
   VARVE_TRY(open_writer());
+  if (writer_->next_seq() < next_seq) {
+    return fail(ErrorCode::damaged, "rows-lost",
+                "the archive has lost its newest rows during this run; check the disk", path_);
+  }
   if (writer_->next_seq() != next_seq) {
     return fail(ErrorCode::locked, "locked", "another writer changed the archive", path_);
   }

@@ -137,6 +137,17 @@ Result<bool> RecordedArchive::may_remove(std::uint64_t last_seq, Urgency urgency
     return false;
   }
   has_endangered_takedowns_ = !takedowns_.endangered().empty();
+  // Lost rows may have ended a takedown, so it is repeated only once a feed has fetched them.
+  if (has_endangered_takedowns_ && options_.orders != nullptr && urgency != Urgency::full_disk) {
+    const auto& segments = snapshot_->members();
+    const bool has_hole =
+        segments.back().number.value_or(0) - segments.front().number.value_or(0) >= segments.size();
+    if (has_hole || counters_.history_pending != 0) {
+      has_endangered_takedowns_ = false;
+      counters_.maintenance_failures += has_hole ? 1 : 0;  // the feed then checks the archive
+      return false;
+    }
+  }
   return !has_endangered_takedowns_ || urgency == Urgency::full_disk;
 }
 

@@ -225,7 +225,9 @@ class Feed(RecordTest):
         feed.stop()
         self.assertEqual(self.note()["keep_us"], 7 * 86400 * 10**6)
         self.assertIn("--reconcile",
-                      self.catch_up("--table", "posts", "--containing", "1", code=64))
+                      self.catch_up("--table", "posts", "--containing", "1", "--keep", "1h",
+                                    code=64))
+        self.assertEqual(self.note()["keep_us"], 7 * 86400 * 10**6)
         self.catch_up("--table", "posts", "--containing", "1", "--reconcile")
         self.assertTrue(all("1" in str(number) for number in self.posts()))
         other = Source(self.directory / "other", "did:web:bob.example.org")

@@ -15,6 +15,12 @@ constexpr std::int64_t k_typing_ns = 2'000'000'000;
 constexpr int k_still_damaged = 2;  // exit codes
 constexpr int k_io_error = 74;
 
+// Damage can keep the store from being compared with its backups. A loss that only they show is
+// then reported after the repair, which has not caused it.
+bool finds_loss_afterwards(const RepairRun& done) {
+  return text_at(done.report, "consequences.0.code") == "backup_has_more" && !done.claims_no_harm();
+}
+
 class RepairingOperator {
  public:
   RepairingOperator(ProductLife& life, const RepairCall& call) : life_(life), call_(call) {}
@@ -32,7 +38,7 @@ class RepairingOperator {
       const Printed::Command consent = reads_text ? read_consent(plan) : consent_for(plan);
       plan = crashes ? interrupt(plan, consent) : carry_out(plan, consent);
     } else if (plan.end == RepairRun::End::repaired) {
-      VARVE_RULE(told_beforehand, plan.claims_no_harm(),
+      VARVE_RULE(told_beforehand, plan.claims_no_harm() || finds_loss_afterwards(plan),
                  "a harmful repair did not ask\n" + plan.printed.text());
     }
     if (plan.end == RepairRun::End::repaired) {
@@ -100,7 +106,9 @@ class RepairingOperator {
 
   Printed::Command consent_for(const RepairRun& plan) {
     Printed::Command consent;
-    if (!plan.claims_no_harm() || plan.discards_newer() || plan.takes_unproven()) {
+    const bool asks = json_at(plan.report, "needs.harm").text() == "true";
+    VARVE_RULE(told_beforehand, asks || plan.claims_no_harm(), plan.printed.text());
+    if (asks || plan.discards_newer() || plan.takes_unproven()) {
       consent.emplace_back("--yes");
     }
     if (plan.discards_newer()) {
@@ -142,10 +150,11 @@ class RepairingOperator {
     RepairRun done = parsed(with_space(consent));
     VARVE_RULE(repair_works, done.end == RepairRun::End::repaired,
                plan.printed.text() + '\n' + done.printed.text());
-    for (const char* const member : {"method", "needs", "consequences"}) {
+    for (const std::string_view member : {"method", "needs", "consequences"}) {
       VARVE_RULE(
           told_beforehand,
-          json_at(plan.report, member).text() == json_at(done.report, member).text(),
+          (member == "consequences" && finds_loss_afterwards(done)) ||
+              json_at(plan.report, member).text() == json_at(done.report, member).text(),
           "the repair differs from its plan\n" + plan.printed.text() + '\n' + done.printed.text());
     }
     return done;
@@ -166,11 +175,15 @@ class RepairingOperator {
   }
 
   void check_that_trouble_ends(const RepairRun& done) {
-    if (life_.one_in(2)) {
-      const RepairRun again = parsed(unchanging({"--json"}));
-      VARVE_RULE(trouble_ends, again.end == RepairRun::End::healthy,
-                 done.printed.text() + '\n' + again.printed.text());
+    if (!life_.one_in(2) || finds_loss_afterwards(done)) {
+      return;
     }
+    const RepairRun again = parsed(unchanging({"--json", "--dry-run"}));
+    // A restore brings back what its backup had, including a document's invalid spare header.
+    const bool has_restored_fault =
+        done.is_by("restore") && again.is_by("salvage") && again.claims_no_harm();
+    VARVE_RULE(trouble_ends, again.end == RepairRun::End::healthy || has_restored_fault,
+               done.printed.text() + '\n' + again.printed.text());
   }
 
   ProductLife& life_;

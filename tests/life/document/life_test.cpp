@@ -277,7 +277,12 @@ class DocumentLife final : public DocumentUsers {
     } else if (run.end == RepairRun::End::repaired && !run.takes_unproven()) {
       check_salvage(*value, announced_in(run.consequences()), done);
     }
-    if (!run.claims_no_harm()) {
+    VARVE_RULE(loss_is_told,
+               !done.says("has records that the store lacks") || !is_among(*value, possible_) ||
+                   nightly_->precedes_loss(nightly_->verified().back()),
+               "nothing is lost: " + done.text());
+    // Pruning takes an invalid header for a possible loss, since it may have been the newer one.
+    if (!run.claims_no_harm() || text_at(run.report, "verdict") == "torn") {
       nightly_->note_loss();
     }
     become(*value, !text_at(run.report, "original").empty());

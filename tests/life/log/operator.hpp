@@ -297,6 +297,10 @@ class LogOperator {
     }
     VARVE_RULE(repair_works, kept.empty(),
                "a record of another history has returned\n" + done.text());
+    // Pruning counts the bytes that a salvage omits as lost, even those of dropped records.
+    if (!old.hurt.empty() && *old.hurt.begin() < old.first) {
+      now_.nightly.note_loss();
+    }
     const bool renumbered = log_.first > old.end;
     if (renumbered || has_foreign || log_.end < old.end || announced.says("may have had some")) {
       now_.nightly.note_loss();

@@ -298,7 +298,9 @@ class LogOperator {
     VARVE_RULE(repair_works, kept.empty(),
                "a record of another history has returned\n" + done.text());
     // Pruning counts the bytes that a salvage omits as lost, even those of dropped records.
-    if (!old.hurt.empty() && *old.hurt.begin() < old.first) {
+    const auto precedes_drop = [&](const auto& copy) { return copy.second.first < old.first; };
+    if (old.hurt.empty() ? std::ranges::any_of(keeper_.copies, precedes_drop)
+                         : *old.hurt.begin() < old.first) {
       now_.nightly.note_loss();
     }
     const bool renumbered = log_.first > old.end;

@@ -466,24 +466,28 @@ class DocumentLife final : public DocumentUsers {
 };
 
 LifePlan document_plan() {
-  return {.make = [](std::uint64_t seed) { return std::make_unique<DocumentLife>(seed); },
-          .seeds = 160,
-          .steps = 150,
-          .situations = {"damage", "full disk"},
-          .events = {"change", "flush", "purge", "refresh", "kill", "power failure", "opened",
-                     "backup", "inspect", "damage"},
-          .impossible = {},
-          .also = {"went back", "created", "restored", "salvaged with a loss", "backup held",
-                   "advised --drop-damaged", "advised --world", "advised --skip-unreadable",
-                   "advised restore", "filled", "repair during full disk", "harmless repair",
-                   "harmful repair", "plan read", "repair by fill", "repair by restore",
-                   "pruning after a repair without a loss"}};
+  return {
+      .make = [](std::uint64_t seed) { return std::make_unique<DocumentLife>(seed); },
+      .seeds = 160,
+      .steps = 150,
+      .situations = {"damage", "full disk"},
+      .events = {"change", "flush", "purge", "refresh", "kill", "power failure", "opened", "backup",
+                 "inspect", "damage"},
+      .impossible = {},
+      .also = {"went back", "created", "restored", "salvaged with a loss", "backup held",
+               "advised --drop-damaged", "advised --skip-unreadable", "advised restore", "filled",
+               "repair during full disk", "harmless repair", "harmful repair", "plan read",
+               "repair by fill", "repair by restore", "pruning after a repair without a loss"}};
 }
 
 TEST(LifeOfADocument, KeepsTheRules) { run_lives(document_plan()); }
 
 TEST(RareDocumentLife, ASalvageRecoversALostHeaderAfterAWriterHasReusedItsPages) {
   run_life(document_plan(), 1829, "salvaged what the writer had passed over");
+}
+
+TEST(RareDocumentLife, ASalvageRecommendsTheOlderState) {
+  run_life(document_plan(), 44, "advised --world");
 }
 
 TEST(RareDocumentLife, ADialectThatOverlooksTheDamageDoesNotStopTheRepair) {

@@ -221,7 +221,7 @@ class Refetches(Network):
         data = bytearray(segments(self.copy)[0].read_bytes())
         data[300] ^= 1
         segments(self.copy)[0].write_bytes(data)
-        self.assertIn("salvage", self.record(url, "--refetch", "gaps", *IDLE, code=2)["log"])
+        self.assertIn("varve repair", self.record(url, "--refetch", "gaps", *IDLE, code=2)["log"])
         self.assertEqual(log(self.copy, "--seq", "5.."), [])
 
     def test_an_unlimited_refetch_also_deletes_what_has_expired(self) -> None:
@@ -339,7 +339,7 @@ class Refetches(Network):
         self.record(url, *UNSEALED)
         whole = segment.read_bytes()
         segment.write_bytes(torn := whole[:end] + bytes(40) + whole[end + 40:])
-        self.assertIn("salvage", varve("record", url, self.copy, *IDLE, code=2).stderr)
+        self.assertIn("varve repair", varve("record", url, self.copy, *IDLE, code=2).stderr)
         self.assertEqual(segment.read_bytes(), torn)
         varve("salvage", "--replace", self.copy, code=2)
         self.record(url, *IDLE)

@@ -52,7 +52,8 @@ class Resumption {
     if (!continues || std::ranges::any_of(extent_.holes, took_row)) {
       return place_by_time(cursor, *read_us);
     }
-    if (!cursor.last && !session_.run.options.keeper->awaits_first_row) {
+    VARVE_ASSIGN(const bool is_doubtful, may_be_new_archive(cursor));
+    if (is_doubtful) {
       VARVE_TRY(doubt_start(*read_us));
     }
     return cursor;
@@ -64,7 +65,20 @@ class Resumption {
     std::optional<model::Cursor> unread;  // the first row that the database has not had
   };
 
-  // An archive without rows has nothing to show that it is still the same one. A fetch settles it.
+  // An archive without a row that the database has read cannot show that it is still the same one.
+  // A new archive that was compacted at once looks as if that compaction had removed those rows.
+  Result<bool> may_be_new_archive(const model::Cursor& cursor) {
+    if (!cursor.last) {
+      return !session_.run.options.keeper->awaits_first_row;
+    }
+    if (*cursor.last < extent_.first) {
+      return false;  // retention explains their absence
+    }
+    VARVE_ASSIGN(const auto read, model::cursor_up_to(*cursor.last, extent_, format_, log_));
+    return !read.has_value();
+  }
+
+  // A fetch settles whether anything precedes the first row.
   Result<void> doubt_start(std::int64_t read_us) {
     VARVE_ASSIGN(const auto first, model::cursor_of_first({}, format_, log_));
     const std::optional<std::int64_t> first_us = first.value_or(model::Cursor()).time_us;

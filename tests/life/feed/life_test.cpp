@@ -333,6 +333,10 @@ LifePlan feed_plan(const std::string& url) {
 
 TEST(FeedLife, KeepsTheTablesTrueWithSqlite) { run_lives(feed_plan("")); }
 
+TEST(FeedLife, NoticesANewArchiveThatWasCompactedBeforeItWasRead) {
+  run_life(feed_plan(""), 287, "lost archive");
+}
+
 TEST(FeedLife, KeepsTheTablesTrueWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

@@ -3,19 +3,25 @@
 """The manual's services start on the stores that it creates, and never replace one in silence.
 
     services_test.py VARVE"""
+import contextlib
+import functools
 import json
 import os
 import pathlib
 import re
 import shlex
 import shutil
+import sqlite3
 import subprocess
 import sys
 import tempfile
 import threading
 import unittest
 
+import examples
 import pages
+from shell import wait_until
+from stream import Stream
 
 VARVE = os.path.abspath(sys.argv.pop(1))
 ENVIRONMENT = os.environ | {"PATH": f"{os.path.dirname(VARVE)}:{os.environ['PATH']}"}
@@ -143,6 +149,39 @@ class Services(unittest.TestCase):
         self.shell("varve init --format jss varve/feed && touch varve-app/app.db")
         for guard in guards:
             self.shell(f"systemd-analyze condition {guard}")
+
+    def test_the_units_follow_a_stream_that_never_goes_quiet_across_a_restart(self):
+        examples.make_sample(pages.ROOT, self.home)
+        self.addCleanup(Stream(self.home / "archive", ENVIRONMENT).close)
+        servers = [self.start("varve serve --listen 127.0.0.1:0 archive", "http://")[1].split()[-1]
+                   for _ in range(2)]
+
+        def start_unit(verb, root):
+            (command,) = (command for _, command in units() if command.split()[1] == verb)
+            command = re.sub(r"--metrics \S+", "--metrics 127.0.0.1:0", command)
+            addresses = iter(servers)
+            command = re.sub(r"https://\S+", lambda _: next(addresses), command)
+            return self.start(command.replace("/var/lib", root), "")[0]
+
+        def has_post_after(seq, root, services):
+            for service in services:
+                if service.poll() is not None:
+                    self.fail(service.stdout.read())
+            path = self.home / root / "varve-app/app.db"
+            with contextlib.closing(sqlite3.connect(path, timeout=PATIENCE_S)) as database:
+                return (database.execute("pragma table_info(posts)").fetchall()
+                        and database.execute("select 1 from posts where seq > ?", [seq]).fetchall())
+
+        for root, verbs in (("one", ["feed"]), ("two", ["record", "export"])):
+            self.shell(f"mkdir -p {root}/varve {root}/varve-app && touch {root}/varve-app/app.db")
+            self.shell(f"varve init --format jss {root}/varve/feed")
+            for _ in range(2):
+                seq = json.loads(self.shell("varve cat archive --reverse --limit 1"))["seq"]
+                services = [start_unit(verb, root) for verb in verbs]
+                self.assertTrue(wait_until(functools.partial(has_post_after, seq, root, services)))
+                for service in services:
+                    service.terminate()
+                    self.assertEqual(service.wait(PATIENCE_S), 0, service.stdout.read())
 
     def test_the_recorder_and_the_exporter_accept_empty_stores(self):
         self.shell("varve init --format jss feed && touch app.db")

@@ -10,6 +10,8 @@ import socket
 import subprocess
 import time
 
+from stream import Stream
+
 TIMEOUT_S = 120
 DEFAULT_ADDRESS = "127.0.0.1:8480"
 ADDRESS = re.compile(r"127\.0\.0\.1:848\d\b")
@@ -55,6 +57,7 @@ class Shell:
         shutil.copytree(sample, self.directory)
         self.addresses = {}  # as the page writes it: as it is here
         self.commands = 0
+        self.environment, self.stream = environment, None
         self.process = subprocess.Popen(
             ["bash", "--norc"], cwd=self.directory, env=environment, text=True, bufsize=1,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
@@ -68,6 +71,8 @@ class Shell:
             os.killpg(self.process.pid, signal.SIGKILL)
         with contextlib.suppress(BrokenPipeError):
             self.process.communicate()
+        if self.stream:
+            self.stream.close()
 
     def localized(self, text):
         """The text with the page's addresses replaced by those of this run."""
@@ -106,7 +111,10 @@ class Shell:
     def _example_server(self, match):
         host = match[0].partition("://")[2]
         if host not in self.addresses:
-            archive = shutil.copytree(self.sample / "archive", self.home / host)
+            archive = self.home / "network"
+            if not self.stream:
+                shutil.copytree(self.sample / "archive", archive)
+                self.stream = Stream(archive, self.environment)
             address = self._local(host)
             # In a subshell, so that it takes no job number from the page's own jobs.
             self._execute(f"(varve serve --listen {address} '{archive}' &)", TIMEOUT_S)

@@ -50,6 +50,7 @@ struct AwsSigner {
   std::string secret;
 };
 
+struct AddressRule;
 class BucketRoute;
 
 struct RemoteOptions {
@@ -59,12 +60,15 @@ struct RemoteOptions {
   std::optional<AwsSigner> signer;
   // For a bucket: supplies the origin, the signer and the token of each request.
   std::shared_ptr<BucketRoute> bucket;
+  // For a server that a stranger has named: judges its address, and that of each redirect.
+  std::shared_ptr<const AddressRule> address_rule;
   // PEM certificates, one of which must have signed that of an https server; empty: the system's.
   std::string ca_file;
   std::chrono::milliseconds connect_timeout{10'000};
   // The longest silence of a server, in which nothing of an answer's body comes, and the time until
   // its head must have come.
   std::chrono::milliseconds read_timeout{30'000};
+  std::chrono::milliseconds total_timeout{0};  // of one transfer; 0: none
   std::chrono::milliseconds first_pause{500};  // before the second attempt; then twice as long
   std::chrono::milliseconds longest_pause{30'000};
   std::chrono::milliseconds max_wait{900'000};  // for a rate limit, without progress
@@ -126,6 +130,9 @@ struct BodyReceiver {
 
 // Masks the keys and secret headers of `options` in a text from the server.
 void redact_credentials(std::string& text, const RemoteOptions& options);
+
+// The wait that Retry-After or RateLimit-Reset asks for.
+std::optional<Pacer::Duration> asked_wait(const RemoteAnswer& answer);
 
 // The failure that a reply with an error status stands for. Reports a rate limit to the pacer of
 // `options`, if there is one.

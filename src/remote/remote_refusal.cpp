@@ -25,23 +25,6 @@ std::optional<std::int64_t> date_in(const RemoteAnswer& answer, std::string_view
   return time < 0 ? std::nullopt : std::optional<std::int64_t>(time);
 }
 
-// A time is compared with the server's own clock, if the reply states it.
-std::optional<Pacer::Duration> asked_wait(const RemoteAnswer& answer) {
-  auto seconds = base::whole_number<std::int64_t>(answer.text_of("Retry-After"));
-  std::optional<std::int64_t> until = seconds ? std::nullopt : date_in(answer, "Retry-After");
-  if (!seconds && !until) {
-    seconds = base::whole_number<std::int64_t>(answer.text_of("RateLimit-Reset"));
-    until = seconds >= k_first_unix_time ? seconds : std::nullopt;
-  }
-  if (until) {
-    seconds = *until - date_in(answer, "Date").value_or(std::time(nullptr));
-  }
-  if (!seconds) {
-    return std::nullopt;
-  }
-  return std::chrono::seconds(std::clamp<std::int64_t>(*seconds, 0, k_first_unix_time));
-}
-
 void redact(std::string& text, const std::string& secret) {
   constexpr std::string_view k_mask = "***";
   for (std::size_t at = 0; !secret.empty() && (at = text.find(secret, at)) != text.npos;
@@ -67,6 +50,23 @@ std::string explanation(const RemoteAnswer& answer, const RemoteOptions& options
 }
 
 }  // namespace
+
+// A time is compared with the server's own clock, if the reply states it.
+std::optional<Pacer::Duration> asked_wait(const RemoteAnswer& answer) {
+  auto seconds = base::whole_number<std::int64_t>(answer.text_of("Retry-After"));
+  std::optional<std::int64_t> until = seconds ? std::nullopt : date_in(answer, "Retry-After");
+  if (!seconds && !until) {
+    seconds = base::whole_number<std::int64_t>(answer.text_of("RateLimit-Reset"));
+    until = seconds >= k_first_unix_time ? seconds : std::nullopt;
+  }
+  if (until) {
+    seconds = *until - date_in(answer, "Date").value_or(std::time(nullptr));
+  }
+  if (!seconds) {
+    return std::nullopt;
+  }
+  return std::chrono::seconds(std::clamp<std::int64_t>(*seconds, 0, k_first_unix_time));
+}
 
 void redact_credentials(std::string& text, const RemoteOptions& options) {
   redact(text, options.api_key);

@@ -38,6 +38,11 @@ constexpr std::size_t k_max_horizon_accounts = 255;
 
 Result<void> AccountLedger::index_row(const jss::Event& row) {
   jss::MaxTable& table = index_->table;
+  if (jss::ranges_include(note_.listed, row.seq)) {
+    // It must supersede nothing, because a lagging stream may have restored an older version, whose
+    // correction is older too. It is only kept from an older sync.
+    return table.raise(ledger_key(LedgerFact::newest, account_hash(row)), revision_of(row.rev));
+  }
   const RowMark mark = RowMark::of(row);
   if (mark.time_us > index_->latest.time_us && mark.time_us <= plausible_us_ &&
       is_placed(row.seq)) {
@@ -112,7 +117,8 @@ Result<void> AccountLedger::extend() {
   const auto sample = [&](const jss::Event& row) {
     ++rows;
     first_seq = row.seq;
-    if (jss::is_commit(row.kind) && by_account.size() < k_max_horizon_accounts) {
+    if (jss::is_commit(row.kind) && by_account.size() < k_max_horizon_accounts &&
+        !jss::ranges_include(note_.listed, row.seq)) {
       by_account.emplace(account_hash(row), revision_of(row.rev));
     }
   };

@@ -279,8 +279,35 @@ Result<void> FeedPosition::change_note(const std::function<void(jss::RecordNote&
   return save_note();
 }
 
+// Many listings can leave many ranges, and the note must keep those that a rewind can reach.
+void FeedPosition::forget_old_ranges() {
+  constexpr std::size_t k_kept_ranges = 256;
+  constexpr std::int64_t k_reach_in_rewinds = 8192;  // twice the longest rewind
+  if (note_.unplaced.size() < k_kept_ranges) {
+    return;
+  }
+  std::uint64_t reachable_seq = UINT64_MAX;
+  if (!note_.listed.empty()) {
+    Predicate recent;
+    recent.since_us = complete_us() - k_reach_in_rewinds * options_.rewind.count();
+    const auto first = archive_.marks(recent, 1, false);
+    reachable_seq = first && !first->empty() ? first->front().seq : 0;
+  }
+  const std::uint64_t kept_seq =
+      std::min(reachable_seq, note_.unplaced[note_.unplaced.size() + 1 - k_kept_ranges].first);
+  const auto is_old = [&](const jss::SeqRange& rows) { return rows.last < kept_seq; };
+  std::erase_if(note_.unplaced, is_old);
+  std::erase_if(note_.listed, is_old);
+}
+
+void FeedPosition::note_listed(jss::SeqRange rows) {
+  if (note_.listed.empty() || note_.listed.back().last + 1 != rows.first) {
+    note_.listed.push_back(rows);
+  }
+  note_.listed.back().last = rows.last;
+}
+
 Result<void> FeedPosition::append_unplaced(std::span<const jss::Event> rows) {
-  constexpr std::size_t k_max_unplaced_ranges = 256;  // no rewind reaches further back in practice
   VARVE_ENSURE(queue_.empty());
   if (rows.empty() || at_limit()) {
     return {};
@@ -297,9 +324,7 @@ Result<void> FeedPosition::append_unplaced(std::span<const jss::Event> rows) {
         std::max(time_us, options_.orders != nullptr ? clamped_time(newest_us) + 1 : newest_us);
   }
   if (!note_.is_unplaced(next_row_ - 1)) {
-    if (note_.unplaced.size() >= k_max_unplaced_ranges) {
-      note_.unplaced.erase(note_.unplaced.begin());
-    }
+    forget_old_ranges();
     note_.unplaced.push_back({next_row_, next_row_});
   }
   skip_lost_seqs();
@@ -321,6 +346,21 @@ Result<void> FeedPosition::append_history(std::span<const jss::Event> rows) {
     counters_.history_seq = note_.history_seq = std::max(next_row_, lost_end_) + rows.size() - 1;
   }
   return append_unplaced(rows);
+}
+
+Result<void> FeedPosition::append_listed(std::span<const jss::Event> rows) {
+  if (rows.empty()) {
+    return {};
+  }
+  const std::uint64_t first = std::max(next_row_, lost_end_);
+  note_listed({first, first + rows.size() - 1});
+  Result<void> appended = append_history(rows);
+  // A limit or a failure may have left some out, and the stream's rows would take their seqs.
+  note_.listed.back().last = next_row_ - 1;
+  if (note_.listed.back().first >= next_row_) {
+    note_.listed.pop_back();
+  }
+  return appended;
 }
 
 Result<void> FeedPosition::set_quiet_until(std::int64_t time_us, bool ends_resync) {

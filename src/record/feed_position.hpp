@@ -98,6 +98,8 @@ class FeedPosition final : private Overlap::Target {
   Result<void> append_unplaced(std::span<const jss::Event> rows);
   // The same for rows that a user has asked for, which RecordNote::history_seq then includes.
   Result<void> append_history(std::span<const jss::Event> rows);
+  // The same for rows from the accounts' own servers, which a rewind ignores.
+  Result<void> append_listed(std::span<const jss::Event> rows);
   // `watcher` sees every other row that is appended from now on. It may be null.
   void watch(std::function<void(const jss::Event&)> watcher) { watcher_ = std::move(watcher); }
   // `change` may touch only the lists of accounts, and `has_history`.
@@ -121,6 +123,8 @@ class FeedPosition final : private Overlap::Target {
   void enqueue(const jss::Event& event);
   void set_anchor(const jss::Event& event);
   void reset_start();
+  void note_listed(jss::SeqRange rows);
+  void forget_old_ranges();
   // Call it before a row gets its seq. Returns whether it has skipped any.
   bool skip_lost_seqs();
   Result<void> load_last_rows();

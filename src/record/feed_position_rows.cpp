@@ -106,6 +106,9 @@ Result<void> FeedPosition::restate(const Resync& resync, std::optional<Revision>
         skip_lost_seqs();
         jss::Event& row = queue_.emplace_back(record);
         row.seq = next_row_++;
+        if (jss::ranges_include(note_.listed, record.seq)) {
+          note_listed({row.seq, row.seq});
+        }
         row.kind = static_cast<std::uint8_t>(jss::Kind::create_resync);
         row.indexed_at = record.display_time();
         row.witnessed_at = counters_.last_time_us;

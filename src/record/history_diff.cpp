@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "base/checksum.hpp"
-#include "base/reasons.hpp"
 #include "jss/state/fold_scan.hpp"
 #include "jss/state/tombstones.hpp"
 #include "record/download_signs.hpp"
@@ -28,6 +27,10 @@ enum FoldedFact : std::uint8_t {
   k_subject_time,
 };
 
+std::uint64_t listed_rev_key(std::uint64_t subject, std::uint64_t seq) {
+  return jss::combined_hash(jss::combined_hash(subject, k_subject_rev), seq);
+}
+
 // A history keeps a row's first time as its display time.
 std::uint64_t folded_time(const jss::Event& row) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(clamped_time(row.display_time()), 0));
@@ -47,18 +50,6 @@ std::optional<jss::Event> record_at(std::string_view uri) {
   record.collection = uri.substr(did_end + 1, collection_end - did_end - 1);
   record.rkey = uri.substr(collection_end + 1);
   return record;
-}
-
-auto each_row_until(const std::function<bool()>& stop, auto take) {
-  return [&stop, take](std::span<const jss::Event> rows) -> Result<bool> {
-    if (stop()) {
-      return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
-    }
-    for (const jss::Event& row : rows) {
-      VARVE_TRY(take(row));
-    }
-    return !rows.empty();
-  };
 }
 
 }  // namespace
@@ -83,7 +74,7 @@ bool FoldedLog::Account::ends(const Subject& record) const {
                                                      : sync_rev > record.rev);
 }
 
-Result<void> FoldedLog::add(const jss::Event& row) {
+Result<void> FoldedLog::add(const jss::Event& row, bool is_listed) {
   const auto key = [account = account_hash(row)](FoldedFact fact) {
     return jss::combined_hash(account, fact);
   };
@@ -111,7 +102,10 @@ Result<void> FoldedLog::add(const jss::Event& row) {
     }
     rev = {1, static_cast<std::uint64_t>(std::max<std::int64_t>(row.display_time(), 0))};
   }
-  VARVE_TRY(table_.raise(jss::combined_hash(subject, k_subject_rev), rev));
+  has_listed_ = has_listed_ || is_listed;
+  VARVE_TRY(table_.raise(
+      is_listed ? listed_rev_key(subject, row.seq) : jss::combined_hash(subject, k_subject_rev),
+      rev));
   if (keeps_times_) {
     VARVE_TRY(table_.raise(jss::combined_hash(subject, k_subject_time),
                            {row.seq, 2 * folded_time(row) + (row.rev.empty() ? 1 : 0)}));
@@ -148,7 +142,11 @@ Result<FoldedLog::Subject> FoldedLog::subject_of(const jss::Event& row) {
   if (last.high == 0) {
     return Subject();
   }
-  VARVE_ASSIGN(const Revision rev, table_.get(jss::combined_hash(subject, k_subject_rev)));
+  VARVE_ASSIGN(Revision rev, table_.get(jss::combined_hash(subject, k_subject_rev)));
+  if (has_listed_) {
+    VARVE_ASSIGN(const Revision listed, table_.get(listed_rev_key(subject, last.high)));
+    rev = std::max(rev, listed);
+  }
   VARVE_ASSIGN(const Account account, account_of(row));
   const bool is_ended = jss::is_commit(row.kind) && last.high < account.ended_seq;
   Subject found{last.high, last.low != 0 && !is_ended, last.low, rev};
@@ -163,7 +161,8 @@ Result<FoldedLog::Subject> FoldedLog::subject_of(const jss::Event& row) {
 Result<void> HistoryDiff::add_fetched(const jss::Event& row) {
   ++fetched;
   VARVE_TRY(fetched_.add(row));
-  if (!terms.unread.empty() && jss::ends_account(row.kind, row.payload)) {
+  const bool asks_reader = terms.is_listing ? terms.reader != nullptr : !terms.unread.empty();
+  if (asks_reader && jss::ends_account(row.kind, row.payload)) {
     cuts_[std::string(row.did)] = row.witnessed_at;
   }
   if (is_sync(row.kind) || (is_kind(row.kind, jss::Kind::remove) && !terms.adds_deletes)) {
@@ -239,10 +238,19 @@ Result<void> HistoryDiff::add_missed_end(const jss::Event& row, FoldedLog::Subje
 Result<void> HistoryDiff::compare_readers_records(const FetchedLog& log,
                                                   const std::function<bool()>& stop) {
   std::erase_if(cuts_, [&](const auto& cut) { return cut.second < log.complete_since_us; });
-  if (cuts_.empty()) {
-    return {};
+  constexpr std::size_t k_accounts_per_query = 16;  // their keys are in memory together
+  while (!cuts_.empty()) {
+    AccountTimes some;
+    while (!cuts_.empty() && some.size() < k_accounts_per_query) {
+      some.insert(cuts_.extract(cuts_.begin()));
+    }
+    VARVE_ASSIGN(const auto uris, terms.reader->records_before(some, stop));
+    VARVE_TRY(compare_uris(uris));
   }
-  VARVE_ASSIGN(const auto uris, terms.reader->records_before(cuts_, stop));
+  return {};
+}
+
+Result<void> HistoryDiff::compare_uris(const std::vector<std::string>& uris) {
   for (const std::string& uri : uris) {
     const std::optional<jss::Event> record = record_at(uri);
     if (!record || !terms.scope.includes(*record)) {
@@ -308,7 +316,7 @@ Result<void> HistoryDiff::compare_fetched(const jss::Event& row) {
   const bool lacks_resync =
       terms.scope.collections.is_all && account.newest_rev < our_account.sync_rev &&
       std::ranges::count(terms.incomplete, row.did, &jss::IncompleteAccount::did) == 0;
-  const bool lacks_deletion = our_account.is_deleted && account.deletion == 0;
+  const bool lacks_deletion = our_account.is_deleted && account.deletion == 0 && !terms.is_listing;
   if (terms.is_partial ? our_account.ends(theirs) : lacks_resync || lacks_deletion) {
     return {};
   }
@@ -328,9 +336,10 @@ Result<void> HistoryDiff::fold_recorded(const std::function<bool()>& stop) {
   FindingList ignored(0);
   jss::FoldWatch watch(ignored);
   VARVE_ASSIGN(const auto view, archive_.open_view());
-  VARVE_TRY(jss::scan_events(
-      *view, request, watch,
-      each_row_until(stop, [&](const jss::Event& row) { return recorded_.add(row); })));
+  VARVE_TRY(
+      jss::scan_events(*view, request, watch, each_row_until(stop, [&](const jss::Event& row) {
+        return recorded_.add(row, jss::ranges_include(terms.listed, row.seq));
+      })));
   // Damage is in no span until it is listed, so nothing shows what its rows have changed.
   if (terms.is_partial && watch.refusal()) {
     return fail(ErrorCode::damaged, watch.refusal()->reason,

@@ -55,7 +55,8 @@ class FoldedLog {
 
   FoldedLog(jss::MaxTable table, bool with_times)
       : table_(std::move(table)), keeps_times_(with_times) {}
-  Result<void> add(const jss::Event& row);
+  // A lagging stream may follow a listed row with older ones, and its revision then ends with it.
+  Result<void> add(const jss::Event& row, bool is_listed = false);
   // These two only after the last row.
   Result<Subject> subject_of(const jss::Event& row);
   Result<Account> account_of(const jss::Event& row);
@@ -63,6 +64,7 @@ class FoldedLog {
  private:
   jss::MaxTable table_;
   bool keeps_times_;
+  bool has_listed_ = false;
   std::uint64_t last_hash_ = 0;  // an account's rows mostly come together
   Account last_account_;
 };
@@ -81,6 +83,9 @@ class HistoryDiff {
     std::vector<TimeSpan> unread = {};
     RepairOrders* reader = nullptr;
     std::vector<jss::SeqRange> unplaced = {};  // as in the note
+    std::vector<jss::SeqRange> listed = {};    // likewise
+    // The rows are listings from servers that are known not to lag. `reader` is asked if it is set.
+    bool is_listing = false;
   };
 
   // `archive` outlives the object.
@@ -111,6 +116,7 @@ class HistoryDiff {
   Result<void> add_delete(jss::Event record, Revision evidence);
   Result<void> add_missed_end(const jss::Event& row, FoldedLog::Subject theirs);
   Result<void> compare_readers_records(const FetchedLog& log, const std::function<bool()>& stop);
+  Result<void> compare_uris(const std::vector<std::string>& uris);
   bool is_unread(const FoldedLog::Subject& ours) const;
   Result<void> compare_marker(const jss::Event& row);
   Result<void> compare_fetched(const jss::Event& row);

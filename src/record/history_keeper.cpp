@@ -10,6 +10,7 @@
 #include "base/interrupt.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/state/tombstones.hpp"
+#include "record/account_history.hpp"
 #include "record/history_diff.hpp"
 #include "record/recorder.hpp"
 
@@ -19,10 +20,6 @@ namespace {
 
 constexpr std::string_view k_incomplete_accounts = "incomplete";
 constexpr const char* k_recorded_gaps = "gaps";
-// In the note's list, so that any later run finishes what --history has begun.
-constexpr const char* k_added_scope = "added accounts or collections";
-// Of a run that ends by itself, and of a server that the stream has left.
-constexpr unsigned k_max_history_failures = 5;
 // The pause after a failure doubles, to about eight minutes.
 constexpr unsigned k_max_pause_doublings = 10;
 // An incomplete refetch of gaps is repeated as a whole, so its pauses grow to about a day.
@@ -50,15 +47,6 @@ std::string spans_text(const std::vector<TimeSpan>& spans) {
 }
 
 }  // namespace
-
-// What one job fetches.
-struct HistoryKeeper::Work {
-  HistoryScope scope;               // what the filter has included ever since the job began
-  std::set<std::string> refetched;  // of the note's list
-  jss::RefetchTimes times = {};
-  bool adds = false;  // it is the history of what the filter has gained
-  bool widens_coverage = false;
-};
 
 struct HistoryKeeper::Job : Work {
   enum class State : std::uint8_t { waiting, fetching, compared, paused };
@@ -163,12 +151,23 @@ HistoryKeeper::HistoryKeeper(RecordWorld& world, RecordedArchive& archive, FeedP
       position_(position),
       filter_(filter),
       options_(options),
-      counters_(counters) {}
+      counters_(counters) {
+  position_.watch([this](const jss::Event& row) {
+    if (job_) {
+      job_->watch(row);
+    }
+    if (accounts_) {
+      accounts_->watch(row);
+    }
+  });
+}
 
-HistoryKeeper::~HistoryKeeper() { cancel(); }
+HistoryKeeper::~HistoryKeeper() {
+  position_.watch(nullptr);
+  cancel();
+}
 
 void HistoryKeeper::cancel() {
-  position_.watch(nullptr);
   if (job_) {
     job_->is_cancelled = true;
     job_.reset();
@@ -191,7 +190,8 @@ bool HistoryKeeper::has_order() const {
 }
 
 bool HistoryKeeper::is_pending() const {
-  return job_ || !position_.note().refetch.empty() || has_order() ||
+  return job_ || search_ || unfilled_ || (accounts_ && accounts_->is_pending()) ||
+         !position_.note().refetch.empty() || has_order() ||
          (options_.history && (!is_covered_ || !incomplete_accounts(repaired_seq_).empty()));
 }
 
@@ -206,7 +206,7 @@ bool HistoryKeeper::has_due_work() const {
          (options_.history && (!is_covered_ || !incomplete_accounts(repaired_seq_).empty()));
 }
 
-Result<void> HistoryKeeper::load() {
+Result<void> HistoryKeeper::load(const RemoteOptions& remote) {
   const HistoryScope everything = HistoryScope::of({});
   wanted_ = HistoryScope::of(filter_.terms());
   VARVE_ASSIGN(const auto stored, read_covered_scope(archive_, counters_.last_seq));
@@ -233,7 +233,11 @@ Result<void> HistoryKeeper::load() {
         "warning: --keep also removes fetched history, which is not fetched again; to keep all "
         "live records, use only --compact-every");
   }
-  return set_covered(std::move(scope));
+  // A stored account is dropped only once the stored scope no longer covers it.
+  VARVE_TRY(set_covered(std::move(scope)));
+  VARVE_TRY(load_accounts(remote));
+  counters_.history_pending = is_pending() ? 1 : 0;
+  return {};
 }
 
 void HistoryKeeper::request_refetch(jss::RecordNote& note) const {
@@ -275,12 +279,17 @@ Result<void> HistoryKeeper::follow_filter() {
   if (job_) {
     job_->scope.narrow(wanted_);
   }
-  return set_covered(covered_);
+  searched_.scope.narrow(wanted_);
+  VARVE_TRY(set_covered(covered_));
+  if (accounts_) {
+    return accounts_->follow_filter();
+  }
+  return {};
 }
 
 HistoryKeeper::Work HistoryKeeper::choose_work() const {
   const jss::RecordNote& note = position_.note();
-  Work work{wanted_, note.refetch};
+  Work work{.scope = wanted_, .refetched = note.refetch, .last_seq = counters_.last_seq};
   work.adds = (options_.history || note.refetch.contains(k_added_scope)) && !is_covered_;
   work.widens_coverage = work.adds || note.refetches_all();
   if (work.adds && !note.refetches_all()) {
@@ -351,6 +360,7 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
       is_partial || request.only_gaps || has_lost || !options_.keep.empty();
   HistoryDiff::Terms terms{work.scope, counters_.last_seq, position_.note().incomplete, is_partial,
                            may_lack_read_rows && !work.adds};
+  terms.listed = position_.note().listed;
   job_ = std::make_unique<Job>(archive_, std::move(work), std::move(terms));
   Job& job = *job_;
   job.host = host.name;
@@ -373,9 +383,11 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
 }
 
 Result<void> HistoryKeeper::begin_order(const RecordHost& host) {
-  RepairOrder order = options_.orders->take_order();
+  RepairOrder order = order_ = options_.orders->take_order();
   std::erase_if(order.spans, [&](const TimeSpan& span) { return span.since_us < order_since_us_; });
-  if (order.spans.empty()) {
+  // The server's whole past may still lack the records that the accounts had supplied.
+  const bool needs_accounts = accounts_ && !std::ranges::all_of(order.spans, &TimeSpan::has_start);
+  if (order.spans.empty() || needs_accounts) {
     return finish_order({.complete_since_us = INT64_MAX});
   }
   const std::int64_t until_us = std::ranges::max(order.spans, {}, &TimeSpan::until_us).until_us;
@@ -388,7 +400,8 @@ Result<void> HistoryKeeper::begin_order(const RecordHost& host) {
                            .adds_deletes = true,
                            .unread = std::move(order.unread),
                            .reader = options_.orders,
-                           .unplaced = position_.note().unplaced};
+                           .unplaced = position_.note().unplaced,
+                           .listed = position_.note().listed};
   job_ = std::make_unique<Job>(archive_, Work{wanted_, {}}, std::move(terms));
   job_->host = host.name;
   job_->spans = std::move(spans);
@@ -397,20 +410,39 @@ Result<void> HistoryKeeper::begin_order(const RecordHost& host) {
 }
 
 Result<void> HistoryKeeper::finish_order(RepairResult result) {
-  VARVE_TRY(archive_.make_durable());
-  result.last_seq = counters_.last_seq;
   result.complete_since_us =
       std::max(result.complete_since_us, std::exchange(order_since_us_, INT64_MIN));
-  options_.orders->finish_order(result);
+  const auto is_open = [&](const TimeSpan& span) {
+    return span.since_us < result.complete_since_us;
+  };
+  if (accounts_ && (order_.needs_listing || std::ranges::any_of(order_.spans, is_open))) {
+    if (order_.needs_listing) {
+      result.complete_since_us = INT64_MAX;
+    }
+    unfilled_ = result;
+    is_order_listed_ = false;
+  } else {
+    VARVE_TRY(answer_order(result));
+  }
   failures_ = 0;
   cancel();
+  return {};
+}
+
+Result<void> HistoryKeeper::answer_order(RepairResult result) {
+  VARVE_TRY(archive_.make_durable());
+  result.last_seq = counters_.last_seq;
+  unfilled_.reset();
+  options_.orders->finish_order(result);
   return {};
 }
 
 // The times after a span that has failed can still be fetched. Those before it cannot, because
 // their records may have changed in it.
 Result<void> HistoryKeeper::give_up_order(const Error& error) {
-  options_.notify("warning: a missing time cannot be fetched, and stays a gap: " + error.text());
+  options_.notify((accounts_ ? "the stream's server cannot supply a missing time: "
+                             : "warning: a missing time cannot be fetched, and stays a gap: ") +
+                  error.text());
   const auto span = job_->download ? job_->download->failed_span() : std::nullopt;
   if (!span || span == job_->spans.back()) {
     return finish_order(
@@ -438,7 +470,6 @@ Result<void> HistoryKeeper::start_download(const RecordHost& host) {
                           [this, &job](std::uint64_t bytes) { announce(job, bytes); },
                           [&job](const jss::Event& row) { return job.diff.add_fetched(row); },
                           job.only_gaps || job.ordered_until_us.has_value()});
-  position_.watch([&job](const jss::Event& row) { job.watch(row); });
   VARVE_ASSIGN(job.task, world_.repeat([&job] { job.fetch(); }));
   return {};
 }
@@ -447,13 +478,16 @@ Result<void> HistoryKeeper::append_block() {
   Job& job = *job_;
   VARVE_TRY(job.outcome);
   VARVE_TRY(job.watched);
+  if (accounts_ && job.diff.fetched != 0) {
+    accounts_->cancel();  // the listings may be older than these events, and do not watch them
+  }
   VARVE_ASSIGN(const auto block, job.diff.changes.next());
   if (block.empty()) {
     options_.notify(fmt::format("fetched the history of {}: added {} record{} and deleted {}",
                                 job.diff.terms.scope.text(), job.records,
                                 job.records == 1 ? "" : "s", job.deletes));
     if (job.ordered_until_us) {
-      if (job.outcome->refusal) {
+      if (job.outcome->refusal && !accounts_) {
         options_.notify("warning: a part of the missing time cannot be fetched: " +
                         job.outcome->refusal->text());
       }
@@ -493,13 +527,26 @@ Result<void> HistoryKeeper::append_block() {
   return job.ordered_until_us ? position_.append_unplaced(rows) : position_.append_history(rows);
 }
 
+Result<void> HistoryKeeper::widen_coverage(const HistoryScope& added) {
+  HistoryScope scope = covered_;
+  scope.accounts.add(added.accounts);
+  scope.collections.add(added.collections);
+  return set_covered(std::move(scope));
+}
+
+void HistoryKeeper::forget_refetches(jss::RecordNote& note,
+                                     const std::set<std::string>& done) const {
+  std::erase_if(note.refetch, [&](const std::string& name) {
+    return name == k_added_scope ? is_covered_ : done.contains(name);
+  });
+  std::erase_if(note.refetch_times,
+                [&](const auto& one) { return !note.refetch.contains(one.first); });
+}
+
 Result<void> HistoryKeeper::finish() {
   const Job& job = *job_;
   if (job.widens_coverage) {
-    HistoryScope scope = covered_;
-    scope.accounts.add(job.scope.accounts);
-    scope.collections.add(job.scope.collections);
-    VARVE_TRY(set_covered(std::move(scope)));
+    VARVE_TRY(widen_coverage(job.scope));
   } else if (options_.history && !job.diff.terms.is_partial) {
     repaired_seq_ = job.diff.terms.last_seq;
   }
@@ -509,11 +556,7 @@ Result<void> HistoryKeeper::finish() {
     incomplete_refetches_ = is_done ? 0 : incomplete_refetches_ + 1;
   }
   VARVE_TRY(position_.change_note([&](jss::RecordNote& note) {
-    std::erase_if(note.refetch, [&](const std::string& name) {
-      return name == k_added_scope ? is_covered_ : is_done && job.refetched.contains(name);
-    });
-    std::erase_if(note.refetch_times,
-                  [&](const auto& one) { return !note.refetch.contains(one.first); });
+    forget_refetches(note, is_done ? job.refetched : std::set<std::string>());
     std::erase_if(note.incomplete, [&](const jss::IncompleteAccount& one) {
       return job.has_all_collections && job.scope.accounts.includes(one.did) &&
              std::ranges::count(job.diff.repaired, one) != 0;
@@ -550,7 +593,10 @@ Flow<> HistoryKeeper::advance(const RecordHost& host, bool is_live) {
   if (job_ && job_->state == Job::State::paused && may_retry) {
     job_->state = Job::State::waiting;
   }
-  const bool takes_order = !job_ && is_live && has_order();
+  const bool takes_order = !job_ && !unfilled_ && is_live && has_order();
+  if (accounts_ && !job_ && !takes_order) {
+    return may_retry && !position_.at_limit() ? advance_accounts(host) : Flow<>();
+  }
   const bool is_due =
       job_ ? job_->state == Job::State::compared : (takes_order || has_due_work()) && may_retry;
   if (unfetched_gaps_ && !job_ && !has_due_work()) {
@@ -584,9 +630,17 @@ bool HistoryKeeper::sets_span_aside(const Error& error) {
   return true;
 }
 
+std::int64_t HistoryKeeper::retry_pause_us(const RecordHost& host, unsigned failures) {
+  return in_us(host.subscriber.remote().first_pause) << std::min(failures, k_max_pause_doublings);
+}
+
 Flow<> HistoryKeeper::retry(const RecordHost& host, Error error) {
   const bool has_fetched = job_ && job_->state == Job::State::compared;
   const bool has_appended = has_fetched && job_->outcome;
+  if (has_fetched && error.system_errno == EACCES && error.reason.starts_with("http-") &&
+      !job_->diff.terms.is_partial && options_.orders == nullptr) {
+    error.message += "; --history-from accounts needs no key";
+  }
   const bool has_moved = job_ && job_->host != host.name;
   const std::uint64_t seq = has_fetched && !has_appended && job_->download &&
                                     job_->download->can_resume() && is_transient(error)
@@ -612,8 +666,7 @@ Flow<> HistoryKeeper::retry(const RecordHost& host, Error error) {
   if (gives_up && !has_moved && options_.ends_by_itself()) {
     return turn(Cause::fatal, std::move(error));
   }
-  const std::int64_t pause_us = in_us(host.subscriber.remote().first_pause)
-                                << std::min(failures_, k_max_pause_doublings);
+  const std::int64_t pause_us = retry_pause_us(host, failures_);
   not_before_us_ = world_.steady_us() + pause_us;
   if (has_appended) {
     return std::unexpected(std::move(error));  // a rewind in progress may have lost its index

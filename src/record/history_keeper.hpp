@@ -14,6 +14,9 @@
 //
 // A refetch of gaps leaves out the times that the server does not supply, and repairs the others.
 // The request then stays in the note, and rests for a while so that other work can proceed.
+//
+// With RecordOptions::accounts, all work goes to account_history.hpp instead, and so does an order
+// that the server has not filled.
 #pragma once
 
 #include "record/feed_position.hpp"
@@ -23,6 +26,9 @@
 #include "record/repair_orders.hpp"
 
 namespace varve::serve {
+
+class AccountHistory;
+class AccountSearch;
 
 // A usage error unless each value of RecordOptions::refetch is a word, or a DID within the filter,
 // and the limits of time apply to something.
@@ -36,8 +42,8 @@ class HistoryKeeper {
                 const FeedFilter& filter, const RecordOptions& options, RecordCounters& counters);
   ~HistoryKeeper();
 
-  // It must be called first, after FeedPosition::load().
-  Result<void> load();
+  // It must be called first, after FeedPosition::load(). `remote` is that of any host.
+  Result<void> load(const RemoteOptions& remote);
   // After each change of the filter, before any later row.
   Result<void> follow_filter();
   // Drops a running fetch, whose work stays pending.
@@ -49,7 +55,21 @@ class HistoryKeeper {
   Flow<> advance(const RecordHost& host, bool is_live);
 
  private:
-  struct Work;
+  // In the note's list, so that any later run finishes what --history has begun.
+  static constexpr const char* k_added_scope = "added accounts or collections";
+  // Of a run that ends by itself, and of a server that the stream has left.
+  static constexpr unsigned k_max_history_failures = 5;
+
+  // What one job fetches.
+  struct Work {
+    HistoryScope scope;               // what the filter has included ever since the job began
+    std::set<std::string> refetched;  // of the note's list
+    jss::RefetchTimes times = {};
+    bool adds = false;  // it is the history of what the filter has gained
+    bool widens_coverage = false;
+    bool is_order = false;
+    std::uint64_t last_seq = 0;  // of the archive, when the work was chosen
+  };
   struct Job;
 
   std::set<std::string> incomplete_accounts(std::uint64_t after_seq) const;
@@ -71,6 +91,19 @@ class HistoryKeeper {
   bool wants_gaps() const;
   bool has_due_work() const;
   void note_unfetched_gaps(const RecordHost& host);
+  Result<void> answer_order(RepairResult result);
+  Result<void> widen_coverage(const HistoryScope& added);
+  void forget_refetches(jss::RecordNote& note, const std::set<std::string>& done) const;
+  static std::int64_t retry_pause_us(const RecordHost& host, unsigned failures);
+
+  // history_keeper_accounts.cpp
+  Result<void> load_accounts(const RemoteOptions& remote);
+  Flow<> advance_accounts(const RecordHost& host);
+  Result<void> find_accounts(const RecordHost& host);
+  Result<void> begin_search(const RecordHost& host, Work work);
+  Result<void> continue_search();
+  Flow<> retry_search(const RecordHost& host, Error error);
+  Result<void> finish_listed_order();
 
   RecordWorld& world_;
   RecordedArchive& archive_;
@@ -94,6 +127,16 @@ class HistoryKeeper {
   std::optional<Error> unfetched_gaps_;      // ends a run that ends by itself, after its other work
   std::int64_t order_since_us_ = INT64_MIN;  // the current order has given up the earlier times
   std::unique_ptr<Job> job_;
+
+  // Only with RecordOptions::accounts. They append nothing while there is a job.
+  std::unique_ptr<AccountHistory> accounts_;
+  std::unique_ptr<AccountSearch> search_;
+  Work searched_;
+  unsigned search_failures_ = 0;  // in a row
+  std::int64_t search_not_before_us_ = 0;
+  RepairOrder order_;                     // the last one that was taken
+  std::optional<RepairResult> unfilled_;  // the server's answer to it, while the accounts are asked
+  bool is_order_listed_ = false;          // its accounts were added
 };
 
 }  // namespace varve::serve

@@ -12,6 +12,8 @@ namespace {
 
 constexpr std::string_view k_scope_schema = "varve.record-scope/1";
 
+}  // namespace
+
 NameSet read_names(const jss::NoteValue& member) {
   NameSet set{member.is_null()};
   for (const jss::NoteValue& one : member.items()) {
@@ -31,8 +33,6 @@ std::string names_text(const NameSet& set, const char* plural) {
          : set.names.size() == 1 ? *set.names.begin()
                                  : fmt::format("{} {}", set.names.size(), plural);
 }
-
-}  // namespace
 
 bool NameSet::includes(std::string_view name) const {
   bool found = is_all || names.contains(name);

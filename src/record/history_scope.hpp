@@ -10,6 +10,10 @@
 
 #include "record/recorded_archive.hpp"
 
+namespace varve::jss {
+class NoteValue;
+}
+
 namespace varve::serve {
 
 // DIDs, or collections and their prefixes ("app.bsky.*").
@@ -25,6 +29,12 @@ struct NameSet {
   NameSet without(const NameSet& other) const;
   friend bool operator==(const NameSet&, const NameSet&) = default;
 };
+
+// In a note, a set is an array, or null for all.
+NameSet read_names(const jss::NoteValue& member);
+Json names_json(const NameSet& set);
+// "2 accounts", or the only name.
+std::string names_text(const NameSet& set, const char* plural);
 
 struct HistoryScope {
   NameSet accounts = {};

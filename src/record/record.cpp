@@ -9,6 +9,7 @@
 #include "base/interrupt.hpp"
 #include "io/disk_reserve.hpp"
 #include "jss/codec/layout.hpp"
+#include "record/account_options.hpp"
 #include "record/recorder.hpp"
 
 namespace varve::serve {
@@ -82,14 +83,11 @@ Result<void> record(RecordWorld& world, const std::vector<std::string>& urls,
   if (!options.notify) {
     options.notify = [](const std::string&) {};
   }
-  std::vector<StreamAddress> addresses;
-  for (const std::string& url : urls) {
-    VARVE_ASSIGN(StreamAddress address, StreamAddress::parse(url, options));
-    addresses.push_back(std::move(address));
-  }
+  VARVE_ASSIGN(auto addresses, StreamAddress::parse_all(urls, options));
   FeedFilter filter(world, options);
   VARVE_TRY(filter.load());
   VARVE_TRY(check_refetch(options, filter));
+  VARVE_TRY(settle_account_options(addresses, options));
 
   std::unique_ptr<RecordedArchive> archive;
   // Every wait polls this, so it also shows that the recorder is alive.

@@ -43,6 +43,17 @@ struct Retention {
   bool empty() const { return !age && !bytes; }
 };
 
+// Where a history finds the accounts and their own servers (account_history.hpp).
+struct AccountOptions {
+  // The directory of did:plc, and the relay that lists a collection's accounts. Empty: Bluesky's,
+  // or none if a stream is on loopback.
+  std::string plc;
+  std::string relay;
+  std::vector<std::string> trusted_hosts;  // as in AddressRule
+  bool only_trusted = false;               // record() sets it if a stream is on loopback
+  std::uint64_t max_accounts = 100'000;    // of one request
+};
+
 struct RecordOptions {
   std::vector<FilterTerm> filters;       // "did", "collection" and "kind"
   std::string did_file;                  // more DIDs, one per line; read again when it changes
@@ -53,6 +64,9 @@ struct RecordOptions {
   std::vector<std::string> refetch;      // DIDs, "incomplete", "gaps" or "all"
   std::optional<std::int64_t> since_us;  // limits `history` and `refetch`
   std::optional<std::int64_t> until_us;  // limits `refetch`; exclusive
+  // If set, `history` and `refetch` ask the accounts' servers, and so does an order that the
+  // stream's server cannot fill.
+  std::optional<AccountOptions> accounts;
   bool compress = false;
   std::string dictionary_file;  // replaces the server's dictionary
 
@@ -116,8 +130,12 @@ struct RecordCounters {
   std::atomic<std::int64_t> last_time_us = 0;  // witnessed_at of the last row; 0 if unknown
   Count history_seq = 0;  // as in jss::RecordNote; it rises before those rows can be read
   Count incomplete_accounts = 0;
-  Count last_gap_s = 0;  // when the archive last recorded a gap; 0 if never
-  Count replayed_s = 0;  // the time of the event that the last rewind has reached
+  Count listed_accounts = 0;   // whose own servers have supplied their records
+  Count missing_accounts = 0;  // whose servers have yet to
+  Count failed_accounts = 0;   // of those; their last attempt has failed, and they are not inactive
+  Count overlong_records = 0;  // listed ones whose key does not fit into a row
+  Count last_gap_s = 0;        // when the archive last recorded a gap; 0 if never
+  Count replayed_s = 0;        // the time of the event that the last rewind has reached
 
   // 1 while the condition lasts.
   // The connection has reached the server's live end. Only `catch_up` and `orders` look for that.
@@ -141,7 +159,7 @@ struct RecordCounters {
 // Errors: those of jss::Writer; locked if another recorder has the archive; io with reason
 // "different-source" (EEXIST) if every source contradicts the archive, or "gap" (ENOENT) if none
 // can supply the next events; damaged if their archive is; the refusal of a source that has never
-// worked.
+// worked; invalid_argument with reason "max-accounts" if a history concerns too many.
 Result<void> record(RecordWorld& world, const std::vector<std::string>& urls,
                     const std::string& path, RemoteOptions remote, RecordOptions options,
                     RecordCounters& counters);

@@ -71,4 +71,16 @@ Result<std::unique_ptr<StoreView>> RecordWorld::open_archive(const RemoteAddress
   return open_remote(server.archive_url(), {}, options);
 }
 
+Result<HttpCall> RecordWorld::http_client(const RemoteAddress& server,
+                                          const RemoteOptions& options) {
+  VARVE_ASSIGN(const std::shared_ptr<HttpClient> client, HttpClient::create(server, options));
+  return HttpCall([client](const RemoteRequest& request) -> Result<RemoteAnswer> {
+    auto answer = client->exchange(request);
+    if (!answer) {
+      return std::unexpected(std::move(answer).error().error);
+    }
+    return *std::move(answer);
+  });
+}
+
 }  // namespace varve::serve

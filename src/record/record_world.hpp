@@ -15,6 +15,9 @@ namespace varve::serve {
 
 constexpr std::int64_t in_us(std::chrono::microseconds time) { return time.count(); }
 
+// One attempt at a request to one server. A reply of any status is an answer. Thread-safe.
+using HttpCall = std::function<Result<RemoteAnswer>(const RemoteRequest& request)>;
+
 // The default of each call is the real thing. Thread-safe.
 class RecordWorld {
  public:
@@ -37,6 +40,8 @@ class RecordWorld {
                                                            const RemoteOptions& options);
   virtual Result<std::unique_ptr<StoreView>> open_archive(const RemoteAddress& server,
                                                           const RemoteOptions& options);
+  // For a directory, a relay or an account's server. It does not connect yet.
+  virtual Result<HttpCall> http_client(const RemoteAddress& server, const RemoteOptions& options);
 
   // Returns after `time_us`, or earlier once `stop` returns true.
   void wait(std::int64_t time_us, const std::function<bool()>& stop);

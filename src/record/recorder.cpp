@@ -56,7 +56,7 @@ Result<void> Recorder::check_invariants() const {
 
 Result<void> Recorder::run() {
   VARVE_TRY(position_.load(hosts_.first_name()));
-  VARVE_TRY(history_.load());
+  VARVE_TRY(history_.load(host().subscriber.remote()));
   hosts_.select(position_.note().source);
   RecordStep step = RecordStep::choose_host;
   Turn last(Cause::ready);

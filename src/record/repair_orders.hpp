@@ -20,12 +20,15 @@ struct RepairOrder {
   // Those that a reader has missed. Their records are appended even if the archive has recorded
   // them, because that reader is past those rows.
   std::vector<TimeSpan> unread;
+  // Rows from the accounts' servers were lost, so those are asked whatever the stream's server has.
+  bool needs_listing = false;
 };
 
 struct RepairResult {
   std::int64_t complete_since_us = INT64_MIN;  // the server had all their events from this time on
   std::uint64_t last_seq = 0;                  // of the archive; all its rows are durable
   bool met_damage = false;                     // of this archive or the server's
+  bool was_listed = false;  // the accounts' servers have supplied the records, but no statuses
 };
 
 using AccountTimes = std::map<std::string, std::int64_t, std::less<>>;  // by DID
@@ -44,6 +47,10 @@ class RepairOrders {
   // a deletion has ended the account's records. It may wait until `stop` returns true.
   virtual Result<std::vector<std::string>> records_before(const AccountTimes& cuts,
                                                           const std::function<bool()>& stop) = 0;
+  // The DIDs of all records that a reader has. It may wait likewise.
+  virtual Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& /*stop*/) {
+    return {};
+  }
 };
 
 }  // namespace varve::serve

@@ -3,8 +3,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <span>
 #include <vector>
 
+#include "base/reasons.hpp"
 #include "jss/payload/row_identity.hpp"
 #include "jss/read/scan_events.hpp"
 
@@ -36,6 +39,19 @@ std::uint64_t whole_seconds(std::int64_t time_us);
 
 // Whether `time` is later than `other` by more than the clock of one server can step back.
 bool is_much_later(std::int64_t time, std::int64_t other);
+
+// A visitor that gives `take` each row, and fails once `stop`, which must outlive it, returns true.
+auto each_row_until(const std::function<bool()>& stop, auto take) {
+  return [&stop, take](std::span<const jss::Event> rows) -> Result<bool> {
+    if (stop()) {
+      return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
+    }
+    for (const jss::Event& row : rows) {
+      VARVE_TRY(take(row));
+    }
+    return !rows.empty();
+  };
+}
 
 // Visits the first `limit` readable rows that match, or with `reverse` the last ones.
 Result<void> scan_readable(StoreView& view, const Predicate& predicate, std::uint64_t limit,

@@ -2,11 +2,43 @@
 #include "record/row_spool.hpp"
 
 #include <cerrno>
+#include <utility>
 
 #include "base/ensure.hpp"
 #include "jss/codec/press.hpp"
 
 namespace varve::serve {
+
+Result<SpooledBlock> BlockSpool::write(const jss::BlockBuilder& rows) {
+  base::Bytes body;
+  rows.encode(body);
+  const base::MutexLock lock(mutex_);
+  std::shared_ptr<io::File> file = file_.lock();
+  if (!file || offset_ >= file_bytes_) {
+    VARVE_ASSIGN(file, archive_.make_scratch_file());
+    file_ = file;
+    offset_ = 0;
+  }
+  base::Bytes bytes;
+  jss::press_body(body, encoder_, bytes);
+  VARVE_TRY(file->write_at(bytes, offset_));
+  return SpooledBlock{std::move(file), std::exchange(offset_, offset_ + bytes.size()),
+                      bytes.size()};
+}
+
+Result<std::vector<jss::Event>> SpoolReader::read(const SpooledBlock& spooled) {
+  base::Bytes bytes(spooled.size_bytes);
+  VARVE_TRY(spooled.file->read_at(bytes, spooled.offset));
+  if (decoder_.decode(base::ByteSpan(bytes).subspan(jss::k_length_prefix_bytes),
+                      jss::k_max_body_bytes, block_)) {
+    return fail_errno(EIO, "read", spooled.file->path());
+  }
+  std::vector<jss::Event> rows;
+  for (std::uint32_t row = 0; row < block_.columns.rows; ++row) {
+    rows.push_back(jss::event_at(block_.columns, row));
+  }
+  return rows;
+}
 
 Result<void> RowSpool::add(const jss::Event& row) {
   constexpr std::uint64_t k_block_bytes = std::uint64_t{4} << 20;
@@ -22,37 +54,19 @@ Result<void> RowSpool::write_block() {
   if (filling_.empty()) {
     return {};
   }
-  if (!file_) {
-    VARVE_ASSIGN(file_, archive_.make_scratch_file());
-  }
-  base::Bytes body;
-  base::Bytes bytes;
-  filling_.encode(body);
-  jss::press_body(body, encoder_, bytes);
-  VARVE_TRY(file_->write_at(bytes, write_offset_));
-  write_offset_ += unread_bytes_.emplace_back(bytes.size());
+  VARVE_ASSIGN(SpooledBlock block, spool_.write(filling_));
+  unread_.push_back(std::move(block));
   filling_.clear();
   return {};
 }
 
 Result<std::vector<jss::Event>> RowSpool::next() {
   VARVE_TRY(write_block());
-  std::vector<jss::Event> rows;
-  if (unread_bytes_.empty()) {
-    file_.reset();
-    return rows;
+  if (unread_.empty()) {
+    return {};
   }
-  base::Bytes bytes(unread_bytes_.front());
-  VARVE_TRY(file_->read_at(bytes, read_offset_));
-  if (decoder_.decode(base::ByteSpan(bytes).subspan(jss::k_length_prefix_bytes),
-                      jss::k_max_body_bytes, block_)) {
-    return fail_errno(EIO, "read", file_->path());
-  }
-  read_offset_ += bytes.size();
-  unread_bytes_.pop_front();
-  for (std::uint32_t row = 0; row < block_.columns.rows; ++row) {
-    rows.push_back(jss::event_at(block_.columns, row));
-  }
+  VARVE_ASSIGN(auto rows, reader_.read(unread_.front()));
+  unread_.pop_front();
   return rows;
 }
 

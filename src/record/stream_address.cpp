@@ -82,6 +82,16 @@ Result<StreamAddress> StreamAddress::parse(const std::string& url, RecordOptions
   return out;
 }
 
+Result<std::vector<StreamAddress>> StreamAddress::parse_all(const std::vector<std::string>& urls,
+                                                            RecordOptions& options) {
+  std::vector<StreamAddress> addresses;
+  for (const std::string& url : urls) {
+    VARVE_ASSIGN(StreamAddress address, parse(url, options));
+    addresses.push_back(std::move(address));
+  }
+  return addresses;
+}
+
 WebSocketClient::Request StreamAddress::request(const jss::SnapshotRequest& filter,
                                                 std::optional<std::uint64_t> cursor,
                                                 std::uint32_t dictionary_id,

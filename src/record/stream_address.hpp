@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "record/record.hpp"
 #include "record/web_socket_client.hpp"
@@ -20,6 +21,8 @@ struct StreamAddress {
   // `url` is a base address or that of a stream, with the scheme http(s) or ws(s). The filters,
   // cursor and compression that its query asks for are added to `options`.
   static Result<StreamAddress> parse(const std::string& url, RecordOptions& options);
+  static Result<std::vector<StreamAddress>> parse_all(const std::vector<std::string>& urls,
+                                                      RecordOptions& options);
 
   // `dictionary_id` is 0 for an uncompressed stream.
   WebSocketClient::Request request(const jss::SnapshotRequest& filter,

@@ -387,8 +387,11 @@ class InfoGatherer {
         Json::object().set("indexed", indexed).set("unindexed", unindexed).set("bytes", bytes));
   }
 
-  // Which rows a recorder got from which server.
+  // Which rows a recorder got from which server, and what it still lacks.
   void add_sources() {
+    if (archive_.is_directory()) {
+      add_missing_accounts(*archive_.directory(), info_.detail);
+    }
     if (!archive_.is_directory() || !info_.first_seq || !info_.last_seq) {
       return;
     }

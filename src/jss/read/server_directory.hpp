@@ -26,6 +26,7 @@ inline constexpr model::EntryRule k_entries[] = {
     model::side_file("varve-gaps.jsonl", model::SideRole::evidence),
     model::side_file("varve-record.json", model::SideRole::evidence),
     model::side_file("varve-record-scope.json", model::SideRole::evidence),
+    model::side_file("varve-record-accounts.json", model::SideRole::evidence),
     model::side_file("varve-compaction.json", model::SideRole::evidence),
     model::side_file("varve-retention.json", model::SideRole::evidence),
     // A compaction purges it, so an older copy may have deleted records.

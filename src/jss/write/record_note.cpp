@@ -26,12 +26,41 @@ Json note_value(const std::optional<T>& value) {
   return value ? Json(*value) : Json();
 }
 
+std::vector<SeqRange> read_seq_ranges(const NoteValue& member) {
+  std::vector<SeqRange> ranges;
+  for (const NoteValue& one : member.items()) {
+    const SeqRange range{one["first_seq"].number().value_or(0),
+                         one["last_seq"].number().value_or(0)};
+    if (range.first <= range.last && range.first > (ranges.empty() ? 0 : ranges.back().last)) {
+      ranges.push_back(range);
+    }
+  }
+  return ranges;
+}
+
+Json seq_ranges_json(const std::vector<SeqRange>& ranges) {
+  Json json = Json::array();
+  for (const SeqRange& range : ranges) {
+    json.push(Json::object().set("first_seq", range.first).set("last_seq", range.last));
+  }
+  return json;
+}
+
+void cut_seq_ranges(std::vector<SeqRange>& ranges, std::uint64_t last_seq) {
+  std::erase_if(ranges, [&](const SeqRange& range) { return range.first > last_seq; });
+  if (!ranges.empty()) {
+    ranges.back().last = std::min(ranges.back().last, last_seq);
+  }
+}
+
 }  // namespace
 
-bool RecordNote::is_unplaced(std::uint64_t seq) const {
-  const auto range = std::ranges::lower_bound(unplaced, seq, {}, &SeqRange::last);
-  return range != unplaced.end() && range->first <= seq;
+bool ranges_include(const std::vector<SeqRange>& ranges, std::uint64_t seq) {
+  const auto range = std::ranges::lower_bound(ranges, seq, {}, &SeqRange::last);
+  return range != ranges.end() && range->first <= seq;
 }
+
+bool RecordNote::is_unplaced(std::uint64_t seq) const { return ranges_include(unplaced, seq); }
 
 std::uint64_t RecordNote::last_placed(std::uint64_t last_seq) const {
   const auto range = std::ranges::lower_bound(unplaced, last_seq, {}, &SeqRange::last);
@@ -39,10 +68,8 @@ std::uint64_t RecordNote::last_placed(std::uint64_t last_seq) const {
 }
 
 void RecordNote::fit_to(std::uint64_t last_seq) {
-  std::erase_if(unplaced, [&](const SeqRange& range) { return range.first > last_seq; });
-  if (!unplaced.empty()) {
-    unplaced.back().last = std::min(unplaced.back().last, last_seq);
-  }
+  cut_seq_ranges(unplaced, last_seq);
+  cut_seq_ranges(listed, last_seq);
   history_seq = std::min(history_seq, last_seq);
   if (live_after_seq > last_seq) {
     live_after_seq.reset();
@@ -93,14 +120,8 @@ Result<RecordNote> read_record_note(const io::Directory& directory) {
   note.live_after_seq = json["live_after_seq"].number();
   note.history_seq = json["history_seq"].number().value_or(0);
   note.has_history = json["has_history"].as<bool>().value_or(false);
-  for (const NoteValue& one : json["unplaced"].items()) {
-    const SeqRange range{one["first_seq"].number().value_or(0),
-                         one["last_seq"].number().value_or(0)};
-    if (range.first <= range.last &&
-        range.first > (note.unplaced.empty() ? 0 : note.unplaced.back().last)) {
-      note.unplaced.push_back(range);
-    }
-  }
+  note.unplaced = read_seq_ranges(json["unplaced"]);
+  note.listed = read_seq_ranges(json["listed"]);
   for (const auto& [key, names] :
        {std::pair("refetch", &note.refetch), std::pair("collections", &note.collections),
         std::pair("kinds", &note.kinds)}) {
@@ -142,15 +163,40 @@ void add_incomplete_accounts(const RecordNote& note, Json& object) {
   }
 }
 
+void add_missing_accounts(const io::Directory& directory, Json& object) {
+  constexpr std::size_t k_max_accounts_note_bytes = std::size_t{512} << 20;
+  const std::string text =
+      read_note_file(directory, k_accounts_note_name, k_max_accounts_note_bytes).value_or("");
+  NoteJson reader;
+  const auto note = reader.parse(text, k_accounts_note_schema);
+  if (!note) {
+    return;
+  }
+  Json::Array failed;
+  std::uint64_t unasked = 0;
+  for (const NoteValue& one : (*note)["accounts"].items()) {
+    if (const std::string reason = one["reason"].text(); reason.empty()) {
+      ++unasked;
+    } else {
+      failed.push_back(Json::object()
+                           .set("did", one["did"].text())
+                           .set("reason", reason)
+                           .set("inactive", one["inactive"].as<bool>().value_or(false)));
+    }
+  }
+  if (!failed.empty()) {
+    object.set("missing_accounts", std::move(failed));
+  }
+  if (unasked != 0) {
+    object.set("unasked_accounts", unasked);
+  }
+}
+
 Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
                                std::string_view segment) {
   Json ranges = Json::array();
   for (const SourceRange& range : note.ranges) {
     ranges.push(Json::object().set("first_seq", range.first_seq).set("source", range.source));
-  }
-  Json unplaced = Json::array();
-  for (const SeqRange& range : note.unplaced) {
-    unplaced.push(Json::object().set("first_seq", range.first).set("last_seq", range.last));
   }
   Json json = Json::object();
   json.set("schema", k_record_note_schema)
@@ -165,10 +211,13 @@ Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
       .set("quiet_after_seq", note.quiet_after_seq)
       .set("jumped_at_us", note_value(note.jumped_at_us))
       .set("live_after_seq", note_value(note.live_after_seq))
-      .set("unplaced", std::move(unplaced))
+      .set("unplaced", seq_ranges_json(note.unplaced))
       .set("ranges", std::move(ranges));
   if (note.history_seq != 0 || note.has_history) {
     json.set("history_seq", note.history_seq).set("has_history", note.has_history);
+  }
+  if (!note.listed.empty()) {
+    json.set("listed", seq_ranges_json(note.listed));
   }
   add_incomplete_accounts(note, json);
   for (const auto& [key, names] :

@@ -37,6 +37,9 @@ struct SeqRange {
   friend bool operator==(const SeqRange&, const SeqRange&) = default;
 };
 
+// `ranges` ascend.
+bool ranges_include(const std::vector<SeqRange>& ranges, std::uint64_t seq);
+
 // The limits of a fetch; both are inclusive.
 struct RefetchTimes {
   std::optional<std::int64_t> since_us = {};
@@ -81,6 +84,9 @@ struct RecordNote {
   // The latest rows that say nothing about the position: a fetched history, and all rows from
   // before the recording started over.
   std::vector<SeqRange> unplaced;
+  // The latest rows that came from a listing of the account's own server. They have the revision of
+  // that listing, which a lagging stream has yet to reach.
+  std::vector<SeqRange> listed;
   // The last row that a user's history or refetch has appended, as opposed to a feed's own repair.
   std::uint64_t history_seq = 0;
   bool has_history = false;  // it has ever fetched the records from before its recording began
@@ -104,6 +110,13 @@ inline constexpr std::size_t k_max_source_ranges = 4096;
 
 // Sets the members "incomplete_accounts", "refetch" and "backfill_to_seq", unless they are empty.
 void add_incomplete_accounts(const RecordNote& note, Json& object);
+
+// The recorder's list of the accounts whose own servers have yet to supply their history.
+inline constexpr std::string_view k_accounts_note_name = "varve-record-accounts.json";
+inline constexpr std::string_view k_accounts_note_schema = "varve.record-accounts/1";
+// Sets "missing_accounts" to those that have failed, and "unasked_accounts" to the number of the
+// others, unless there are none.
+void add_missing_accounts(const io::Directory& directory, Json& object);
 
 Result<RecordNote> read_record_note(const io::Directory& directory);
 // Atomic and durable. The note gets the permissions of the file `segment`.

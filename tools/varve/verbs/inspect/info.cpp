@@ -76,6 +76,24 @@ void add_queue_settings(Table& table, const Json& detail) {
   }
 }
 
+void add_missing_accounts(Table& table, const Json& detail) {
+  constexpr std::size_t k_max_shown_accounts = 20;
+  std::size_t count = 0;
+  for (const Json& one : elements_of(detail, "missing_accounts")) {
+    if (++count <= k_max_shown_accounts) {
+      table.add({"missing",
+                 printable_value(*one.find("did")) + ": " + printable_value(*one.find("reason"))});
+    }
+  }
+  if (count > k_max_shown_accounts) {
+    table.add({"missing", terminal::counted(count - k_max_shown_accounts, "more account") +
+                              ", which --json lists"});
+  }
+  if (const Json* const unasked = detail.find("unasked_accounts")) {
+    table.add({"incomplete", "accounts whose history has yet to be fetched: " + unasked->text()});
+  }
+}
+
 void add_recording(Table& table, const Json& detail) {
   const auto add = [&](const char* name, const std::string& value) { table.add({name, value}); };
   for (const Json& gap : elements_of(detail, "gaps")) {
@@ -90,6 +108,7 @@ void add_recording(Table& table, const Json& detail) {
     add("incomplete",
         printable_value(one) + ": `record` has not finished fetching the records again");
   }
+  add_missing_accounts(table, detail);
   if (const Json* const seq = detail.find("backfill_to_seq")) {
     add("incomplete",
         "`record` has not finished its backfill, which ends at the server's seq " + seq->text());

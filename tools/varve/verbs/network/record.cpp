@@ -18,6 +18,23 @@ namespace varve::cli {
 
 namespace {
 
+Result<std::optional<serve::AccountOptions>> history_source(const Session& session) {
+  const std::string source = session.arguments().value("history-from");
+  if (source == "accounts") {
+    VARVE_ASSIGN(serve::AccountOptions accounts, account_options(session));
+    return accounts;
+  }
+  if (session.has("history-from") && source != "archive") {
+    return usage_error("--history-from '" + source + "': expected archive or accounts");
+  }
+  for (const std::string name : {"plc", "relay", "trust-host", "max-accounts"}) {
+    if (session.has(name)) {
+      return usage_error("--" + name + " needs --history-from accounts");
+    }
+  }
+  return std::nullopt;
+}
+
 Result<int> record(Session& session) {
   const Arguments& arguments = session.arguments();
   const std::vector<std::string> urls(arguments.operands.begin(), arguments.operands.end() - 1);
@@ -27,6 +44,9 @@ Result<int> record(Session& session) {
                        serve::shown_address(path));
   }
   VARVE_ASSIGN(serve::RecordOptions options, record_options(session));
+  VARVE_ASSIGN(options.accounts, history_source(session));
+  // Alone, the option can only mean that the history is wanted.
+  options.history |= session.has("history-from") && options.refetch.empty();
   VARVE_ASSIGN(serve::RemoteOptions remote, serve::remote_options(credential_options(session)));
   VARVE_TRY(check_archive_place(session, path));
   const SignalGuard guard;
@@ -57,8 +77,13 @@ Result<int> record(Session& session) {
   }
   VARVE_TRY(Result<void>(outcome));
   // A service that is told to stop has done nothing wrong.
-  return counters.rejected != 0 && SignalGuard::pending() == 0 ? exit_code(Verdict::damaged)
-                                                               : k_done;
+  if (SignalGuard::pending() != 0) {
+    return k_done;
+  }
+  if (counters.rejected != 0) {
+    return exit_code(Verdict::damaged);
+  }
+  return counters.failed_accounts != 0 ? k_accounts_missing : k_done;
 }
 
 const Registration k_record({

@@ -78,6 +78,15 @@ std::vector<Option> recorder_options() {
        "fetch the recorded gaps, or the records of these accounts, again, and repair the "
        "archive",
        0, true},
+      {"history-from", "SOURCE",
+       "where --history and --refetch get the records: the server's archive (default), or the "
+       "accounts' own servers, which need no key",
+       0, false, "archive accounts"},
+      {"plc", "URL", "the directory that names an account's server (default: Bluesky's)"},
+      {"relay", "URL", "the relay that lists a collection's accounts (default: Bluesky's)"},
+      {"trust-host", "HOST[:PORT]",
+       "ask this host for a history even if it is private or lacks https", 0, true},
+      {"max-accounts", "N", "refuse a history of more accounts than this (default 100000)"},
       {"since", "TIME", "--history, --refetch: fetch only the events from this time on"},
       {"until", "TIME", "--refetch: leave out the events from this time on that the archive has"},
       {"keep", "DURATION|SIZE",
@@ -146,6 +155,16 @@ Result<serve::RecordOptions> record_options(const Session& session) {
   return options;
 }
 
+Result<serve::AccountOptions> account_options(const Session& session) {
+  const Arguments& arguments = session.arguments();
+  serve::AccountOptions options;
+  options.plc = arguments.value("plc");
+  options.relay = arguments.value("relay");
+  options.trusted_hosts = arguments.values("trust-host");
+  VARVE_TRY(arguments.read("max-accounts", parse_count, options.max_accounts));
+  return options;
+}
+
 std::string record_summary(const serve::RecordCounters& counters, const std::string& path) {
   std::string text = fmt::format(
       "{}: recorded {}, {}", path, terminal::counted(counters.recorded, "event"),
@@ -156,6 +175,9 @@ std::string record_summary(const serve::RecordCounters& counters, const std::str
   }
   if (counters.history_pending != 0) {
     text += "; the history is unfinished, so run it again";
+  } else if (counters.failed_accounts != 0) {
+    text += "; the history of " + terminal::counted(counters.failed_accounts, "account") +
+            " is missing";
   }
   if (counters.rejected != 0) {
     text += "; rejected " + terminal::counted(counters.rejected, "event");

@@ -10,10 +10,16 @@
 
 namespace varve::cli {
 
+// The exit code of a run that ends while some accounts fail. A later run may get them.
+inline constexpr int k_accounts_missing = 75;
+
 // The entries of `record` in the command table.
 std::vector<Option> recorder_options();
 // Reads those of them that the session has.
 Result<serve::RecordOptions> record_options(const Session& session);
+
+// Reads --plc, --relay, --trust-host and --max-accounts.
+Result<serve::AccountOptions> account_options(const Session& session);
 
 // Fails with EEXIST where segments would damage another store or a backup.
 Result<void> check_archive_place(const Session& session, const std::string& path);

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Sends many series of requests to strangers' servers, as a good guest.
+//
+// Each host has a queue of its own, a few requests at a time, and its own pauses. A thread is held
+// for one request only, never for a pause, so the trouble of one host leaves the others alone.
+#pragma once
+
+#include <atomic>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/mutex.hpp"
+#include "record/record.hpp"
+#include "record/record_world.hpp"
+#include "remote/address_rule.hpp"
+
+namespace varve::serve {
+
+// A series of requests, each of which depends on the answers so far. One thread has it at a time.
+class Inquiry {
+ public:
+  struct Question {
+    RemoteAddress server;
+    std::string target;       // after the server's base path
+    bool is_service = false;  // the user has chosen this server: the directory, or the relay
+  };
+
+  virtual ~Inquiry() = default;
+  // It changes nothing, so a request can be repeated.
+  virtual Result<Question> question() const = 0;
+  // Takes an answer whose status a retry would not change. Returns whether a question follows.
+  virtual Result<bool> take(const RemoteAnswer& answer) = 0;
+  // After an answer that was too long. Returns whether the question now asks for less.
+  virtual bool ask_for_less() { return false; }
+
+  Result<void> outcome;                  // once the queue has returned it
+  std::atomic<bool> is_dropped = false;  // any thread may set it, and the inquiry then fails
+};
+
+// The error of any other status than 200.
+Result<void> check_status(const RemoteAnswer& answer);
+
+// For one thread, which no call makes wait for the network.
+class HostQueue {
+ public:
+  // The references outlive the object. Of `remote`, only the pauses, the time limits, and for
+  // trusted hosts the certificates are used. No credential is.
+  HostQueue(RecordWorld& world, const AccountOptions& options, const RemoteOptions& remote);
+  ~HostQueue();
+
+  void add(std::shared_ptr<Inquiry> inquiry);
+  // Starts the tasks that the hosts can use, and returns the inquiries that have ended.
+  Result<std::vector<std::shared_ptr<Inquiry>>> poll();
+  // Whether poll() has returned all of them.
+  bool is_idle() const { return unfinished_ == 0; }
+
+ private:
+  struct Entry {
+    std::shared_ptr<Inquiry> inquiry;
+    unsigned failures = 0;  // of the current question
+  };
+  // All times are steady ones.
+  struct Host {
+    std::deque<Entry> waiting;
+    HttpCall call;  // null while the host rests, so that its connections are closed
+    unsigned slots = 1;
+    unsigned active = 0;
+    unsigned silences = 0;  // requests without an answer, in a row
+    unsigned refusals = 0;  // by its rate limit, in a row
+    std::int64_t limited_since_us = 0;
+    std::int64_t not_before_us = 0;
+    std::optional<Error> long_limit;  // that pause is too long to wait for
+    std::int64_t used_us = 0;
+  };
+  enum class Place : std::uint8_t { first, last };
+
+  bool send_next();
+  Result<HttpCall> connect(const Inquiry::Question& question) const;
+  Host* next_host() VARVE_REQUIRES(mutex_);
+  void enqueue(Entry entry, Place place) VARVE_REQUIRES(mutex_);
+  void end(Entry entry, Result<void> outcome) VARVE_REQUIRES(mutex_);
+  void give_up(Host& host, const Error& error) VARVE_REQUIRES(mutex_);
+  void retry(Entry entry, Error error) VARVE_REQUIRES(mutex_);
+  void take_silence(Host& host, Entry entry, Error error) VARVE_REQUIRES(mutex_);
+  void take_rate_limit(Host& host, Entry entry, const RemoteAnswer& answer, const Error& error)
+      VARVE_REQUIRES(mutex_);
+  void pace(Host& host, const RemoteAnswer& answer, bool is_service) VARVE_REQUIRES(mutex_);
+  std::size_t review_hosts() VARVE_REQUIRES(mutex_);
+
+  RecordWorld& world_;
+  const AddressRule rule_;
+  RemoteOptions remote_;
+  std::size_t unfinished_ = 0;
+  std::atomic<bool> is_closing_ = false;
+
+  base::Mutex mutex_;
+  std::map<std::string, Host> hosts_ VARVE_GUARDED_BY(mutex_);
+  std::string last_host_ VARVE_GUARDED_BY(mutex_);                       // the hosts take turns
+  std::multimap<std::int64_t, Entry> resting_ VARVE_GUARDED_BY(mutex_);  // until their retry
+  std::vector<std::shared_ptr<Inquiry>> ended_ VARVE_GUARDED_BY(mutex_);
+
+  std::vector<std::shared_ptr<void>> tasks_;  // last, so that they end first
+};
+
+}  // namespace varve::serve

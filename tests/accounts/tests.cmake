@@ -1,0 +1,4 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+if(VARVE_PYTHON AND TARGET varve_tool)
+  varve_python_cases(accounts accounts/listing_test.py)
+endif()

@@ -186,6 +186,13 @@ class TablePage {
       model::want_uri(versions_, thread_, model::k_threads_option);
       versions_.options[model::k_with_neighbours_option] = "1";  // for the deadline
     }
+    VARVE_ASSIGN(uri_, text_parameter(request, "uri", k_longest_name));
+    if (!uri_.empty()) {
+      model::want_uri(versions_, uri_);
+      versions_.options[model::k_with_neighbours_option] = "1";
+    }
+    VARVE_ASSIGN(const std::string rkey, text_parameter(request, "rkey", k_longest_name));
+    uri_end_ = rkey.empty() ? rkey : '/' + rkey;
     VARVE_ASSIGN(is_download_, flag_parameter(request, "download"));
     VARVE_ASSIGN(const auto soon, unsigned_parameter(request, "soon"));
     search_time_ =
@@ -205,9 +212,10 @@ class TablePage {
       return bad_parameter("thread", "only posts have threads");
     }
     const bool has_text = schema.find("text") >= 0;
+    const std::string_view media = is_download_ ? "image_alts" : "image_alts video video_alt";
     for (std::size_t i = 0; i < schema.fields.size(); ++i) {
       const Field& field = schema.fields[i];
-      if (field.on_request && field.name != "image_alts") {
+      if (field.on_request && !base::lists_word(media, field.name)) {
         continue;
       }
       versions_.columns.push_back(field.name);
@@ -223,7 +231,11 @@ class TablePage {
     const auto text = [row](const Column& column) {
       return column.is_null(row) ? std::string_view() : column.bytes(row);
     };
-    if (!thread_.empty() && text(column_named(batch, "uri")) != thread_ &&
+    const std::string_view uri = text(column_named(batch, "uri"));
+    if ((!uri_.empty() && uri != uri_) || !uri.ends_with(uri_end_)) {
+      return false;
+    }
+    if (!thread_.empty() && uri != thread_ &&
         text(column_named(batch, "reply_root_uri")) != thread_) {
       return false;
     }
@@ -261,6 +273,9 @@ class TablePage {
         oldest_seq_ = std::min(oldest_seq_, seq);
         accounts_.wanted.insert(match.did);
         matches_.push_back(std::move(match));
+        if (!uri_.empty()) {
+          return false;  // no older version can be live
+        }
       }
     }
     return true;
@@ -310,6 +325,8 @@ class TablePage {
   query::WordSearch search_;
   std::vector<std::size_t> searched_;
   std::string thread_;
+  std::string uri_;
+  std::string uri_end_;
   std::uint64_t limit_ = 0;
   bool is_download_ = false;  // no deadline, and the accounts' markers from the whole archive
   std::chrono::milliseconds search_time_{};
@@ -339,7 +356,7 @@ Result<Json> table_document(const ExploredStore& store, io::FileSystem& files,
   // A view that remembers first decodes the whole active segment, which the newest rows do not
   // need.
   const auto is_given = [&](const char* name) { return request.parameter(name) != nullptr; };
-  VARVE_ASSIGN(auto view, is_given("did") || is_given("thread") || is_given("to")
+  VARVE_ASSIGN(auto view, is_given("did") || is_given("thread") || is_given("uri") || is_given("to")
                               ? store.open(files)
                               : store.format().open(files, store.path(), options));
   StoreView& archive = *view;

@@ -24,9 +24,20 @@ const post = (who, rkey, text, parent) => ({ kind: "create", did: did(who), coll
   record: { text, createdAt: new Date().toISOString(), reply: parent && {
     root: { uri: `at://${did("a")}/${collection}/root` }, parent: { uri: `at://${did(parent[0])}/${collection}/${parent[1]}` } } } });
 
+// A video without text, and more replies than a thread loads at once.
+function longThread() {
+  const root = { uri: `at://${did("f")}/${collection}/clip` };
+  const ref = { $link: "bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku" };
+  const video = { $type: "blob", ref, mimeType: "video/mp4", size: 1 };
+  return [{ ...post("f", "clip"), record: { text: "", embed: { $type: "app.bsky.embed.video", video, alt: "A heron" } } },
+    ...Array.from({ length: 1200 }, (_, i) => ({ ...post("g", `r${i}`),
+      record: { text: ["A heron's neck", "A heron\u2019s legs"][i] ?? `Reply ${i}`, reply: { root, parent: root } } }))];
+}
+
 function makeArchive() {
   execSync(`/usr/bin/python3 "${__dirname}/../oracle/make_jss.py" --out feed --events 600 --seed 1`, { cwd: place.cwd });
   place.run(["append", "feed"], [
+    ...longThread(),
     { kind: "identity", did: did("a"), record: { handle: "ada.example.net" } },
     post("a", "root", "Who counts the votes?\nA long question, asked again and again. ".repeat(3)),
     post("b", "first", `ÉLECTION ${markup}`, ["a", "root"]),
@@ -92,6 +103,41 @@ async function look(page, name) {
   }
   assert.strictEqual(await page.locator("img, u").count(), 0, "markup stays text");
   return page.textContent("#panel");
+}
+
+async function findPosts(page) {
+  const find = async (words) => {
+    const before = page.url();
+    await page.fill('input[name="q"]', words);
+    await page.keyboard.press("Enter");
+    await page.waitForURL((url) => url.href !== before);
+    await settled(page);
+    return page.locator(".post .text").allTextContents();
+  };
+  for (const word of ["heron's", "heron\u2019s"]) {
+    await find(word);
+    assert.deepStrictEqual(await page.locator("mark").allTextContents(), ["heron\u2019s", "heron's"]);
+  }
+  for (const address of [`at://${did("a")}/${collection}/third`, `https://bsky.app/profile/${did("a")}/post/third`,
+    " https://bsky.app/profile/ada.example.net/post/third?ref=share", "bsky.app/profile/unknown.example.net/post/third"]) {
+    assert.deepStrictEqual(await find(address), ["Thanks."], address);
+    assert.strictEqual((await page.textContent("#panel")).includes("any account"), address.includes("unknown"));
+  }
+  assert.deepStrictEqual(await find(`at://${did("b")}/${collection}/third`), []);
+
+  await find(`at://${did("g")}/${collection}/r0`);
+  await page.getByRole("link", { name: "Thread" }).click();
+  await page.getByText("Show older").waitFor();
+  await settled(page);
+  assert.match(await page.locator(".post").first().textContent(), /Video: A heron/);
+  assert.match(await page.textContent('.post[aria-current="true"]'), /neck/);
+  assert.doesNotMatch(await page.textContent("#panel"), /not shown here|legs/);
+  while (await page.getByText("Show older").isVisible()) {
+    await page.getByText("Show older").click();
+    await page.locator(".pager", { hasText: "in all" }).or(page.locator(".pager button:visible")).waitFor();
+  }
+  assert.strictEqual(await page.locator(".post").count(), 1201);
+  await page.getByText("Newest posts").click();
 }
 
 async function useArchive(page) {
@@ -224,6 +270,7 @@ async function main() {
   page.on("pageerror", assert.fail);
   page.on("request", (request) => assert(request.url().startsWith(url), request.url()));
   await page.goto(url);
+  await findPosts(page);
   await useArchive(page);
   await page.selectOption("#store", "jobs");
   await useQueue(page);

@@ -88,6 +88,23 @@ TEST_F(ExplorerContent, PagesOfAnySizeHaveTheLivePosts) {
   EXPECT_EQ(get("jobs").status, 422);
 }
 
+TEST_F(ExplorerContent, APostIsFoundByItsUriOrItsKey) {
+  post("create", 'a', "1", "draft");
+  post("create", 'a', "2", "deleted");
+  post("update", 'a', "1", "edited");
+  for (int i = 0; i < 200; ++i) {
+    post("create", 'b', std::to_string(i), fmt::format("other {}", i));
+  }
+  post("delete", 'a', "2", "");
+  write();
+  const std::string posts = "at://did:plc:" + std::string(24, 'a') + "/app.bsky.feed.post/";
+  EXPECT_EQ(texts({{"uri", posts + "1"}}), "edited;");
+  EXPECT_EQ(texts({{"uri", posts + "2"}}), "");
+  EXPECT_EQ(texts({{"uri", posts + "3"}}), "");
+  EXPECT_EQ(texts({{"uri", "no uri"}}), "");
+  EXPECT_EQ(texts({{"rkey", "1"}}), "other 1;edited;");
+}
+
 TEST_F(ExplorerContent, AnAccountHasItsLatestHandleAndStatus) {
   for (const char account : {'a', 'b'}) {
     add("identity", account, R"("record":{"handle":"first.example.net"})");

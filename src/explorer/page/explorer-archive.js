@@ -16,6 +16,9 @@ const maxDownloadRows = 100_000;
 const colouredSeries = 6;
 // A reply can be recorded before the post that it answers, if that post's host lags.
 const threadMarginUs = 3600e6;
+// A post's URI, and its link in Bluesky's web application.
+const postAddresses = [/^at:\/\/(?<author>[^/\s]+)\/app\.bsky\.feed\.post\/(?<rkey>[^/\s]+)$/,
+  /^(https?:\/\/)?[\w.-]+\/profile\/(?<author>[^/\s]+)\/post\/(?<rkey>[^/\s?#]+)\S*$/];
 
 async function activity(context) {
   const told = await context.api.ask("activity", {}, { signal: context.signal });
@@ -37,15 +40,28 @@ async function activity(context) {
   return [...parts, omission];
 }
 
+// Undefined for a handle that the archive does not know.
+async function didOf({ api, signal }, account) {
+  if (account.startsWith("did:")) return account;
+  return (await api.ask("accounts", { handle: account.replace(/^@/, "") }, { signal })).accounts[0]?.did;
+}
+
+const addressedPost = (text = "") => postAddresses.map((form) => form.exec(text.trim())).find(Boolean)?.groups;
+
 // The parameters of the request `table` for what the address selects.
-async function selectionOf({ api, signal, parameters }) {
-  const { table = "posts", q, account, thread, since, until, resyncs } = parameters;
-  let did = account;
-  if (account && !account.startsWith("did:")) {
-    did = (await api.ask("accounts", { handle: account.replace(/^@/, "") }, { signal })).accounts[0]?.did;
-    if (!did) {
-      throw { title: "Unknown handle. ", message: `The archive has no identity event for ${account}. Enter the account's DID.` };
-    }
+async function selectionOf(context) {
+  const { table = "posts", q, account, thread, since, until, resyncs } = context.parameters;
+  // In another table, the same search finds the post's likes or reposts.
+  const pasted = table === "posts" && (addressedPost(q) ?? addressedPost(account));
+  if (pasted) {
+    const author = await didOf(context, pasted.author);
+    // Most handles are not in the feed, but a post's key is nearly unique by itself.
+    if (!author) return { name: table, rkey: pasted.rkey, resyncs: 1 };
+    return { name: table, uri: `at://${author}/app.bsky.feed.post/${pasted.rkey}`, resyncs: 1 };
+  }
+  const did = account && await didOf(context, account);
+  if (account && !did) {
+    throw { title: "Unknown handle. ", message: `The archive has no identity event for ${account}. Enter the account's DID.` };
   }
   return { name: table, q, did, thread, since, until, now: since || until ? Date.now() * 1000 : undefined,
     resyncs: q || did || thread ? 1 : resyncs };
@@ -58,11 +74,31 @@ class Reader {
   notices = new Map();
   next = {};
   words = [];
+  olderPosts = new Map(); // by URI: the rows of a lookup, which has at most one
   namedRows = 0; // whose accounts have been read
 
   constructor(context, selection) {
     this.context = context;
     this.selection = { ...selection };
+    if (selection.rkey) {
+      this.notices.set("rkey", notice("The archive does not know that handle, so this finds the post's key in any account."));
+    }
+  }
+
+  has(uri) {
+    return this.rows.some((row) => row.uri === uri);
+  }
+
+  get olderRows() {
+    return [...this.olderPosts.values()].flat().filter((row) => !this.has(row.uri));
+  }
+
+  // Looks up a post of the thread that its pages have not reached.
+  async readOlderPost(uri) {
+    if (!this.next || this.has(uri) || this.olderPosts.has(uri)) return;
+    const lookup = new Reader(this.context, { name: "posts", uri, resyncs: 1 });
+    await lookup.readUpTo(1, (told) => this.learn(told));
+    this.olderPosts.set(uri, lookup.rows);
   }
 
   // Calls `progress` with each answer.
@@ -72,10 +108,11 @@ class Reader {
     let soon;
     // A thread opens at the post that was clicked.
     const { post: clicked } = context.parameters;
-    const lacksPost = () => clicked && this.rows.length < maxRowsAfterPost && !this.rows.some((row) => row.uri === clicked);
+    const lacksPost = () => clicked && this.rows.length < maxRowsAfterPost && !this.has(clicked);
     while (this.next && (this.rows.length < count || lacksPost())) {
+      const wanted = this.rows.length < count ? count : Math.min(2 * this.rows.length, maxRowsAfterPost);
       // Some rows turn out to be deleted, so asking for only a few would need many requests.
-      const limit = Math.max(pageRows, count - this.rows.length) + 10;
+      const limit = Math.max(pageRows, wanted - this.rows.length) + 10;
       const told = await context.api.ask("table", { ...selection, to: this.next.to, limit, soon },
         { signal: context.signal });
       // Each answer with rows checks all later events for their deletion, so those must become rare.
@@ -103,7 +140,7 @@ class Reader {
 
   // A handle or status may be much older than the rows, so this can take much longer than they did.
   async readAccounts(fromRow) {
-    const dids = [...new Set(this.rows.slice(fromRow).flatMap((row) => [row.did, row.subject_did]))]
+    const dids = [...new Set([...this.rows.slice(fromRow), ...this.olderRows].flatMap((row) => [row.did, row.subject_did]))]
       .filter((did) => /^did:[\w.:%-]{1,80}$/.test(did));
     const count = this.rows.length;
     while (dids.length) {
@@ -149,7 +186,7 @@ function controls(context) {
   resyncs ? "Leave out resyncs" : "Include resyncs");
   return [el("div", { class: "head" }, title, el("span", { class: "spring" }), thread ? download : toggle),
     thread ? "" : filterForm((values) => context.go("content", { table, resyncs, ...values }),
-      textField("q", "words", q, "search the text", "grow"), textField("account", "account", account, "handle or DID", "wide"),
+      textField("q", "words", q, "text, or a post's link", "grow"), textField("account", "account", account, "handle or DID", "wide"),
       textField("since", "recorded since (UTC)", since, "e.g. 2h ago"),
       textField("until", "recorded before (UTC)", until, "e.g. 2026-07-03"),
       el("button", { class: "main" }, "Search"),
@@ -167,7 +204,7 @@ async function showRows(context, list) {
   const more = el("button", { "data-key": "n", hidden: true }, "Show older");
   list.replaceChildren(body, el("div", { class: "pager" }, more, status));
   const draw = ({ rows } = reader) => body.replaceChildren(...reader.notices.values(), rows.length === 0 ? ""
-    : thread ? threadOf(view, rows)
+    : thread ? threadOf(view, [...rows, ...reader.olderRows])
       : name === "posts" ? el("div", { class: "list" }, rows.map((row) => post(view, row))) : tableOf(view, rows));
   const read = async (count, before = reader.rows.length) => {
     const found = () => counted(reader.rows.length, name.slice(0, -1));
@@ -177,6 +214,11 @@ async function showRows(context, list) {
       if (told.rows.length || !told.next) draw();
       if (told.next) status.textContent = `${found()}; searching before ${clockText(told.next.witnessed_at / 1000)} UTC…`;
     });
+    if (thread && reader.next) {
+      await reader.readOlderPost(context.parameters.post ?? thread);
+      await reader.readOlderPost(thread);
+      draw();
+    }
     more.hidden = !reader.next;
     status.textContent = reader.next ? `The newest ${found()}.` : reader.rows.length ? `${found()} in all.` : `No ${name} match.`;
     const known = JSON.stringify([reader.notices.size, ...reader.accounts]);

@@ -15,7 +15,8 @@ function account(view, did) {
 
 function marked({ words }, text) {
   if (words.length === 0) return text;
-  const any = words.map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replaceAll(" ", "\\s+")).join("|");
+  const any = words.map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replaceAll(" ", "\\s+")
+    .replace(/['\u2019]/g, "['\u2019]")).join("|");
   return text.split(new RegExp(`(${any})`, "iu")).map((part, i) => (i % 2 ? el("mark", {}, part) : part));
 }
 
@@ -23,6 +24,7 @@ export function post(view, row) {
   const { address, parameters } = view.context;
   const thread = address("content", { thread: textOf(row.reply_root_uri ?? row.uri), post: textOf(row.uri) });
   const extras = [...(row.image_alts ?? []).map((alt) => `Image${alt && ": "}${alt}`),
+    ...(row.video ? [row.video_alt ? `Video: ${row.video_alt}` : "Video"] : []),
     ...(row.links ?? []).map((link) => `Link: ${link}`), ...(row.quoted_uri ? [`Quotes: ${row.quoted_uri}`] : [])];
   return el("article", { class: "post", "aria-current": String(row.uri === parameters.post) },
     el("div", { class: "byline" }, account(view, row.did),

@@ -62,6 +62,12 @@ TEST_F(Repair, AKeyKeptElsewhereIsNoDamageToRestore) {
   must("varve backup broken -o bad --key-file key");
   refuses("varve restore bad -o s --replace", 2, "this backup is damaged");
   must("cp key s/master.key; varve restore good -o s --replace; varve verify s --key-file key");
+  EXPECT_EQ(shell("varve verify s").exit_code, 3);
+  EXPECT_EQ(shell("varve verify broken").exit_code, 2);
+  refuses("varve repair s --backups good --yes", 3, "key");
+  // A key that was in the store comes back from its backup.
+  must("cp key s/master.key; varve backup s -o with-key; rm s/master.key");
+  must("varve repair s --backups with-key; cmp key s/master.key");
 }
 
 TEST_F(Repair, RestoreJudgesStoresThatSalvageDoesNotTake) {

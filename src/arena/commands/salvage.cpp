@@ -16,6 +16,7 @@
 #include "arena/read/key_trial.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/state/checkpoint.hpp"
+#include "base/reasons.hpp"
 #include "engine/salvage_output.hpp"
 #include "engine/verdict_sink.hpp"
 #include "model/beyond_salvage.hpp"
@@ -367,9 +368,10 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
                                     const SalvageRequest& request, FindingSink& findings) {
   VARVE_ASSIGN(StoreMap map,
                pin_current_map([&] { return map_for_salvage(files, path, request); }));
-  // Only damage is salvaged, not what this build does not know.
+  // Only damage is salvaged, not what this build does not know. Copying a frame needs no key.
   const auto hindrance = std::ranges::find_if(map.findings, [&](const Finding& finding) {
-    return finding.verdict == Verdict::unknown || (!map.live && finding.code == k_bad_pointer);
+    return (finding.verdict == Verdict::unknown && finding.code != reasons::k_key_missing) ||
+           (!map.live && finding.code == k_bad_pointer);
   });
   if (hindrance != map.findings.end()) {
     return fail(to_error(*hindrance).code, hindrance->code, hindrance->message, path);

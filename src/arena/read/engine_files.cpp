@@ -38,6 +38,7 @@ constexpr std::pair<std::string_view, int> k_verifier_codes[] = {
     {"bad-signing-key", k_verifier_corrupt},
     {"log-outside-arena", k_verifier_corrupt},
     {"decrypt-failed", k_verifier_corrupt},
+    {"key-missing", k_verifier_corrupt},
     {"no-schema", k_verifier_unsupported},
     {"log-shorter-than-index", 0},
     {"audit-effects-torn-tail", k_verifier_recoverable},

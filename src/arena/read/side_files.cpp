@@ -128,9 +128,11 @@ Result<void> read_master_key(io::FileSystem& files, const std::string& key_file,
         "the engine does not open the store without this file; restore it from a backup"));
   }
   if (!bytes) {
+    // Warm can keep the key outside the store, and nothing in the store says so.
     map.add(error_finding(reasons::k_key_missing, map.store_file(k_master_key_name),
                           "the payloads cannot be decrypted without this key; restore it, or pass "
-                          "--key-file if it is kept elsewhere"));
+                          "--key-file if it is kept elsewhere",
+                          Verdict::unknown));
   }
   if (map.key || !bytes || !check) {
     return {};

@@ -266,7 +266,7 @@ Result<void> HeldStore::check(const SalvageTrial& trial) const {
   if (trial.source->is_copied_exactly()) {
     return {};
   }
-  if (trial.report.verdict == Verdict::unknown) {
+  if (trial.report.verdict == Verdict::unknown && !faults.of_key) {
     return fail(ErrorCode::unsupported, "replace",
                 "the store holds data that this build does not understand, so it is not "
                 "replaced; salvage it into a new store with -o",

@@ -175,7 +175,7 @@ TEST_F(ArenaKeys, AppendAndCompactionEncryptAndReadersDecrypt) {
   EXPECT_EQ(append(*journal, noise(60)).error().reason, "bad-payload");
 }
 
-TEST_F(ArenaKeys, AMissingOrWrongFileIsDamage) {
+TEST_F(ArenaKeys, AMissingOrWrongFileIsAnError) {
   store_with(files_, schema_, {k_one_atom});
   for (const char* path : {"/store/master.key", "/store/key.check"}) {
     const std::string content = text_of_file(files_, path);
@@ -183,7 +183,9 @@ TEST_F(ArenaKeys, AMissingOrWrongFileIsDamage) {
     EXPECT_EQ(errors_in(files_), "key-mismatch");
     ASSERT_TRUE(files_.erase(path));
     EXPECT_EQ(errors_in(files_), "key-missing");
-    EXPECT_EQ(verify_store(files_).report.verdict, Verdict::damaged);
+    const bool may_be_elsewhere = std::string_view(path).ends_with("master.key");
+    EXPECT_EQ(verify_store(files_).report.verdict,
+              may_be_elsewhere ? Verdict::unknown : Verdict::damaged);
     EXPECT_EQ(opening_refusal(files_), "key-missing");
     put(files_, path, content);
   }

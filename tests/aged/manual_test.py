@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The manual's examples of backup and repair, with an aged store in place of the sample."""
+
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import contents
+from programs import PATIENCE_S, TESTS, VARVE, lines, report
+
+sys.path += [str(TESTS / "docs"), str(TESTS / "repair")]
+
+import pages
+from single_damage_test import Damage, Trials
+
+BACKUP, REPAIR = "docs/safety/backup.md", "docs/safety/recovery.md"
+SAMPLE = re.compile(r"(?<= )(archive|damaged|unlucky|notes)(?= |$)")
+SAMPLE_BACKUPS = re.compile(r"(?<= )(nightly|nights)(?= |$)")
+ENVIRONMENT = os.environ | {"PATH": f"{os.path.dirname(VARVE)}:{os.environ['PATH']}"}
+
+
+def commands(page, heading):
+    """The commands that a reader sees under a heading."""
+    found = [line.removeprefix("$ ") for block in pages.Page(page).blocks for line in block.lines
+             if block.heading == heading and (block.language == "sh" or line.startswith("$ "))]
+    assert found, f"{page} has no commands under {heading}"
+    return found
+
+
+class Examples:
+    """For the store `kind`. `guide` is the page and heading that teach its backup and repair."""
+
+    def setUp(self):
+        home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
+        self.trials = Trials(self.kind, home, missed_nights=0)
+        self.trials.adopt_backups()
+        self.store = self.trials.store
+
+    def follow(self, *steps):
+        """Runs the commands in one shell, and returns what they print."""
+        script = "\n".join(SAMPLE_BACKUPS.sub("backups", SAMPLE.sub(self.store.path.name, step))
+                           for step in steps)
+        done = subprocess.run(["sh", "-ec", script], cwd=self.store.home, env=ENVIRONMENT,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
+                              stderr=subprocess.STDOUT, timeout=PATIENCE_S, check=False)
+        stated = re.search(r"# exit (\d+)$", script)
+        self.assertEqual(done.returncode, int(stated[1]) if stated else 0, script + done.stdout)
+        return done.stdout
+
+    def back_up(self):
+        self.assertNotIn("warning", self.follow(*commands(BACKUP, "Backup and restore")))
+        self.assertEqual(len(list(self.store.backups.glob("[!.]*"))), 7)
+
+    def damage(self):
+        for file, offset in self.live_places():
+            Damage(file, "overwritten sector", offset, b"oops" * 128).apply(self.store.home)
+
+    def live_places(self):
+        file = max(self.trials.data_files, key=self.trials.used_bytes.get)
+        yield file.relative_to(self.trials.original.home), self.trials.used_bytes[file] // 2
+
+    def test_a_restore_returns_to_last_night(self):
+        self.follow(*commands(BACKUP, "Restoring"))
+        contents.check(self.store.path, self.store.last_night()[1])
+
+    def test_a_repair_with_backups_loses_nothing(self):
+        self.back_up()
+        self.damage()
+        first, again = commands(REPAIR, "Repair a store")
+        self.assertIn("is repaired. Nothing was lost.", self.follow(first))
+        self.assertIn("is healthy. Nothing was changed.", self.follow(again))
+        contents.check(self.store.path, self.store.model)
+        with self.store.running():
+            self.back_up()
+
+    def test_a_repair_without_backups_needs_consent(self):
+        self.damage()
+        plan, consent = commands(REPAIR, "If something is lost")
+        self.assertIn("Nothing was changed.", self.follow(plan))
+        self.assertIn("is repaired.", self.follow(consent))
+        self.assertEqual(report("verify", self.store.path)["verdict"], "clean")
+
+    def test_the_first_guide_suffices(self):
+        backup, *_, repair = commands(*self.guide)
+        self.follow(backup)
+        self.damage()
+        self.assertIn("is repaired. Nothing was lost.", self.follow(repair))
+        contents.check(self.store.path, self.store.model)
+
+
+class Log(Examples, unittest.TestCase):
+    kind, guide = "log", ("docs/embed/log.md", "Look at it, back it up and repair it")
+
+    def live_places(self):
+        """Most of the files' records have been dropped."""
+        place = lines("cat", "--payload", "none", self.store.path)[-10]["at"]
+        (file,) = self.store.path.rglob(f"seg_{place['segment']}.bin")
+        yield file, place["offset"]
+
+    @unittest.skipUnless(shutil.which("restic"), "restic is not installed")
+    def test_another_machine_takes_over(self):
+        self.follow("echo example > password; export RESTIC_CACHE_DIR=$PWD/cache",
+                    *commands(BACKUP, "On another machine"))
+        contents.check(self.store.home / "recovered", self.store.model)
+
+
+class Queue(Examples, unittest.TestCase):
+    kind, guide = "queue", ("docs/queue/first-job.md", "Look at it, back it up and repair it")
+
+
+class Recording(Examples, unittest.TestCase):
+    kind, guide = "recording", ("README.md", "Check and repair")
+
+    def test_a_backup_reuses_compacted_segments(self):
+        self.assertIn("reuse", self.follow(*commands(BACKUP, "Archives that are compacted")))
+        self.follow(*commands(BACKUP, "Restoring"))
+        contents.same_lines(self.store.model, "state", lines("state", self.store.path))
+
+
+class Document(Examples, unittest.TestCase):
+    kind, guide = "document", ("docs/embed/documents.md", "A full disk and damage")
+
+    def live_places(self):
+        """Every copy of one key, since free pages can have it too."""
+        key = max(self.store.model.value["stock"], key=len).encode()
+        for found in re.finditer(re.escape(key), self.store.path.read_bytes()):
+            yield self.store.path, found.start()
+
+
+if __name__ == "__main__":
+    unittest.main()

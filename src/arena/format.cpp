@@ -309,8 +309,7 @@ std::string_view ArenaFormat::advice(Verdict verdict) const {
       return "The format's own engine opens this store and drops the torn tail; `varve recover` "
              "does the same and saves a copy of the dropped bytes.";
     case Verdict::damaged:
-      return "The format's own engine refuses this store. Stop all writers and work on a copy (cp "
-             "-a).";
+      return "The format's own engine refuses this store.";
     case Verdict::clean:
     case Verdict::unknown:
       break;

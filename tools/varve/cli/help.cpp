@@ -50,13 +50,13 @@ std::string paragraphs(const std::string& text, std::size_t width) {
 }
 
 std::vector<Example> first_steps() {
-  return {{"record URL feed --keep 7d", "keep a week of Bluesky's feed"},
-          {"sql feed 'select text from posts'", "query it"},
-          {"init --as queue jobs", "create a job queue, or with `--as log` a log"},
-          {"job add jobs --worker mail.send", "add a job to it"},
-          {"job list jobs --state discarded", "see which jobs failed, and why"},
-          {"cat payments --payload text", "print the records of a log"},
-          {"verify payments", "check any store"}};
+  return {{"feed URL --table posts -o app.db", "keep Bluesky's posts in a database"},
+          {"init --as queue jobs", "create a job queue"},
+          {"init --as log outbox", "create a log"},
+          {"serve jobs", "look at any store in a browser"},
+          {"verify jobs", "check it"},
+          {"backup jobs --into backups", "back it up, even while it is in use"},
+          {"repair jobs --backups backups", "repair it"}};
 }
 
 // Found from the program's own path, because an installation can be moved.
@@ -119,7 +119,8 @@ std::vector<HelpSection> help_sections() {
       {"Keep and query a Bluesky feed", "record feed sql export index serve mirror plan seal"},
       {"Run a job queue", "job"},
       {"Write and read a log or a document", "init append cat follow get state compact convert"},
-      {"Check and repair", "info verify repair backup restore recover salvage"},
+      {"Check and repair", "info verify repair backup restore"},
+      {"Repair by hand", "recover salvage"},
       {"Inspect in detail", "stats map explain diff torture"}};
   std::vector<HelpSection> sections;
   std::vector<const Command*> others(commands().begin(), commands().end());

@@ -253,13 +253,10 @@ std::string next_steps(const Session& session, const Format& format, const Verif
     if (report.intact_records != 0) {
       suggest("cat", " > intact.jsonl", "print every intact record");
     }
-    if (advice.empty()) {
-      advice = "Stop all writers and work on a copy (cp -a).";
-    }
   } else if (report.verdict == Verdict::unknown && advice.empty() && steps.empty()) {
     advice =
-        "The finding names the unsupported feature, or the limit that was reached (raise it with "
-        "--max-memory). This verdict does not mean that the store is damaged.";
+        "The finding names the missing key, the unsupported feature, or the limit that was reached "
+        "(raise it with --max-memory). This verdict does not mean that the store is damaged.";
   }
   if (steps.empty() && advice.empty()) {
     return repair;

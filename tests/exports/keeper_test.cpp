@@ -145,6 +145,40 @@ TEST_F(KeptDatabase, TakesOnlyWhatALostArchiveHasMissedAndThenClosesTheGap) {
   EXPECT_EQ(keys(), "defg");
 }
 
+TEST_F(KeptDatabase, TakesFromAListingOnlyWhatItWasNeverGiven) {
+  append({{1, 10, "a"}, {2, 20, "b"}, {3, 20, "c"}});
+  EXPECT_EQ(keys(), "abc");
+  sql("delete from posts where uri like '%a'");  // before the first history
+  options_.notes_deliveries = true;
+  append({{4, 30, "d"}});
+  EXPECT_EQ(keys(), "bcd");
+  options_.notes_deliveries = false;
+  append({{5, 40, "e"}});
+  EXPECT_EQ(keys(), "bcde");
+  sql("delete from posts where uri not like '%b'");
+
+  std::filesystem::remove_all(archive_);
+  append({{1, 50, "a", k_fetched},
+          {2, 50, "c", k_fetched},
+          {3, 50, "d", k_fetched},
+          {4, 50, "e", k_fetched},
+          {5, 50, "f", k_fetched}});
+  EXPECT_EQ(keys(), "bf");
+  append({{6, 60, "c", jss::Kind::remove}, {7, 61, "c"}});
+  EXPECT_EQ(keys(), "bcf");
+}
+
+TEST_F(KeptDatabase, MissesNoRowOfAListingThatIsRepeatedInAnotherOrder) {
+  options_.notes_deliveries = true;
+  append({{1, 10, "a"}});
+  append({{2, 10, "b", k_fetched}, {3, 10, "c", k_fetched}});
+  EXPECT_EQ(keys(), "abc");
+  sql("delete from posts where uri not like '%c'");
+  lose_segment(1);
+  append({{2, 10, "d", k_fetched}, {3, 10, "b", k_fetched}, {4, 10, "c", k_fetched}});
+  EXPECT_EQ(keys(), "cd");
+}
+
 TEST_F(KeptDatabase, WaitsForARenumberedTailAndRepeatsNothing) {
   append({{1, 10, "a"}});
   append({{2, 20, "b"}, {3, 30, "c"}});

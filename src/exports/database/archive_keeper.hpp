@@ -4,7 +4,7 @@
 // 1. The exporter passes each gap, and stores the times that the database has missed.
 // 2. The keeper has those times fetched. The corrections arrive at the archive's end.
 // 3. The exporter inserts a fetched record only if its own time was missed, so the rows that the
-//    application has deleted stay deleted.
+//    application has deleted stay deleted. After a history, delivered_records.hpp decides.
 // 4. Once it has applied the last correction, it closes the times that the server could supply.
 #pragma once
 

@@ -107,8 +107,10 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     using Kind = model::Change::Kind;
     if (missed_ != nullptr) {
       missed_->see(change, row);
-      // A resync needs each of its records, whichever way it arrives.
-      if (!missed_->admits(change, row) && !resyncs_.contains(change.did)) {
+      // The writer decides if it knows what was delivered. A resync needs each of its records,
+      // whichever way it arrives.
+      if (!session_.writer.delivered.exists() && !missed_->admits(change, row) &&
+          !resyncs_.contains(change.did)) {
         ends_in_resync_ = false;
         return {};
       }
@@ -352,11 +354,11 @@ class DatabaseExporter {
     return may_depend_on_database ? Result<void>() : started;
   }
 
-  Result<std::unique_ptr<Database>> connect() const {
+  Result<std::unique_ptr<Database>> connect(bool is_feed) const {
     auto opened = options_.sqlite_path.empty()
                       ? open_postgres(options_.postgres_url, options_.prefix)
                       : open_sqlite(files_, options_.sqlite_path, options_.prefix);
-    if (!opened && options_.keeper != nullptr) {
+    if (!opened && is_feed) {
       name_feed_options(opened.error());
     }
     return opened;
@@ -364,23 +366,35 @@ class DatabaseExporter {
 
   Result<Verdict> run(Database& database) {
     if (!is_bound_) {
-      VARVE_ASSIGN(const store::TableChoice choice, bind_tables(format_, options_, database));
-      if (!run_ || !choice.sources.empty()) {
-        VARVE_TRY(start(choice));
-      }
-      VARVE_TRY(check_recorded());
+      VARVE_TRY(bind(database, [keeper = options_.keeper](std::string_view collection) {
+        return keeper == nullptr || keeper->records(collection);
+      }));
       is_bound_ = true;
     }
     VARVE_TRY(run_session(*run_, database, files_));
     return run_->verdict;
   }
 
+  Result<void> check_tables(Database& database, const RecordsCollection& records) {
+    VARVE_TRY(bind(database, records));
+    DatabaseSession session{*run_, database};
+    return check_set_up(session);
+  }
+
  private:
+  Result<void> bind(Database& database, const RecordsCollection& records) {
+    VARVE_ASSIGN(const store::TableChoice choice, bind_tables(format_, options_, database));
+    if (!run_ || !choice.sources.empty()) {
+      VARVE_TRY(start(choice));
+    }
+    return check_recorded(records);
+  }
+
   // A keeper chooses what it records without the database, where a short name may mean another
   // type.
-  Result<void> check_recorded() const {
+  Result<void> check_recorded(const RecordsCollection& records) const {
     for (const DatabaseLayout::Table& table : run_->layout.tables) {
-      if (options_.keeper != nullptr && !options_.keeper->records(table.collection)) {
+      if (!records(table.collection)) {
         return usage_error("the table " + table.name + " has records of " + table.collection +
                            ", which this command does not record; name it as --table " +
                            table.collection);
@@ -408,7 +422,26 @@ class DatabaseExporter {
   bool is_bound_ = false;
 };
 
+// The run that follows a check repeats its messages.
+class SilentDatabaseObserver final : public DatabaseObserver {
+ public:
+  void add(Finding) override {}
+  void warn(const std::string&) override {}
+  void say(const std::string&) override {}
+  void would_remove(const std::string&, const std::string&) override {}
+};
+
 }  // namespace
+
+Result<void> check_database(const Format& format, io::FileSystem& files,
+                            const DatabaseOptions& options, const RecordsCollection& records) {
+  SilentDatabaseObserver observer;
+  DatabaseCounters counters;
+  DatabaseExporter exporter(format, files, options, observer, counters);
+  VARVE_TRY(exporter.check());
+  VARVE_ASSIGN(const auto database, exporter.connect(true));
+  return exporter.check_tables(*database, records);
+}
 
 const char* DatabaseCounters::trouble() const {
   const DatabaseClock::time_point since = writing_since;
@@ -429,7 +462,7 @@ Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
   bool has_connected = false;
   for (auto pause = k_first_reconnect;; pause = std::min(2 * pause, k_longest_reconnect)) {
     const std::int64_t transactions = counters.transactions;
-    auto database = exporter.connect();
+    auto database = exporter.connect(options.keeper != nullptr);
     // After a failure, only the feed's own progress shows that the database can be written.
     if (database && said.empty() && counters.health == DatabaseCounters::Health::waiting) {
       counters.health = DatabaseCounters::Health::writing;

@@ -4,8 +4,10 @@
 
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "exports/database/archive_keeper.hpp"
@@ -31,6 +33,7 @@ struct DatabaseOptions {
   // If set, the exporter passes every listed gap and a changed archive, and stops only at damage.
   // It outlives the run.
   ArchiveKeeper* keeper = nullptr;
+  bool notes_deliveries = false;  // create the table of delivered_records.hpp
 };
 
 // Any thread may read these during a run.
@@ -60,6 +63,13 @@ Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
                               const DatabaseOptions& options, DatabaseObserver& observer,
                               DatabaseCounters& counters);
 
+using RecordsCollection = std::function<bool(std::string_view collection)>;
+
+// The error with which keep_database() would begin, if its keeper recorded these collections. It
+// tries once, and changes no table.
+Result<void> check_database(const Format& format, io::FileSystem& files,
+                            const DatabaseOptions& options, const RecordsCollection& records);
+
 struct AccountCut {
   std::string did;
   std::int64_t time_us = 0;
@@ -70,5 +80,8 @@ struct AccountCut {
 Result<std::vector<std::string>> records_before(const Format& format, io::FileSystem& files,
                                                 const DatabaseOptions& options,
                                                 std::span<const AccountCut> cuts);
+// The DIDs of all rows, on the same terms.
+Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,
+                                                 const DatabaseOptions& options);
 
 }  // namespace varve::exports

@@ -260,12 +260,20 @@ Result<void> DatabaseLayout::select_texts(const std::vector<std::string>& needle
 }
 
 std::string DatabaseLayout::own(std::string_view name) const {
-  return base::in_quotes(sql_name(prefix_ + std::string(name)));
+  return base::in_quotes(own_name(name));
+}
+
+std::string DatabaseLayout::own_name(std::string_view name) const {
+  return sql_name(prefix_ + std::string(name));
+}
+
+Result<bool> DatabaseLayout::has_own(Database& database, std::string_view name) const {
+  return is_marked(database, own_name(name));
 }
 
 Result<bool> DatabaseLayout::prepare_own(Database& database, std::string_view name,
                                          const std::string& columns, std::string_view index) const {
-  const std::string table = sql_name(prefix_ + std::string(name));
+  const std::string table = own_name(name);
   VARVE_ASSIGN(const bool is_new, create_own_table(database, table, columns));
   if (is_new) {
     VARVE_TRY(mark_table(database, table, index));

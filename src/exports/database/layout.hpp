@@ -10,6 +10,7 @@
 //   varve_gaps        what the archive could not supply
 //   varve_gap_bounds  the ranges of those gaps, and whether the database had read them
 //   varve_missed, varve_reached   only with a keeper; see missed_times.hpp
+//   varve_delivered   only after a history; see delivered_records.hpp
 //
 // A table is Varve's if it has Varve's index, which goes with the table if that is dropped.
 #pragma once
@@ -63,6 +64,7 @@ class DatabaseLayout {
 
   // The quoted name of one of the fixed tables.
   std::string own(std::string_view name) const;
+  std::string own_name(std::string_view name) const;  // without the quotes
 
   // These run in the caller's transaction. Errors: EEXIST for a name that the application uses;
   // invalid_argument if the database has a table or column that this layout would let go stale.
@@ -72,6 +74,7 @@ class DatabaseLayout {
   // Creates one such table unless it exists. True if it did not.
   Result<bool> prepare_own(Database& database, std::string_view name, const std::string& columns,
                            std::string_view index) const;
+  Result<bool> has_own(Database& database, std::string_view name) const;
   // The other schemas in which an exporter with this prefix has tables.
   Result<Database::Texts> other_schemas(Database& database) const;
   static Result<bool> has(Database& database, const Table& table);

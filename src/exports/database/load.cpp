@@ -54,6 +54,7 @@ Result<void> DatabaseLoad::fill(std::size_t table) {
   }
   VARVE_TRY(done);
   VARVE_TRY(database.run("release varve_load"));
+  VARVE_TRY(session.writer.delivered.start(target));
   if (!guarded_seq) {
     return {};
   }
@@ -68,6 +69,17 @@ Result<void> DatabaseLoad::fill(std::size_t table) {
       fmt::format("the new table {} lacks the changes in the archive's gaps, including deletions",
                   target.name));
   return session.writer.remove(target, ended);
+}
+
+Result<void> DatabaseLoad::recall_delivered(std::size_t table) {
+  const DatabaseLayout::Table& target = session.run.layout.tables[table];
+  DeliveredRecords& delivered = session.writer.delivered;
+  const std::int64_t before = session.run.counters.loaded;
+  VARVE_TRY(delivered.start(target));
+  VARVE_TRY(
+      read_live_rows(*this, table, true, [&](Rows some) { return delivered.add(target, some); }));
+  session.run.counters.loaded = before;
+  return {};
 }
 
 Result<void> DatabaseLoad::fill_accounts() {

@@ -32,6 +32,8 @@ struct DatabaseLoad {
   // Fills a table that was just created, and adds its indexes.
   Result<void> fill(std::size_t table);
   Result<void> fill_accounts();
+  // Enters what an existing table has had into a new varve_delivered, as far as the store shows it.
+  Result<void> recall_delivered(std::size_t table);
   // Puts every live record of a table. `seen` gets those after `guarded_seq`, and the guarded ones
   // that the table no longer selects. With it, the caller removes rows, and gets the difference.
   Result<void> refresh(std::size_t table, const std::function<Result<void>(Rows)>& seen = {},

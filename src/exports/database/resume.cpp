@@ -89,8 +89,17 @@ class Resumption {
   }
 
   Result<Found> search(const model::Cursor& cursor, std::int64_t read_us) {
-    const model::CursorMaker maker(format_, log_.schema(Face::log));
     Found found;
+    // A repeated listing can give other rows the same time and seqs. They are all read again, which
+    // is harmless where the writer knows what it has delivered.
+    if (session_.writer.delivered.exists()) {
+      Predicate rows;
+      rows.since_us =
+          cursor.fingerprint ? std::min(read_us, cursor.time_us.value_or(read_us)) : read_us;
+      VARVE_ASSIGN(found.unread, model::cursor_of_first(rows, format_, log_));
+      return found;
+    }
+    const model::CursorMaker maker(format_, log_.schema(Face::log));
     model::FunctionSink sink([&](const Batch& batch) {
       for (std::size_t row = 0; row < batch.rows; ++row) {
         const model::Cursor one =

@@ -50,6 +50,8 @@ struct DatabaseSession {
 // Creates and loads what is missing, or reconciles, and returns the stored cursor. Nullopt, with
 // nothing changed, while a keeper's archive has not yet reached the database's time.
 Result<std::optional<model::Cursor>> set_up(DatabaseSession& session);
+// Fails if set_up() would refuse the existing tables. It commits nothing.
+Result<void> check_set_up(DatabaseSession& session);
 
 // The parts of set_up() for a keeper; see resume.cpp. The first moves the stored cursor, if there
 // is one, to where the feed continues. It returns false if that is not known yet.

@@ -29,6 +29,7 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_ASSIGN(lacks_accounts_, layout_.prepare(database_));
     VARVE_TRY(read_place());
     VARVE_TRY(session_.gaps.read());
+    VARVE_TRY(session_.writer.delivered.open());
     if (options_.keeper != nullptr) {
       VARVE_ASSIGN(const bool has_place, resume_with_keeper(session_, place_));
       if (!has_place) {
@@ -40,13 +41,30 @@ class DatabaseSetUp final : private FindingSink {
     return prepare_tables();
   }
 
+  Result<void> check() {
+    VARVE_TRY(database_.begin());
+    VARVE_TRY(layout_.prepare(database_));
+    VARVE_TRY(read_place());
+    VARVE_TRY(prepare_existing_tables());
+    VARVE_TRY(database_.run("rollback"));
+    return {};
+  }
+
  private:
   using Need = DatabaseLayout::Need;
   using Answer = model::Continuity::Kind;
 
   Result<std::optional<model::Cursor>> prepare_tables() {
     VARVE_TRY(prepare_existing_tables());
-    const bool loads = lacks_accounts_ || run_.must_reconcile ||
+    if (session_.writer.delivered.exists() && !options_.notes_deliveries &&
+        run_.counters.transactions == 0) {
+      run_.observer.say(
+          "only `varve feed --history` asks the accounts for missing records; if you no longer use "
+          "it, "
+          "stop this command and drop the table " +
+          layout_.own("varve_delivered"));
+    }
+    const bool loads = lacks_accounts_ || lacks_delivered() || run_.must_reconcile ||
                        std::ranges::count(needs_, Need::nothing) != std::ssize(needs_);
     if (loads) {
       run_.counters.loading = 1;
@@ -325,7 +343,24 @@ class DatabaseSetUp final : private FindingSink {
     return {};
   }
 
+  bool lacks_delivered() const {
+    return options_.notes_deliveries && !session_.writer.delivered.exists();
+  }
+
+  Result<void> create_delivered() {
+    VARVE_TRY(session_.writer.delivered.create());
+    for (std::size_t at = 0; at < needs_.size(); ++at) {
+      if (needs_[at] != Need::first_load) {
+        VARVE_TRY(load_.recall_delivered(at));
+      }
+    }
+    return {};
+  }
+
   Result<void> load() {
+    if (lacks_delivered()) {
+      VARVE_TRY(create_delivered());
+    }
     // Rewriting rows would undo the changes that the damage hides.
     may_skip_damage_ = !run_.must_reconcile && std::ranges::count(needs_, Need::new_columns) == 0;
     const std::int64_t loaded_before = run_.counters.loaded;
@@ -375,5 +410,7 @@ class DatabaseSetUp final : private FindingSink {
 Result<std::optional<model::Cursor>> set_up(DatabaseSession& session) {
   return DatabaseSetUp(session).run();
 }
+
+Result<void> check_set_up(DatabaseSession& session) { return DatabaseSetUp(session).check(); }
 
 }  // namespace varve::exports

@@ -2,6 +2,8 @@
 // What a keeper asks of the database while an exporter writes to it.
 #include <fmt/format.h>
 
+#include <cerrno>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -11,17 +13,50 @@
 
 namespace varve::exports {
 
+namespace {
+
+Result<std::unique_ptr<Database>> open_as_reader(io::FileSystem& files,
+                                                 const DatabaseOptions& options) {
+  return options.sqlite_path.empty()
+             ? open_postgres(options.postgres_url, options.prefix, Access::reader)
+             : open_sqlite(files, options.sqlite_path, options.prefix, Access::reader);
+}
+
+// The exporter has yet to create it.
+bool lacks_sqlite_file(io::FileSystem& files, const DatabaseOptions& options) {
+  if (options.sqlite_path.empty()) {
+    return false;
+  }
+  const auto file = files.identity_of(options.sqlite_path);
+  return !file && file.error().system_errno == ENOENT;
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,
+                                                 const DatabaseOptions& options) {
+  if (lacks_sqlite_file(files, options)) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto database, open_as_reader(files, options));
+  VARVE_ASSIGN(const StoredTables tables, read_stored_tables(*database, options.prefix));
+  std::set<std::string> dids;
+  for (const auto& [table, collection] : tables) {
+    VARVE_ASSIGN(const auto found,
+                 database->run("select distinct did from " + base::in_quotes(table)));
+    dids.insert(found.begin(), found.end());
+  }
+  return std::vector(dids.begin(), dids.end());
+}
+
 Result<std::vector<std::string>> records_before(const Format& /*format*/, io::FileSystem& files,
                                                 const DatabaseOptions& options,
                                                 std::span<const AccountCut> cuts) {
   std::vector<std::string> uris;
-  if (cuts.empty()) {
+  if (cuts.empty() || lacks_sqlite_file(files, options)) {
     return uris;
   }
-  VARVE_ASSIGN(const auto database,
-               options.sqlite_path.empty()
-                   ? open_postgres(options.postgres_url, options.prefix, Access::reader)
-                   : open_sqlite(files, options.sqlite_path, options.prefix, Access::reader));
+  VARVE_ASSIGN(const auto database, open_as_reader(files, options));
   VARVE_ASSIGN(const StoredTables tables, read_stored_tables(*database, options.prefix));
   std::string scratch;
   for (const auto& [table, collection] : tables) {

@@ -205,7 +205,7 @@ Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> row
                    how));
   std::uint64_t& in_a_row = rejections_.in_a_row[table.name];
   in_a_row = rejected - before < kept.size() ? 0 : in_a_row + kept.size();
-  return {};
+  return delivered.add(table, kept);
 }
 
 Result<std::unordered_map<std::string, std::string>> DatabaseWriter::stored_cids(
@@ -231,6 +231,7 @@ Result<void> DatabaseWriter::remove(const Table& table, std::span<const std::str
   const std::string statement =
       fmt::format("delete from {} where uri {} returning 1", base::in_quotes(table.name),
                   database_.dialect().is_key);
+  VARVE_TRY(delivered.remove_records(uris));
   return attempt(table, "delete", uris, [&](std::size_t first, std::size_t count) -> Result<void> {
     VARVE_ASSIGN(const auto rows, database_.for_keys(statement, uris.subspan(first, count)));
     deleted += rows.size();
@@ -327,6 +328,7 @@ Result<void> DatabaseWriter::apply(const PendingChanges& changes) {
   }
   VARVE_TRY(put_accounts(layout_.accounts, changes));
   VARVE_TRY(sweep(changes.ends));
+  VARVE_TRY(delivered.remove_accounts(changes.ends));
   std::string scratch;
   for (const auto& [table, own] : changes.tables) {
     VARVE_TRY(remove(layout_.tables[table], own.removals));
@@ -338,6 +340,11 @@ Result<void> DatabaseWriter::apply(const PendingChanges& changes) {
       if (cut == changes.cuts.end() || cut->second.seq < one.seq()) {
         rows.push_back(one);
       }
+    }
+    VARVE_ASSIGN(const auto left_out, delivered.leave_out_deleted(layout_.tables[table], rows));
+    // A sweep would forget a row that the application has deleted during its resync.
+    if (!left_out.empty()) {
+      VARVE_TRY(unlist(layout_.tables[table], left_out));
     }
     std::ranges::sort(rows, {}, &SqlRow::seq);
     VARVE_TRY(put(layout_.tables[table], rows));

@@ -10,6 +10,7 @@
 #include <map>
 #include <unordered_map>
 
+#include "exports/database/delivered_records.hpp"
 #include "exports/database/layout.hpp"
 
 namespace varve::exports {
@@ -68,7 +69,10 @@ class DatabaseWriter {
   };
 
   DatabaseWriter(Database& database, const DatabaseLayout& layout, Rejections& rejections)
-      : database_(database), layout_(layout), rejections_(rejections) {}
+      : delivered(database, layout),
+        database_(database),
+        layout_(layout),
+        rejections_(rejections) {}
 
   // Call it first for a table that exists. It tries the rejected deletions again.
   Result<void> start(const Table& table);
@@ -91,6 +95,8 @@ class DatabaseWriter {
   // Deletes the unconfirmed rows of these accounts.
   Result<void> sweep(std::span<const std::string> dids);
   Result<Database::Texts> unconfirmed_accounts();
+
+  DeliveredRecords delivered;  // the caller opens it
 
   // The caller may reset these.
   std::uint64_t rejected = 0;

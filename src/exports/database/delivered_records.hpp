@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The table varve_delivered: the last version of each record that the database was given.
+//
+// A listing of an account has no times. Only this table then distinguishes a record that the
+// database has missed from a row that the application has deleted. Once it exists, every exporter
+// maintains it.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "exports/database/layout.hpp"
+
+namespace varve::exports {
+
+// All calls run in the caller's transaction. Without the table, they change nothing. Both arguments
+// outlive the object.
+class DeliveredRecords {
+ public:
+  using Table = DatabaseLayout::Table;
+
+  DeliveredRecords(Database& database, const DatabaseLayout& layout)
+      : database_(database), layout_(layout) {}
+
+  // Call it first.
+  Result<void> open();
+  bool exists() const { return exists_; }
+  Result<void> create();
+
+  Result<void> add(const Table& table, std::span<const SqlRow> rows);
+  // Replaces the entries of the table's collection with the rows that the table has.
+  Result<void> start(const Table& table);
+  Result<void> remove_records(std::span<const std::string> uris);
+  Result<void> remove_accounts(std::span<const std::string> dids);
+  // Removes the versions from `rows` that the application has deleted, and returns their URIs.
+  Result<Database::Texts> leave_out_deleted(const Table& table, std::vector<SqlRow>& rows);
+
+ private:
+  Result<void> remove(const char* column, std::span<const std::string> keys);
+
+  Database& database_;
+  const DatabaseLayout& layout_;
+  bool exists_ = false;
+};
+
+}  // namespace varve::exports

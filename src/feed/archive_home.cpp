@@ -200,6 +200,25 @@ void ArchiveHome::write_copy(const Settings& settings) {
   }
 }
 
+// The recorder acts on new settings at once, and nothing brings back what it then skips or removes.
+Result<void> ArchiveHome::check_change(const Settings& stored, CombinedSettings& combined) const {
+  serve::NameSet& collections = combined.settings.collections;
+  Result<void> checked =
+      exports::check_database(jss::format(), world_.files, options_.database,
+                              [&](std::string_view name) { return collections.includes(name); });
+  if (checked || refuses_command(checked.error())) {
+    return checked;
+  }
+  // A shorter retention applies even so, because the database may be waiting for that space.
+  if (!stored.collections.without(collections).empty()) {
+    collections.add(stored.collections);
+    combined.messages.push_back(
+        "warning: --narrow drops no collection yet, because the tables cannot be checked (" +
+        checked.error().text() + "); pass it again at the next start");
+  }
+  return {};
+}
+
 Result<void> ArchiveHome::settle() {
   VARVE_ASSIGN(const std::string text,
                jss::read_note_file(*directory_, k_feed_note_name, k_max_note_bytes));
@@ -224,6 +243,8 @@ Result<void> ArchiveHome::settle() {
   VARVE_ASSIGN(const std::uint64_t last, last_seq());
   note.settings.has_history |=
       recorded.has_history || (last == 0 && begins_with_history(options_.record.from, now_us));
+  note.settings.has_listings |= !recorded.listed.empty();
+  lacks_history = last != 0 && !(recorded.has_history && has_entry(jss::k_accounts_note_name));
   note.inherited_seq =
       origin == ArchiveOrigin::taken_over ? last : std::min(note.inherited_seq, last);
   // Later rows will take the numbers of a lost end, and hide that a fetch has lost its rows.
@@ -232,14 +253,12 @@ Result<void> ArchiveHome::settle() {
   has_lost_source = origin != ArchiveOrigin::taken_over && last != 0 && recorded.source.empty() &&
                     note.inherited_seq != last;
   VARVE_ASSIGN(CombinedSettings combined, combine_settings(origin, note.settings, options_.asked));
+  if (origin != ArchiveOrigin::created &&
+      note_text({.settings = note.settings}) != note_text({.settings = combined.settings})) {
+    VARVE_TRY(check_change(note.settings, combined));
+  }
   note.settings = std::move(combined.settings);
   messages = std::move(combined.messages);
-  if (segments.empty() && stored && stored->settings.has_history &&
-      options_.asked.fetches_history) {
-    messages.emplace_back(
-        "warning: --history fetches the lost archive's history again, which also brings back the "
-        "rows that your application has deleted");
-  }
   return change_note([&](Note& to) {
     mutex_.assume_held();
     stored_text_ = text;

@@ -30,8 +30,9 @@ class ArchiveHome {
   // Creates the directory if needed, combines the settings, and stores them. After a refusal, an
   // existing archive is unchanged. The references outlive the object.
   //
-  // Errors: those of combine_settings(); ENOENT if the directory's parent is missing;
-  // ErrorCode::locked if another process records into the archive.
+  // Errors: those of combine_settings(); the database's refusal of a command that changes the
+  // settings; ENOENT if the directory's parent is missing; ErrorCode::locked if another process
+  // records into the archive.
   static Result<std::unique_ptr<ArchiveHome>> open(serve::RecordWorld& world,
                                                    const FeedOptions& options);
 
@@ -49,6 +50,8 @@ class ArchiveHome {
   bool has_lost_source = false;
   // No row can be read, although retention has removed some. A recorder would use their seqs again.
   bool has_lost_all_rows = false;
+  // It has rows, but no account's server was asked, or nothing shows that any more.
+  bool lacks_history = false;
 
  private:
   ArchiveHome(serve::RecordWorld& world, const FeedOptions& options)
@@ -56,6 +59,7 @@ class ArchiveHome {
 
   Result<void> open_directory();
   Result<void> settle();
+  Result<void> check_change(const Settings& stored, CombinedSettings& combined) const;
   Result<ArchiveOrigin> find_origin(bool has_note, bool has_segments) const;
   Result<Settings> read_signs() const;
   std::optional<Note> read_copy() const;

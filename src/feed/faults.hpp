@@ -39,4 +39,7 @@ enum class Remedy : std::uint8_t {
 
 Remedy judge_fault(const FaultFacts& facts);
 
+// Whether the error says that the command does not fit the database or the archive's source.
+bool refuses_command(const Error& error);
+
 }  // namespace varve::feed

@@ -14,6 +14,7 @@
 #include "feed/round.hpp"
 #include "feed/tables.hpp"
 #include "jss/read/note_file.hpp"
+#include "record/account_search.hpp"
 #include "record/stream_address.hpp"
 #include "varve/repair.hpp"
 
@@ -74,11 +75,25 @@ class Supervisor {
     return parse_note(text.value_or("")).value_or(std::nullopt);
   }
 
-  // The exporter can judge its options only once the recorder runs, and so after they were stored.
-  bool was_refused(const PartFault& fault) const {
-    return fault.part == Part::exporter && counters_.database.transactions == 0 &&
-           (fault.error.code == ErrorCode::invalid_argument ||
-            fault.error.code == ErrorCode::locked);
+  // A server, or a database that was down, can refuse a command only after its settings are stored.
+  bool is_at_start(const PartFault& fault) const {
+    const bool has_worked = fault.part == Part::exporter ? counters_.database.transactions != 0
+                                                         : counters_.record.recorded != 0;
+    return !has_worked;
+  }
+
+  // If a history has begun all the same, the recorder's note shows that at the next start.
+  void undo_refused(const PartFault& fault, const std::optional<Note>& earlier,
+                    Settings& settings) const {
+    if (earlier && is_at_start(fault)) {
+      const bool has_switched = settings.has_switched;
+      settings = earlier->settings;
+      settings.has_switched = has_switched;
+    } else if (fault.error.reason == serve::k_max_accounts_reason) {
+      settings.has_history =
+          earlier ? earlier->settings.has_history : !options_.record.from.empty();
+      settings.has_listings = earlier && earlier->settings.has_listings;
+    }
   }
 
   std::optional<PartFault> run_round() {
@@ -98,11 +113,9 @@ class Supervisor {
           fail(ErrorCode::damaged, "no-rows", "no row is left", options_.archive).error()};
     }
     auto fault = Round({world_, **home, options_, observer_, counters_}).run();
-    if (earlier && fault && was_refused(*fault)) {
-      std::ignore = (*home)->change_note([&](Note& note) {
-        note.settings.keep = earlier->settings.keep;
-        note.settings.keep_reason = earlier->settings.keep_reason;
-      });
+    if (fault && refuses_command(fault->error)) {
+      std::ignore =
+          (*home)->change_note([&](Note& note) { undo_refused(*fault, earlier, note.settings); });
     }
     return fault;
   }
@@ -224,16 +237,14 @@ Result<void> run(serve::RecordWorld& world, FeedOptions options,
     serve::RecordOptions unused = options.record;  // the recorder applies the address's query
     VARVE_TRY(serve::StreamAddress::parse(url, unused));
   }
-  if (options.record.since_us && !options.record.history) {
-    return fail(ErrorCode::invalid_argument, "since",
-                "--since limits --history; --from sets the start of a new archive");
-  }
   VARVE_TRY(choose_tables(options.database, options.asked.collections));
   std::erase_if(options.record.filters, [](const FilterTerm& term) { return term.name != "did"; });
   options.asked.database_lists_accounts = !options.record.filters.empty();
   options.asked.lists_accounts =
       options.asked.database_lists_accounts || !options.record.did_file.empty();
   options.asked.fetches_history = options.record.history;
+  options.database.notes_deliveries = options.record.history;
+  options.database.source.path = options.archive;
   VARVE_TRY(check_filter(world, options));
 
   std::shared_ptr<void> ticker;

@@ -40,6 +40,25 @@ bool takes_fetched_rows(const model::LogGap& gap, const jss::RecordNote& recorde
          });
 }
 
+// A note that was lost begins again at a later row, and says nothing of the earlier ones.
+bool may_take_listed_rows(const model::LogGap& gap, const jss::RecordNote& recorded) {
+  return gap.origin == model::GapOrigin::own_loss &&
+         (gap.first <= recorded.history_seq || recorded.ranges.empty() ||
+          gap.first < recorded.ranges.front().first_seq);
+}
+
+Result<std::vector<std::string>> ask_until(
+    const std::function<bool()>& stop,
+    const std::function<Result<std::vector<std::string>>()>& ask) {
+  try {
+    const base::InterruptScope scope(stop);
+    const base::Interruptible allowed(true);
+    return ask();
+  } catch (const base::Interrupted&) {
+    return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
+  }
+}
+
 }  // namespace
 
 GapKeeper::GapKeeper(serve::RecordWorld& world, ArchiveHome& home,
@@ -91,14 +110,15 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
       continue;
     }
     serve::TimeSpan span{place.since_us.value_or(start_us), place.until_us.value_or(INT64_MAX)};
+    const bool needs_listing = note.settings.has_listings && may_take_listed_rows(gap, recorded);
     if (!gap.first && !gap.since_us && !gap.until_us) {
       span = {start_us, INT64_MAX};  // its line is damaged
-    } else if (takes_fetched_rows(gap, recorded) &&
+    } else if (!needs_listing && takes_fetched_rows(gap, recorded) &&
                gap.first <= std::max(recorded.history_seq, inherited_seq_)) {
       // The rows of a history can be of any time, and those of a refetch of any recorded one.
       span = {note.settings.has_history ? INT64_MIN : start_us, INT64_MAX};
     }
-    open.push_back({gap_key(gap), span});
+    open.push_back({gap_key(gap), span, needs_listing});
   }
   return open;
 }
@@ -229,13 +249,24 @@ bool GapKeeper::has_order() {
   return std::ranges::any_of(gaps_, due) || std::ranges::any_of(missed_, due);
 }
 
+// INT64_MAX if there is none, or it cannot be read.
+std::int64_t GapKeeper::first_row_us() const {
+  const auto view = home_.open_view();
+  const auto first = view ? serve::scan_marks(**view, {}, 1) : std::unexpected(view.error());
+  return first && !first->empty() ? first->front().time_us : INT64_MAX;
+}
+
 serve::RepairOrder GapKeeper::take_order() {
+  // Nothing shows which rows an archive had before its first one.
+  const std::optional<std::int64_t> unknown_until_us =
+      home_.note().settings.has_listings ? std::optional(first_row_us()) : std::nullopt;
   const base::MutexLock lock(mutex_);
   serve::RepairOrder order;
   taken_ = {};
   for (const MissedTime& time : missed_) {
     if (is_due(time)) {
       order.unread.push_back({time.since_us, time.until_us});
+      order.needs_listing |= time.since_us <= unknown_until_us;
       taken_.missed = missed_;
     } else {
       taken_.since_us = std::max(taken_.since_us, time.until_us);
@@ -245,12 +276,14 @@ serve::RepairOrder GapKeeper::take_order() {
   for (const OpenGap& gap : gaps_) {
     if (is_due(gap)) {
       order.spans.push_back(gap.span);
+      order.needs_listing |= gap.needs_listing;
       taken_.gaps.push_back(gap);
     }
   }
   for (const serve::TimeSpan& span : order.spans) {
     taken_.until_us = std::max(taken_.until_us, span.until_us);
   }
+  taken_.needs_listing = order.needs_listing;
   return order;
 }
 
@@ -261,9 +294,11 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
   std::vector<std::string> closed;
   {
     const base::MutexLock lock(mutex_);
+    const std::int64_t complete_since_us =
+        taken_.needs_listing && !result.was_listed ? INT64_MAX : result.complete_since_us;
     for (const OpenGap& gap : taken_.gaps) {
       tried_gaps_.insert(gap.key);
-      if (gap.span.since_us >= result.complete_since_us) {
+      if (gap.span.since_us >= complete_since_us) {
         closed.push_back(gap.key);
         closed_gaps_.insert(gap.key);
       }
@@ -271,12 +306,10 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
     std::erase_if(gaps_, [&](const OpenGap& gap) { return std::ranges::count(closed, gap.key); });
     bool is_complete = closed.size() == taken_.gaps.size();
     if (taken_.missed) {
-      fetched_ = {*taken_.missed, std::max(result.complete_since_us, taken_.since_us),
-                  result.last_seq};
-      if (taken_.missed->front().since_us < result.complete_since_us) {
+      fetched_ = {*taken_.missed, std::max(complete_since_us, taken_.since_us), result.last_seq};
+      if (taken_.missed->front().since_us < complete_since_us) {
         is_complete = false;
-        tried_until_us_ =
-            std::max(tried_until_us_, std::min(result.complete_since_us, taken_.until_us));
+        tried_until_us_ = std::max(tried_until_us_, std::min(complete_since_us, taken_.until_us));
       }
     }
     if (!is_complete && !retry_us_) {
@@ -300,13 +333,13 @@ Result<std::vector<std::string>> GapKeeper::records_before(const serve::AccountT
   for (const auto& [did, time_us] : cuts) {
     accounts.push_back({did, time_us});
   }
-  try {
-    const base::InterruptScope scope(stop);
-    const base::Interruptible allowed(true);
+  return ask_until(stop, [&] {
     return exports::records_before(jss::format(), world_.files, database_, accounts);
-  } catch (const base::Interrupted&) {
-    return fail(ErrorCode::io, reasons::k_interrupted, "interrupted");
-  }
+  });
+}
+
+Result<std::vector<std::string>> GapKeeper::stored_accounts(const std::function<bool()>& stop) {
+  return ask_until(stop, [this] { return exports::stored_accounts(world_.files, database_); });
 }
 
 }  // namespace varve::feed

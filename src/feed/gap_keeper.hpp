@@ -8,6 +8,9 @@
 //    its times. If it has passed another gap meanwhile, that one may have taken the corrections, so
 //    the order is repeated.
 //
+// No fetch of a time replaces the rows that came from the accounts' servers. If such rows may be
+// among the lost ones, only another listing closes the gap.
+//
 // What the server cannot supply stays open, and is tried again after growing pauses and at each
 // start. Nothing is lost in a crash, because a repeated order appends only what is still missing.
 #pragma once
@@ -57,11 +60,13 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   void finish_order(const serve::RepairResult& result) override;
   Result<std::vector<std::string>> records_before(const serve::AccountTimes& cuts,
                                                   const std::function<bool()>& stop) override;
+  Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& stop) override;
 
  private:
   struct OpenGap {
     std::string key;
     serve::TimeSpan span;
+    bool needs_listing = false;
   };
   // The order that the recorder has taken last.
   struct Taken {
@@ -70,9 +75,11 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
     std::optional<std::vector<exports::MissedTime>> missed;
     std::int64_t since_us = INT64_MIN;  // the missed times before it were left out
     std::int64_t until_us = INT64_MIN;
+    bool needs_listing = false;
   };
 
   Result<std::vector<OpenGap>> find_open_gaps();
+  std::int64_t first_row_us() const;
   bool is_due(const OpenGap& gap) const VARVE_REQUIRES(mutex_);
   bool is_due(const exports::MissedTime& time) const VARVE_REQUIRES(mutex_);
   void count_open_gaps() VARVE_REQUIRES(mutex_);

@@ -45,6 +45,7 @@ Settings read_settings(const jss::NoteValue& json) {
   }
   settings.lists_accounts = json["lists_accounts"].as<bool>().value_or(false);
   settings.has_history = json["has_history"].as<bool>().value_or(false);
+  settings.has_listings = json["has_listings"].as<bool>().value_or(false);
   settings.has_switched = json["has_switched"].as<bool>().value_or(false);
   return settings;
 }
@@ -69,6 +70,7 @@ std::string note_text(const Note& note) {
            settings.collections.is_all ? Json() : Json(Json::Array(names.begin(), names.end())))
       .set("lists_accounts", settings.lists_accounts)
       .set("has_history", settings.has_history)
+      .set("has_listings", settings.has_listings)
       .set("has_switched", settings.has_switched)
       .set("inherited_seq", note.inherited_seq)
       .set("fetched_gaps", std::move(fetched))

@@ -14,6 +14,7 @@
 #include "jss/format.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/write/cut_tail.hpp"
+#include "jss/write/record_note.hpp"
 #include "record/retention.hpp"
 
 namespace varve::feed {
@@ -65,9 +66,12 @@ Round::Round(const Parts& parts)
   record_.allow_gap = true;
   // Only the lost note knew how the archive's seqs relate to the server's.
   record_.switch_source = record_.switch_source || home_.has_lost_source;
+  // The recorder's own --history concerns only what its filter gains.
+  if (record_.history && home_.lacks_history) {
+    record_.refetch = {jss::k_all_accounts};
+  }
   record_.orders = &gaps_;
   record_.tick = [this] { watch_recorder(); };
-  database_.source.path = home_.path();
   database_.keeper = &gaps_;
   counters_.record.last_time_us = 0;  // it may be that of a lost archive
 }
@@ -178,6 +182,7 @@ std::optional<PartFault> Round::run() {
   gaps_.read_gaps_if_changed();
   for (bool has_work = true; has_work;) {
     note_fault(Part::recorder, record_with_tasks());
+    record_.refetch.clear();
     if (is_over()) {
       break;
     }

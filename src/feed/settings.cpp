@@ -101,6 +101,7 @@ Result<CombinedSettings> combine_settings(ArchiveOrigin origin, const Settings& 
                                           const AskedSettings& asked) {
   CombinedSettings out{found};
   out.settings.has_history = found.has_history || asked.fetches_history;
+  out.settings.has_listings = found.has_listings || asked.fetches_history;
   VARVE_TRY(combine_retention(origin, asked, out));
   combine_upkeep(origin, asked, out);
   VARVE_TRY(combine_accounts(origin, asked, out.settings));

@@ -33,6 +33,8 @@ struct Settings {
   bool lists_accounts = false;  // otherwise it records all
   // It has, or has had, records from before the recording began, which no stream brings back.
   bool has_history = false;
+  // Some rows may be from the accounts' servers, so a fetch of their time does not replace them.
+  bool has_listings = false;
   // Its rows have come from several servers, whose times of one event differ.
   bool has_switched = false;
 };

@@ -9,6 +9,7 @@
 #include "jss/format.hpp"
 #include "jss/payload/table_spec.hpp"
 #include "model/typed_tables.hpp"
+#include "record/account_options.hpp"
 #include "record/feed_filter.hpp"
 #include "record/history_keeper.hpp"
 
@@ -51,6 +52,7 @@ Result<void> check_filter(serve::RecordWorld& world, const FeedOptions& options)
   std::ranges::copy(filter_terms(options.asked.collections), std::back_inserter(silent.filters));
   serve::FeedFilter filter(world, silent);
   VARVE_TRY(filter.load());
+  VARVE_TRY(serve::check_account_options(options.urls, silent));
   return serve::check_refetch(silent, filter);
 }
 

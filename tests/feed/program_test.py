@@ -157,11 +157,18 @@ class Feed(RecordTest):
             self.catch_up("--table", "posts", "--did-file", members)
         self.assertEqual((self.posts(), self.sql("select count(*) from varve_gaps")), ([], [0]))
         self.assertIn("--all-accounts", self.catch_up("--table", "posts", code=64))
-        self.pass_posts(15)
-        members.write_text(self.truth.did)
-        self.catch_up("--table", "posts", "--did-file", members, "--history")
-        self.check_posts(0)
-        self.assertIsNone(self.note()["keep_us"])
+
+    def test_a_refused_run_changes_no_setting_and_skips_no_event(self):
+        tables = ["--table", "posts", "--table", "likes"]
+        self.catch_up(*tables, "--from", 1)
+        self.pass_posts(5)
+        before = {file: file.read_bytes() for file in self.archive.iterdir()}
+        self.assertIn("would go stale",
+                      self.catch_up("--table", "posts", "--narrow", "--keep", "1h", code=64))
+        self.assertEqual({file: file.read_bytes() for file in self.archive.iterdir()}, before)
+        self.catch_up(*tables)
+        likes = self.sql("select cast(substr(uri, instr(uri, '/k') + 2) as integer) from likes")
+        self.assertEqual(sorted(likes), list(range(max(len(likes), 5))))
 
     def test_it_stores_its_filter_and_retention(self):
         self.catch_up("--table", "posts", "--collection", LIKE, "--keep", "30d")

@@ -132,6 +132,9 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   options.urls = session.arguments().operands;
   VARVE_ASSIGN(options.record, record_options(session));
   options.record.compress = true;
+  if (options.record.history) {
+    VARVE_ASSIGN(options.record.accounts, account_options(session));
+  }
   VARVE_ASSIGN(options.asked, asked_settings(session, options.record));
   VARVE_ASSIGN(options.remote, serve::remote_options(credential_options(session)));
   VARVE_ASSIGN(options.database, table_options(session.arguments()));
@@ -140,7 +143,6 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   VARVE_ASSIGN(const Target target, target_of(session, *format, options.archive));
   options.database.source.open = open_options(target);
   VARVE_ASSIGN(options.database.source.scan, scan_request(session, target, Face::log));
-  options.database.source.scan.predicate.since_us.reset();  // that option is the recorder's
   return options;
 }
 
@@ -200,9 +202,13 @@ Result<int> keep_feed(Session& session) {
         database_summary(counters.database) +
         (counters.open_gaps != 0 ? "; " + terminal::counted(counters.open_gaps, "open gap") : ""));
   }
-  // A service that is told to stop has done nothing wrong.
-  const bool has_rejected = counters.record.rejected != 0 || counters.database.rejected != 0;
-  return has_rejected && SignalGuard::pending() == 0 ? exit_code(Verdict::damaged) : k_done;
+  if (SignalGuard::pending() != 0) {
+    return k_done;  // a service that is told to stop has done nothing wrong
+  }
+  if (counters.record.rejected != 0 || counters.database.rejected != 0) {
+    return exit_code(Verdict::damaged);
+  }
+  return counters.record.failed_accounts != 0 ? k_accounts_missing : k_done;
 }
 
 std::vector<Option> options_of_feed() {
@@ -225,9 +231,7 @@ std::vector<Option> options_of_feed() {
       {"narrow", "", "stop recording the collections and accounts that this command does not name"},
       {"all-accounts", "", "record all accounts from now on, although the archive had a list"},
       {"history", "",
-       "also fetch the earlier records of each table or account that is added, from the server's "
-       "archive"},
-      {"since", "TIME", "--history: fetch only the events from this time on"},
+       "ask the accounts' own servers for their earlier records, and for those of a gap"},
       {"index", "", "index each sealed segment for fast lookups (stored)"},
       {"no-index", "", "stop indexing (stored)"},
       {"catch-up", "", "stop once the database has caught up with the server"},
@@ -240,7 +244,7 @@ std::vector<Option> options_of_feed() {
       {"trust-database", "", "when loading, keep the changes that the archive has lost"}};
   for (Option& option : recorder_options()) {
     if (lists_word("from did-file seal-size seal-age zstd-dictionary switch-source timeout metrics "
-                   "idle-exit threads api-key-file ca-file",
+                   "idle-exit threads api-key-file ca-file plc relay trust-host max-accounts",
                    option.name)) {
       options.push_back(std::move(option));
     }
@@ -258,7 +262,8 @@ const Registration k_feed({
         "database, until SIGINT or SIGTERM. It does the work of `record` and `export --follow` in "
         "one process, and each run continues where the last one stopped.\n\n"
         "After a crash, damage or an outage, it repairs the archive and fetches the missing time "
-        "again. What no server has stays listed in the table varve_gaps. The archive stores its "
+        "again, with --history also from the accounts' own servers. What no server has stays "
+        "listed in the table varve_gaps. The archive stores its "
         "retention and its filter, and they shrink only by --keep and --narrow.",
     .operands = {{"URL", "a server, http(s)://HOST[:PORT], or its stream, ws(s)://...", false,
                   true}},

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""`varve feed --history` on loopback, against mocks of the accounts' servers."""
+
+import contextlib
+import json
+import pathlib
+import shutil
+import sqlite3
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "accounts"))
+from mock_network import Network, refusal  # noqa: E402
+from mock_stream import Stream  # noqa: E402
+from recording import RecordTest, varve  # noqa: E402
+
+POST, LIKE = "app.bsky.feed.post", "app.bsky.feed.like"
+WEEK_US = 7 * 86400 * 10**6
+
+
+class History(RecordTest):
+    def setUp(self):
+        super().setUp()
+        self.network = self.enterContext(Network())
+        self.ada, self.bob = (self.network.add_account(self.network.add_server()) for _ in range(2))
+        for account, keys in ((self.ada, "abc"), (self.bob, "x")):
+            for key in keys:
+                account.put(POST, key, {"text": key})
+            account.put(LIKE, "like", {})
+        self.stream = self.listen(Stream(self.network))
+        self.database = self.directory / "app.db"
+        self.archive = self.directory / "app.db.archive"
+
+    def feed(self, *options, code=0):
+        return varve("feed", self.stream.url, "-o", self.database, "--table", "posts", "--catch-up",
+                     *options, code=code).stderr
+
+    def history(self, *options, code=0):
+        return self.feed("--history", *self.network.options(), *options, code=code)
+
+    def sql(self, text):
+        with contextlib.closing(sqlite3.connect(self.database)) as database, database:
+            return [row[0] for row in database.execute(text)]
+
+    def posts(self):
+        return "".join(self.sql("select text from posts order by 1"))
+
+    def keep_us(self):
+        return json.loads((self.archive / "varve-feed.json").read_text())["keep_us"]
+
+    def test_an_added_account_and_table_get_their_records(self):
+        members = self.directory / "members"
+        members.write_text(self.ada.did)
+        self.assertIn("the servers of 1 account ", self.history("--did-file", members))
+        self.assertEqual((self.posts(), self.bob.server.requests), ("abc", []))
+        members.write_text(f"{self.ada.did}\n{self.bob.did}\n")
+        options = ["--did-file", members, "--table", "likes"]
+        self.history(*options)
+        self.assertEqual((self.posts(), self.sql("select count(*) from likes")), ("abcx", [2]))
+        self.ada.server.requests.clear()
+        self.history(*options)
+        self.assertEqual(self.ada.server.requests, [])
+        self.feed(*options)
+        self.assertIsNone(self.keep_us())
+
+    def test_a_running_application_gets_its_history_within_the_limit(self):
+        self.assertIn("--relay", self.feed("--history", "--plc", self.network.directory.url,
+                                           code=64))
+        self.assertFalse(self.archive.exists())
+        self.feed()
+        self.ada.put(POST, "d", {"text": "d"})
+        self.assertIn("--max-accounts", self.history("--max-accounts", 1, code=64))
+        self.feed()
+        self.assertEqual((self.posts(), self.keep_us(), self.ada.server.requests),
+                         ("d", WEEK_US, []))
+        self.sql("delete from posts")
+        self.history()
+        self.assertEqual((self.posts(), self.keep_us()), ("abcx", None))
+
+    def test_a_lost_archive_revives_no_row_and_hides_no_deletion(self):
+        self.history()
+        self.sql("delete from posts where text = 'a'")
+        shutil.rmtree(self.archive)
+        with self.network.unseen():
+            self.ada.delete(POST, "b")
+            self.ada.put(POST, "d", {"text": "d"})
+            self.bob.delete(POST, "x")
+        self.bob.is_dormant = True  # only the database knows of this account
+        self.bob.server.hook = lambda _: refusal("InternalServerError", 500)
+        self.assertIn("1 open gap", self.history(code=75))
+        self.assertEqual((self.posts(), self.sql("select count(*) from varve_gaps")), ("cdx", [1]))
+        self.assertIn("1 open gap", self.feed())
+        self.bob.server.hook = lambda _: None
+        self.history()
+        self.assertEqual((self.posts(), self.sql("select count(*) from varve_gaps")), ("cd", [0]))
+
+
+if __name__ == "__main__":
+    unittest.main()

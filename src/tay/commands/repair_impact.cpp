@@ -213,11 +213,17 @@ AffectedJobs SalvageImpact::find_affected(const JobTable& jobs, bool doubts_all,
     const Job& job = jobs.jobs()[i];
     const auto found = traces_.find(job.id);
     const Trace trace = found != traces_.end() ? found->second : Trace();
+    const bool is_held = is_on_hold(holds, job);
+    JobChangeSince change = change_since(job.id, trace, doubts_all);
+    // A hold outlasts its job's cancellation or loss, and applies again if the job comes back.
+    if (is_held && (is_end_lost_ || is_from_backup(job.id))) {
+      change = std::max(change, JobChangeSince::certain);
+    }
     const JobFate fate = fate_of_job({.has_ended = is_terminal(job.state),
                                       // No other end can be followed by a record.
                                       .was_retried = job.state == JobState::discarded,
-                                      .is_held = is_on_hold(holds, job),
-                                      .change = change_since(job.id, trace, doubts_all)});
+                                      .is_held = is_held,
+                                      .change = change});
     affected.add(fate, job.id, trace.left_out.value_or(job.state), jobs.text(job.worker));
     if (holds_jobs_ && (fate == JobFate::runs_again || fate == JobFate::may_run_again)) {
       holds[job.id] = job.inserted_at;

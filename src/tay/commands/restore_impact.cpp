@@ -9,6 +9,7 @@
 #include "model/consequences.hpp"
 #include "tay/commands/affected_jobs.hpp"
 #include "tay/commands/append.hpp"
+#include "tay/commands/salvage_retention.hpp"
 #include "tay/commands/write_steps.hpp"
 #include "tay/queue/hold_file.hpp"
 #include "tay/queue/policy_file.hpp"
@@ -69,9 +70,11 @@ class RestoreComparison {
   std::optional<std::chrono::minutes> other_retention() const {
     return saved_.retention && saved_.retention != old_.retention ? old_.retention : std::nullopt;
   }
-  // Whether the restored store may have another retention than the old one, even so.
-  bool may_change_retention() const {
-    return saved_.retention.has_value() != old_.retention.has_value();
+  // A backup of a Store v1 has no place for it.
+  bool loses_retention() const { return old_.retention && !saved_.retention; }
+  // The backup's, if the old store shows none.
+  std::optional<std::chrono::minutes> returning_retention() const {
+    return old_.retention ? std::nullopt : saved_.retention;
   }
 
  private:
@@ -141,9 +144,12 @@ std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string
                                         const std::string& replaced, bool carries_over) {
   RestoreComparison comparison(files, backup, replaced);
   std::vector<Consequence> out = std::move(comparison.affected).consequences(carries_over);
-  if (carries_over && comparison.may_change_retention()) {
+  if (carries_over && comparison.loses_retention()) {
     out.push_back({"retention_lost", model::Harm::changed, model::Bound::exact, 1,
                    "the queue's retention cannot be carried over, so the backup's applies"});
+  }
+  if (const auto retention = comparison.returning_retention(); retention && carries_over) {
+    out.push_back(retention_from_copy(*retention));
   }
   // carry_over() then leaves the backup's.
   const auto has_policies = [&files](const std::string& store) {

@@ -35,6 +35,13 @@ std::optional<Manifest> manifest_with_one_bit_corrected(const Snapshot& snapshot
 
 }  // namespace
 
+Consequence retention_from_copy(std::chrono::minutes retention) {
+  return {"follow_up", model::Harm::none, model::Bound::exact, 1,
+          "the retention is that of the copy, " + retention_text(retention) +
+              "; if you changed it since, run `varve compact STORE --retention TIME` "
+              "before you start a worker"};
+}
+
 Manifest manifest_with_retention(io::FileSystem& files, const Snapshot& snapshot,
                                  const SalvageRequest& request, SalvageReport& report) {
   if (snapshot.v2->manifest) {
@@ -44,11 +51,7 @@ Manifest manifest_with_retention(io::FileSystem& files, const Snapshot& snapshot
     return *corrected;
   }
   if (const auto copied = find_manifest_in_backups(files, snapshot, request)) {
-    model::add_consequence(
-        report, {"follow_up", model::Harm::none, model::Bound::exact, 1,
-                 "the retention is that of the copy, " + retention_text(retention_of(*copied)) +
-                     "; if you changed it since, run `varve compact STORE --retention TIME` "
-                     "before you start a worker"});
+    model::add_consequence(report, retention_from_copy(retention_of(*copied)));
     return *copied;
   }
   model::add_consequence(

@@ -2,6 +2,8 @@
 // The retention of a rebuilt epoch. Only the manifest stores it, and that may be the damaged file.
 #pragma once
 
+#include <chrono>
+
 #include "tay/read/v2_root.hpp"
 #include "varve/salvage.hpp"
 
@@ -12,5 +14,8 @@ namespace varve::tay {
 // consequence to `report`.
 Manifest manifest_with_retention(io::FileSystem& files, const Snapshot& snapshot,
                                  const SalvageRequest& request, SalvageReport& report);
+
+// Tells the operator that the repaired queue has a backup's retention.
+Consequence retention_from_copy(std::chrono::minutes retention);
 
 }  // namespace varve::tay

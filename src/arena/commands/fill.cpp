@@ -8,8 +8,10 @@
 #include "arena/codec/codec.hpp"
 #include "arena/codec/generation_name.hpp"
 #include "arena/commands/append.hpp"
+#include "arena/commands/salvage_files.hpp"
 #include "arena/log/consumer_place.hpp"
 #include "arena/log/record_index.hpp"
+#include "arena/read/later_generations.hpp"
 #include "arena/read/store_map.hpp"
 #include "base/compression.hpp"
 #include "engine/fill/fill_rules.hpp"
@@ -128,9 +130,34 @@ Result<LogPlace> skip_dropped_segment(const model::FillWork& work, const StoreMa
   return is_dropped ? LogPlace{begin.segment + 1, 0} : begin;
 }
 
+// Without CURRENT, the log's own directory passes for the live generation. Segments that were put
+// there would hide the real one.
+Result<StoreMap> map_to_fill(const model::FillWork& work) {
+  VARVE_ASSIGN(StoreMap salvaged, map_for_salvage(work.files, work.store, work.request));
+  if (!salvaged.arena->identity_of(staged_pointer_name(salvaged.live_name))) {
+    return salvaged;
+  }
+  return map_store(work.files, work.store, MapOptions::of(work.request.options));
+}
+
+// Records that were dropped lazily are not missed if the offer is declined.
+Result<void> discount_dropped_records(model::FillWork& work) {
+  if (std::ranges::all_of(work.offers, &model::Offer::is_proven)) {
+    return {};
+  }
+  VARVE_ASSIGN(const StoreMap own, map_to_fill(work));
+  for (model::Offer& offer : work.offers) {
+    const auto segment = segment_number(io::split_path(offer.file).name);
+    if (!offer.is_proven() && segment &&
+        LogPlace{*segment, offer.patch.offset + offer.patch.length} <= own.start.place) {
+      offer.records = 0;
+    }
+  }
+  return {};
+}
+
 Result<std::vector<model::LogFile>> paired_segments(const model::FillWork& work) {
-  VARVE_ASSIGN(const StoreMap own,
-               map_store(work.files, work.store, MapOptions::of(work.request.options)));
+  VARVE_ASSIGN(const StoreMap own, map_to_fill(work));
   VARVE_ASSIGN(const StoreMap copy, map_store(work.copy_files, work.copy));
   if (!own.live || !copy.live || copy.segments.empty()) {
     return fail(ErrorCode::damaged, "fill-from", "the store or the copy names no usable log");
@@ -248,6 +275,10 @@ struct ArenaFillRules final : model::LogFillRules {
   }
   Result<void> fit_side_file(const model::FillWork& work, model::Offer& offer) const override {
     return fit_older_place(work, offer);
+  }
+  Result<void> make_offers(model::FillWork& work) const override {
+    VARVE_TRY(LogFillRules::make_offers(work));
+    return discount_dropped_records(work);
   }
   std::string_view thorough_option() const override { return "keep-frames-behind-end"; }
   bool repeats_records() const override { return true; }

@@ -261,10 +261,12 @@ bool settle_numbers(const StoreMap& map, NumberFate numbers, SalvageReport& repo
            !io::split_path(finding.file).name.starts_with(k_manifest_name);
   });
   // A generation that was never published is older than the log that went on without it.
+  const auto published = std::ranges::count_if(by_age(map), [&map](const std::string& name) {
+    return !map.arena->identity_of(staged_pointer_name(name));
+  });
   const bool may_be_superseded =
       map.pointer != map.live_sub &&
-      (map.generations.size() + (map.arena_has_segments ? 1 : 0) > 1 ||
-       map.arena->identity_of(staged_pointer_name(map.live_name)).has_value());
+      (published > 1 || map.arena->identity_of(staged_pointer_name(map.live_name)).has_value());
   if (may_be_superseded) {
     model::add_consequence(
         report, {"other_generation", Harm::wrong, Bound::at_most, report.kept.records,

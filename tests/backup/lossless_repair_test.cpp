@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "engine/backup/replacement_marks.hpp"
+#include "engine/replace/staging_directory.hpp"
 #include "io/join.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "model/descriptor.hpp"
@@ -148,6 +149,27 @@ TEST_P(LosslessRepair, ASalvageThatLosesRecordsIsNone) {
   store.harm_record();
   EXPECT_FALSE(model::loses_no_record(store.repair({})));
   EXPECT_FALSE(store.exists(store.k_note));
+}
+
+TEST_P(LosslessRepair, IsNotedIfAndOnlyIfAKillComesAfterItsSwap) {
+  RepairedStore store(GetParam());
+  store.harm_record();
+  const auto marks = [&] {
+    return done(model::read_marks(store.format.descriptor().entries, store.disk, store.k_path));
+  };
+  const model::ReplacementMarks before = marks();
+  for (std::uint64_t call = 0; !store.is_clean(store.disk); ++call) {
+    store.disk.die_at(call);
+    std::ignore = store.fill(store.disk, {{"fill-from", "/backups"}});
+    ASSERT_TRUE(store.disk.died());
+    store.disk.die_at(std::nullopt);
+    model::StagingDirectory::clear_abandoned(store.disk, store.k_path);
+    const model::Replacements since = model::replacements_between(before, marks());
+    ASSERT_FALSE(since.may_have_lost_records()) << call;
+    ASSERT_EQ(since.repaired_losslessly, store.is_clean(store.disk)) << call;
+    done(model::settle_pending_note(store.disk, store.k_path));
+  }
+  EXPECT_TRUE(store.exists(store.k_note));
 }
 
 TEST(LosslessRepairOfALog, LetsGoOfABackupThatLacksTheFirstSegment) {

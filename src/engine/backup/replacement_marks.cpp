@@ -52,6 +52,11 @@ std::string history_beside(const std::string& store) {
   return io::join(split.parent, '.' + split.name + std::string(k_history_suffix));
 }
 
+std::string history_pending(const std::string& store) {
+  const io::SplitPath split = io::split_path(store);
+  return history_beside(io::join(split.parent, split.name + ".varve-pending"));
+}
+
 std::string history_inside(const std::string& store) {
   return io::join(store, std::string(k_history_suffix));
 }
@@ -78,8 +83,43 @@ std::optional<HistoryNote> read_history_note(io::FileSystem& files, const std::s
   return note;
 }
 
+// 0 if it is unknown.
+std::uint64_t birth_at(io::FileSystem& files, const std::string& path) {
+  const io::SplitPath split = io::split_path(path);
+  const auto parent = files.open_directory(split.parent);
+  return parent ? io::birth_of(**parent, split.name) : 0;
+}
+
+// Nullopt unless the swap that it announces has happened.
+std::optional<HistoryNote> fulfilled_pending_note(io::FileSystem& files, const std::string& store) {
+  const auto note = read_history_note(files, history_pending(store));
+  return note && note->birth == birth_at(files, store) ? note : std::nullopt;
+}
+
+Result<void> write_history_note(io::FileSystem& files, const std::string& store,
+                                const std::string& path, const HistoryNote& note) {
+  VARVE_ENSURE(!note.repair.empty());
+  const io::SplitPath split = io::split_path(store);
+  VARVE_ASSIGN(const auto parent, files.open_directory(split.parent));
+  const io::SplitPath place = io::split_path(path);
+  VARVE_ASSIGN(const auto home, files.open_directory(place.parent));
+  // It needs no staging name, because a torn note counts as none.
+  std::ignore = home->remove_file(place.name);
+  VARVE_ASSIGN(const auto file, home->open_file(place.name, io::OpenMode::create_exclusive));
+  if (auto access = io::access_of(*parent, split.name)) {
+    access->mode &= 0666U;
+    io::set_access(*file, *access);  // the nightly backup may run as the store's owner
+  }
+  VARVE_TRY(file->write_at(base::as_bytes(note.text()), 0));
+  VARVE_TRY(file->sync());
+  return home->sync();
+}
+
 // The later of the two, since a store may have become a mount point, or have ceased to be one.
 std::optional<HistoryNote> history_of_store(io::FileSystem& files, const std::string& store) {
+  if (auto pending = fulfilled_pending_note(files, store)) {
+    return pending;
+  }
   const auto beside = read_history_note(files, history_beside(store));
   const auto inside = read_history_note(files, history_inside(store));
   return inside && (!beside || inside->repair > beside->repair) ? inside : beside;
@@ -90,6 +130,16 @@ std::string time_of_original(const std::string& name) {
   const std::size_t time = name.find_first_of("0123456789", name.find(k_original_infix));
   return time == std::string::npos || name.ends_with(k_lost_and_found_suffix) ? ""
                                                                               : name.substr(time);
+}
+
+HistoryNote note_of_repair(std::uint64_t birth, const std::string& original,
+                           const ReplacementMarks& before) {
+  std::string time = time_of_original(original);
+  // A second repair within one second must sort after the first, but before an original TIME-2.
+  if (!time.empty() && before.last_lossless_repair.starts_with(time)) {
+    time = before.last_lossless_repair + '+';
+  }
+  return {birth, time, before.birth, before.last_repair};
 }
 
 // Adds the originals in `folder` whose names begin with `prefix`.
@@ -137,15 +187,18 @@ Result<ReplacementMarks> read_marks(EntryRules rules, io::FileSystem& files,
       VARVE_TRY(add_originals(files, origin, folder, "", marks));
     }
   }
-  if (const auto parent = files.open_directory(split.parent)) {
-    marks.birth = io::birth_of(**parent, split.name);
-  }
+  marks.birth = birth_at(files, origin);
   // The note outlives the original, which the operator may delete at once.
   if (const auto note = history_of_store(files, origin)) {
     marks.last_lossless_repair = std::max(marks.last_lossless_repair, note->repair);
     marks.birth = marks.birth == note->birth ? note->earlier_birth : marks.birth;
   }
   return marks;
+}
+
+bool is_made_by_lossless_repair(io::FileSystem& files, const std::string& store) {
+  const auto note = history_of_store(files, store);
+  return note && note->birth != 0 && note->birth == birth_at(files, store);
 }
 
 Replacements replacements_between(ReplacementMarks then, const ReplacementMarks& now) {
@@ -161,9 +214,14 @@ Replacements replacements_between(ReplacementMarks then, const ReplacementMarks&
 }
 
 bool loses_no_record(const SalvageReport& report) {
-  // A torn end counts too, because a cut file can look the same.
-  if (report.missing_bytes() != 0 || report.unknown_records != 0 || report.lost.records != 0 ||
-      report.absent_bytes != 0 || report.absent_unknown) {
+  // Omitted bytes may be a header or dropped records. But a cut file can look like a torn end,
+  // and an entry from a backup may lack later changes.
+  const bool omits_bytes = report.missing_bytes() != 0 || report.unknown_records != 0 ||
+                           report.absent_bytes != 0 || report.absent_unknown;
+  const auto leaves_doubt = [](const Consequence& one) {
+    return base::lists_word("end_unfinished entries_from_backup", one.code);
+  };
+  if (omits_bytes && std::ranges::any_of(report.consequences, leaves_doubt)) {
     return false;
   }
   // Jobs are held only if events of theirs may be lost.
@@ -172,27 +230,40 @@ bool loses_no_record(const SalvageReport& report) {
   });
 }
 
+Result<void> announce_lossless_repair(io::FileSystem& files, const std::string& store,
+                                      const std::string& staged, const std::string& kept,
+                                      const ReplacementMarks& before) {
+  const std::string original = io::split_path(kept).name;
+  const std::uint64_t birth = birth_at(files, staged);
+  if (is_inner_original(original) || birth == 0 || birth == birth_at(files, store)) {
+    return {};
+  }
+  return write_history_note(files, store, history_pending(store),
+                            note_of_repair(birth, original, before));
+}
+
+Result<bool> settle_pending_note(io::FileSystem& files, const std::string& store) {
+  const io::SplitPath place = io::split_path(history_pending(store));
+  VARVE_ASSIGN(const auto home, files.open_directory(place.parent));
+  if (!home->identity_of(place.name)) {
+    return false;
+  }
+  const bool counts = fulfilled_pending_note(files, store).has_value();
+  if (counts) {
+    VARVE_TRY(home->rename(place.name, *home, io::split_path(history_beside(store)).name));
+  } else {
+    VARVE_TRY(home->remove_file(place.name));
+  }
+  VARVE_TRY(home->sync());
+  return counts;
+}
+
 Result<void> note_lossless_repair(io::FileSystem& files, const std::string& store,
                                   const std::string& kept, const ReplacementMarks& before) {
-  const io::SplitPath split = io::split_path(store);
   const std::string original = io::split_path(kept).name;
-  VARVE_ASSIGN(const auto parent, files.open_directory(split.parent));
-  const HistoryNote note{io::birth_of(*parent, split.name), time_of_original(original),
-                         before.birth, before.last_repair};
-  VARVE_ENSURE(!note.repair.empty());
-  const io::SplitPath place =
-      io::split_path(is_inner_original(original) ? history_inside(store) : history_beside(store));
-  VARVE_ASSIGN(const auto home, files.open_directory(place.parent));
-  // It needs no staging name, because a torn note counts as none.
-  std::ignore = home->remove_file(place.name);
-  VARVE_ASSIGN(const auto file, home->open_file(place.name, io::OpenMode::create_exclusive));
-  if (auto access = io::access_of(*parent, split.name)) {
-    access->mode &= 0666U;
-    io::set_access(*file, *access);  // the nightly backup may run as the store's owner
-  }
-  VARVE_TRY(file->write_at(base::as_bytes(note.text()), 0));
-  VARVE_TRY(file->sync());
-  return home->sync();
+  return write_history_note(
+      files, store, is_inner_original(original) ? history_inside(store) : history_beside(store),
+      note_of_repair(birth_at(files, store), original, before));
 }
 
 }  // namespace varve::model

@@ -34,6 +34,9 @@ struct ReplacementMarks {
 Result<ReplacementMarks> read_marks(EntryRules rules, io::FileSystem& files,
                                     const std::string& origin);
 
+// Whether the files at `store` are those that a repair without a loss has put there.
+bool is_made_by_lossless_repair(io::FileSystem& files, const std::string& store);
+
 struct Replacements {
   bool recreated = false;  // the store's file or directory is another one
   bool repaired = false;   // a repair has kept an original, and may have lost records
@@ -45,12 +48,23 @@ struct Replacements {
 // What has happened to a store between the two times.
 Replacements replacements_between(ReplacementMarks then, const ReplacementMarks& now);
 
-// Whether a salvage gives up nothing, by its report. The caller must also know that it took no
-// unproven bytes, and chose no older state.
+// Whether a salvage gives up nothing, by the consequences that it states. The caller must also know
+// that it took no unproven bytes, and chose no older state.
 bool loses_no_record(const SalvageReport& report);
 
-// Step 2, after the swap that has moved the original of `store` to `kept`. `before` are the marks
-// that were read under the repair's lock. Durable on success; a failure leaves the store alone.
+// Step 2 must survive a kill right after the swap. So this first writes a pending note, which
+// counts only once `staged` has become the store. It does nothing where creation times cannot show
+// that.
+Result<void> announce_lossless_repair(io::FileSystem& files, const std::string& store,
+                                      const std::string& staged, const std::string& kept,
+                                      const ReplacementMarks& before);
+// Makes a pending note the store's note if it counts, and otherwise removes it. Returns whether it
+// counted. The caller holds the store.
+Result<bool> settle_pending_note(io::FileSystem& files, const std::string& store);
+
+// Step 2 without a pending note, after the swap that has moved the original of `store` to `kept`.
+// `before` are the marks that were read under the repair's lock. Durable on success; a failure
+// leaves the store alone.
 Result<void> note_lossless_repair(io::FileSystem& files, const std::string& store,
                                   const std::string& kept, const ReplacementMarks& before);
 

@@ -336,6 +336,14 @@ bool FilledStore::alters(const std::string& file) const {
          });
 }
 
+Result<std::unique_ptr<io::FileSystem>> FilledStore::filled_files() const {
+  auto filled = std::make_unique<Overlay>(files_);
+  for (const Offer& offer : taken_) {
+    VARVE_TRY(filled->add(path_in(path_, offer.file), offer.patch));
+  }
+  return std::unique_ptr<io::FileSystem>(std::move(filled));
+}
+
 Result<SalvageReport> FilledStore::copy_exactly(const SalvageRequest& request,
                                                 FindingSink& findings) {
   VARVE_ASSERT(survey_.report);

@@ -69,6 +69,9 @@ class SalvageSource {
   // Whether this file of the store reads differently here, so that the new store must not share it.
   virtual bool alters(const std::string& file) const = 0;
 
+  // The file system with the store as it is filled. What is read there has no effect on a later
+  // salvage(). It must not outlive this object.
+  virtual Result<std::unique_ptr<io::FileSystem>> filled_files() const = 0;
   // Both are empty if open() has read nothing.
   virtual const FillOutcome& outcome() const = 0;
   // The errors and warnings that remain after the filling, those of side files included.

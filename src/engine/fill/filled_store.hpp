@@ -28,6 +28,7 @@ class FilledStore final : public SalvageSource {
   Result<SalvageReport> salvage(const SalvageRequest& request, FindingSink& findings) override;
   bool is_copied_exactly() const override { return is_exact_; }
   bool alters(const std::string& file) const override;
+  Result<std::unique_ptr<io::FileSystem>> filled_files() const override;
   const FillOutcome& outcome() const override { return outcome_; }
   const std::vector<Finding>& faults() const override { return survey_.faults; }
 

@@ -61,7 +61,8 @@ class InPlaceSalvage {
         request_(trial.request),
         source_(trial.source),
         faults_(trial.faults),
-        report_(trial.report) {
+        report_(trial.report),
+        lacks_saved_records_(trial.lacks_saved_records) {
     request_.max_loss = {};  // the dry run has checked it
   }
 
@@ -82,17 +83,21 @@ class InPlaceSalvage {
     replacement.confirm = [&](const std::string& staged, const std::string& kept) -> Result<void> {
       VARVE_TRY(rewrite_receipt(staged, kept));
       VARVE_TRY(guard.share_access(staged, log_files()));
+      if (marks && is_lossless()) {
+        VARVE_TRY(announce_lossless_repair(files_, path_, staged, kept, *marks));
+      }
       return guard.confirm_unchanged();
     };
     auto replaced = replace_whole(
         files_, request_.environment != nullptr ? *request_.environment : io::system_environment(),
         replacement);
+    const bool is_noted = settle_pending_note(files_, path_).value_or(false);
     if (!replaced) {
       return std::unexpected(io::explain_full_disk(
           std::move(replaced).error(), *volume,
           guard.allocated_bytes() - std::min(guard.allocated_bytes(), shared_bytes())));
     }
-    if (marks && is_lossless()) {  // without the note, more backups are kept
+    if (marks && is_lossless() && !is_noted) {  // without the note, more backups are kept
       std::ignore = note_lossless_repair(files_, path_, replaced->kept, *marks);
     }
     return SalvagedInPlace{std::move(report_), replaced->kept};
@@ -100,6 +105,13 @@ class InPlaceSalvage {
 
  private:
   bool is_lossless() const {
+    // A document's or a queue's records may be superseded, or be made good from a backup.
+    const FormatDescriptor& format = format_.descriptor();
+    const bool lacks_records = !format.entries.empty() && format.job_queue == nullptr &&
+                               report_.lost.records + report_.set_aside.records != 0;
+    if (lacks_saved_records_ || lacks_records) {
+      return false;
+    }
     return loses_no_record(report_) && source_->outcome().unproven_bytes == 0 &&
            source_->outcome().untaken_records == 0 &&
            as_opened(format_, request_).options == request_.options;
@@ -239,6 +251,7 @@ class InPlaceSalvage {
   std::shared_ptr<SalvageSource> source_;
   const SalvageFaults& faults_;
   SalvageReport report_;
+  bool lacks_saved_records_;
   std::set<std::string> intact_;
 };
 
@@ -258,6 +271,9 @@ Result<HeldStore> HeldStore::take(const Format& format, io::FileSystem& files,
   }
   VARVE_TRY(files.identity_of(store));
   VARVE_ASSIGN(StoreGuard guard, StoreGuard::take(format, files, store, request));
+  if (!request.dry_run) {
+    std::ignore = settle_pending_note(files, store);  // of a repair that was killed
+  }
   return HeldStore(format, files, std::move(store), std::move(guard));
 }
 

@@ -44,6 +44,7 @@ struct SalvageTrial {
   SalvageRequest request;
   SalvageReport report;
   SalvageFaults faults;
+  bool lacks_saved_records = false;  // a backup shows a loss that the report cannot
 };
 
 // Runs SalvageSource::salvage(), and fails as it does. `findings` may be null.

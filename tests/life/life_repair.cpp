@@ -15,12 +15,6 @@ constexpr std::int64_t k_typing_ns = 2'000'000'000;
 constexpr int k_still_damaged = 2;  // exit codes
 constexpr int k_io_error = 74;
 
-// Damage can keep the store from being compared with its backups. A loss that only they show is
-// then reported after the repair, which has not caused it.
-bool finds_loss_afterwards(const RepairRun& done) {
-  return text_at(done.report, "consequences.0.code") == "backup_has_more" && !done.claims_no_harm();
-}
-
 class RepairingOperator {
  public:
   RepairingOperator(ProductLife& life, const RepairCall& call) : life_(life), call_(call) {}
@@ -38,7 +32,7 @@ class RepairingOperator {
       const Printed::Command consent = reads_text ? read_consent(plan) : consent_for(plan);
       plan = crashes ? interrupt(plan, consent) : carry_out(plan, consent);
     } else if (plan.end == RepairRun::End::repaired) {
-      VARVE_RULE(told_beforehand, plan.claims_no_harm() || finds_loss_afterwards(plan),
+      VARVE_RULE(told_beforehand, plan.claims_no_harm(),
                  "a harmful repair did not ask\n" + plan.printed.text());
     }
     if (plan.end == RepairRun::End::repaired) {
@@ -153,8 +147,8 @@ class RepairingOperator {
     for (const std::string_view member : {"method", "needs", "consequences"}) {
       VARVE_RULE(
           told_beforehand,
-          (member == "consequences" && finds_loss_afterwards(done)) ||
-              json_at(plan.report, member).text() == json_at(done.report, member).text(),
+
+          json_at(plan.report, member).text() == json_at(done.report, member).text(),
           "the repair differs from its plan\n" + plan.printed.text() + '\n' + done.printed.text());
     }
     return done;
@@ -175,7 +169,7 @@ class RepairingOperator {
   }
 
   void check_that_trouble_ends(const RepairRun& done) {
-    if (!life_.one_in(2) || finds_loss_afterwards(done)) {
+    if (!life_.one_in(2)) {
       return;
     }
     const RepairRun again = parsed(unchanging({"--json", "--dry-run"}));

@@ -349,11 +349,12 @@ void run_lives(const LifePlan& plan) {
   }
 }
 
-void run_life(const LifePlan& plan, std::uint64_t seed, const std::string& must_occur) {
+void run_life(const LifePlan& plan, std::uint64_t seed, const std::string& must_occur,
+              bool uses_repair) {
   LifePlan pinned = plan;
-  pinned.make = [&plan](std::uint64_t own_seed) {
+  pinned.make = [&plan, uses_repair](std::uint64_t own_seed) {
     std::unique_ptr<ProductLife> life = plan.make(own_seed);
-    life->uses_repair = false;
+    life->uses_repair = uses_repair;
     return life;
   };
   LifeRunner runner(pinned);

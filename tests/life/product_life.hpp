@@ -192,8 +192,8 @@ struct LifePlan {
 // Runs the lives, and prints the numbers of steps and damages, and the tally. A broken rule fails
 // the running test with its seed and a shortened story.
 void run_lives(const LifePlan& plan);
-// One life that is kept for a rare event or pair, and fails if that no longer occurs in it. Its
-// operator does not use `repair`.
-void run_life(const LifePlan& plan, std::uint64_t seed, const std::string& must_occur);
+// One life that is kept for a rare event or pair, and fails if that no longer occurs in it.
+void run_life(const LifePlan& plan, std::uint64_t seed, const std::string& must_occur,
+              bool uses_repair = false);
 
 }  // namespace varve::test

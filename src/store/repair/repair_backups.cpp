@@ -80,11 +80,18 @@ bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::s
 
 // A program that finds no store may create an empty one, which must not pass for the old one.
 Result<void> refuse_successor(const Format& format, io::FileSystem& files, const std::string& store,
-                              const StoreBackup& backup, const OpenOptions& options) {
-  const auto marks =
-      model::read_marks(format.descriptor().entries, files, model::absolute_origin(files, store));
-  // A salvage that renumbers a queue gives it a new id too.
-  if (!marks || !marks->last_repair.empty() ||
+                              const StoreBackup& backup, std::span<const StoreBackup> all,
+                              const OpenOptions& options) {
+  const std::string origin = model::absolute_origin(files, store);
+  const auto marks = model::read_marks(format.descriptor().entries, files, origin);
+  const std::string id = store_id_of(format, files, store);
+  const auto is_its_own = [&](const StoreBackup& one) {
+    return !id.empty() && id == store_id_of(format, files, one.path);
+  };
+  // A salvage that renumbers a queue gives it a new id too, and a restore may bring back an old
+  // one.
+  if (!marks || !marks->last_repair.empty() || model::is_made_by_lossless_repair(files, origin) ||
+      std::ranges::any_of(all, is_its_own) ||
       kinship_of(format, files, store, backup, options).value_or(model::Kinship::unknown) !=
           model::Kinship::other_store) {
     return {};
@@ -174,7 +181,7 @@ Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::Fi
   }
   for (const StoreBackup& backup : backups) {
     if (backup.replaced_since) {  // the operator has seen what that repair or restore gave up
-      VARVE_TRY(refuse_successor(format, files, store, backup, options));
+      VARVE_TRY(refuse_successor(format, files, store, backup, backups, options));
       break;
     }
     if (!backup.verified) {  // it has the damage that the store had then

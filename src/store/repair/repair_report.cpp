@@ -72,7 +72,7 @@ constexpr Phrase k_doubts[] = {
 constexpr Phrase k_next_steps[] = {
     {"bad_sectors unreadable_bytes", "check the disk"},
     {"fault_remains", "run `varve verify STORE` for the fault that remains"},
-    {"backup_has_more", "run the repair again, to see whether those can come back"},
+    {"backup_has_more", "keep the backup that has more"},
     {"unproven_records", "check the log's last records"},
     {"tenants_remain", "repair the data directory again, for its other tenants"},
     {"jobs_held", "review `varve job list STORE --held`"},

@@ -8,8 +8,8 @@
 #include "base/words.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/fill_rules.hpp"
-#include "engine/salvage_context.hpp"
 #include "model/descriptor.hpp"
+#include "store/repair/restore_count.hpp"
 
 namespace varve::store {
 
@@ -26,6 +26,12 @@ constexpr RepairFacts k_no_way = {
 
 constexpr const char* k_hold_option = "hold";
 constexpr const char* k_unproven_end_code = "end_unproven";
+
+// Of a salvage that holds jobs. Two such ways can hold the same jobs, but in different states.
+std::uint64_t events_set_aside(const RepairWay& way) {
+  const bool holds = way.kind == WayKind::salvage && has_code(way.consequences, "jobs_held");
+  return holds && way.trial ? way.trial->report.set_aside.records : 0;
+}
 
 bool have_same_counts(const RepairWay& one, const RepairWay& other) {
   return std::ranges::equal(one.consequences, other.consequences,
@@ -52,6 +58,11 @@ std::uint64_t count_with_code(const std::vector<Consequence>& all, std::string_v
 
 bool has_code(const std::vector<Consequence>& all, std::string_view code) {
   return std::ranges::find(all, code, &Consequence::code) != all.end();
+}
+
+Consequence loss_shown_by(const std::string& backup) {
+  return {"backup_has_more", Harm::lost, Bound::at_least, 0,
+          backup + " has records that the store lacks"};
 }
 
 bool is_clean_by_itself(const model::SalvageTrial& trial) {
@@ -124,7 +135,13 @@ RepairWay RepairWays::way_of(WayKind kind, model::WayOptions added,
       std::ranges::any_of(format_.descriptor().other_readings, [&](const model::OtherReading& one) {
         return way.added.contains(std::string(one.option));
       });
+  // The doubt is the same for each way, so it must not favour the one that keeps fewer records.
+  if (has_code(way.consequences, "other_generation")) {
+    way.facts.wrong.count -= count_with_code(way.consequences, "other_generation");
+    way.facts.discards_newer = true;
+  }
   way.trial = std::move(trial);
+  way.facts.delayed.count += events_set_aside(way);
   return way;
 }
 
@@ -151,7 +168,8 @@ void RepairWays::add_offered_ways() {
   for (const model::WayOptions& added : offers) {
     auto way = try_way(WayKind::salvage, added);
     if (way && std::ranges::none_of(ways_, [&](const RepairWay& earlier) {
-          return have_same_counts(earlier, *way);
+          return have_same_counts(earlier, *way) &&
+                 events_set_aside(earlier) <= events_set_aside(*way);
         })) {
       ways_.push_back(*std::move(way));
     }
@@ -178,6 +196,11 @@ void RepairWays::add_thorough_ways() {
     if (!way || now <= kept) {
       continue;
     }
+    // The plain salvage also loses whatever this one finds to be lost among those records.
+    RepairFacts& plain = ways_.front().facts;
+    plain.lost.count = std::max(plain.lost.count, way->facts.lost.count + now - kept);
+    plain.lost.unknown_parts = std::max(plain.lost.unknown_parts, way->facts.lost.unknown_parts);
+    plain.discards_newer = true;
     if (!are_committed) {
       way->facts.is_unproven = true;
       way->consequences.push_back(
@@ -235,32 +258,11 @@ void RepairWays::add_unproven_way() {
   if (facts.is_counted) {
     for (RepairWay& other : ways_) {
       other.facts.lost.count += regained;
+      other.facts.lost.unknown_parts =
+          std::max(other.facts.lost.unknown_parts, facts.lost.unknown_parts);
     }
   }
   ways_.push_back(*std::move(way));
-}
-
-std::vector<Consequence> RepairWays::count_restore(const RepairWay& best,
-                                                   const std::string& backup) const {
-  std::vector<Consequence> counts;
-  if (!best.trial || !has_code(best.consequences, "entries_kept")) {
-    return counts;
-  }
-  SalvageRequest request = best.trial->request;
-  request.target.clear();
-  request.max_loss = {};
-  model::change_context(request).compared_backup = backup;
-  FindingList ignored(0);
-  const auto report = best.trial->source->salvage(request, ignored);
-  for (Consequence one : report ? report->consequences : std::vector<Consequence>()) {
-    if (one.code == model::k_restore_undoes) {
-      one.code = "changes_undone";
-      counts.push_back(std::move(one));
-    } else if (one.code == model::k_restore_regains) {
-      counts.push_back(std::move(one));
-    }
-  }
-  return counts;
 }
 
 void RepairWays::weigh_restore(const std::string& backup) {
@@ -269,20 +271,38 @@ void RepairWays::weigh_restore(const std::string& backup) {
   if (!model::consent_needed(best.facts).harm) {
     return;
   }
-  RepairWay restore{.kind = WayKind::restore, .consequences = count_restore(best, backup)};
+  const bool is_document = format_.descriptor().entries.empty();
+  auto count = best.trial ? count_restore(format_, path_, *best.trial, backup) : std::nullopt;
+  // A backup that has any live record is better than an empty log, or than no repair.
+  if (count && !is_document &&
+      (best.facts.may_invent || (best.facts.keeps_nothing && count->regained != 0))) {
+    count.reset();
+  }
+  RepairWay restore{.kind = WayKind::restore};
   RepairFacts& facts = restore.facts;
-  facts.is_counted = !restore.consequences.empty();
-  if (facts.is_counted) {
+  facts.is_counted = count.has_value();
+  if (count) {
+    restore.consequences = count->consequences;
     // The backup shows how large an unknown loss is at least. The restore shares the rest of it.
-    const std::uint64_t regained = count_with_code(restore.consequences, model::k_restore_regains);
-    const std::uint64_t undone = count_with_code(restore.consequences, "changes_undone");
-    unseen_loss_ = regained - std::min(regained, best.facts.lost.count);
+    unseen_loss_ = count->regained - std::min(count->regained, best.facts.lost.count);
     facts.lost = best.facts.lost;
-    facts.lost.count += unseen_loss_ + undone;
-    facts.lost.count -= regained;
-    facts.discards_newer = undone != 0 || best.facts.discards_newer;
+    facts.lost.count += unseen_loss_ + count->undone + count->revived + count->reused;
+    facts.lost.count -= count->regained;
+    facts.discards_newer = count->undone != 0 || best.facts.discards_newer;
+    facts.is_unproven = count->is_unproven;
     // The damage may hide later changes, so even a restore that undoes nothing may lose some.
     facts.delayed.unknown_parts = 1;
+    if (!is_document) {
+      // It takes consumers, jobs and schedules back at least as far as the salvage does.
+      const RepairFacts stated =
+          model::facts_of(model::restore_consequences(format_, files_, backup, path_, true));
+      facts.wrong = best.facts.wrong;
+      facts.wrong.count = std::max(facts.wrong.count, stated.wrong.count);
+      facts.changed = best.facts.changed;
+      facts.delayed.count = std::max(best.facts.delayed.count, stated.delayed.count);
+      // After damage of unknown size, any intact record may be newer than the backup.
+      facts.discards_newer = facts.discards_newer || best.facts.lost.unknown_parts != 0;
+    }
   } else {
     facts.lost.unknown_parts = 1;
     facts.discards_newer = !best.trial || !best.facts.keeps_nothing ||
@@ -300,6 +320,15 @@ void RepairWays::weigh_restore_of_superset() {
 void RepairWays::withdraw_restore() {
   std::erase_if(ways_, [](const RepairWay& way) { return way.kind == WayKind::restore; });
   unseen_loss_ = 0;
+}
+
+void RepairWays::add_loss_shown_by(const std::string& backup, std::size_t index) {
+  RepairWay& way = ways_.at(index);
+  way.consequences.push_back(loss_shown_by(backup));
+  ++way.facts.lost.unknown_parts;
+  if (way.trial) {
+    way.trial->lacks_saved_records = true;
+  }
 }
 
 void RepairWays::rule_out(std::size_t index) {

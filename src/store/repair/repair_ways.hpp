@@ -3,10 +3,9 @@
 //
 //   1. Make a dry run of each way to salvage that the format offers, after any proven fill.
 //   2. If a copy has more than can be proven, make a dry run that takes that too. What it regains
-//   is
-//      a loss of every other way.
-//   3. If the best of these does harm, add the restore of a backup. A document counts what that
-//      would undo and regain; for other stores the harm of a restore is not counted.
+//      is a loss of every other way.
+//   3. If the best of these does harm, add the restore of a backup, with what that would undo and
+//      regain (restore_count.hpp).
 //   4. If only an unfinished write is to be removed, the format's own recovery does that in place.
 #pragma once
 
@@ -56,6 +55,8 @@ class RepairWays {
   // The same for a backup that is known to have all of the store's records, and more.
   void weigh_restore_of_superset();
   void withdraw_restore();
+  // Charges a salvage with a loss that only this backup shows.
+  void add_loss_shown_by(const std::string& backup, std::size_t index);
   // Takes a way out of the choice.
   void rule_out(std::size_t index);
 
@@ -71,7 +72,6 @@ class RepairWays {
   void add_offered_ways();
   void add_thorough_ways();
   void add_unproven_way();
-  std::vector<Consequence> count_restore(const RepairWay& best, const std::string& backup) const;
 
   const Format& format_;
   io::FileSystem& files_;
@@ -85,6 +85,9 @@ class RepairWays {
 
 // Whether nothing is wrong with the store, unless a copy shows that its end is missing.
 bool is_clean_by_itself(const model::SalvageTrial& trial);
+
+// The consequence that a repaired store lacks records of this backup.
+Consequence loss_shown_by(const std::string& backup);
 
 // 0 if there is none with that code.
 std::uint64_t count_with_code(const std::vector<Consequence>& all, std::string_view code);

@@ -246,7 +246,7 @@ class StoreRepair {
     return refuse_lost_records(report_.path, *newest);
   }
 
-  // Each round takes a way, or rules one out.
+  // Each round takes a way, rules one out, or finds that one loses records after all.
   Result<void> plan_for_damage(RepairWays& ways) {
     auto backup = backups_.begin();
     for (;;) {
@@ -271,7 +271,17 @@ class StoreRepair {
         }
         continue;
       }
-      adopt_salvage(ways, way);
+      if (const StoreBackup* const fuller = backup_with_more_than(way)) {
+        ways.add_loss_shown_by(fuller->path, choice.index);
+        continue;
+      }
+      // Otherwise a second repair would offer that file.
+      const auto completer = std::ranges::find_if(ways.all(), [&way](const RepairWay& other) {
+        return puts_back_side_file(other, way) && way.trial &&
+               way.trial->source->is_copied_exactly() && !way.trial->lacks_saved_records &&
+               way.trial->faults.damaged_settings.empty();
+      });
+      adopt_salvage(ways, completer != ways.all().end() ? *completer : way);
       const auto checked = check_salvage();
       if (checked || !shows_broken_store(checked.error())) {
         return checked;
@@ -279,6 +289,27 @@ class StoreRepair {
       obstacle_ = checked.error();
       ways.rule_out(choice.index);
     }
+  }
+
+  // A way that states no loss must also pass the comparison that a clean store gets.
+  const StoreBackup* backup_with_more_than(const RepairWay& way) const {
+    if (!way.trial || way.facts.lost.count + way.facts.lost.unknown_parts != 0) {
+      return nullptr;
+    }
+    // Damage that remains in view could pass for a loss.
+    const model::SalvageSource& source = *way.trial->source;
+    if (!source.is_copied_exactly() && way.trial->report.verdict > Verdict::torn &&
+        way.trial->report.missing_bytes() != 0) {
+      return nullptr;
+    }
+    const auto filled = source.filled_files();
+    return filled ? backup_with_more_than_store_on(**filled) : nullptr;
+  }
+
+  const StoreBackup* backup_with_more_than_store_on(io::FileSystem& files) const {
+    std::vector<Consequence> ignored;
+    return backup_with_lost_records(format_, files, path_, backups_, open_, ignored)
+        .value_or(nullptr);
   }
 
   // Where the format cannot count what a restore discards, this is the most that it can be.
@@ -534,15 +565,10 @@ class StoreRepair {
           {"fault_remains", Harm::delayed, Bound::exact, 1,
            "a fault remains: " + found->first_error.value_or(Finding()).message});
     }
-    // The damage may have hidden a loss that only a backup shows.
-    std::vector<Consequence> ignored;
+    // The damage may have kept the plan from comparing the store with its backups.
     if (report_.harm() < Harm::lost) {
-      if (const StoreBackup* const backup =
-              backup_with_lost_records(format_, files_, path_, backups_, open_, ignored)
-                  .value_or(nullptr)) {
-        report_.consequences.insert(report_.consequences.begin(),
-                                    {"backup_has_more", Harm::lost, Bound::at_least, 0,
-                                     backup->path + " has records that the store lacks"});
+      if (const StoreBackup* const backup = backup_with_more_than_store_on(files_)) {
+        report_.consequences.insert(report_.consequences.begin(), loss_shown_by(backup->path));
       }
     }
     return {};

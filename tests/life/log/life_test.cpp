@@ -144,6 +144,18 @@ TEST(RareLogLife, AnUnprovenFillKeepsTheIntactRecordsAfterIt) {
   run_life(log_life_plan(), 910253, "damage");
 }
 
+TEST(RareLogLife, AFillDoesNotHideTheGenerationOfALostPointer) {
+  run_life(log_life_plan(), 280, "missing file", true);
+}
+
+TEST(RareLogLife, OneRepairAlsoPutsBackAnUnprovenSideFile) {
+  run_life(log_life_plan(), 940259, "consent to unproven data", true);
+}
+
+TEST(RareLogLife, PruningNoticesASecondRepairWithinOneSecond) {
+  run_life(log_life_plan(), 210, "pruning after a repair without a loss");
+}
+
 TEST(RareLogLife, AnEmptyLogHasAReserve) {
   run_life(log_life_plan(), 298, "truncate during full disk");
 }

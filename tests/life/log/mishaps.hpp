@@ -20,16 +20,19 @@ class LogMishaps {
       return (place.parent != k_log && place.parent != now_.live_directory() &&
               !file.ends_with(".place")) ||
              arena::segment_number(place.name).has_value() != of_segment ||
-             place.name == ".hms.lock" || place.name == ".varve-reserve" ||
-             place.name.starts_with(".CURRENT.");
+             place.name == ".hms.lock" || place.name == ".varve-reserve";
     });
     if (files.empty()) {
       return;
     }
     const std::string file = life_.one_of(files);
     const std::string before = now_.segments_in(now_.live_directory());
+    std::vector<DamageKind> kinds = k_all_damage;
+    if (file.contains("/.CURRENT.")) {
+      std::erase(kinds, DamageKind::missing_file);  // see model.hpp
+    }
     const auto hit = [&] {
-      return of_segment && life_.one_in(4) ? flip_in_header(file) : life_.damage(file);
+      return of_segment && life_.one_in(4) ? flip_in_header(file) : life_.damage(file, kinds);
     };
     if (!now_.nightly.watch(file, hit)) {
       return;

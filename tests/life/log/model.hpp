@@ -9,7 +9,7 @@
 //   - The same holds in the log itself if its counts are damaged too. Nothing then shows where the
 //     segment ended, so `verify` calls the loss unknown, and its number may be too high.
 //   - Only .CURRENT.*.tmp shows that a generation was never published. Without it, `verify` warns
-//     until the operator removes that generation, so the lives do not damage it.
+//     until the operator removes that generation, so the lives do not delete it.
 //   - A salvage may move records to other segments, so a backup from before it may prove no fill.
 #pragma once
 

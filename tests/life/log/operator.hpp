@@ -70,9 +70,7 @@ class LogOperator {
     RepairRun run = run_repair(life_, call);
     if (run.printed.says("the store verifies, but")) {
       // An earlier loss went unnoticed, and the log has been written to since.
-      VARVE_RULE(loss_is_told,
-                 !log_.hurt.empty() || now_.nightly.precedes_loss(now_.nightly.verified().back()),
-                 run.printed.text());
+      VARVE_RULE(loss_is_told, has_lost(), run.printed.text());
       run = run_repair(life_, {k_log});
     }
     if (run.end == RepairRun::End::refused && !is_understood()) {
@@ -92,6 +90,11 @@ class LogOperator {
     VARVE_RULE(repair_works, verified.exit_code == 0, run.printed.text() + '\n' + verified.text());
     return names_lost_spare(verified);
   }
+  // Whether the newest good backup may have records that the log has lost.
+  bool has_lost() const {
+    return !log_.hurt.empty() || now_.nightly.precedes_loss(now_.nightly.verified().back());
+  }
+
   bool is_understood() {
     const int exit_code = life_.varve({"verify", k_log}).exit_code;
     return exit_code != 3 && exit_code != 66;
@@ -102,6 +105,8 @@ class LogOperator {
 
   void judge(const RepairRun& run, bool is_covered) {
     const LogModel old = log_;
+    VARVE_RULE(loss_is_told, !run.printed.says("has records that the store lacks") || has_lost(),
+               "nothing is lost\n" + run.printed.text());
     if (!run.claims_no_harm()) {
       now_.nightly.note_loss();
     }
@@ -257,7 +262,8 @@ class LogOperator {
       return salvage({"salvage", "--skip-unreadable", k_log});
     }
     VARVE_RULE(repair_works, done.exit_code <= 2 && done.says("replaced: "), done.text());
-    take_salvaged(announced, done, is_covered_by_copy, false);
+    take_salvaged(announced, done, is_covered_by_copy,
+                  std::ranges::count(*command, "--fill-unproven") != 0);
   }
 
   // Makes the salvaged log the model. With `is_unproven` it may have records of another history.
@@ -297,12 +303,6 @@ class LogOperator {
     }
     VARVE_RULE(repair_works, kept.empty(),
                "a record of another history has returned\n" + done.text());
-    // Pruning counts the bytes that a salvage omits as lost, even those of dropped records.
-    const auto precedes_drop = [&](const auto& copy) { return copy.second.first < old.first; };
-    if (old.hurt.empty() ? std::ranges::any_of(keeper_.copies, precedes_drop)
-                         : *old.hurt.begin() < old.first) {
-      now_.nightly.note_loss();
-    }
     const bool renumbered = log_.first > old.end;
     if (renumbered || has_foreign || log_.end < old.end || announced.says("may have had some")) {
       now_.nightly.note_loss();

@@ -28,7 +28,7 @@ struct Announcement {
     }
   }
   // Counts a job against a bound.
-  bool allows(const std::string& code) { return count[code]-- != 0; }
+  bool allows(const std::string& code) { return count[code] != 0 && count[code]-- != 0; }
 
   std::string text;
   std::map<std::string, std::uint64_t> count;
@@ -178,9 +178,6 @@ class QueueLife final : public FaultyQueue {
     const bool is_covered_by_copy = fills && is_covered();
     const bool shows_cut = fills && has_longer_copy();
     RepairRun run = run_repair(*this, {k_store, fills ? k_backups : "", true});
-    if (text_at(run.report, "outcome") == "planned") {
-      nightly_.note_loss();  // it was interrupted, and may have left no note that it lost nothing
-    }
     if (run.printed.says("the store verifies, but")) {
       // An earlier loss went unnoticed, and the store has been written to since.
       VARVE_RULE(loss_is_told, nightly_.precedes_loss(backups().back()), run.printed.text());
@@ -243,7 +240,6 @@ class QueueLife final : public FaultyQueue {
         return told;
       }
       note("interrupted repair");
-      nightly_.note_loss();  // it may have left no note that it lost nothing
       free_disk();
       // A power failure also takes what a failed server had not synced, which changes the plan.
       const Printed again = varve(command);
@@ -401,25 +397,21 @@ class QueueLife final : public FaultyQueue {
       const auto why = [&](const char* what) {
         return fmt::format("job {} {} ({}); the repair said {}", id, what, how, told.text);
       };
-      // The exception for expired jobs (faults.hpp).
-      const bool returns_harmlessly = is_regained && told.count.contains("jobs_recovered") &&
+      // A backup brings back jobs that were lost earlier, or have expired (faults.hpp).
+      const bool returns_harmlessly = is_regained &&
+                                      (is_restored || told.count.contains("jobs_recovered")) &&
                                       (is_held || tay::is_terminal(stored->state));
       VARVE_RULE(repair_works,
                  !told.keeps_untouched || job.is_touched || returns_harmlessly ||
                      (how.empty() && !runs_again),
                  why("changed although its records are intact"));
       VARVE_RULE(told_beforehand,
-                 is_held == (code == "jobs_held") ||
-                     (is_held && (job.is_held || is_restored || vanished_held_.contains(id))),
+                 is_held == (code == "jobs_held") || (is_held && (job.is_held || is_restored)),
                  why("is held, or is not"));
       VARVE_RULE(loss_is_told,
                  !told.claims_no_harm ||
                      ((how.empty() || is_regained) && !runs_again && (!is_held || job.is_held)),
                  why("is lost or held, although the exit code was 0"));
-      // The hold of a job that vanishes stays in the file, and applies if a backup brings it back.
-      if (job.is_held && stored == nullptr) {
-        vanished_held_.insert(id);
-      }
       if (!how.empty() || runs_again || job.is_unsure || !code.empty()) {
         nightly_.note_loss();
       }
@@ -434,7 +426,12 @@ class QueueLife final : public FaultyQueue {
         VARVE_RULE(told_beforehand, code.ends_with("run_again"), why("loses its hold"));
       } else if (!how.empty() && (stored == nullptr || tay::is_terminal(stored->state)) &&
                  !is_regained) {
-        VARVE_RULE(told_beforehand, code.ends_with("jobs_vanish") || told.allows("jobs_may_vanish"),
+        const bool lacks_only_result =
+            stored != nullptr && stored->state == State::completed && job.state == State::completed;
+        VARVE_RULE(told_beforehand,
+                   code.ends_with("jobs_vanish") ||
+                       (lacks_only_result && told.allows("results_vanish")) ||
+                       told.allows("jobs_may_vanish"),
                    why("is lost"));
         note("job lost in a repair");
       }
@@ -450,7 +447,6 @@ class QueueLife final : public FaultyQueue {
     }
   }
 
-  std::set<std::string> vanished_held_;
   bool has_lost_retention_ = false;  // with its manifest, as a repair has said
 };
 
@@ -498,6 +494,32 @@ TEST(RareQueueLife, ARepairAnnouncesWhatItOnceDidNot) {
   run_life(queue_plan(), 1324, "restore");  // the backup is torn
   run_life(queue_plan(), 1480, "salvage");  // the last segment is cut inside its header's checksum
   run_life(queue_plan(), 1503, "salvage");  // CURRENT is lost after an interrupted compaction
+}
+
+TEST(RareQueueLife, ASalvageThatOmitsOnlyAHeaderKeepsNoBackup) {
+  run_life(queue_plan(), 920007, "salvage");
+}
+
+TEST(RareQueueLife, JobsThatComeFromABackupAreNoLossForPruning) {
+  run_life(queue_plan(), 74, "jobs recovered", true);
+}
+
+TEST(RareQueueLife, ARepairedQueueDoesNotPassForAStranger) {
+  run_life(queue_plan(), 113, "harmless repair", true);
+}
+
+TEST(RareQueueLife, ARestoreBringsBackTheRetentionOfADamagedManifest) {
+  run_life(queue_plan(), 133, "repair by restore", true);
+}
+
+TEST(RareQueueLife, AJobThatReturnsUnderAnOldHoldIsListed) {
+  run_life(queue_plan(), 940273, "jobs recovered", true);
+  run_life(queue_plan(), 940295, "consent to unproven data", true);
+}
+
+TEST(RareQueueLife, ATieGoesToTheWayThatKeepsMore) {
+  run_life(queue_plan(), 940198, "damage to a side file", true);
+  run_life(queue_plan(), 940030, "consent to unproven data", true);
 }
 
 }  // namespace

@@ -75,7 +75,9 @@ std::string method_words(const RepairReport& plan) {
 std::string risks_text(const Session& session, const RepairReport& plan) {
   const bool has_backup = !plan.backups_used.empty();
   std::string out;
-  if (plan.needs.discard_newer) {
+  if (plan.needs.discard_newer && plan.method != RepairMethod::restore && plan.format != "kladde") {
+    out += plan_line(session, "This may discard intact records, which stay in the original.");
+  } else if (plan.needs.discard_newer) {
     out += plan_line(session, plan.method == RepairMethod::restore
                                   ? "This discards intact data: all that is newer than " +
                                         backup_words(plan) + '.'

@@ -9,6 +9,7 @@
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 #include "jss/codec/layout.hpp"
+#include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor_encode.hpp"
 #include "jss/payload/json_strings.hpp"
 
@@ -170,8 +171,28 @@ const char* EventLineParser::take(std::string_view key, Value value) {
            "rkey, rev, record, payload, hex";
   }
   from_cat_ = true;
-  has_cid_ = has_cid_ || (is_key(key, "cid") && !is_null(value));
+  if (is_key(key, "cid") && !is_null(value)) {
+    has_cid_ = true;
+    cid_token_ = value.raw_json_token();
+  }
   return nullptr;
+}
+
+// A program that rewrites values does so in most lines, so a sample finds that at little cost.
+void EventLineParser::sample_cid() {
+  constexpr std::uint64_t k_first_checked_lines = 1000;
+  constexpr std::uint64_t k_lines_per_later_check = 61;  // a prime, for input that has a period
+  if (++lines_with_cid_ > k_first_checked_lines && lines_with_cid_ % k_lines_per_later_check != 0) {
+    return;
+  }
+  std::string computed;
+  append_record_cid(computed, event_.payload);
+  if (!cid_token_.contains(computed)) {
+    breach_ =
+        "the record does not match its \"cid\", so a program has changed it, and a time such as "
+        "createdAt may have become invalid; `cat --payload base64` keeps records exact, and a "
+        "line without \"cid\" is not checked";
+  }
 }
 
 void EventLineParser::begin() {
@@ -216,6 +237,9 @@ Result<Event> EventLineParser::end(std::int64_t default_time) {
   if ((from_cat_ && !names_payload_) || (has_cid_ && !has_payload_)) {
     return model::bad_line(
         "the line's payload was left out; print it with `cat --payload json`, `base64` or `hex`");
+  }
+  if (has_cid_ && breach_ == nullptr) {
+    sample_cid();
   }
   event_.witnessed_at = witnessed_at_.value_or(default_time);
   return event_;

@@ -20,12 +20,12 @@ namespace varve::jss {
 class EventLineParser {
  public:
   // The row, whose views are good until the next call. An absent seq is 0. `cid` and `at` are
-  // ignored, an unknown key is not: a misspelt "record" would be lost. `witnessed_at` is
+  // not stored. An unknown key is refused: a misspelt "record" would be lost. `witnessed_at` is
   // `default_time` where it is absent. A line that `cat` printed without its payload is refused.
   // ErrorCode::invalid_argument says what is wrong.
   Result<Event> parse(std::string_view line, std::int64_t default_time);
   // The rule of the atproto data model that the last row's "record" breaks, or nullptr. A payload
-  // given as bytes is not checked.
+  // given as bytes is not checked. For a sample of the lines, it also reports a wrong `cid`.
   const char* breach() const { return breach_; }
   // Whether `cat` printed the last line, which thus copies a stored row.
   bool is_from_cat() const { return from_cat_; }
@@ -49,6 +49,7 @@ class EventLineParser {
   using Decode = const char* (*)(Value, base::Bytes&);
   // Without `decode`, the value is a record.
   const char* take_payload(Value value, Decode decode);
+  void sample_cid();
 
   simdjson::ondemand::parser parser_;
   std::string padded_;
@@ -62,6 +63,8 @@ class EventLineParser {
   bool names_payload_ = false;  // has a key for it, be it null
   bool from_cat_ = false;       // has a key that only `cat` writes
   bool has_cid_ = false;        // not null
+  std::string_view cid_token_;  // in the line, with its quotes
+  std::uint64_t lines_with_cid_ = 0;
   std::optional<std::int64_t> witnessed_at_;
   std::string did_, collection_, rkey_, rev_;
   base::Bytes payload_;

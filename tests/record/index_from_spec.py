@@ -42,19 +42,24 @@ def keys(row: dict) -> Iterator[tuple[int, str]]:
         return
     if not is_punctual(row):
         yield 1, f"at://{row['did']}/{row['collection']}/{row['rkey']}"
+    if row["collection"] == "app.bsky.actor.profile":
+        yield 5, row["did"]
     if row["collection"] == "app.bsky.feed.post":
         yield 3, row["did"]
         if reply := (row.get("record") or {}).get("reply"):
             yield 4, reply["root"]["uri"]
 
 
-def index_of(segment: pathlib.Path, rows: list[dict]) -> bytes:
+def index_of(segment: pathlib.Path, rows: list[dict], with_profiles: bool = True) -> bytes:
+    """Without profiles, it is the index that release 0.5 writes."""
     data = segment.read_bytes()
     blocks, events, _, min_seq = struct.unpack_from("<IIIQ", data, 14)
     hash_bits, block_bits = events.bit_length() + 10, (max(blocks, 1) - 1).bit_length()
-    values = set()
+    values = {1 << hash_bits + block_bits} if with_profiles and blocks else set()
     for row in rows:
         for number, text in keys(row):
+            if number == 5 and not with_profiles:
+                continue
             mixed = (xxh3(text.encode()) + number ^ min_seq) * 0x9E3779B97F4A7C15 % 2**64
             values.add(mixed >> 64 - hash_bits << block_bits | row["at"]["block"])
     firsts, pages, last = [], [], 0

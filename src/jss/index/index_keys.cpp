@@ -37,6 +37,7 @@ IndexKey IndexKey::path(std::string_view uri) { return key_of_kind(1, uri); }
 IndexKey IndexKey::account(std::string_view did) { return key_of_kind(2, did); }
 IndexKey IndexKey::author(std::string_view did) { return key_of_kind(3, did); }
 IndexKey IndexKey::root(std::string_view uri) { return key_of_kind(4, uri); }
+IndexKey IndexKey::profile(std::string_view did) { return key_of_kind(5, did); }
 
 std::optional<WitnessedRange> punctual_range(std::string_view rkey) {
   constexpr std::size_t k_tid_chars = 13;
@@ -81,6 +82,9 @@ void append_index_keys(const BlockColumns& block, std::size_t row, WitnessedRang
   // A commit without a collection passes every filter for collections.
   if (collection == k_indexed_posts || collection.empty()) {
     keys.push_back(IndexKey::author(did));
+  }
+  if (collection == k_indexed_profiles || collection.empty()) {
+    keys.push_back(IndexKey::profile(did));
   }
   if (collection == k_indexed_posts && is_materialization(block.kind[row])) {
     const CborItem record(base::as_bytes(block.payload.at(row)));

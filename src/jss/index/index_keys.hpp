@@ -12,6 +12,7 @@
 namespace varve::jss {
 
 inline constexpr std::string_view k_indexed_posts = "app.bsky.feed.post";
+inline constexpr std::string_view k_indexed_profiles = "app.bsky.actor.profile";
 
 struct IndexKey {
   std::uint64_t hash = 0;
@@ -25,6 +26,8 @@ struct IndexKey {
   // Every version of a post whose `reply.root.uri` is `uri`. Later versions and deletes of such a
   // post are found by its path.
   static IndexKey root(std::string_view uri);
+  // As author(), for k_indexed_profiles. See SideIndex::lists_profiles().
+  static IndexKey profile(std::string_view did);
 
   friend auto operator<=>(const IndexKey&, const IndexKey&) = default;
 };

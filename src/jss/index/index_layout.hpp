@@ -45,6 +45,8 @@ struct IndexCoding {
   std::uint64_t value(IndexKey key, std::uint32_t block) const {
     return ((key.hash ^ salt) * 0x9E3779B97F4A7C15 >> (64 - hash_bits)) << block_bits | block;
   }
+  // The last value of an index that lists profiles. It is above that of any key.
+  std::uint64_t profiles_mark() const { return std::uint64_t{1} << hash_bits << block_bits; }
   std::uint32_t last_block() const { return (std::uint32_t{1} << block_bits) - 1; }
   friend bool operator==(const IndexCoding&, const IndexCoding&) = default;
 };

@@ -90,6 +90,9 @@ class IndexUpkeep {
     if (index->header().segment_modified_ns != archive_->members()[member].identity.modified_ns) {
       return false;
     }
+    if (!index->lists_profiles()) {
+      return false;
+    }
     if (!options_.verify) {
       return true;
     }

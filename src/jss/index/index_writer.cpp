@@ -165,6 +165,9 @@ Result<std::uint64_t> IndexWriter::publish(const OpenSegment& segment, const io:
     begin_ = end_;
     VARVE_TRY(collect(segment, threads));
   }
+  if (header.block_count != 0) {  // the mark names block 0
+    VARVE_TRY(pages.add(coding_.profiles_mark()));
+  }
   VARVE_ASSIGN(const std::uint64_t bytes,
                pages.finish({base::xxh3_64(segment.head.raw), segment.file->size(), frames_hash,
                              segment.file->identity().modified_ns}));

@@ -137,6 +137,14 @@ Result<std::vector<std::uint32_t>> SideIndex::blocks(std::span<const IndexKey> k
   return found;
 }
 
+bool SideIndex::lists_profiles() const {
+  if (pages_.empty()) {
+    return block_count_ == 0;
+  }
+  std::vector<std::uint64_t> values;
+  return read_page(pages_.size() - 1, values) && values.back() == coding_.profiles_mark();
+}
+
 Result<void> SideIndex::verify(const OpenSegment& segment) const {
   VARVE_TRY(compare_frames(segment));
   std::vector<std::uint64_t> values;
@@ -171,6 +179,20 @@ std::unexpected<Error> SideIndex::damaged(std::uint64_t offset, std::string mess
 std::unexpected<Error> SideIndex::stale() const {
   return fail(ErrorCode::damaged, k_index_stale,
               "the index was built for another version of its segment", file_->path());
+}
+
+bool is_mostly_indexed(Archive& archive) {
+  constexpr std::uint64_t k_min_indexed_per_unindexed_byte = 4;
+  const auto folder = open_index_folder(archive);
+  std::uint64_t indexed_bytes = 0;
+  std::uint64_t other_bytes = 0;
+  for (std::size_t member = 0; folder && member < archive.members().size(); ++member) {
+    if (const Member& known = archive.members()[member]; known.head.state != SegmentState::active) {
+      const bool is_usable = SideIndex::open(*folder, archive, member).has_value();
+      (is_usable ? indexed_bytes : other_bytes) += known.identity.size_bytes;
+    }
+  }
+  return indexed_bytes > k_min_indexed_per_unindexed_byte * other_bytes;
 }
 
 std::optional<Finding> check_index(Archive& archive, std::size_t member, const OpenSegment& segment,

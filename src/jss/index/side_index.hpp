@@ -39,6 +39,10 @@ class SideIndex {
   // and about one page of 1 KiB per key. After an error, every block may have such a row.
   Result<std::vector<std::uint32_t>> blocks(std::span<const IndexKey> keys) const;
 
+  // Whether blocks() knows IndexKey::profile(), which an index of release 0.5 lacks. Reads the last
+  // page, and is false if that is damaged.
+  bool lists_profiles() const;
+
   // Checks every byte of the index, and that it was built from these very frames.
   Result<void> verify(const OpenSegment& segment) const;
 
@@ -64,6 +68,10 @@ class SideIndex {
   std::uint32_t block_count_ = 0;
   std::vector<IndexPage> pages_;
 };
+
+// Whether nearly all sealed bytes have a usable index, so that several lookups cost less than a
+// scan. Reads the directory of each index.
+bool is_mostly_indexed(Archive& archive);
 
 // What `verify` reports about the index of an intact member: a warning if it is damaged, a note if
 // it is stale. With `quick`, its pages are not read.

@@ -88,13 +88,18 @@ void Lookup::add_filtered_accounts(const Predicate& predicate) {
   const KindMask kinds = query_.filter.kinds();
   const std::vector<std::string> collections = model::filter_values(predicate, "collection");
   needs_commits_ = (kinds & k_commit_kinds) != 0;
-  const auto is_posts = [](const std::string& name) { return name == k_indexed_posts; };
-  if (needs_commits_ && (collections.empty() || !std::ranges::all_of(collections, is_posts))) {
+  const auto posts = std::ranges::count(collections, k_indexed_posts);
+  const auto profiles = std::ranges::count(collections, k_indexed_profiles);
+  if (needs_commits_ && (collections.empty() || posts + profiles != std::ssize(collections))) {
     return;
   }
+  needs_profiles_ = needs_commits_ && profiles != 0;
   for (const std::string& did : model::filter_values(predicate, "did")) {
-    if (needs_commits_) {
+    if (needs_commits_ && posts != 0) {
       keys_.push_back(IndexKey::author(did));
+    }
+    if (needs_profiles_) {
+      keys_.push_back(IndexKey::profile(did));
     }
     if ((kinds & ~k_commit_kinds) != 0) {
       keys_.push_back(IndexKey::account(did));
@@ -116,7 +121,7 @@ std::optional<std::vector<std::uint32_t>> Lookup::nominate(std::size_t member) c
     return std::nullopt;
   }
   const auto index = SideIndex::open(*indexes_, archive_, member);
-  if (!index) {
+  if (!index || (needs_profiles_ && !index->lists_profiles())) {
     return std::nullopt;
   }
   auto listed = index->blocks(keys_);

@@ -25,7 +25,7 @@ namespace varve::jss {
 class Lookup {
  public:
   // Null if the keys do not cover the request. They cover the hints of model/uri_option.hpp, and
-  // filters for some accounts' posts and markers. The archive and the query outlive the result.
+  // filters for some accounts' posts, profiles and markers. The archive and the query outlive the result.
   static std::unique_ptr<Lookup> of(Archive& archive, const ScanRequest& request,
                                     const RowQuery& query);
 
@@ -65,6 +65,7 @@ class Lookup {
   std::vector<IndexKey> keys_;
   std::vector<std::uint32_t> hashes_;  // as in BlockKeys
   bool needs_commits_ = false;
+  bool needs_profiles_ = false;
   std::vector<PunctualCreate> creates_;  // by time
   std::uint64_t unindexed_bytes_ = 0;    // of the segments so far
   bool warned_ = false;

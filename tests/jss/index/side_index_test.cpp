@@ -167,7 +167,8 @@ TEST(JssSideIndex, AKeyCanFillSeveralPagesAndAnIndexCanBeEmpty) {
   Row like = punctual;
   like.collection = "app.bsky.feed.like";
   Indexed empty({like});
-  EXPECT_EQ(empty.bytes().size(), k_index_header_bytes);
+  EXPECT_EQ(empty.bytes().size(), k_index_header_bytes + k_index_directory_entry_bytes);
+  EXPECT_TRUE(empty.open()->lists_profiles());
   EXPECT_EQ(empty.blocks(IndexKey::author("did:plc:a")), Blocks());
 }
 

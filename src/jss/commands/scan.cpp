@@ -8,6 +8,7 @@
 #include "io/ability.hpp"
 #include "io/descriptor_limit.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/index/side_index.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/log_scan.hpp"
 #include "jss/read/lookup.hpp"
@@ -107,7 +108,7 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
     VARVE_ASSIGN(held, pin());
   }
   if (request.face == Face::log && request.options.contains(model::k_active_only_option)) {
-    return scan_active_log(*this, request, sink, findings);
+    return scan_active_log(*this, request, sink, findings, [this] { return is_mostly_indexed(*archive_); });
   }
   // A fold catches up with what replaced its rows, and a remote read is documented to continue.
   const bool keeps_live_rows = request.face == Face::log && follower == nullptr &&

@@ -2,6 +2,7 @@
 // The option `active-only`: which accounts it hides, and a log without their records.
 #pragma once
 
+#include <functional>
 #include <optional>
 
 #include "model/hidden_accounts.hpp"
@@ -18,6 +19,8 @@ class HiddenAccounts {
   static Result<HiddenAccounts> find(StoreView& view, const ScanRequest& request);
 
   bool contains(std::string_view did) const { return accounts_.contains(did); }
+  // Adds what find() has returned for other accounts.
+  void add(const HiddenAccounts& others);
   // Reports damage that may have held an account row, unless the caller's scan met damage itself.
   void report_damage(FindingSink& findings, ScanSummary& summary) const;
 
@@ -28,7 +31,11 @@ class HiddenAccounts {
 
 // A scan of the log without the creates and updates of hidden accounts. Their deletes and markers
 // remain, because a consumer needs them to remove what it has.
+//
+// If the archive has an index, a scan that may need few rows looks up only their accounts.
+// `is_indexed` is called only for such a scan, and may be null.
 Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request, BatchSink& sink,
-                                    FindingSink& findings);
+                                    FindingSink& findings,
+                                    const std::function<bool()>& is_indexed = nullptr);
 
 }  // namespace varve::jss

@@ -13,7 +13,6 @@
 #include "jss/payload/log_schema.hpp"
 #include "jss/read/log_order.hpp"
 #include "jss/read/select.hpp"
-#include "jss/state/active_accounts.hpp"
 #include "jss/state/batch_conversion.hpp"
 #include "jss/state/fold_scan.hpp"
 #include "jss/state/kept_rows.hpp"
@@ -23,6 +22,7 @@
 #include "model/options.hpp"
 #include "model/snapshot.hpp"
 #include "model/state_census.hpp"
+#include "model/table_options.hpp"
 #include "model/uri_option.hpp"
 
 namespace varve::jss {
@@ -149,13 +149,13 @@ class LiveTableScan final : private FindingSink {
   Result<ScanSummary> run(ScanRequest rest, bool is_local) {
     VARVE_ASSIGN(const auto held, model::hold_snapshot(archive_));
     VARVE_ASSIGN(
-        const std::uint64_t expected,
+        expected_rows_,
         model::number_option(request_.options, model::k_expected_rows_option, request_.limit));
     const Predicate& asked = request_.predicate;
     const bool one_pass =
         request_.reverse || std::ranges::count(asked.terms, "did", &FilterTerm::name) != 0;
     const std::uint64_t span = asked.seq_last.value_or(UINT64_MAX) - asked.seq_first.value_or(0);
-    const std::uint64_t rows = span < expected ? span + 1 : expected;
+    const std::uint64_t rows = span < expected_rows_ ? span + 1 : expected_rows_;
     bool done = false;
     const bool by_candidates =
         wanted_.only_threads() ? is_local : !one_pass && rows <= k_max_rows_by_accounts;
@@ -169,7 +169,7 @@ class LiveTableScan final : private FindingSink {
       }
     }
     if (!done && wants_more_) {
-      VARVE_TRY(read_folded(std::move(rest), expected));
+      VARVE_TRY(read_folded(std::move(rest)));
     }
     return summary_;
   }
@@ -213,12 +213,17 @@ class LiveTableScan final : private FindingSink {
   // log order holds its rows until the pass ends.
   Result<bool> read_backwards(ScanRequest& rest) {
     VARVE_ASSIGN(const RowQuery query, RowQuery::compile(rest.predicate));
-    VARVE_ASSIGN(const HiddenAccounts hidden, HiddenAccounts::find(archive_, rest));
     ScanRequest log = lookup_request(rest);
     VARVE_TRY(skip_to_time(archive_, query.since_us, log));
     log.reverse = true;
+    if (const auto hides = rest.options.find(model::k_active_only_option);
+        hides != rest.options.end()) {
+      log.options.insert(*hides);
+      if (expected_rows_ != ScanRequest().limit) {
+        log.options[model::k_expected_rows_option] = std::to_string(expected_rows_);
+      }
+    }
     FoldWatch watch(*this);
-    hidden.report_damage(watch, summary_);
     SoughtRecords sought(rest);
     EndedPaths ended;
     std::vector<Batch> held;
@@ -244,7 +249,7 @@ class LiveTableScan final : private FindingSink {
       for (const std::size_t row : newest_first) {
         const auto key = fold_key_of(batch, row);
         if (key && sought.add(batch, row, key->role) && ended.add(*key) &&
-            is_selected(query, batch, row) && !hidden.contains(key->did)) {
+            is_selected(query, batch, row)) {
           rows.push_back(static_cast<std::uint32_t>(row));
           held_bytes += rest.reverse ? 0 : key->bytes() + c[k_log_payload].bytes(row).size();
         }
@@ -402,13 +407,13 @@ class LiveTableScan final : private FindingSink {
     return {};
   }
 
-  Result<void> read_folded(ScanRequest log, std::uint64_t expected_rows) {
+  Result<void> read_folded(ScanRequest log) {
     VARVE_ASSIGN(const std::uint64_t folds,
                  model::number_option(log.options, model::k_concurrent_folds_option, 1));
     LiveSeqs live(log.max_memory_bytes);
     // A join has two tables, their folds, and the engine's own memory.
     KeptRows kept(log.max_memory_bytes / 4 / std::max<std::uint64_t>(folds, 1),
-                  log.reverse ? UINT64_MAX : expected_rows);
+                  log.reverse ? UINT64_MAX : expected_rows_);
     VARVE_TRY(fold(log, live, kept));
     const std::uint64_t total = summary_.rows + live.count();
     if (log.reverse) {
@@ -465,6 +470,7 @@ class LiveTableScan final : private FindingSink {
   FindingSink& findings_;
   ScanSummary summary_;
   model::ScanDelivery delivery_;
+  std::uint64_t expected_rows_ = 0;
   bool wants_more_ = true;
   std::set<std::tuple<std::string, std::uint64_t, std::string, std::string>> reported_;
 };

@@ -48,7 +48,8 @@ set_source_files_properties(query/constraint.cpp query/sqlite_module.cpp query/t
                             query/sqlite_functions.cpp PROPERTIES UNITY_GROUP query_module)
 set_source_files_properties(query/sql.cpp query/sql_connection.cpp query/sql_advice.cpp
                             query/sqlite_scratch.cpp query/duckdb_session.cpp query/duckdb_sql.cpp
-                            query/name_binding.cpp query/typed_numbers.cpp
+                            query/name_binding.cpp query/typed_numbers.cpp query/duckdb_scans.cpp
+                            query/duckdb_joins.cpp query/duckdb_files.cpp query/temporary_views.cpp
                             PROPERTIES UNITY_GROUP query_program)
 set_source_files_properties(model/version.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
                             COMPILE_DEFINITIONS VARVE_VERSION="${PROJECT_VERSION}")

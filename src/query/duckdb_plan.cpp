@@ -10,44 +10,13 @@
 #include <string>
 #include <utility>
 
+#include "query/duckdb_json.hpp"
+
 namespace varve::query {
 
 namespace {
 
-using PlanNode = simdjson::dom::element;
-using PlanMember = simdjson::simdjson_result<PlanNode>;
 using PlanLimits = std::numeric_limits<std::int64_t>;
-
-template <class T>
-std::optional<T> plan_value(PlanMember member) {
-  T value{};
-  return member.get(value) == simdjson::SUCCESS ? std::optional(value) : std::nullopt;
-}
-
-std::string_view plan_text(PlanMember member) {
-  return plan_value<std::string_view>(member).value_or("");
-}
-
-std::vector<PlanNode> plan_list(PlanMember member) {
-  std::vector<PlanNode> list;
-  if (const auto array = plan_value<simdjson::dom::array>(member)) {
-    for (const PlanNode element : *array) {
-      list.push_back(element);
-    }
-  }
-  return list;
-}
-
-// The elements of an array, or the values of an object.
-std::vector<PlanNode> plan_children(PlanNode node) {
-  std::vector<PlanNode> children = plan_list(PlanNode(node));
-  if (simdjson::dom::object members; node.get(members) == simdjson::SUCCESS) {
-    for (const auto member : members) {
-      children.push_back(member.value);
-    }
-  }
-  return children;
-}
 
 // The values that a column may have; by default, all.
 struct Accepted {
@@ -76,7 +45,7 @@ struct Accepted {
 // nullopt for a collation, and for the form in which DuckDB is given text that is not UTF-8.
 std::optional<std::string> text_constant(PlanMember constant) {
   const auto text = plan_value<std::string_view>(constant["value"]);
-  if (!text || plan_text(constant["type"]["id"]) != "VARCHAR" || text->starts_with("{\"$bytes") ||
+  if (!text || plan_text(constant["type"]["id"]) != "VARCHAR" || stands_for_bytes(*text) ||
       !plan_text(constant["type"]["type_info"]["collation"]).empty()) {
     return std::nullopt;
   }
@@ -235,8 +204,8 @@ std::vector<PlanPath> find_scans(PlanNode node, std::string_view table) {
   return scans;
 }
 
-// The table's column that an expression of path[at] is, unchanged. Only filters and projections lie
-// between.
+// The table's column that an expression of path[at] is, unchanged. Only filters, projections and
+// the joins of keeps_each_row() lie between.
 std::optional<std::uint64_t> column_of(PlanMember expression, const PlanPath& path,
                                        std::size_t at) {
   auto index = plan_value<std::uint64_t>(expression["index"]);
@@ -262,8 +231,18 @@ std::optional<std::uint32_t> limit_constant(PlanMember bound) {
              : std::nullopt;
 }
 
+// Whether `join` yields at least one row for each row of the table's only scan, and begins with the
+// columns of that side.
+bool keeps_each_row(PlanNode join, std::string_view table) {
+  const std::vector<PlanNode> sides = plan_list(join["children"]);
+  return plan_text(join["type"]) == "LOGICAL_COMPARISON_JOIN" &&
+         plan_text(join["join_type"]) == "LEFT" && plan_list(join["left_projection_map"]).empty() &&
+         !sides.empty() && !find_scans(sides[0], table).empty();
+}
+
 // Recognizes a limit, also after an order by the table's order, and the min() or max() of that.
-std::optional<LeadingRows> leading_rows(const PlanPath& path, const TableShape& shape) {
+std::optional<LeadingRows> leading_rows(const PlanPath& path, std::string_view table,
+                                        const TableShape& shape) {
   std::size_t at = 1;
   const auto is = [&](std::string_view type) {
     return at < path.size() && plan_text(path[at]["type"]) == type;
@@ -272,8 +251,18 @@ std::optional<LeadingRows> leading_rows(const PlanPath& path, const TableShape& 
     return shape.order && column_of(expression, path, at) == shape.order;
   };
   bool filtered = !plan_list(path[0]["table_filters"]["filters"]).empty();
-  for (; is("LOGICAL_PROJECTION") || is("LOGICAL_FILTER"); ++at) {
-    filtered = filtered || is("LOGICAL_FILTER");
+  bool joined = false;
+  for (; at < path.size(); ++at) {
+    if (is("LOGICAL_FILTER")) {
+      filtered = true;
+    } else if (keeps_each_row(path[at], table)) {
+      joined = true;
+    } else if (!is("LOGICAL_PROJECTION")) {
+      break;
+    }
+  }
+  if (filtered && joined) {
+    return std::nullopt;  // each attempt with more rows would read the other table again
   }
   LeadingRows leading;
   if (is("LOGICAL_AGGREGATE_AND_GROUP_BY")) {
@@ -340,6 +329,15 @@ void push_down(const TableColumn& column, const Accepted& accepted, Predicate& p
   }
 }
 
+ScanUse use_of_scan(PlanNode scan, const TableShape& shape, const std::vector<Accepted>& accepted) {
+  ScanUse use{plan_value<std::uint64_t>(scan["table_index"]).value_or(0)};
+  for (std::size_t column = 0; column < accepted.size(); ++column) {
+    push_down(shape.columns[column], accepted[column], use.predicate);
+    use.values.push_back(accepted[column].terms);
+  }
+  return use;
+}
+
 void append_without_names(PlanNode node, std::string& out) {
   if (const auto members = plan_value<simdjson::dom::object>(PlanNode(node))) {
     out += '{';
@@ -398,8 +396,10 @@ std::optional<TableUse> use_in_plan(std::string_view plan, std::string_view tabl
   }
   TableUse use{std::vector<bool>(shape.columns.size()), {}};
   std::vector<Accepted> accepted = read_scan(scans[0][0], shape, use.columns);
+  use.scans.push_back(use_of_scan(scans[0][0], shape, accepted));
   for (std::size_t i = 1; i < scans.size(); ++i) {
     const std::vector<Accepted> more = read_scan(scans[i][0], shape, use.columns);
+    use.scans.push_back(use_of_scan(scans[i][0], shape, more));
     for (std::size_t column = 0; column < accepted.size(); ++column) {
       accepted[column].unite(more[column]);
     }
@@ -407,14 +407,13 @@ std::optional<TableUse> use_in_plan(std::string_view plan, std::string_view tabl
   for (std::size_t column = 0; column < accepted.size(); ++column) {
     push_down(shape.columns[column], accepted[column], use.predicate);
   }
-  use.scans = scans.size();
   for (const PlanPath& path : scans) {
     use.in_recursion = use.in_recursion || std::ranges::any_of(path, [](PlanNode node) {
                          return plan_text(node["type"]) == "LOGICAL_RECURSIVE_CTE";
                        });
   }
-  if (use.scans == 1) {
-    use.leading = leading_rows(scans[0], shape);
+  if (scans.size() == 1) {
+    use.leading = leading_rows(scans[0], table, shape);
   }
   return use;
 }

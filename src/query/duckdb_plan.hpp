@@ -8,6 +8,8 @@
 #pragma once
 
 #include <optional>
+#include <set>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -24,13 +26,24 @@ struct LeadingRows {
   std::string are_enough = {};
 };
 
+// One place where the plan reads a table.
+struct ScanUse {
+  std::uint64_t id = 0;  // unique in the plan
+  Predicate predicate = {};
+  // By column: the values that the scan's conditions name, if they allow no others.
+  std::vector<std::optional<std::set<std::string>>> values = {};
+};
+
 struct TableUse {
   std::vector<bool> columns;  // as TableShape::columns
   Predicate predicate;        // accepts at least the rows that any scan accepts
-  std::size_t scans = 0;
+  std::vector<ScanUse> scans = {};
   bool in_recursion = false;  // a scan runs once per step of a recursive query
   std::optional<LeadingRows> leading = {};
 };
+
+// Whether this may be the form in which DuckDB is given text that is not UTF-8.
+inline bool stands_for_bytes(std::string_view text) { return text.starts_with("{\"$bytes"); }
 
 // `plan` is the output of json_serialize_plan. False if it reports an error or several statements.
 bool is_duckdb_plan(std::string_view plan);

@@ -16,6 +16,7 @@
 #include "model/descriptor.hpp"
 #include "model/extra_columns.hpp"
 #include "model/table_options.hpp"
+#include "query/duckdb_files.hpp"
 #include "query/duckdb_table.hpp"
 #include "query/duckdb_text.hpp"
 #include "query/named_tables.hpp"
@@ -30,24 +31,6 @@ constexpr const char* k_optimizers_to_disable =
     "SELECT string_agg(name, ',') FROM duckdb_optimizers() WHERE name NOT IN "
     "('expression_rewriter', 'filter_pullup', 'filter_pushdown', 'cte_filter_pusher', "
     "'cte_inlining', 'unused_columns')";
-
-Result<std::string> single_text(output::DuckdbDatabase& database, const std::string& query) {
-  output::DuckdbRows rows;
-  VARVE_TRY(database.start(query, rows));
-  std::string text;
-  for (;;) {
-    VARVE_ASSIGN(output::DuckdbHandle chunk, rows.next_chunk());
-    if (chunk == nullptr) {
-      return text;
-    }
-    output::DuckdbHandle vector = output::duckdb().data_chunk_get_vector(chunk, 0);
-    text = output::duckdb_is_null_at(vector, 0) ? "" : output::duckdb_text_at(vector, 0);
-  }
-}
-
-std::string call_of_table(const std::string& name) {
-  return base::in_quotes("varve_" + name) + "()";
-}
 
 // The number of rows in a whole log, as its headers and indexes state it. nullopt if they cannot
 // tell, or show a fault or a gap, which only a scan reports.
@@ -67,6 +50,33 @@ std::optional<std::uint64_t> indexed_rows(StoreView& view, const ScanRequest& re
 }
 
 }  // namespace
+
+std::string DuckdbSession::call_of_table(const std::string& name) {
+  return base::in_quotes("varve_" + name) + "()";
+}
+
+Result<std::vector<std::string>> DuckdbSession::texts(const std::string& query) {
+  output::DuckdbRows rows;
+  VARVE_TRY(database_->start(query, rows));
+  std::vector<std::string> found;
+  for (;;) {
+    VARVE_ASSIGN(output::DuckdbHandle chunk, rows.next_chunk());
+    if (chunk == nullptr) {
+      return found;
+    }
+    output::DuckdbHandle vector = output::duckdb().data_chunk_get_vector(chunk, 0);
+    for (std::size_t row = 0; row < output::duckdb().data_chunk_get_size(chunk); ++row) {
+      if (!output::duckdb_is_null_at(vector, row)) {
+        found.emplace_back(output::duckdb_text_at(vector, row));
+      }
+    }
+  }
+}
+
+Result<std::string> DuckdbSession::single_text(const std::string& query) {
+  VARVE_ASSIGN(auto found, texts(query));
+  return found.empty() ? std::string() : std::move(found.front());
+}
 
 Result<void> DuckdbSession::prepare(std::string_view statement) {
   statement_ = statement;
@@ -242,17 +252,23 @@ Result<void> DuckdbSession::add_empty_tables(const std::vector<WithheldColumn>& 
 }
 
 Result<void> DuckdbSession::check_names(std::string_view statement) {
+  std::string checked(statement);
+  if (!source_.readable_paths.empty() &&
+      may_miss_column(SqlTokens(statement, SqlEngine::duckdb), withheld_)) {
+    checked =
+        without_files(statement, [&](const std::string& query) { return single_text(query); });
+  }
   std::optional<Naming> defined;
   const auto plan_of = [&](std::string_view text, Naming naming) -> Result<std::string> {
     if (defined != naming) {
       VARVE_TRY(database_->run_all(std::exchange(defined, naming) ? "ROLLBACK; BEGIN" : "BEGIN"));
       VARVE_TRY(add_empty_tables(withheld_, naming));
     }
-    return single_text(*database_, fmt::format("SELECT json_serialize_plan({}, optimize := false)",
-                                               base::in_quotes(text, '\'')));
+    return single_text(fmt::format("SELECT json_serialize_plan({}, optimize := false)",
+                                   base::in_quotes(text, '\'')));
   };
   binding_warning_ = binding_warning(
-      statement, SqlEngine::duckdb, withheld_, [&](std::string_view text, Naming naming) {
+      checked, SqlEngine::duckdb, withheld_, [&](std::string_view text, Naming naming) {
         const std::string plan = plan_of(text, naming).value_or("");
         return is_duckdb_plan(plan) ? std::optional(plan_without_names(plan)) : std::nullopt;
       });
@@ -261,13 +277,12 @@ Result<void> DuckdbSession::check_names(std::string_view statement) {
 
 Result<std::string> DuckdbSession::plan_over_empty_tables(std::string_view statement) {
   VARVE_TRY(add_empty_tables({}, Naming::as_run));
-  VARVE_ASSIGN(const std::string others, single_text(*database_, k_optimizers_to_disable));
+  VARVE_ASSIGN(const std::string others, single_text(k_optimizers_to_disable));
   std::string plan;
   // DuckDB 2.0 fails to serialize some recursive queries once it has removed unused columns.
   for (const std::string& disabled : {others, others + ",unused_columns"}) {
     VARVE_TRY(database_->run("SET disabled_optimizers = " + base::in_quotes(disabled, '\'')));
-    VARVE_ASSIGN(plan, single_text(*database_,
-                                   fmt::format("SELECT json_serialize_plan({}, optimize := true)",
+    VARVE_ASSIGN(plan, single_text(fmt::format("SELECT json_serialize_plan({}, optimize := true)",
                                                base::in_quotes(statement, '\''))));
     if (is_duckdb_plan(plan)) {
       break;
@@ -307,67 +322,6 @@ Result<void> DuckdbSession::count_from_indexes(Offered& log) {
               : Result<void>();
 }
 
-Result<void> DuckdbSession::reduce_scans(std::string_view statement) {
-  for (Offered& table : offered_) {
-    if (!table.use || table.counted) {
-      continue;
-    }
-    // A second pass over a compressed log costs less than writing and reading a copy of it.
-    const std::size_t max_scans = table.kind == TableKind::log ? 2 : 1;
-    if (table.use->in_recursion || table.use->scans > max_scans) {
-      VARVE_TRY(copy_table(table));
-    } else if (table.use->leading) {
-      VARVE_TRY(end_early(table, statement));
-    }
-  }
-  return {};
-}
-
-// A temporary table hides the view. Columns that the statement does not use are null.
-Result<void> DuckdbSession::copy_table(const Offered& table) {
-  std::string columns;
-  const std::vector<Field>& fields = table.tables->shape(table.kind).schema->fields;
-  for (std::size_t i = 0; i < fields.size(); ++i) {
-    columns += fmt::format("CASE WHEN {0} THEN {1} END AS {1}, ", bool{table.use->columns[i]},
-                           base::in_quotes(fields[i].name));
-  }
-  return database_->run(fmt::format("CREATE TEMP TABLE {} AS SELECT {} FROM {}",
-                                    base::in_quotes(table.name), columns,
-                                    call_of_table(table.name)));
-}
-
-// DuckDB cannot stop a scan below a sort. If conditions reject an unknown share of the rows, the
-// statement is tried on growing numbers of them. The copy that suffices then answers it.
-Result<void> DuckdbSession::end_early(Offered& table, std::string_view statement) {
-  constexpr std::uint64_t k_max_tried_rows = 100'000;
-  constexpr std::uint64_t k_growth = 32;
-  const LeadingRows& leading = *table.use->leading;
-  const bool is_random = may_name(statement, "random") || may_name(statement, "uuid");
-  if (leading.rows == 0 || is_random ||
-      (leading.direction != 0 && !table.tables->size().in_order)) {
-    return {};
-  }
-  table.reverse = leading.direction < 0;
-  table.enough_rows = leading.rows;
-  if (leading.are_enough.empty()) {
-    return {};
-  }
-  for (; table.enough_rows <= k_max_tried_rows; table.enough_rows *= k_growth) {
-    VARVE_TRY(copy_table(table));
-    VARVE_ASSIGN(
-        const std::string enough,
-        single_text(*database_, fmt::format("SELECT ({})::VARCHAR FROM query({})",
-                                            leading.are_enough, base::in_quotes(statement, '\''))));
-    if (enough == "true" || scan_ended_) {
-      return {};
-    }
-    VARVE_TRY(database_->run("DROP TABLE temp.main." + base::in_quotes(table.name)));
-  }
-  table.reverse = false;
-  table.enough_rows = 0;
-  return {};
-}
-
 Result<std::vector<PlannedScan>> DuckdbSession::scans() {
   std::vector<PlannedScan> scans;
   for (const Offered& table : offered_) {
@@ -392,6 +346,15 @@ Result<std::vector<PlannedScan>> DuckdbSession::scans() {
 std::vector<std::string> DuckdbSession::doubts() const {
   std::vector<std::string> doubts = misleading_comparisons(
       statement_, SqlEngine::duckdb, {&offered_.front().tables->shape(TableKind::log)});
+  std::vector<const TableShape*> used;
+  for (const Offered& table : offered_) {
+    if (table.use) {
+      used.push_back(&table.tables->shape(table.kind));
+    }
+  }
+  for (std::string& text : impossible_values(statement_, SqlEngine::duckdb, used)) {
+    doubts.push_back(std::move(text));
+  }
   if (!binding_warning_.empty()) {
     doubts.push_back(binding_warning_);
   }

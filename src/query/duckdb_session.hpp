@@ -7,7 +7,7 @@
 // 3. The statement is planned over empty tables that hide those views (duckdb_plan.hpp), and the
 //    functions get its conditions. The transaction stays open, so that now() keeps its value.
 // 4. The settings are locked.
-// 5. A table that would be read repeatedly is copied, and a scan that can end early gets its end.
+// 5. Limits and joins narrow the scans further (duckdb_scans.cpp).
 #pragma once
 
 #include <atomic>
@@ -15,11 +15,13 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "encoders/parquet/duckdb_database.hpp"
+#include "query/duckdb_joins.hpp"
 #include "query/duckdb_plan.hpp"
 #include "query/sql_connection.hpp"
 
@@ -55,8 +57,24 @@ class DuckdbSession {
     std::optional<TableUse> use = {};
     bool counted = false;  // from the indexes
     bool reverse = false;
-    std::uint64_t enough_rows = 0;  // as in DuckdbTable
+    std::uint64_t enough_rows = 0;   // as in DuckdbTable
+    bool copied = false;             // into a temporary table
+    bool has_too_many_rows = false;  // to take a join's keys from
+
+    // As far as the plan shows. The statement uses the table.
+    bool has_few_rows() const;
   };
+
+  struct KeySource {
+    Offered* table = nullptr;
+    const ScanUse* scan = nullptr;
+    std::string column;
+  };
+
+  static std::string call_of_table(const std::string& name);
+  // The values of a query's one text column, without nulls.
+  Result<std::vector<std::string>> texts(const std::string& query);
+  Result<std::string> single_text(const std::string& query);
 
   Result<void> add_table(Offered offered);
   // `extra_columns`: see with_extra_columns().
@@ -65,11 +83,24 @@ class DuckdbSession {
   Result<void> add_tables(std::string_view statement, std::string_view extra_columns);
   Result<void> add_empty_tables(const std::vector<WithheldColumn>& added, Naming naming);
   Result<void> check_names(std::string_view statement);
-  Result<void> copy_table(const Offered& table);
-  Result<void> end_early(Offered& table, std::string_view statement);
   Result<std::string> plan_over_empty_tables(std::string_view statement);
   Result<void> push_down(std::string_view statement);
   Result<void> count_from_indexes(Offered& log);
+
+  // `clauses` may order and limit the rows.
+  Result<void> copy_table(Offered& table, const std::string& clauses = "");
+  Result<void> copy_few_rows(Offered& table);
+  Result<void> drop_copy(Offered& table);
+  Result<void> end_early(Offered& table, std::string_view statement);
+  std::optional<KeySource> find_key_source(ScanColumn target, const std::vector<JoinKey>& joins);
+  // False if the keys cannot be a filter.
+  Result<bool> add_keys(const KeySource& from, std::set<std::string>& keys);
+  // The values of a column that can matter to any scan of its table; nullopt if they may be many.
+  Result<std::optional<std::set<std::string>>> joined_values(const TableUse& use,
+                                                             std::size_t column,
+                                                             const std::vector<JoinKey>& joins);
+  // True if the table has got a filter, which happens at most once.
+  Result<bool> narrow_by_joins(Offered& table, const std::vector<JoinKey>& joins);
 
   static constexpr std::size_t k_max_held_findings = 100'000;
 

@@ -73,13 +73,17 @@ Result<void> add_withheld_columns(const NamedTable& table, const Schema& offered
   return {};
 }
 
+bool may_miss_column(const SqlTokens& tokens, const std::vector<WithheldColumn>& withheld) {
+  return std::ranges::any_of(withheld, [&](const WithheldColumn& column) {
+    return tokens.has_name(column.name) || tokens.has_name("natural");
+  });
+}
+
 std::string binding_warning(std::string_view statement, SqlEngine engine,
                             const std::vector<WithheldColumn>& withheld,
                             const CompileNamed& compile) {
   const SqlTokens tokens(statement, engine);
-  const auto named = std::ranges::find_if(
-      withheld, [&](const WithheldColumn& column) { return tokens.has_name(column.name); });
-  if (withheld.empty() || (named == withheld.end() && !tokens.has_name("natural"))) {
+  if (!may_miss_column(tokens, withheld)) {
     return "";
   }
   const auto as_run = compile(statement, Naming::as_run);
@@ -97,6 +101,8 @@ std::string binding_warning(std::string_view statement, SqlEngine engine,
           one.column->name, one.column->table, one.qualifier);
     }
   }
+  const auto named = std::ranges::find_if(
+      withheld, [&](const WithheldColumn& column) { return tokens.has_name(column.name); });
   return tokens.has_name("natural")
              ? "a natural join leaves out the columns on request, such as cid; name the columns to "
                "join with `using (...)`"

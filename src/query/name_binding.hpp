@@ -31,6 +31,9 @@ struct WithheldColumn {
 Result<void> add_withheld_columns(const NamedTable& table, const Schema& offered,
                                   std::vector<WithheldColumn>& out);
 
+// False if no name of the statement can mean one of these columns.
+bool may_miss_column(const SqlTokens& tokens, const std::vector<WithheldColumn>& withheld);
+
 // A text that differs between two programs and contains no names; nullopt if the statement fails.
 using CompileNamed = std::function<std::optional<std::string>(std::string_view statement, Naming)>;
 

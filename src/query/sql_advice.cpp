@@ -7,6 +7,8 @@
 #include <set>
 
 #include "base/in_quotes.hpp"
+#include "base/text_coding.hpp"
+#include "base/words.hpp"
 #include "model/column_types.hpp"
 #include "query/sql_connection.hpp"
 #include "query/text_search.hpp"
@@ -76,30 +78,168 @@ const SqlToken* sole_text(const SqlTokens& tokens, std::size_t at) {
              : nullptr;
 }
 
-// The warning for `column = 'text'` or `column like 'text'` at that place, or "".
-std::string doubt_of_column(const SqlTokens& tokens, std::size_t at, const Schema& schema) {
-  const std::string& name = tokens[at].value;
-  const SqlToken* const text = sole_text(tokens, at + 2);
-  if (!tokens[at + 1].is({"=", "like", "in"}) || text == nullptr || schema.find(name) < 0) {
+// The text constant at that place, also in the form that bind_parameters() gives it for DuckDB.
+// Moves `at` past it.
+std::optional<std::string> take_text_constant(const SqlTokens& tokens, std::size_t& at) {
+  std::size_t open = 0;
+  while (tokens[at].is({"("})) {
+    ++open;
+    ++at;
+  }
+  std::optional<std::string> text;
+  if (tokens[at].kind == SqlToken::Kind::text) {
+    text = tokens[at++].value;
+  } else if (tokens[at].is({"decode"}) && tokens[at + 2].is({"unhex"})) {
+    constexpr std::size_t k_tokens_before_digits = 4;  // decode(unhex(
+    if (const auto bytes = base::from_hex(tokens[at + k_tokens_before_digits].value)) {
+      text = base::as_text(*bytes);
+    }
+    at = tokens.closing(at + 1) + 1;
+  }
+  for (; open != 0 && tokens[at].is({")"}); --open) {
+    ++at;
+  }
+  return tokens[at].is({"|", "collate"}) ? std::nullopt : text;
+}
+
+// The text constants that a column is compared with.
+struct ComparedTexts {
+  std::vector<std::string> texts;
+  bool is_pattern = false;
+};
+
+bool is_equality_sign(const SqlToken& token) { return token.is({"=", "!", "is", "not", "in"}); }
+
+// `column = 'a'`, `column not like 'a%'`, `column in ('a', 'b')` and so on.
+ComparedTexts texts_after(const SqlTokens& tokens, std::size_t column) {
+  ComparedTexts compared;
+  std::size_t at = column + 1;
+  if (tokens[at].is({"<"}) && tokens[at + 1].is({">"})) {
+    at += 2;
+  }
+  for (; is_equality_sign(tokens[at]) || tokens[at].is({"like", "glob"}); ++at) {
+    compared.is_pattern = tokens[at].is({"like", "glob"});
+  }
+  const bool is_list = tokens.before(at).is({"in"}) && tokens[at].is({"("});
+  at += is_list ? 1U : 0U;
+  for (bool more = at != column + 1; more;) {
+    const auto text = take_text_constant(tokens, at);
+    if (text) {
+      compared.texts.push_back(*text);
+    }
+    more = text && is_list && tokens[at++].is({","});
+  }
+  return compared;
+}
+
+// Also recognizes `'a' = column` and `'a' in (column)`.
+ComparedTexts compared_texts(const SqlTokens& tokens, std::size_t column) {
+  std::size_t at = column - (tokens.before(column).is({"."}) && column >= 2 ? 2 : 0);
+  if (tokens.before(at).is({"|"})) {
+    return {};
+  }
+  ComparedTexts compared = texts_after(tokens, column);
+  if (tokens[column + 1].is({"|", "-", "[", "(", ".", "collate"})) {
+    return compared;  // the operand continues
+  }
+  at -= tokens.before(at).is({"("}) && tokens[column + 1].is({")"}) ? 1U : 0U;
+  const std::size_t operand = at;
+  while (is_equality_sign(tokens.before(at))) {
+    --at;
+  }
+  // A parameter's value is in parentheses.
+  const bool enclosed = tokens.before(at).is({")"}) && tokens.before(at, 3).is({"("});
+  const SqlToken& text = tokens.before(at, enclosed ? 2 : 1);
+  const SqlToken& outside = tokens.before(at, enclosed ? 4 : 2);
+  if (at != operand && text.kind == SqlToken::Kind::text &&
+      outside.is({"(", ",", "select", "where", "having", "on", "when", "and", "or", "not"})) {
+    compared.texts.push_back(text.value);
+  }
+  return compared;
+}
+
+std::string doubt_of_bytes(const std::string& name, const Schema& schema) {
+  std::string as_text = fmt::format("cast({} as text), or with the row's JSON in line", name);
+  if (schema.find(name + "_json") >= 0) {
+    as_text = name + "_json";
+  } else if (name == "payload" && schema.find("record") >= 0) {
+    as_text = "record";
+  }
+  return fmt::format("{} has encoded bytes; compare text with {}", name, as_text);
+}
+
+// The warning for a comparison of that column with the text, or "".
+std::string doubt_of_column(const std::string& name, const std::string& text, bool is_pattern,
+                            const Schema& schema) {
+  if (schema.find(name) < 0) {
     return "";
   }
   const Field& field = schema.fields[static_cast<std::size_t>(schema.find(name))];
-  if (name == "kind" && text->value == "commit" && schema.find("did") >= 0) {
+  if (name == "kind" && text == "commit" && schema.find("did") >= 0) {
     return "no row has the kind 'commit'; write kind in ('create', 'update', 'delete', "
            "'create_resync')";
   }
-  if (name == "did" && !tokens[at + 1].is({"like"}) && text->value.contains('.') &&
-      !text->value.contains(':')) {
-    return fmt::format("{} looks like a handle, not a DID; see docs/archives/recipes.md#handles",
-                       text->source);
+  if (name == "did" && !is_pattern && text.contains('.') && !text.contains(':')) {
+    return fmt::format("'{}' looks like a handle, not a DID; see docs/archives/recipes.md#handles",
+                       text);
   }
-  if (field.text_list && !tokens[at + 1].is({"like"}) && !text->value.starts_with('[')) {
-    return fmt::format("{0} is a list; write {1} in (select value from json_each({0}))", name,
-                       text->source);
+  if (field.text_list && !is_pattern && !text.starts_with('[')) {
+    return fmt::format("{0} is a list; write '{1}' in (select value from json_each({0}))", name,
+                       text);
   }
-  return field.type == ColumnType::bytes && schema.find(name + "_json") >= 0
-             ? fmt::format("{0} has encoded bytes; compare text with {0}_json", name)
-             : "";
+  return field.type == ColumnType::bytes ? doubt_of_bytes(name, schema) : "";
+}
+
+// The values that a column of this name can have in any of the tables; "" if it can have others.
+std::string_view choices_of(const std::string& name, const std::vector<const TableShape*>& tables) {
+  std::string_view choices;
+  for (const TableShape* table : tables) {
+    const auto column = std::ranges::find(table->columns, name, &TableColumn::name);
+    if (column == table->columns.end() || column->is_argument) {
+      continue;
+    }
+    if (column->filter == nullptr || column->filter->choices.empty()) {
+      return "";
+    }
+    choices = column->filter->choices;
+  }
+  return choices;
+}
+
+std::set<std::string> aliases_in(const SqlTokens& tokens) {
+  std::set<std::string> aliases;
+  for (std::size_t at = 0; at < tokens.size(); ++at) {
+    aliases.insert(tokens.before(at).is({"as"}) ? tokens[at].value : "");
+  }
+  return aliases;
+}
+
+// The warning for a statement that searches text and knows only one apostrophe, or "".
+std::string doubt_of_apostrophe(const SqlTokens& tokens) {
+  bool searches = false;
+  bool has_plain = false;
+  bool has_curly = false;
+  for (std::size_t at = 0; at < tokens.size(); ++at) {
+    searches = searches || tokens[at].is({"icontains", "contains", "instr", "strpos", "like",
+                                          "ilike", "glob", "regexp_matches"});
+    std::string text = tokens[at].kind == SqlToken::Kind::text ? tokens[at].value : "";
+    if (tokens.before(at, 2).is({"unhex"})) {  // see take_text_constant()
+      text = base::as_text(base::from_hex(text).value_or(base::Bytes()));
+    }
+    const bool is_code = tokens.before(at, 2).is({"char", "chr"});
+    has_plain =
+        has_plain || text.contains(k_plain_apostrophe) || (is_code && tokens[at].is({"39"}));
+    has_curly =
+        has_curly || text.contains(k_curly_apostrophe) || (is_code && tokens[at].is({"8217"}));
+  }
+  if (!searches || has_plain == has_curly) {
+    return "";
+  }
+  return fmt::format(
+      "phones write the apostrophe as {} and keyboards as {}, and this search finds only one of "
+      "them; to find both, search replace(text, '{}', '{}')",
+      k_curly_apostrophe, k_plain_apostrophe, has_plain ? k_curly_apostrophe : "''",
+      has_plain ? "''" : k_curly_apostrophe);
 }
 
 }  // namespace
@@ -177,10 +317,9 @@ std::vector<std::string> known_names(const StoreSource& source, std::string_view
 std::vector<std::string> misleading_comparisons(std::string_view statement, SqlEngine engine,
                                                 const std::vector<const TableShape*>& tables) {
   const SqlTokens tokens(statement, engine);
-  std::set<std::string> aliases;
+  const std::set<std::string> aliases = aliases_in(tokens);
   bool any_cased = false;  // stands for a pattern that is computed
   for (std::size_t at = 0; at < tokens.size(); ++at) {
-    aliases.insert(tokens.before(at).is({"as"}) ? tokens[at].value : "");
     any_cased = any_cased || has_other_case(tokens[at]);
   }
   const bool ascii_like = engine == SqlEngine::sqlite && !tokens.has_name("casefold");
@@ -194,12 +333,50 @@ std::vector<std::string> misleading_comparisons(std::string_view statement, SqlE
     // DuckDB refuses the other mistakes itself.
     if (tokens[at].is_name() && !aliases.contains(tokens[at].value) &&
         (engine == SqlEngine::sqlite || tokens[at].is({"kind", "did"}))) {
+      const ComparedTexts compared = compared_texts(tokens, at);
       for (const TableShape* table : tables) {
-        doubts.insert(doubt_of_column(tokens, at, *table->schema));
+        for (const std::string& text : compared.texts) {
+          std::string doubt =
+              doubt_of_column(tokens[at].value, text, compared.is_pattern, *table->schema);
+          if (!doubt.empty()) {
+            doubts.insert(std::move(doubt));
+            break;  // one warning is enough for a list
+          }
+        }
       }
     }
   }
+  // Only an archive is known to have what people typed.
+  if (std::ranges::any_of(
+          tables, [](const TableShape* table) { return table->schema->find("did") >= 0; })) {
+    doubts.insert(doubt_of_apostrophe(tokens));
+  }
   doubts.erase("");
+  return {doubts.begin(), doubts.end()};
+}
+
+std::vector<std::string> impossible_values(std::string_view statement, SqlEngine engine,
+                                           const std::vector<const TableShape*>& tables) {
+  const SqlTokens tokens(statement, engine);
+  const std::set<std::string> aliases = aliases_in(tokens);
+  std::set<std::string> doubts;
+  for (std::size_t at = 0; at < tokens.size(); ++at) {
+    const std::string& name = tokens[at].value;
+    const std::string_view choices =
+        tokens[at].is_name() && !aliases.contains(name) ? choices_of(name, tables) : "";
+    if (choices.empty()) {
+      continue;
+    }
+    const ComparedTexts compared = compared_texts(tokens, at);
+    const auto odd = std::ranges::find_if(
+        compared.texts, [&](const std::string& text) { return !base::lists_word(choices, text); });
+    if (odd != compared.texts.end() && !compared.is_pattern) {
+      auto values = base::split_words(choices);
+      std::erase(values, "commit");  // only the filter takes it, which doubt_of_column() explains
+      doubts.insert(fmt::format("no row has the {} '{}'; its values are {}", name, *odd,
+                                fmt::join(values, ", ")));
+    }
+  }
   return {doubts.begin(), doubts.end()};
 }
 
@@ -210,10 +387,7 @@ bool depends_on_case_mapping(std::string_view statement) {
       continue;
     }
     const bool is_searched = tokens.before(at, 2).is({"instr"});
-    at += 2;
-    for (int depth = 1; depth != 0 && at < tokens.size(); ++at) {
-      depth += int{tokens[at].is({"("})} - int{tokens[at].is({")"})};
-    }
+    at = tokens.closing(at + 1) + 1;
     at += tokens[at].is({"not"}) ? 1U : 0U;
     const SqlToken* const text = sole_text(tokens, at + 1);
     if (!(is_searched || tokens[at].is({"=", "like", "glob"})) || !text || has_other_case(*text)) {

@@ -24,6 +24,10 @@ std::vector<std::string> known_names(const StoreSource& source, std::string_view
 std::vector<std::string> misleading_comparisons(std::string_view statement, SqlEngine engine,
                                                 const std::vector<const TableShape*>& tables);
 
+// Warnings about a value that its column never has. `tables` are all that the statement reads.
+std::vector<std::string> impossible_values(std::string_view statement, SqlEngine engine,
+                                           const std::vector<const TableShape*>& tables);
+
 // False if SQLite's lower() and upper() are only compared with ASCII, for which they are enough.
 bool depends_on_case_mapping(std::string_view statement);
 

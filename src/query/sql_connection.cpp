@@ -351,6 +351,9 @@ Result<StatementTrace> SqlConnection::check(std::string_view statement) {
   for (const std::string& text : misleading_comparisons(statement, SqlEngine::sqlite, used)) {
     warn(text);
   }
+  for (const std::string& text : impossible_values(statement, SqlEngine::sqlite, used)) {
+    warn(text);
+  }
   for (const std::string& text : traced.warnings) {
     warn(text);
   }

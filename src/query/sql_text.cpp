@@ -106,6 +106,17 @@ bool SqlTokens::has_name(std::string_view name) const {
       tokens_, [&](const SqlToken& token) { return token.is_name() && token.value == name; });
 }
 
+std::size_t SqlTokens::closing(std::size_t open) const {
+  int depth = 0;
+  for (std::size_t at = open; at < size(); ++at) {
+    depth += int{tokens_[at].is({"("})} - int{tokens_[at].is({")"})};
+    if (depth == 0) {
+      return at;
+    }
+  }
+  return size();
+}
+
 HiddenCollations hidden_collations(std::string_view statement) {
   const SqlTokens tokens(statement, SqlEngine::sqlite);
   std::vector<Parenthesis> open(1);

@@ -36,6 +36,8 @@ class SqlTokens {
     return at < distance ? outside_ : (*this)[at - distance];
   }
   bool has_name(std::string_view name) const;
+  // The place of the parenthesis that closes the one at `open`, or size().
+  std::size_t closing(std::size_t open) const;
 
  private:
   std::vector<SqlToken> tokens_;

@@ -151,6 +151,12 @@ void push_values(const TableColumn& column, const std::vector<std::string>& valu
        std::identity());
 }
 
+bool is_lookup(const Predicate& predicate) {
+  constexpr std::uint64_t k_max_seqs = 1000;
+  return has_term(predicate, "did") || has_term(predicate, k_thread_term) ||
+         (predicate.seq_last && *predicate.seq_last - predicate.seq_first.value_or(0) < k_max_seqs);
+}
+
 bool takes_ranges(const TableColumn& column) {
   return column.filter != nullptr && column.filter->name == model::k_number_column;
 }

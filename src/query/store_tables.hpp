@@ -57,6 +57,9 @@ struct TableShape {
 void push_values(const TableColumn& column, const std::vector<std::string>& values,
                  Predicate& predicate);
 
+// Whether the predicate names accounts, records, threads or a few seqs.
+bool is_lookup(const Predicate& predicate);
+
 // Whether the column's filter also takes ranges.
 bool takes_ranges(const TableColumn& column);
 // Adds the term that passes `first` to `last`, inclusive, or at least those. The column takes

@@ -131,6 +131,31 @@ bool has_non_ascii_letter(std::string_view text, bool capital) {
          });
 }
 
+std::string with_apostrophe(std::string_view text, std::string_view apostrophe) {
+  const auto other = apostrophe == k_plain_apostrophe ? k_curly_apostrophe : k_plain_apostrophe;
+  std::string out;
+  for (auto at = text.find(other); at != std::string_view::npos; at = text.find(other)) {
+    out.append(text.substr(0, at)).append(apostrophe);
+    text.remove_prefix(at + other.size());
+  }
+  out.append(text);
+  return out;
+}
+
+std::vector<std::string> missing_spellings(const std::vector<std::string>& needles) {
+  std::vector<std::string> missing;
+  for (const std::string& needle : needles) {
+    for (const std::string_view apostrophe : {k_plain_apostrophe, k_curly_apostrophe}) {
+      const std::string spelling = with_apostrophe(needle, apostrophe);
+      const auto finds = [&](const std::string& one) { return TextSearch(one).found_in(spelling); };
+      if (spelling != needle && std::ranges::none_of(needles, finds)) {
+        missing.push_back(spelling);
+      }
+    }
+  }
+  return missing;
+}
+
 TextSearch::TextSearch(std::string_view needle) : needle_(search_form(needle)) {}
 
 bool TextSearch::found_in(std::string_view text) const {
@@ -141,7 +166,7 @@ WordSearch::WordSearch(std::string_view typed) {
   const std::string spaced = single_spaced(typed);
   for (std::string_view rest = spaced; !rest.empty();) {
     if (const std::string_view term = take_term(rest); !term.empty() && term != " ") {
-      searches_.emplace_back(terms_.emplace_back(term));
+      searches_.emplace_back(with_apostrophe(terms_.emplace_back(term), k_plain_apostrophe));
     }
   }
 }
@@ -150,6 +175,10 @@ bool WordSearch::found_in(const std::vector<std::string_view>& texts) const {
   for (std::size_t i = 0; i < terms_.size(); ++i) {
     const bool is_phrase = terms_[i].contains(' ');
     if (std::ranges::none_of(texts, [&](std::string_view text) {
+          std::string respelled;
+          if (text.contains(k_curly_apostrophe)) {
+            text = respelled = with_apostrophe(text, k_plain_apostrophe);
+          }
           return is_phrase ? searches_[i].found_in(single_spaced(text))
                            : searches_[i].found_in(text);
         })) {

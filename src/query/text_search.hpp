@@ -15,6 +15,15 @@ std::string casefold(std::string_view text);
 // Whether the text has a capital, or a small letter, outside ASCII that also has the other case.
 bool has_non_ascii_letter(std::string_view text, bool capital);
 
+// Keyboards write the first, and phones the second.
+inline constexpr std::string_view k_plain_apostrophe = "'";
+inline constexpr std::string_view k_curly_apostrophe = "\u2019";
+
+// The text with that one of the two in place of the other.
+std::string with_apostrophe(std::string_view text, std::string_view apostrophe);
+// The needles, spelled with the other apostrophe, that none of them would find.
+std::vector<std::string> missing_spellings(const std::vector<std::string>& needles);
+
 // Searches folded text. The dotted and the dotless i are equal too, because Turkish pairs them with
 // other capitals than other languages do.
 class TextSearch {
@@ -28,7 +37,7 @@ class TextSearch {
 };
 
 // What a person has typed into a search field: words between any of Unicode's spaces, and phrases
-// in straight or curly double quotes. A text matches if it has all of them.
+// in straight or curly double quotes. A text matches if it has all of them, with either apostrophe.
 class WordSearch {
  public:
   explicit WordSearch(std::string_view typed = {});

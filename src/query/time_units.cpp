@@ -88,7 +88,8 @@ class UnitTracer {
       apply_affinity(value.origin, now.p2);
       value.formatted = false;
       value.digits = value.of_column && now.p2 < k_numeric_affinity;
-      value.origin = {.time_column = value.origin.time_column && !value.digits};
+      value.origin = {.time_column = value.origin.time_column && !value.digits,
+                      .in_ms = value.origin.in_ms};
     } else if (now.is({"Function", "PureFunc"})) {
       const std::string name = now.p4.substr(0, now.p4.find('('));
       ValueOrigin origin = origin_of_call(name, now.p2);
@@ -193,7 +194,9 @@ class UnitTracer {
                         ? TracedValue{.per_second = unit,
                                       .text = column.name,
                                       .of_column = true,
-                                      .origin = {.time_column = true, .unset_at_zero = unset}}
+                                      .origin = {.time_column = true,
+                                                 .in_ms = column.type != ColumnType::timestamp_us,
+                                                 .unset_at_zero = unset}}
                         : TracedValue());
     }
     return row;
@@ -276,7 +279,7 @@ class UnitTracer {
 
   void compare_origins(const ValueOrigin& one, const ValueOrigin& other, bool expects_text) {
     if (one.time_column && !other.date.empty() && trace_.date_fault.empty()) {
-      trace_.date_fault = date_refusal("a time column", other.date);
+      trace_.date_fault = date_refusal("a time column", other.date, one.in_ms);
     }
     if (other.maybe_text && expects_text) {
       trace_.marks_beside_text.insert(one.mark);
@@ -311,9 +314,9 @@ class UnitTracer {
     if ((is_number && other.formatted && !converts_text) ||
         ((is_number || time.digits) && begins_with_date(other.text))) {
       (time.optional ? doubt_ : refusal_) = fmt::format(
-          "{} is a number, but {} is text; compare microseconds with varve_time('{}'), or seconds "
+          "{} is a number, but {} is text; compare microseconds with {}, or seconds "
           "with unixepoch(...)",
-          time.text, other.text, begins_with_date(other.text) ? other.text : "1 day ago");
+          time.text, other.text, time_expression(other.text, false));
     }
   }
 

@@ -12,6 +12,7 @@ namespace varve::query {
 // What is true of a value only until the statement computes with it.
 struct ValueOrigin {
   bool time_column = false;    // a time column itself, or its minimum or maximum
+  bool in_ms = false;          // that column has milliseconds
   bool unset_at_zero = false;  // in that column, 0 stands for no time
   std::string date = {};       // text that is not a number, as a message names it
   std::string json_time = {};  // the key of a member of JSON whose name suggests a time
@@ -44,6 +45,7 @@ inline bool same_unit(double a, double b) { return std::fabs(a - b) <= b * 1e-9;
 // The origin of a value that is one of two.
 inline ValueOrigin either_origin(const ValueOrigin& earlier, const ValueOrigin& later) {
   return {.time_column = earlier.time_column && later.time_column,
+          .in_ms = earlier.in_ms,
           .unset_at_zero = earlier.unset_at_zero && later.unset_at_zero,
           .date = later.date.empty() ? earlier.date : later.date,
           .maybe_text = earlier.maybe_text || later.maybe_text,

@@ -5,9 +5,11 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import itertools
 import json
 import os
 import pty
+import re
 import sqlite3
 import subprocess
 import unicodedata
@@ -71,7 +73,14 @@ class Text(unittest.TestCase):
             "did = 'alice.example'": "handle",
             "did = 'did:web:alice.example'": None,
             "langs = 'en'": "json_each(langs)",
+            "'en' in (langs)": "json_each(langs)",
+            "('en') not in (posts_log.langs)": "json_each(langs)",
+            "langs <> 'en'": "json_each(langs)",
+            "'en' in (select value from json_each(langs)) or 'en' = langs ->> 0": None,
             "kind = 'commit'": "create_resync",
+            "kind in ('create', 'edit')": "no row has the kind 'edit'",
+            "kind like 'cre%' or kind > 'd' or kind = 'cre' || 'ate'": None,
+            "text like '%it''s%'": "apostrophe",
             "text like '%kitchen%' or text = 'é'": None,
             "text like '%東京%'": None,
             "lower(text) like '%kitchen%' or instr(lower(text), 'k')": None,
@@ -87,6 +96,69 @@ class Text(unittest.TestCase):
         varve.create(jobs := scratch() / "jobs", "tay")
         said = warnings_of("select 1 from state where args like '%x%'", store=varve.open(jobs))
         self.assertIn("args_json", said[0])
+
+    def test_a_state_that_no_job_can_have_warns(self):
+        varve.create(jobs := scratch() / "jobs", "tay")
+        for engine in ENGINES:
+            words = "sql", "--engine", engine, jobs, "--param", "s=failed"
+            for condition in ("state = 'failed'", "state in ('completed', :s)"):
+                said = run(*words, f"select 1 from state where {condition}").stderr
+                self.assertRegex(said, "no row has the state 'failed'.*discarded")
+            other = "select 1 from state j, segments s where s.state = 'sealed'"
+            self.assertEqual(run(*words, other).stderr, "")
+
+    def test_a_pattern_for_bytes_names_what_finds_them(self):
+        run("init", "--as", "log", log := scratch() / "log")
+        run("append", log, text='{"payload": {"$bytes": "S2l0Y2hlbg"}}\n')
+        for path in (log, PATH):
+            statement = "select count(*) from log where {} like '%kitchen%'".format
+            said = run("sql", path, statement("payload")).stderr
+            advised = re.search(r"compare text with ([^,\n]+)", said)[1]
+            done = run("sql", "--csv", path, statement(advised))
+            self.assertEqual((done.stdout.split()[-1], done.stderr), ("1", ""))
+
+    def test_a_search_for_one_apostrophe_names_what_finds_both(self):
+        texts = ["it's", "it\u2019s"]
+        path = archive([commit(0, n, text=text) for n, text in enumerate(texts)])
+        statement = "select count(*) from posts where icontains({}, :word)".format
+        for engine, word in itertools.product(ENGINES, texts):
+            words = "sql", "--csv", "--engine", engine, "--param", f"word={word}", path
+            done = run(*words, statement("text"))
+            self.assertEqual(done.stdout.split()[-1], "1")
+            done = run(*words, statement(re.search(r"replace\(.*\)", done.stderr)[0]))
+            self.assertEqual((done.stdout.split()[-1], done.stderr), ("2", ""))
+        words = "export", path, "--follow", "--table", "posts", "--idle-exit", 0
+        words += "--containing", texts[0], "-o"
+        self.assertIn(f'--containing "{texts[1]}"', run(*words, scratch() / "a.db").stderr)
+        both = run(*words, scratch() / "a.db", "--containing", texts[1])
+        self.assertNotIn("apostrophe", both.stderr)
+
+
+class Dates(unittest.TestCase):
+    def test_the_advice_has_the_typed_date_in_the_unit_of_the_column(self):
+        varve.create(jobs := scratch() / "jobs", "tay")
+        columns = (PATH, "log where witnessed_at", 10**6), (jobs, "state where inserted_at", 1000)
+        for typed, meant in {
+            "2026-07-21 14:30Z": "2026-07-21T14:30",
+            "20260721": "2026-07-21T00:00",
+            "2025-03": "2025-03-01T00:00",
+            "2024": "2024-01-01T00:00",
+        }.items():
+            seconds = int(datetime.datetime.fromisoformat(meant + "+00:00").timestamp())
+            for path, column, unit in columns:
+                said = run("sql", path, f"select 1 from {column} >= '{typed}'", code=64).stderr
+                advised = re.search("write (.*)", said)[1]
+                self.assertEqual(STORE.sql(f"select {advised}").rows, [(seconds * unit,)])
+
+    def test_append_warns_if_a_program_has_rewritten_the_records(self):
+        posts = [commit(0, n, createdAt="2026-07-02T13:46:42Z") for n in range(1200)]
+        lines = run("cat", archive(posts, 500, 1 << 20)).stdout.splitlines(keepends=True)
+        for first in (0, 1100, 1200):
+            changed = "".join(lines[:first]) + "".join(lines[first:]).replace("02T13", "02 13")
+            varve.create(copy := scratch() / "copy", "jss")
+            said = run("append", copy, text=changed).stderr
+            self.assertEqual(said.count('does not match its "cid"'), int(first < 1200))
+            self.assertEqual(sql(copy, "sqlite", "select count(created_at) from posts"), [(first,)])
 
 
 class Parameters(unittest.TestCase):

@@ -352,6 +352,13 @@ class Answers(unittest.TestCase):
                         [(a["did"], a["handle"], a["status"]) for a in known],
                     )
 
+    def test_the_explorer_finds_a_word_with_either_apostrophe(self) -> None:
+        texts = ["it's so", "it\u2019s so", "its so"]
+        with explore(archive([post(0, n, text=text) for n, text in enumerate(texts)])) as explorer:
+            for words in ("IT'S", '"it\u2019s so"'):
+                rows = explorer.ask("table", name="posts", q=words)["rows"]
+                self.assertCountEqual([row["text"] for row in rows], texts[:2])
+
     def test_the_explorer_forgets_what_it_learned_of_other_bytes(self) -> None:
         """Each archive has blocks at the same places, and another account is hidden in it."""
         for seal in (False, True):

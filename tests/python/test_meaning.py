@@ -118,6 +118,19 @@ class Names(unittest.TestCase):
             advised = one_table.format(re.search(r"write (\S+)", said)[1])
             self.assertEqual(answer(advised, engine), ([(3,)], []))
 
+    @unittest.skipUnless("duckdb" in ENGINES, "DuckDB's library is absent")
+    def test_a_name_does_not_reach_a_file_in_silence(self):
+        home = scratch()
+        (home / "coded.csv").write_text("n,cid\n1,gone\n")
+        (home / "coded.json").write_text('{"n": 1, "cid": "gone"}')
+        words = "sql", "--csv", "--engine", "duckdb", "--allow-read", home, PATH
+        for file in (f"'{home}/coded.csv'", f"read_json(['{home}/coded.json']) as coded"):
+            form = f"select count('é') from {file} where coded.cid not in (select {{}} from posts)"
+            self.assertIn("write posts.cid", run(*words, form.format("cid")).stderr)
+            for column in ("posts.cid", "uri"):
+                done = run(*words, form.format(column))
+                self.assertEqual((done.stdout.split()[-1], done.stderr), ("1", ""))
+
     def test_a_name_behind_a_star_does_not_reach_an_outer_table_in_silence(self):
         statement = "select 1 from posts where cid in (select cid from (select * from likes))"
         self.assertIn("select *, cid", answer(statement, "sqlite")[1][0])

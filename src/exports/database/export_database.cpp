@@ -18,6 +18,7 @@
 #include "exports/database/session.hpp"
 #include "exports/database/table_binding.hpp"
 #include "exports/export_target.hpp"
+#include "query/text_search.hpp"
 
 namespace varve::exports {
 
@@ -457,6 +458,11 @@ Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
                               DatabaseCounters& counters) {
   DatabaseExporter exporter(format, files, options, observer, counters);
   VARVE_TRY(exporter.check());
+  for (const std::string& text : query::missing_spellings(options.containing)) {
+    observer.warn(
+        "phones and keyboards write different apostrophes; to keep both, add --containing \"" +
+        text + '"');
+  }
   auto failing_since = DatabaseClock::now();
   std::string said;
   bool has_connected = false;

@@ -108,7 +108,8 @@ Result<ScanSummary> View::scan(const ScanRequest& request, BatchSink& sink, Find
     VARVE_ASSIGN(held, pin());
   }
   if (request.face == Face::log && request.options.contains(model::k_active_only_option)) {
-    return scan_active_log(*this, request, sink, findings, [this] { return is_mostly_indexed(*archive_); });
+    return scan_active_log(*this, request, sink, findings,
+                           [this] { return is_mostly_indexed(*archive_); });
   }
   // A fold catches up with what replaced its rows, and a remote read is documented to continue.
   const bool keeps_live_rows = request.face == Face::log && follower == nullptr &&

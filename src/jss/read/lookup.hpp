@@ -25,7 +25,8 @@ namespace varve::jss {
 class Lookup {
  public:
   // Null if the keys do not cover the request. They cover the hints of model/uri_option.hpp, and
-  // filters for some accounts' posts, profiles and markers. The archive and the query outlive the result.
+  // filters for some accounts' posts, profiles and markers. The archive and the query outlive the
+  // result.
   static std::unique_ptr<Lookup> of(Archive& archive, const ScanRequest& request,
                                     const RowQuery& query);
 

@@ -251,7 +251,8 @@ void HiddenAccounts::report_damage(FindingSink& findings, ScanSummary& summary) 
 }
 
 Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request, BatchSink& sink,
-                                    FindingSink& findings, const std::function<bool()>& is_indexed) {
+                                    FindingSink& findings,
+                                    const std::function<bool()>& is_indexed) {
   VARVE_ASSIGN(const Projection wanted, make_projection(request.columns));
   VARVE_ASSIGN(const std::uint64_t expected_rows,
                model::number_option(request.options, model::k_expected_rows_option,
@@ -261,8 +262,7 @@ Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request,
   model::ScanDelivery delivery(request, sink, findings, summary);
   BatchConversion conversion(
       [&](const Batch& batch, std::size_t row) {
-        return !is_record_row(batch, row) ||
-               !hidden.contains(batch.columns[k_log_did].bytes(row));
+        return !is_record_row(batch, row) || !hidden.contains(batch.columns[k_log_did].bytes(row));
       },
       [&](const Batch& batch, std::span<const std::uint32_t> rows) {
         Batch out{batch.schema, batch.rows, batch.columns, batch.owner, {}};
@@ -283,8 +283,8 @@ Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request,
       narrowed.predicate.terms.push_back({"did", did});
     }
     auto found = HiddenAccounts::find(view, narrowed);
-    // A caller that reads backwards stops early, and a fold must know of damage before any row.
-    if (found && request.reverse && !request.strict) {
+    // Such a caller may not wait for the end, and a fold must know of damage before any row.
+    if (found && (request.reverse || !accounts.empty()) && !request.strict) {
       found->report_damage(distinct, summary);
     }
     return found;

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Reads the JSON in which DuckDB serializes plans and statements. A member that is missing or has
+// another type is empty.
+#pragma once
+
+#include <simdjson.h>
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+namespace varve::query {
+
+using PlanNode = simdjson::dom::element;
+using PlanMember = simdjson::simdjson_result<PlanNode>;
+
+template <class T>
+std::optional<T> plan_value(PlanMember member) {
+  T value{};
+  return member.get(value) == simdjson::SUCCESS ? std::optional(value) : std::nullopt;
+}
+
+inline std::string_view plan_text(PlanMember member) {
+  return plan_value<std::string_view>(member).value_or("");
+}
+
+inline std::vector<PlanNode> plan_list(PlanMember member) {
+  std::vector<PlanNode> list;
+  if (const auto array = plan_value<simdjson::dom::array>(member)) {
+    for (const PlanNode element : *array) {
+      list.push_back(element);
+    }
+  }
+  return list;
+}
+
+// The elements of an array, or the values of an object.
+inline std::vector<PlanNode> plan_children(PlanNode node) {
+  std::vector<PlanNode> children = plan_list(PlanNode(node));
+  if (simdjson::dom::object members; node.get(members) == simdjson::SUCCESS) {
+    for (const auto member : members) {
+      children.push_back(member.value);
+    }
+  }
+  return children;
+}
+
+}  // namespace varve::query

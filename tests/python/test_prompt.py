@@ -111,6 +111,42 @@ class Prompt(unittest.TestCase):
         terminal.type("select 1 from likes where s\t")
         terminal.until("\nsegments  seq  state  subject_uri")
 
+    def test_ctrl_and_alt_move_by_words(self):
+        terminal = Terminal(self)
+        for modifier in "53":
+            left, right = f"\x1b[1;{modifier}D", f"\x1b[1;{modifier}C"
+            shown = terminal.ask(f"select 22 as a;{left * 3}1{right}3\x1b[5~\n")
+            self.assertIn("\na\n1223\n", shown)
+
+    def test_pasted_tabs_stay(self):
+        terminal = Terminal(self)
+        shown = terminal.ask("select\thex('pos\t\t') as a from posts\twhere seq\tis 1;\n")
+        self.assertIn("\na\n706F730909\n", shown)
+        self.assertIn("\npos\n1\n", terminal.ask("\x1b[200~select 1 pos\tlimit 1;\x1b[201~\n"))
+        self.assertIn("\nn\n2\n", terminal.ask("select count(*) n from pos\t;\n"))
+        terminal.type(CTRL_D)
+        terminal.until(r"\x1b\[\?2004l")
+
+    def test_a_view_lasts_until_it_is_dropped(self):
+        for engine in ENGINES:
+            terminal = Terminal(self, "--engine", engine)
+            for statement, shown in [
+                ("create temp view Mine as select * from posts where seq = 2 -- b\n", "> $"),
+                (";\n", r"\A[^:]*\Z"),
+                ("create view outer_one(t) as select text from mine;\n", r"\A[^:]*\Z"),
+                ("select t from outer_\t;\n", "\nt\nb\n"),
+                ("with posts as (select 7 n) select n, t from posts, outer_one;\n", "\n7,b\n"),
+                ("create view mine as select 1;\n", "the view mine exists"),
+                ("create view posts as select 1;\n", "posts is a table"),
+                ("create or replace view mine as select * from outer_one;\n", "varve: "),
+                ("create or replace view mine as select 'c' as text;\n", r"\A[^:]*\Z"),
+                ("select t from outer_one;\n", "\nt\nc\n"),
+                ("describe outer_one;\n", "\nselect text from mine\n|\nt,VARCHAR"),
+                ("drop view outer_one; .tables\n", "\nmine\nsql> "),
+                ("select t from outer_one;\n", "the tables are"),
+            ]:
+                self.assertRegex(terminal.ask(statement), shown, engine)
+
     def test_ctrl_c_ends_the_statement_and_not_the_program(self):
         for engine in ENGINES:
             terminal = Terminal(self, "--engine", engine)

@@ -3,12 +3,15 @@
 
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <poll.h>
 
 #include <algorithm>
 #include <cctype>
 #include <clocale>
 #include <cstdio>
+#include <cstdlib>
 #include <filesystem>
+#include <string_view>
 #include <utility>
 
 #include "terminal/stream.hpp"
@@ -37,7 +40,7 @@ struct EditApi {
     clear = 19,
     set_unique = 20
   };
-  enum Outcome : std::uint8_t { end_of_input = 2, refresh = 4, redisplay = 8, beep = 9 };
+  enum Outcome : std::uint8_t { done = 0, end_of_input = 2, refresh = 4, redisplay = 8, beep = 9 };
   struct Line {
     const char* begin;
     const char* cursor;
@@ -108,16 +111,52 @@ OwnedStream stream_of(int descriptor, const char* mode) {
   return {::fdopen(::fcntl(descriptor, F_DUPFD_CLOEXEC, 0), mode), std::fclose};
 }
 
+// Between these, a terminal sends the keys of varve-begin-paste and varve-end-paste around a paste.
+constexpr const char* k_mark_pastes = "\x1b[?2004h";
+constexpr const char* k_stop_marking_pastes = "\x1b[?2004l";
+
+constexpr std::pair<const char*, const char*> k_key_bindings[] = {
+    {"^I", "varve-complete"},
+    {"^R", "em-inc-search-prev"},
+    {"^W", "ed-delete-prev-word"},
+    {"\\e[3~", "ed-delete-next-char"},
+    {"\\e[200~", "varve-begin-paste"},
+    {"\\e[201~", "varve-end-paste"},
+    {"\\e[1~", "ed-move-to-beg"},  // Home and End in tmux
+    {"\\e[4~", "ed-move-to-end"},
+    {"\\eOd", "ed-prev-word"},  // Ctrl-Left and Ctrl-Right in rxvt
+    {"\\eOc", "em-next-word"},
+    {"\\e[2~", "ed-ignore"},  // Insert, Page Up and Page Down
+    {"\\e[5~", "ed-ignore"},
+    {"\\e[6~", "ed-ignore"},
+};
+
+// A digit from 2 to 8 in place of `?` stands for Shift, Alt, Ctrl or a combination. libedit would
+// insert the end of a sequence that it does not know.
+constexpr std::pair<const char*, const char*> k_modified_key_bindings[] = {
+    {"\\e[1;?D", "ed-prev-word"},        {"\\e[1;?C", "em-next-word"},
+    {"\\e[1;?A", "ed-prev-history"},     {"\\e[1;?B", "ed-next-history"},
+    {"\\e[1;?H", "ed-move-to-beg"},      {"\\e[1;?F", "ed-move-to-end"},
+    {"\\e[3;?~", "em-delete-next-word"},
+};
+
 class Libedit final : public LineEditor {
  public:
-  Libedit(const EditApi& api, int input, int output, std::string history_path, Words words)
+  Libedit(const EditApi& api, int input, int output, std::string history_path, Words words,
+          IsLiteral is_literal)
       : api_(api),
         history_path_(std::move(history_path)),
         words_(std::move(words)),
+        is_literal_(std::move(is_literal)),
         input_(stream_of(input, "r")),
         output_(stream_of(output, "w")),
         history_(api.history_init(), api.history_end),
         editor_(nullptr, api.el_end) {}
+  ~Libedit() override {
+    if (marks_pastes_) {
+      std::fputs(k_stop_marking_pastes, output_.get());
+    }
+  }
 
   bool start() {
     constexpr int k_max_history_entries = 1000;
@@ -136,14 +175,11 @@ class Libedit final : public LineEditor {
     set(EditApi::handles_signals, 1);  // restores the terminal, and then raises the signal again
     set(EditApi::use_history, api_.history, history_.get());
     set(EditApi::prompt, +[](void* editor) { return of(editor).prompt_.c_str(); });
-    // The narrow form of this call leaks copies of the two texts.
-    api_.el_wset(
-        editor_.get(), EditApi::add_function, L"varve-complete", L"complete a name",
-        +[](void* editor, int) noexcept -> unsigned char { return of(editor).complete(); });
-    for (const auto& [key, function] :
-         {std::pair{"^I", "varve-complete"}, std::pair{"^R", "em-inc-search-prev"},
-          std::pair{"^W", "ed-delete-prev-word"}, std::pair{"\\e[3~", "ed-delete-next-char"}}) {
-      set(EditApi::bind, key, function, nullptr);
+    bind_keys();
+    const char* const type = std::getenv("TERM");
+    marks_pastes_ = type != nullptr && std::string_view(type) != "dumb";
+    if (marks_pastes_) {
+      std::fputs(k_mark_pastes, output_.get());
     }
     api_.el_source(editor_.get(), nullptr);  // the user's ~/.editrc
     return true;
@@ -155,6 +191,8 @@ class Libedit final : public LineEditor {
     int count = 0;
     const char* const line = api_.el_gets(editor_.get(), &count);
     std::fflush(output_.get());
+    completed_.clear();
+    in_paste_ = in_paste_ && line != nullptr;  // Ctrl-C discards the end of a paste
     return line != nullptr && count > 0 ? std::optional<std::string>(line) : std::nullopt;
   }
 
@@ -188,8 +226,60 @@ class Libedit final : public LineEditor {
     return api_.history(history_.get(), &event, call, value);
   }
 
+  template <auto method>
+  void add_function(const wchar_t* name) {
+    // The narrow form of this call leaks copies of the name and the description.
+    api_.el_wset(
+        editor_.get(), EditApi::add_function, name, name,
+        +[](void* editor, int) noexcept -> unsigned char { return (of(editor).*method)(); });
+  }
+
+  void bind_keys() {
+    add_function<&Libedit::press_tab>(L"varve-complete");
+    add_function<&Libedit::mark_paste<true>>(L"varve-begin-paste");
+    add_function<&Libedit::mark_paste<false>>(L"varve-end-paste");
+    for (const auto& [key, function] : k_key_bindings) {
+      set(EditApi::bind, key, function, nullptr);
+    }
+    for (const auto& [pattern, function] : k_modified_key_bindings) {
+      for (char modifiers = '2'; modifiers <= '8'; ++modifiers) {
+        std::string key = pattern;
+        std::ranges::replace(key, '?', modifiers);
+        set(EditApi::bind, key.c_str(), function, nullptr);
+      }
+    }
+  }
+
+  template <bool begins>
+  EditApi::Outcome mark_paste() {
+    in_paste_ = begins;
+    return EditApi::done;
+  }
+
+  EditApi::Outcome insert_tab() {
+    api_.el_insertstr(editor_.get(), "\t");
+    return EditApi::refresh;
+  }
+
+  std::string before_cursor() const {
+    const EditApi::Line& line = *api_.el_line(editor_.get());
+    return {line.begin, line.cursor};
+  }
+
+  EditApi::Outcome press_tab() {
+    if (in_paste_ || is_literal_(before_cursor())) {
+      return insert_tab();
+    }
+    // Not every terminal marks a paste, but its next character is then already waiting.
+    pollfd input{::fileno(input_.get()), POLLIN, 0};
+    const bool may_be_pasted = ::poll(&input, 1, 0) > 0 && before_cursor() != completed_;
+    const EditApi::Outcome outcome = complete(may_be_pasted);
+    completed_ = before_cursor();
+    return outcome;
+  }
+
   // Extends the word before the cursor as far as all candidates agree, or else lists them.
-  EditApi::Outcome complete() {
+  EditApi::Outcome complete(bool may_be_pasted) {
     const EditApi::Line& line = *api_.el_line(editor_.get());
     std::string typed;
     for (const char* at = line.cursor; at != line.begin; --at) {
@@ -200,8 +290,7 @@ class Libedit final : public LineEditor {
       typed.insert(0, 1, static_cast<char>(std::tolower(byte)));
     }
     if (typed.empty() && (line.cursor == line.begin || line.cursor[-1] != '.')) {
-      api_.el_insertstr(editor_.get(), " ");  // a pasted statement is indented
-      return EditApi::refresh;
+      return insert_tab();
     }
     auto known = words_(std::string(line.begin, line.end));
     if (!known) {
@@ -210,13 +299,16 @@ class Libedit final : public LineEditor {
     std::vector<std::string>& words = *known;
     std::erase_if(words, [&](const std::string& word) { return !word.starts_with(typed); });
     if (words.empty()) {
-      return EditApi::beep;
+      return may_be_pasted ? insert_tab() : EditApi::beep;
     }
     std::string common = words.front();
     std::string list = "\n";
     for (const std::string& word : words) {
       common.erase(std::ranges::mismatch(common, word).in1, common.end());
       list += printable(word) + "  ";
+    }
+    if (common.size() == typed.size() && may_be_pasted) {
+      return insert_tab();
     }
     if (common.size() > typed.size() || words.size() == 1) {
       api_.el_insertstr(editor_.get(), common.c_str() + typed.size());
@@ -229,6 +321,10 @@ class Libedit final : public LineEditor {
   const EditApi& api_;
   std::string history_path_;
   Words words_;
+  IsLiteral is_literal_;
+  bool marks_pastes_ = false;
+  bool in_paste_ = false;
+  std::string completed_;  // the line up to the cursor, after the last Tab
   std::string prompt_;
   bool saved_ = true;  // the file has every entry of this prompt
   OwnedStream input_;
@@ -240,12 +336,12 @@ class Libedit final : public LineEditor {
 }  // namespace
 
 std::unique_ptr<LineEditor> LineEditor::open(int input, int output, std::string history_path,
-                                             Words words) {
+                                             Words words, IsLiteral is_literal) {
   if (!is_terminal(input) || !is_terminal(output) || InUtf8::locale() == nullptr || !libedit()) {
     return nullptr;
   }
   auto editor = std::make_unique<Libedit>(*libedit(), input, output, std::move(history_path),
-                                          std::move(words));
+                                          std::move(words), std::move(is_literal));
   return editor->start() ? std::move(editor) : nullptr;
 }
 

@@ -294,9 +294,9 @@ const Registration k_export({
         "rows.\n\n"
         "--follow keeps tables of a SQLite or PostgreSQL database current with a jss archive, "
         "until it is stopped. It stops before damage or a gap (docs/archives/database.md).\n\n"
-        "Damage does not stop any other export: every intact row is written, each gap is reported "
-        "on "
-        "stderr, and the exit code is 2. A dataset, a ClickHouse load and --resume stop before a "
+        "Damage does not stop an export of the log: every intact row is written, each gap is "
+        "reported on stderr, and the exit code is 2. The state, and a live table such as `posts`, "
+        "then need --partial. A dataset, a ClickHouse load and --resume stop before a "
         "missing segment (2), and before rows that were removed since the last run (66).",
     .operands = {{"STORE", "file or directory of any format"}},
     .examples =

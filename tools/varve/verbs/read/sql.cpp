@@ -7,6 +7,7 @@
 #include "exports/result_file.hpp"
 #include "io/unnamed_file.hpp"
 #include "query/sql_advice.hpp"
+#include "query/temporary_views.hpp"
 #include "query/typed_numbers.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/read/scan_verb.hpp"
@@ -153,6 +154,12 @@ struct SqlRun {
   }
 };
 
+Result<Json> plan_of(const Session& session, query::StoreTables& tables,
+                     const std::string& statement) {
+  return uses_duckdb(session) ? query::plan_duckdb_sql(tables.source(), statement)
+                              : query::plan_sql(tables, statement);
+}
+
 Result<int> run_statement(Session& session, const Target& target, std::string_view written) {
   VARVE_ASSIGN(const auto parameters, parameters_of(session));
   VARVE_ASSIGN(const auto tables, open_tables(session, target));
@@ -164,9 +171,7 @@ Result<int> run_statement(Session& session, const Target& target, std::string_vi
     session.warn_once(warning);
   }
   if (session.has("plan")) {
-    VARVE_ASSIGN(const Json plan, uses_duckdb(session)
-                                      ? query::plan_duckdb_sql(tables->source(), statement)
-                                      : query::plan_sql(*tables, statement));
+    VARVE_ASSIGN(const Json plan, plan_of(session, *tables, statement));
     session.print_json(plan);
     return k_done;
   }
@@ -180,14 +185,37 @@ Result<int> run_statement(Session& session, const Target& target, std::string_vi
   return exit_code(verdict);
 }
 
+Result<int> run_with_views(Session& session, const Target& target, query::TemporaryViews& views,
+                           std::string_view written) {
+  VARVE_ASSIGN(auto tables, open_tables(session, target));
+  const auto check = [&](const std::string& text) -> Result<void> {
+    VARVE_ASSIGN(const auto parameters, parameters_of(session));
+    VARVE_ASSIGN(
+        const std::string bound,
+        query::bind_parameters(text, engine_of(session), query::parameter_values(parameters)));
+    VARVE_TRY(plan_of(session, *tables, bound));
+    return {};
+  };
+  VARVE_ASSIGN(const auto statement, views.apply(tables->source(), written, check));
+  if (!statement) {
+    return k_done;
+  }
+  tables.reset();
+  return run_statement(session, target, *statement);
+}
+
 Result<int> prompt(Session& session, const Target& target) {
+  query::TemporaryViews views(engine_of(session));
   const auto run = [&](std::string_view statement) {
-    return run_statement(session, target, statement);
+    return run_with_views(session, target, views, statement);
   };
   const auto names = [&](const std::string& statement) {
-    const auto tables = open_tables(session, target);
-    return tables ? query::known_names((*tables)->source(), statement, engine_of(session))
-                  : std::vector<std::string>();
+    std::vector<std::string> known = views.names();
+    if (const auto tables = open_tables(session, target)) {
+      const auto of_store = query::known_names((*tables)->source(), statement, engine_of(session));
+      known.insert(known.end(), of_store.begin(), of_store.end());
+    }
+    return known;
   };
   return prompt_for_statements(session, {engine_of(session), target.path, run, names});
 }
@@ -236,8 +264,9 @@ const Registration k_sql({
         "that --since accepts to microseconds, and icontains(text, 'word') searches text in any "
         "language without regard to case. `.tables` and `describe TABLE` list tables and "
         "columns.\n\n"
-        "On a damaged store, the query covers every record that is verified intact, each gap is "
-        "reported on stderr, and the exit code is 2.",
+        "On a damaged store, a query of the log covers every intact record, each gap is reported "
+        "on stderr, and the exit code is 2. A query of `state`, or of a live table such as "
+        "`posts`, fails at damage that its answer depends on, unless you pass --partial.",
     .operands = {{"STORE", "file or directory of any format"},
                  {"QUERY", "the statement; if omitted or `-`, it is read from stdin or a prompt",
                   true}},
@@ -269,7 +298,7 @@ const Registration k_sql({
                 {"bom", "",
                  "--csv: begin with a byte order mark, which Excel needs for accents and emoji"},
                 {"partial", "",
-                 "state: replay the readable records even if the format rejects the log"},
+                 "state and live tables: use the readable records even if the log is damaged"},
                 {"strict", "", "stop at the first fault"},
                 {"plan", "", "print the read plan instead of the rows"}},
     .shared = k_json_option | k_findings_option | k_open_options | k_read_progress,

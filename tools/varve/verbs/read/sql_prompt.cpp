@@ -40,18 +40,30 @@ std::size_t statement_bytes(std::string_view text, query::SqlEngine engine) {
   return tokens[0].is({".", "quit", "exit"}) ? text.size() : 0;
 }
 
+// Whether the text ends inside a string or a comment, which would swallow a further character.
+bool ends_in_literal(const std::string& text, query::SqlEngine engine) {
+  const std::string longer = text + ';';
+  const query::SqlTokens tokens(longer, engine);
+  const query::SqlToken& last = tokens.before(tokens.size());
+  return last.kind == query::SqlToken::Kind::text ||
+         last.source.data() + last.source.size() != longer.data() + longer.size();
+}
+
 class StatementPrompt {
  public:
   StatementPrompt(Session& session, const SqlPrompt& prompt)
       : session_(session),
         prompt_(prompt),
         plain_("-", session.context().input),
-        editor_(terminal::LineEditor::open(session.context().input, session.context().error,
-                                           sql_history_path(), [this](const std::string& line) {
-                                             const auto names = prompt_.names(typed_ + line);
-                                             return SignalGuard::pending() == 0 ? names
-                                                                                : std::nullopt;
-                                           })) {}
+        editor_(terminal::LineEditor::open(
+            session.context().input, session.context().error, sql_history_path(),
+            [this](const std::string& line) {
+              const auto names = prompt_.names(typed_ + line);
+              return SignalGuard::pending() == 0 ? names : std::nullopt;
+            },
+            [this](const std::string& start) {
+              return ends_in_literal(typed_ + start, prompt_.engine);
+            })) {}
 
   Result<int> run() {
     while (!ended_) {

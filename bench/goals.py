@@ -112,6 +112,9 @@ CEILINGS = [
     ("job_server", "from enqueue to start on an idle queue", 5, "ms"),
     ("record", "peak memory, 20 million events", 128, "MiB"),
     ("record", "peak memory, growth over ten times the run", 1.05, "times"),
+    ("lookups", "the newest 50 posts with --active-only, with an index", 0.05, "archives"),
+    *(("lookups", f"a post and the profile of {who} author, duckdb, with an index", 0.1, "archives")
+      for who in ("an ordinary", "the busiest")),
     ("queries", "mean of sql --engine duckdb", 1.2, "times libzstd"),
     ("queries", "mean of the extension", 1.2, "times libzstd"),
     ("queries", "export to Parquet", 7, "times libzstd"),

@@ -182,7 +182,8 @@ const char* EventLineParser::take(std::string_view key, Value value) {
 void EventLineParser::sample_cid() {
   constexpr std::uint64_t k_first_checked_lines = 1000;
   constexpr std::uint64_t k_lines_per_later_check = 61;  // a prime, for input that has a period
-  if (++lines_with_cid_ > k_first_checked_lines && lines_with_cid_ % k_lines_per_later_check != 0) {
+  ++lines_with_cid_;
+  if (lines_with_cid_ > k_first_checked_lines && lines_with_cid_ % k_lines_per_later_check != 0) {
     return;
   }
   std::string computed;
@@ -238,7 +239,8 @@ Result<Event> EventLineParser::end(std::int64_t default_time) {
     return model::bad_line(
         "the line's payload was left out; print it with `cat --payload json`, `base64` or `hex`");
   }
-  if (has_cid_ && breach_ == nullptr) {
+  // Every CID in base 32 begins with this letter. Any other value is a placeholder.
+  if (has_cid_ && cid_token_.starts_with("\"b") && breach_ == nullptr) {
     sample_cid();
   }
   event_.witnessed_at = witnessed_at_.value_or(default_time);

@@ -173,13 +173,7 @@ class RepairingOperator {
       return;
     }
     const RepairRun again = parsed(unchanging({"--json", "--dry-run"}));
-    // A restore brings back what its backup had, including a document's invalid spare header.
-    const bool has_restored_fault =
-        done.is_by("restore") && again.is_by("salvage") && again.claims_no_harm();
-    // Once a fill has put back a side file, a backup may prove to have rows of an earlier loss.
-    const bool offers_more = done.is_by("fill") && done.claims_no_harm() && again.takes_unproven();
-    VARVE_RULE(trouble_ends,
-               again.end == RepairRun::End::healthy || has_restored_fault || offers_more,
+    VARVE_RULE(trouble_ends, again.end == RepairRun::End::healthy,
                done.printed.text() + '\n' + again.printed.text());
   }
 

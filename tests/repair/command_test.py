@@ -190,6 +190,43 @@ class Repair(StoreTest):
         self.assertIn("varve restore",
                       self.varve("repair", store, "--backups", "backups", expect=2).stderr)
 
+    def test_a_missing_store_is_restored_with_more_than_yes(self):
+        for kind in ("kladde", *LOGS):
+            with self.subTest(kind):
+                store, _ = self.backed_up(kind)
+                store.rename(self.work / f"gone-{kind}")
+                lines = self.repair(store, "--backups", "backups", "--yes", expect=2)
+                self.assertRegex(" ".join(lines), "is +missing.*not mounted")
+                self.assertFalse(store.exists())
+                self.assertIn("newer than the backup", self.consent(lines)[-1])
+                self.assertEqual(self.records_in(kind, store), ALL)
+                self.assert_left_alone(store, "--backups", "backups")
+        self.assertEqual(self.held(store), RECORDS)
+
+    def test_a_mistyped_path_or_a_missing_volume_gets_no_store(self):
+        store = self.work / "volume/app"
+        store.parent.mkdir()
+        self.make("kladde", store, 1)
+        self.varve("backup", store, "--into", "backups")
+        shutil.rmtree(store.parent)
+        before = contents(self.work)
+        for path, advice in ((store, "mounted"), ("app", "spelling"), ("ap", "spelling")):
+            self.assertIn(advice, self.varve("repair", path, "--backups", "backups", "--yes",
+                                             "--discard-newer", expect=66).stderr)
+        self.assertEqual(contents(self.work), before)
+
+    def test_a_backup_that_ends_as_after_a_crash_needs_no_second_repair(self):
+        for kind in ("jss", "tay2"):
+            with self.subTest(kind):
+                store = self.work / kind
+                last = self.make(kind, store)[-1]
+                os.truncate(store / last.file, last.end - 20)
+                self.varve("backup", store, "--into", "backups")
+                shutil.rmtree(store)
+                self.consent(self.repair(store, "--backups", "backups", expect=2))
+                self.assertEqual(self.records_in(kind, store), ALL - {RECORDS - 1})
+                self.assert_left_alone(store, "--backups", "backups")
+
     def test_a_moved_store_takes_one_backup(self):
         store, extents = self.backed_up("jss")
         moved = shutil.move(store, self.work / "moved")

@@ -182,9 +182,7 @@ def excuse(trials, damage, note):
     kind = trials.store.model.kind
     is_newest = damage.file.name == trials.data_files[-1].name
     if (kind, damage.kind, note) == ("recording", "missing", "unannounced") and is_newest:
-        return "no file shows that a segment began after the backup; the recorder fetches it again"
-    if (kind, damage.kind, note) == ("document", "missing", "unrepaired"):
-        return "a missing store may be an unmounted volume, so `repair` only advises a restore"
+        return "the files are those that `varve seal` leaves; the recorder fetches the rows again"
     if damage.file.suffix == ".place" and "sector" in damage.kind and note == "unannounced":
         return "a lost slot looks like a torn save, after which a consumer repeats one batch"
     if note == "a lucky rival did less":

@@ -118,6 +118,7 @@ Result<void> FilledStore::find_requested_copies(const SalvageRequest& request) {
     return {};
   }
   VARVE_TRY(refuse_part_of_store(format_, files_, path_));
+  VARVE_TRY(files_.identity_of(path_));
   for (const auto part : std::views::split(named->second, k_value_separator)) {
     VARVE_ASSIGN(const auto found,
                  find_copies(format_, files_, path_, std::string(part.begin(), part.end())));

@@ -132,8 +132,14 @@ void add_backups_before_move(io::FileSystem& files, const std::string& origin,
 Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& files,
                                           const std::string& store, const std::string& copy) {
   VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(copy));
-  VARVE_ASSIGN(const io::FileIdentity own, files.identity_of(store));
-  if (identity.same_object(own)) {
+  const auto own = files.identity_of(store);
+  if (!own && own.error().system_errno != ENOENT) {  // a store that is gone still has its backups
+    return std::unexpected(own.error());
+  }
+  const auto is_like_store = [&own](const io::FileIdentity& one) {
+    return !own || one.type == own->type;
+  };
+  if (own && identity.same_object(*own)) {
     return fail(ErrorCode::invalid_argument, "fill-from", "this is the store itself, not a copy",
                 copy);
   }
@@ -145,7 +151,7 @@ Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& 
   };
   const bool is_plain = !read_catalogue(files, copy) &&
                         (format.detect(files, copy) != Confidence::none || is_in_backup());
-  if (is_plain && identity.type == own.type) {
+  if (is_plain && is_like_store(identity)) {
     return std::vector<FillCopy>{{copy, is_unverified(io::split_path(copy).parent)}};
   }
   std::vector<std::string> places = {copy};
@@ -176,7 +182,7 @@ Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& 
         !catalogue->origin.empty() && origin.starts_with(catalogue->origin + '/');
     const std::string saved = io::join(place, catalogue->store) +
                               (is_inside ? origin.substr(catalogue->origin.size()) : "");
-    if (const auto found = files.identity_of(saved); found && found->type == own.type) {
+    if (const auto found = files.identity_of(saved); found && is_like_store(*found)) {
       by_origin[is_inside ? origin : catalogue->origin].push_back(
           {{saved, is_unverified(place)},
            parse_backup_name(io::split_path(place).name),

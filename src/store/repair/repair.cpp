@@ -12,6 +12,7 @@
 
 #include "base/shell_word.hpp"
 #include "base/words.hpp"
+#include "io/access.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
 #include "store/open.hpp"
@@ -26,6 +27,37 @@ namespace {
 // Of the error with which a format refuses to salvage a directory of several stores.
 constexpr std::string_view k_tenants_reason = "tenants";
 
+// A mistyped path has no backups, and a volume that is not mounted mostly lacks the directory above
+// the store too. The plan warns of the case that remains.
+Result<const Format*> format_of_missing_store(std::span<const Format* const> formats,
+                                              io::FileSystem& files, const std::string& path,
+                                              const std::string& directory, Error absence) {
+  if (directory.empty()) {
+    absence.message += "; if the store is lost, pass --backups DIR";
+    return std::unexpected(std::move(absence));
+  }
+  if (!files.identity_of(io::split_path(io::resolve_last_component(files, path)).parent)) {
+    absence.message +=
+        "; the directory above it is missing too, so check that its volume is mounted, and "
+        "otherwise create that directory";
+    return std::unexpected(std::move(absence));
+  }
+  for (const Format* const format : formats) {
+    const auto backups = backups_of(*format, files, path, directory);
+    if (!backups && backups.error().code != ErrorCode::not_a_store) {
+      return std::unexpected(backups.error());
+    }
+    if (backups && std::ranges::any_of(*backups, &StoreBackup::is_of_this_path)) {
+      return format;
+    }
+  }
+  absence.message += fmt::format(
+      "; no backup was made from this path, so check its spelling, or run `varve restore {} "
+      "--latest -o {}`",
+      base::shell_word(directory), base::shell_word(path));
+  return std::unexpected(std::move(absence));
+}
+
 Result<const Format*> format_to_repair(std::span<const Format* const> formats,
                                        io::FileSystem& files, const std::string& path,
                                        const RepairRequest& request, std::string_view name) {
@@ -36,10 +68,8 @@ Result<const Format*> format_to_repair(std::span<const Format* const> formats,
                 path);
   }
   if (auto there = files.identity_of(path); !there) {
-    if (there.error().system_errno == ENOENT && !request.backups.empty()) {
-      there.error().message += fmt::format(
-          "; check that its volume is mounted, and otherwise run `varve restore {} --latest -o {}`",
-          base::shell_word(request.backups), base::shell_word(path));
+    if (there.error().system_errno == ENOENT) {
+      return format_of_missing_store(formats, files, path, request.backups, there.error());
     }
     return std::unexpected(std::move(there).error());
   }

@@ -50,7 +50,7 @@ struct Phrase {
 
 constexpr Phrase k_uncounted_losses[] = {
     {"nothing_kept", "all of its contents"},
-    {"newer_changes_lost", "whatever is newer than the backup"},
+    {"newer_changes_lost store_missing", "whatever is newer than the backup"},
     {"policy_changes", "any change to its policies since the backup"},
     {"backup_has_more", "records that only a backup has"},
     {"entries_from_backup", "any later changes to the entries that come from the backup"},

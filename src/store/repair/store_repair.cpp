@@ -8,6 +8,7 @@
 #include <functional>
 #include <iterator>
 #include <optional>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -21,6 +22,7 @@
 #include "engine/replace/inner_swap.hpp"
 #include "engine/replace/salvage_in_place.hpp"
 #include "engine/salvage_context.hpp"
+#include "io/access.hpp"
 #include "model/descriptor.hpp"
 #include "model/table_options.hpp"
 #include "store/backup/restore.hpp"
@@ -75,10 +77,7 @@ class StoreRepair {
   }
 
   Result<RepairReport> run() {
-    VARVE_ASSIGN(model::HeldStore held, model::HeldStore::take(format_, files_, report_.path,
-                                                               write_request(request_.dry_run)));
-    path_ = held.path();
-    held_.emplace(std::move(held));
+    VARVE_TRY(hold_store());
     // A swap moves the working directory along with the original.
     const std::string name = io::split_path(report_.path).name;
     const bool is_entered = name == "." || name == "..";
@@ -124,6 +123,21 @@ class StoreRepair {
             request_.options};
   }
 
+  // Leaves `held_` unset if the store is missing.
+  Result<void> hold_store() {
+    if (const auto there = files_.identity_of(report_.path);
+        !there && there.error().system_errno == ENOENT) {
+      path_ = io::resolve_last_component(files_, report_.path);
+      obstacle_ = there.error();
+      return {};
+    }
+    VARVE_ASSIGN(model::HeldStore held, model::HeldStore::take(format_, files_, report_.path,
+                                                               write_request(request_.dry_run)));
+    path_ = held.path();
+    held_.emplace(std::move(held));
+    return {};
+  }
+
   Result<model::SalvageTrial> try_salvage() const {
     VARVE_ASSIGN(auto source, model::SalvageSource::open(format_, files_, path_, salvage_));
     return model::try_salvage(format_, std::move(source), salvage_, nullptr);
@@ -131,6 +145,9 @@ class StoreRepair {
 
   // Unset if the store is too broken for a salvage.
   Result<std::optional<model::SalvageTrial>> first_trial() {
+    if (!held_) {
+      return std::nullopt;
+    }
     salvage_ = {request_.environment, request_.threads, request_.max_memory_bytes, {}, {},
                 request_.options};
     model::remember_intact_files(salvage_);
@@ -404,7 +421,8 @@ class StoreRepair {
   }
 
   Result<Restored> restore_from(const std::string& backup, bool dry_run) {
-    RestoreRequest request{backup, path_, true, write_request(dry_run)};
+    // A missing store may have come back since the plan was made, with its volume.
+    RestoreRequest request{backup, path_, held_.has_value(), write_request(dry_run)};
     request.carries_over = true;
     request.guard = held_ ? &held_->guard() : nullptr;
     return restore(formats_, files_, request);
@@ -431,12 +449,12 @@ class StoreRepair {
     std::ranges::copy_if(way.consequences, std::back_inserter(report_.consequences),
                          [](const Consequence& one) { return one.count != 0; });
     if (const auto root = files_.open_directory(path_);
-        root && model::is_vacant(**root).value_or(false)) {
-      // A restore has then nothing to compare the backup with.
-      report_.needs.discard_newer = false;
-      add_harm({"newer_changes_lost", Harm::lost, Bound::at_least, 0,
-                "the directory is empty, so check that its volume is mounted; otherwise whatever "
-                "was written after the backup is lost, and new records will take its numbers"});
+        !held_ || (root && model::is_vacant(**root).value_or(false))) {
+      // The store may be intact elsewhere, so no unattended --yes must put an older one here.
+      report_.needs.discard_newer = true;
+      add_harm({"store_missing", Harm::lost, Bound::at_least, 0,
+                "whatever was written after the backup is lost, and new records will take its "
+                "numbers"});
     }
     report_.backups_used.clear();
     use_backup(backup);
@@ -541,6 +559,9 @@ class StoreRepair {
       }
     }
     held_.reset();
+    if (report_.method == RepairMethod::restore) {
+      finish_restored_store();
+    }
     for (const model::LostPlace& place : rewinds_) {
       WriteRequest rewind = write_request(false);
       rewind.options.emplace(place.rewind_option, place.consumer);
@@ -551,6 +572,28 @@ class StoreRepair {
       VARVE_TRY(rewound);
     }
     return {};
+  }
+
+  // A backup verifies although it ends as after a crash, or has a document's invalid header. The
+  // restore has already given up whatever may have followed that end, so no new consent is needed.
+  // If this fails, check_result() reports the fault.
+  void finish_restored_store() const {
+    const auto found = examine_store(format_, files_, path_, open_, true);
+    if (!found || (found->verdict == Verdict::clean && found->warnings.empty())) {
+      return;
+    }
+    RepairRequest rest = request_;
+    rest.backups.clear();
+    rest.consent = {};
+    rest.announce = nullptr;
+    rest.confirm = [](const RepairReport& plan) {
+      return !plan.needs.discard_newer && !plan.needs.unproven &&
+             std::ranges::all_of(plan.consequences, [](const Consequence& one) {
+               return one.harm == Harm::none ||
+                      base::lists_word("end_unproven end_lost changes_undone", one.code);
+             });
+    };
+    std::ignore = repair_store(formats_, format_, files_, path_, rest);
   }
 
   // Each method has read back what it wrote. This adds the files around the log, in their place.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/commands/restore_impact.hpp"
 
+#include <cerrno>
 #include <chrono>
 #include <optional>
 #include <utility>
@@ -178,6 +179,9 @@ Result<void> carry_over(io::FileSystem& files, const std::string& restored,
     VARVE_TRY(compact_store(files, restored, compaction));
   }
   VARVE_ASSIGN(const auto root, files.open_directory(restored));
+  if (const auto old = files.identity_of(replaced); !old && old.error().system_errno == ENOENT) {
+    return write_holds(*root, comparison.holds);
+  }
   VARVE_ASSIGN(const auto old_root, files.open_directory(replaced));
   // No writer removes that file, so without it the backup's policies are the better ones.
   if (const auto policies = read_policies(*old_root);

@@ -253,9 +253,7 @@ class DocumentLife final : public DocumentUsers {
     if (run.end == RepairRun::End::refused) {
       VARVE_RULE(repair_works, !is_one_flipped_bit(),
                  "one flipped bit ends the document: " + done.text());
-      // A file that has lost both of its headers is no longer known to be a document.
-      const int verdict = varve({"verify", k_shop}).exit_code;
-      VARVE_RULE(repair_works, !fills || !has_own_backup_ || verdict > 2,
+      VARVE_RULE(repair_works, !fills || !has_own_backup_,
                  "a restore would repair it: " + done.text());
       return restore() ? void() : give_up();
     }
@@ -281,8 +279,7 @@ class DocumentLife final : public DocumentUsers {
                !done.says("has records that the store lacks") || !is_among(*value, possible_) ||
                    nightly_->precedes_loss(nightly_->verified().back()),
                "nothing is lost: " + done.text());
-    // Pruning takes an invalid header for a possible loss, since it may have been the newer one.
-    if (!run.claims_no_harm() || text_at(run.report, "verdict") == "torn") {
+    if (!run.claims_no_harm()) {
       nightly_->note_loss();
     }
     become(*value, !text_at(run.report, "original").empty());

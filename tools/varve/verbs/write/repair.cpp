@@ -71,11 +71,17 @@ std::string method_words(const RepairReport& plan) {
              : "salvage what is intact";
 }
 
+bool is_store_missing(const RepairReport& plan) {
+  return std::ranges::count(plan.consequences, "store_missing", &Consequence::code) != 0;
+}
+
 // The risks that --yes alone does not accept. The consequences have the amounts.
 std::string risks_text(const Session& session, const RepairReport& plan) {
   const bool has_backup = !plan.backups_used.empty();
   std::string out;
-  if (plan.needs.discard_newer && plan.method != RepairMethod::restore && plan.format != "kladde") {
+  if (is_store_missing(plan)) {
+    out += plan_line(session, "Refuse if the store was moved, or if its volume is not mounted.");
+  } else if (plan.needs.discard_newer && plan.method != RepairMethod::restore && plan.format != "kladde") {
     out += plan_line(session, "This may discard intact records, which stay in the original.");
   } else if (plan.needs.discard_newer) {
     out += plan_line(session, plan.method == RepairMethod::restore
@@ -111,8 +117,10 @@ std::string plan_text(const Session& session, const RepairReport& plan) {
       out +=
           plan_line(session, "A backup may avoid this loss: if you have any, add --backups DIR.");
     }
-    out += plan_line(session, fmt::format("{} is {}. Plan: {}.", plan.path, to_text(plan.verdict),
-                                          method_words(plan)));
+    out +=
+        plan_line(session, fmt::format("{} is {}. Plan: {}.", plan.path,
+                                       is_store_missing(plan) ? "missing" : to_text(plan.verdict),
+                                       method_words(plan)));
     out += risks_text(session, plan);
   }
   // One line is left for the place of the original.

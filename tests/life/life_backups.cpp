@@ -145,9 +145,12 @@ std::set<std::string> LifeBackups::lost_parts() const {
         continue;
       }
       const auto own = life_.disk.identity_of(store_ + '/' + name);
-      // An empty list of gaps is a valid one, which users make when they have filled its gaps.
+      // A recorder empties the list of gaps when it has fetched a lost end again.
+      const bool may_be_empty =
+          name == "varve-gaps.jsonl" &&
+          !content_of(store_in(backup) + '/' + name).value_or("").contains(R"("source":"http)");
       const bool is_emptied =
-          own && own->size_bytes == 0 && spoiled_.contains(name) && name != "varve-gaps.jsonl";
+          own && own->size_bytes == 0 && spoiled_.contains(name) && !may_be_empty;
       if (!own || is_emptied) {
         parts.insert(name);
       }

@@ -183,6 +183,21 @@ class Repair(StoreTest):
                 self.assertEqual(self.records_in(kind, store), ALL)
         self.assertEqual(self.held(store), RECORDS)
 
+    def test_an_emptied_list_of_gaps_returns_unless_its_rows_have(self):
+        for name, gap, is_lost in (("own", {"first": 900, "last": 909}, True),
+                                   ("source", {"first": 2, "last": 3, "source": "x"}, True),
+                                   ("filled", {"first": 2, "last": 3}, False),
+                                   ("end", {"first": 4}, False)):
+            with self.subTest(name):
+                gaps = self.work / name / "varve-gaps.jsonl"
+                self.make("jss", gaps.parent, 3)
+                for text in (json.dumps(gap) + "\n", ""):
+                    gaps.write_text(text)
+                    self.varve("backup", name, "--into", "backups", "--keep-last", 1)
+                self.assertEqual(len(list(self.work.glob(f"backups/{name}-*"))), 1 + is_lost)
+                self.repair(name, "--backups", "backups", expect=0)
+                self.assertEqual(gaps.read_text(), json.dumps(gap) + "\n" if is_lost else "")
+
     def test_a_queue_that_was_created_again_is_not_healthy(self):
         store, _ = self.backed_up("tay2")
         shutil.rmtree(store)

@@ -8,6 +8,7 @@
 #include "io/join.hpp"
 #include "model/cursor.hpp"
 #include "model/descriptor.hpp"
+#include "model/gap_list.hpp"
 
 namespace varve::model {
 
@@ -77,6 +78,28 @@ Result<std::set<std::string>> damaged_side_files(const Format& format, StoreView
   quick.threads = 1;
   VARVE_TRY(view.verify(quick, findings));
   return damaged;
+}
+
+Result<bool> has_lost_listed_gap(const Format& format, StoreView& copy, StoreView& store) {
+  VARVE_ASSIGN(const auto listed, list_gaps(copy));
+  VARVE_ASSIGN(const auto kept, list_gaps(store));
+  for (const LogGap& gap : listed) {
+    if (!gap.recorded || std::ranges::count(kept, gap) != 0) {
+      continue;
+    }
+    // What is fetched again gets new numbers, so a gap in the source's stream never closes.
+    if (!gap.source.empty()) {
+      return true;
+    }
+    if (gap.origin == GapOrigin::own_loss) {
+      VARVE_ASSIGN(const auto row,
+                   cursor_of_first({gap.first, gap.last, {}, {}, {}}, format, store));
+      if (!row) {
+        return true;
+      }
+    }
+  }
+  return false;
 }
 
 SideFill fill_of_side_file(const FoundSideFile& copied, const SideFillFacts& facts) {

@@ -22,6 +22,11 @@ struct FoundSideFile {
     return rule->lifetime == SideLifetime::permanent && is_worth_keeping(rule->role) &&
            (bytes != 0 || rule->role == SideRole::intent);
   }
+  // Unless `verify` reports such a file, it is a list of gaps: see has_lost_listed_gap().
+  bool is_empty_evidence() const {
+    return bytes == 0 && rule->role == SideRole::evidence &&
+           rule->lifetime == SideLifetime::permanent;
+  }
 };
 
 // The side files that the store at `path` has, by their paths relative to it. Reads no file. Empty
@@ -35,6 +40,10 @@ bool shows_damaged_side_file(EntryRules rules, const Finding& finding);
 
 // The paths of all such files, by a quick `verify`.
 Result<std::set<std::string>> damaged_side_files(const Format& format, StoreView& view);
+
+// Whether `store` has lost a gap that its earlier `copy` lists. That distinguishes a list of gaps
+// that damage has emptied from one whose rows a recorder or the user has put back.
+Result<bool> has_lost_listed_gap(const Format& format, StoreView& copy, StoreView& store);
 
 // What a store has of a side file that a copy has intact.
 enum class SideCondition : std::uint8_t {

@@ -120,7 +120,12 @@ SideCondition FilledStore::condition_of(const std::string& file) const {
   if (is_reported) {
     return SideCondition::reported;
   }
-  return is_in_store(file) ? SideCondition::intact : SideCondition::absent;
+  const auto own = store_.identity_of(io::join(path_, file));
+  // The format decides whether an empty list has lost anything (FillRules::fit_side_file).
+  const bool is_absent =
+      !own || FoundSideFile{rule_for(format_.descriptor().entries, file), own->size_bytes}
+                  .is_empty_evidence();
+  return is_absent ? SideCondition::absent : SideCondition::intact;
 }
 
 // The side files of the copy that the store may need, and that the log does not depend on.

@@ -3,7 +3,9 @@
 
 #include <algorithm>
 
+#include "engine/backup/side_files.hpp"
 #include "io/join.hpp"
+#include "jss/format.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/note_json.hpp"
 
@@ -39,6 +41,13 @@ bool keeps_its_lines(std::string_view own, std::string_view copied) {
   return true;
 }
 
+Result<bool> is_emptied_by_damage(const model::FillWork& work) {
+  const OpenOptions options{work.request.threads, work.request.max_memory_bytes, {}};
+  VARVE_ASSIGN(const auto copy, format().open(work.copy_files, work.copy, options));
+  VARVE_ASSIGN(const auto store, format().open(work.files, work.store, options));
+  return model::has_lost_listed_gap(format(), *copy, *store);
+}
+
 }  // namespace
 
 Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) {
@@ -50,6 +59,13 @@ Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) 
   VARVE_ASSIGN(const base::ByteSpan ours, own.at(0, own.file.size));
   VARVE_ASSIGN(const base::ByteSpan theirs, copy.at(0, copy.file.size));
   if (!own.file.read) {
+    return {};
+  }
+  if (ours.empty()) {
+    VARVE_ASSIGN(const bool is_lost, is_emptied_by_damage(work));
+    if (!is_lost) {
+      offer.patch.read = nullptr;
+    }
     return {};
   }
   if (base::as_text(ours).starts_with(base::as_text(theirs))) {

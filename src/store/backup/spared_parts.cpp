@@ -36,11 +36,23 @@ Result<SparedParts::Parts> SparedParts::damaged_parts(const std::string& copy) c
 
 Result<void> SparedParts::survey_newest() {
   VARVE_ASSIGN(wanted_, damaged_parts(newest_));
-  VARVE_ASSIGN(const auto present, model::list_side_files(format_, files_, newest_));
-  for (const auto& [file, found] : present) {
+  for (const auto& [part, file] : wanted_) {
     known_.insert(file);
   }
+  VARVE_ASSIGN(const auto present, model::list_side_files(format_, files_, newest_));
+  for (const auto& [file, found] : present) {
+    (found.is_empty_evidence() ? emptied_ : known_).insert(file);
+  }
   return {};
+}
+
+Result<bool> SparedParts::is_lost(const std::string& file, const std::string& copy) const {
+  if (!emptied_.contains(file)) {
+    return true;
+  }
+  VARVE_ASSIGN(const auto earlier, open_view(format_, files_, copy, options_));
+  VARVE_ASSIGN(const auto later, open_view(format_, files_, newest_, options_));
+  return model::has_lost_listed_gap(format_, *earlier, *later);
 }
 
 Result<void> SparedParts::add_older(const std::string& copy, BackupFacts& facts) {
@@ -50,7 +62,13 @@ Result<void> SparedParts::add_older(const std::string& copy, BackupFacts& facts)
   VARVE_TRY(*surveyed_);
   VARVE_ASSIGN(const auto present, model::list_side_files(format_, files_, copy));
   for (const auto& [file, found] : present) {
-    if (found.must_remain() && known_.insert(file).second && wanted_.emplace(file, file).second) {
+    if (!found.must_remain() || known_.contains(file)) {
+      continue;
+    }
+    VARVE_ASSIGN(const bool is_missing, is_lost(file, copy));
+    if (is_missing) {
+      known_.insert(file);
+      wanted_.emplace(file, file);
       missing_.insert(file);
     }
   }

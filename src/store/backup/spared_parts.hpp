@@ -26,6 +26,8 @@ class SparedParts {
   using Parts = std::map<std::string, std::string>;
   Result<Parts> damaged_parts(const std::string& copy) const;
   Result<void> survey_newest();
+  // Of a side file that `copy` has, and that is absent or empty in the newest copy.
+  Result<bool> is_lost(const std::string& file, const std::string& copy) const;
 
   const Format& format_;
   io::FileSystem& files_;
@@ -35,6 +37,7 @@ class SparedParts {
   Parts wanted_;                   // no verified copy so far has them intact
   std::set<std::string> missing_;  // those of them that `newest` lacks without a warning
   std::set<std::string> known_;    // the side files that `newest` has, or that were wanted
+  std::set<std::string> emptied_;  // those that it has, but without content
 };
 
 }  // namespace varve::store

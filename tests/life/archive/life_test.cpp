@@ -357,7 +357,10 @@ class ArchiveLife final : public ProductLife {
       return false;
     }
     const auto copy = disk.get(nightly_.store_in(nightly_.verified().back()) + '/' + k_gap_list);
-    return copy && base::as_text(*copy) == damaged_.at(path) && !disk.identity_of(path);
+    const auto own = disk.identity_of(path);
+    // A recorder empties a list that has only a lost end, but never one with a gap of its server.
+    return copy && base::as_text(*copy) == damaged_.at(path) &&
+           (!own || (own->size_bytes == 0 && damaged_.at(path).contains("http://host")));
   }
 
   std::vector<std::string> backups() const { return nightly_.all(); }
@@ -495,7 +498,8 @@ class ArchiveLife final : public ProductLife {
       return after_restore();
     }
     if (regains_gaps) {
-      VARVE_RULE(repair_works, disk.identity_of(path_of(k_gap_list)),
+      VARVE_RULE(repair_works,
+                 disk.identity_of(path_of(k_gap_list)).value_or(io::FileIdentity()).size_bytes != 0,
                  "a backup has the list of gaps\n" + done.text());
       note("list of gaps regained");
     }

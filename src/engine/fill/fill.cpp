@@ -326,6 +326,9 @@ bool FilledStore::is_untaken(const Offer& offer) const {
 
 bool FilledStore::is_made_good(const UnreadableRange& range) const {
   const std::string file = relative_to_store(path_, range.path);
+  if (kind_of(format_.descriptor().entries, file) == EntryKind::cache) {
+    return true;  // it stays behind
+  }
   // The sector with a segment's last records also has padding, which no copy is asked for.
   return is_filled(file, range.offset, is_exact_ && !file.empty() ? 1 : range.length);
 }
@@ -358,7 +361,7 @@ Result<SalvageReport> FilledStore::copy_exactly(const SalvageRequest& request,
       add_consequence(planned, one);
     }
   }
-  return salvage_by_copying(format_, store_, path_, request, planned);
+  return salvage_by_copying(format_, store_, files_, path_, request, planned);
 }
 
 Result<SalvageReport> FilledStore::salvage(const SalvageRequest& request, FindingSink& findings) {

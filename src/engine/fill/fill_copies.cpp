@@ -12,6 +12,7 @@
 #include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/fill/fill_rules.hpp"
+#include "engine/fill/overlay.hpp"
 #include "engine/piece.hpp"
 #include "engine/replace/inner_swap.hpp"
 #include "io/hard_link.hpp"
@@ -71,6 +72,34 @@ Result<void> copy_log_files(const Format& format, io::FileSystem& files, const s
     VARVE_TRY(to->sync());
   }
   return {};
+}
+
+Result<void> read_all_data(io::FileSystem& files, const std::string& path) {
+  VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
+  base::Bytes piece(model::k_piece_bytes);
+  for (std::uint64_t at = 0;;) {
+    VARVE_ASSIGN(const auto data, file->next_data(at));
+    if (!data) {
+      return {};
+    }
+    VARVE_ASSIGN(const std::size_t count, file->read_at(piece, *data));
+    if (count == 0) {
+      return {};
+    }
+    at = *data + count;
+  }
+}
+
+// Of a store that is a directory.
+bool has_unreadable_cache(const Format& format, io::FileSystem& files, const std::string& path,
+                          const io::Directory& root) {
+  const auto tree =
+      survey_tree(root, [](const TreeEntry&) { return Treatment{}; }, Unreadable::leave);
+  return tree && std::ranges::any_of(tree->items, [&](const TreeSurvey::Item& item) {
+           return item.entry.is_file() &&
+                  kind_of(format.descriptor().entries, item.entry.path) == EntryKind::cache &&
+                  has_unreadable_sector(files, io::join(path, item.entry.path));
+         });
 }
 
 struct FoundBackup {
@@ -205,19 +234,29 @@ Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& 
               copy);
 }
 
+bool has_unreadable_sector(io::FileSystem& files, const std::string& path) {
+  const Result<void> read = read_all_data(files, path);
+  return !read && is_unreadable(read.error());
+}
+
 Result<SalvageReport> salvage_by_copying(const Format& format, io::FileSystem& files,
-                                         const std::string& path, const SalvageRequest& request,
+                                         io::FileSystem& disk, const std::string& path,
+                                         const SalvageRequest& request,
                                          const SalvageReport& report) {
+  bool leaves_caches = false;
   const auto rule = [&](const TreeEntry& entry) -> Treatment {
-    return kind_of(format.descriptor().entries, entry.path) == EntryKind::temporary
-               ? Treatment{Treatment::leave, "temporary"}
-               : Treatment{};
+    const EntryKind kind = kind_of(format.descriptor().entries, entry.path);
+    if (kind == EntryKind::cache && leaves_caches) {
+      return {Treatment::leave, "cache"};
+    }
+    return kind == EntryKind::temporary ? Treatment{Treatment::leave, "temporary"} : Treatment{};
   };
   VARVE_ASSIGN(const io::FileIdentity identity, files.identity_of(path));
   std::unique_ptr<io::Directory> root;
   OtherFiles others;
   if (identity.type == io::FileType::directory) {
     VARVE_ASSIGN(root, files.open_directory(path));
+    leaves_caches = !request.target.empty() && has_unreadable_cache(format, disk, path, *root);
     VARVE_ASSIGN(others, OtherFiles::find(*root, rule));
   }
   const auto pass = [&](SalvageOutput* output, FindingSink&) -> Result<SalvageReport> {

@@ -20,9 +20,14 @@ struct FillCopy {
 Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& files,
                                           const std::string& store, const std::string& copy);
 
-// A salvage that changes no byte of the store at `path`, whose dry run gave `report`.
+// Reads the whole file.
+bool has_unreadable_sector(io::FileSystem& files, const std::string& path);
+
+// A salvage that changes no byte of the store at `path`, whose dry run gave `report`. `files` shows
+// it as it is filled, and `disk` as it is stored. Its caches stay behind if one is unreadable.
 Result<SalvageReport> salvage_by_copying(const Format& format, io::FileSystem& files,
-                                         const std::string& path, const SalvageRequest& request,
+                                         io::FileSystem& disk, const std::string& path,
+                                         const SalvageRequest& request,
                                          const SalvageReport& report);
 
 }  // namespace varve::model

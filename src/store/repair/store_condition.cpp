@@ -2,39 +2,16 @@
 #include "store/repair/store_condition.hpp"
 
 #include <algorithm>
-#include <cstdint>
 #include <set>
 
-#include "base/bytes.hpp"
 #include "engine/fill/fill.hpp"
-#include "engine/fill/overlay.hpp"
+#include "engine/fill/fill_copies.hpp"
 #include "engine/function_sink.hpp"
-#include "engine/piece.hpp"
 #include "engine/tree_walk.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
 
 namespace varve::store {
-
-namespace {
-
-Result<void> read_all_data(io::FileSystem& files, const std::string& path) {
-  VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
-  base::Bytes piece(model::k_piece_bytes);
-  for (std::uint64_t at = 0;;) {
-    VARVE_ASSIGN(const auto data, file->next_data(at));
-    if (!data) {
-      return {};
-    }
-    VARVE_ASSIGN(const std::size_t count, file->read_at(piece, *data));
-    if (count == 0) {
-      return {};
-    }
-    at = *data + count;
-  }
-}
-
-}  // namespace
 
 Result<StoreCondition> examine_store(const Format& format, io::FileSystem& files,
                                      const std::string& path, const OpenOptions& options,
@@ -86,11 +63,9 @@ std::vector<std::string> unreadable_other_files(const Format& format, io::FileSy
       model::survey_tree(**root, rule, model::Unreadable::leave).value_or(model::TreeSurvey());
   for (const model::TreeSurvey::Item& item : survey.items) {
     const std::string& file = item.entry.path;
-    if (item.entry.is_file() && !known.contains(file) && !trial.source->alters(file)) {
-      if (const auto read = read_all_data(files, io::join(path, file));
-          !read && model::is_unreadable(read.error())) {
-        unreadable.push_back(file);
-      }
+    if (item.entry.is_file() && !known.contains(file) && !trial.source->alters(file) &&
+        model::has_unreadable_sector(files, io::join(path, file))) {
+      unreadable.push_back(file);
     }
   }
   return unreadable;

@@ -198,6 +198,17 @@ class Repair(StoreTest):
                 self.repair(name, "--backups", "backups", expect=0)
                 self.assertEqual(gaps.read_text(), json.dumps(gap) + "\n" if is_lost else "")
 
+    def test_a_cut_list_of_gaps_keeps_those_that_are_newer_than_the_backup(self):
+        gaps = self.work / "feed/varve-gaps.jsonl"
+        self.make("jss", gaps.parent, 3)
+        gaps.write_text('{"first":900,"last":909}\n')
+        self.varve("backup", "feed", "--into", "backups")
+        gaps.write_text('{"fir\n{"first":950,"last":959}\n')
+        self.consent(self.repair("feed", "--backups", "backups", expect=2))
+        self.assertEqual([json.loads(line)["first"] for line in gaps.read_text().splitlines()],
+                         [900, None, 950])
+        self.assert_left_alone("feed", "--backups", "backups")
+
     def test_a_queue_that_was_created_again_is_not_healthy(self):
         store, _ = self.backed_up("tay2")
         shutil.rmtree(store)

@@ -2,7 +2,12 @@
 #include "jss/commands/fill_gaps.hpp"
 
 #include <algorithm>
+#include <ranges>
+#include <span>
+#include <string>
+#include <utility>
 
+#include "base/ensure.hpp"
 #include "engine/backup/side_files.hpp"
 #include "io/join.hpp"
 #include "jss/format.hpp"
@@ -41,6 +46,32 @@ bool keeps_its_lines(std::string_view own, std::string_view copied) {
   return true;
 }
 
+// The copy's list, followed by the store's other gaps. A damaged line may have had newer gaps than
+// the copy's, so it becomes the valid line of what readers take it for: a gap without bounds.
+std::string merged_lists(std::string_view own, std::string_view copied) {
+  std::string merged(copied);
+  merged += merged.empty() || merged.ends_with('\n') ? "" : "\n";
+  for (const auto part : std::views::split(own, '\n')) {
+    const std::string line(part.begin(), part.end());
+    const std::string valid = (has_damaged_gap(line) ? parse_gap(line).json().text() : line) + '\n';
+    if (!line.empty() && !copied.contains(valid)) {
+      merged += valid;
+    }
+  }
+  return merged;
+}
+
+model::Patch patch_of_whole_text(std::string text) {
+  const std::uint64_t size = text.size();
+  auto read = [bytes = std::move(text)](std::span<std::byte> out,
+                                        std::uint64_t offset) -> Result<void> {
+    VARVE_ENSURE(offset + out.size() <= bytes.size());
+    std::ranges::copy(base::as_bytes(bytes).subspan(offset, out.size()), out.begin());
+    return {};
+  };
+  return {0, size, std::move(read), 0, true};
+}
+
 Result<bool> is_emptied_by_damage(const model::FillWork& work) {
   const OpenOptions options{work.request.threads, work.request.max_memory_bytes, {}};
   VARVE_ASSIGN(const auto copy, format().open(work.copy_files, work.copy, options));
@@ -75,6 +106,9 @@ Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) 
   if (ours.size() < copy.file.size ||
       !keeps_its_lines(base::as_text(ours), base::as_text(theirs))) {
     offer.proof = model::Proof::other_gaps;
+    offer.patch = patch_of_whole_text(merged_lists(base::as_text(ours), base::as_text(theirs)));
+    offer.note =
+        offer.file + " gets the copy's gaps, and a gap without bounds for each damaged line";
     return {};
   }
   offer.patch.replaces_file = false;

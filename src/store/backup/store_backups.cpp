@@ -147,6 +147,9 @@ Result<model::Kinship> kinship_of(const Format& format, io::FileSystem& files,
     return model::kinship_of(format, **copy, **own, options);
   }
   const auto found = kinship_by_format(format, files, store, backup.path, options);
+  if (found == model::Kinship::parted && has_new_history(format, files, store, backup)) {
+    return model::Kinship::unknown;
+  }
   return !found && model::is_caused_by_damage(found.error()) ? model::Kinship::unknown : found;
 }
 

@@ -278,7 +278,7 @@ class StoreRepair {
       const model::RepairChoice choice = ways.choice();
       const RepairWay& way = ways.all()[choice.index];
       if (!choice.is_recommended) {
-        return refuse_hopeless(way);
+        return restore_other_history(way);
       }
       if (way.kind == RepairWay::Kind::restore) {
         VARVE_ASSIGN(const bool works, adopt_restore(way, *backup++));
@@ -347,6 +347,21 @@ class StoreRepair {
       return fail(ErrorCode::damaged, "repair", "the jobs that could run again cannot be held");
     }
     return held_ && trial_ ? held_->check(*trial_) : Result<void>();
+  }
+
+  // The last resort, since a restore or a document's salvage parts a store from its own backups.
+  Result<void> restore_other_history(const RepairWay& best) {
+    const RepairWay way{.kind = RepairWay::Kind::restore,
+                        .facts = {.discards_newer = true, .is_unproven = true}};
+    for (const StoreBackup* const backup : parted_) {
+      VARVE_ASSIGN(const bool works, adopt_intact_backup(way, *backup));
+      if (works) {
+        std::erase_if(passed_over_,
+                      [](const Consequence& one) { return one.code == "backup_unrelated"; });
+        return {};
+      }
+    }
+    return refuse_hopeless(best);
   }
 
   std::unexpected<Error> refuse_hopeless(const RepairWay& way) const {
@@ -430,12 +445,21 @@ class StoreRepair {
 
   // False if the backup is damaged, or of another store or history.
   Result<bool> adopt_restore(const RepairWay& way, const StoreBackup& backup) {
-    if (model::is_refuted(
-            kinship_of(format_, files_, path_, backup, open_).value_or(model::Kinship::unknown))) {
+    const model::Kinship kinship =
+        kinship_of(format_, files_, path_, backup, open_).value_or(model::Kinship::unknown);
+    if (kinship == model::Kinship::parted && backup.is_of_this_path) {
+      parted_.push_back(&backup);
+    }
+    if (model::is_refuted(kinship)) {
       passed_over_.push_back({"backup_unrelated", Harm::none, Bound::exact, 1,
                               backup.path + " is passed over, because it is of another history"});
       return false;
     }
+    return adopt_intact_backup(way, backup);
+  }
+
+  // False if the backup is damaged.
+  Result<bool> adopt_intact_backup(const RepairWay& way, const StoreBackup& backup) {
     auto tried = restore_from(backup.path, true);
     if (!tried && (shows_broken_store(tried.error()) || model::is_unreadable(tried.error()))) {
       passed_over_.push_back({"backup_damaged", Harm::none, Bound::exact, 1,
@@ -631,6 +655,7 @@ class StoreRepair {
   std::optional<model::SalvageTrial> trial_;  // of the plan
   std::optional<Error> obstacle_;             // why no salvage works
   std::vector<Consequence> passed_over_;
+  std::vector<const StoreBackup*> parted_;  // of this path, but of another history
   std::vector<model::LostPlace> rewinds_;
   bool only_rewinds_ = false;
 };

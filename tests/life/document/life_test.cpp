@@ -153,7 +153,6 @@ class DocumentLife final : public DocumentUsers {
     if (!listed.empty() && listed.front().verified && !backups_.contains(listed.front().name)) {
       const std::string copy = k_nightly + ('/' + listed.front().name) + k_shop;
       inspect(copy);
-      has_own_backup_ = true;
       backups_[listed.front().name] = must(value_at(copy)).payloads();
     }
     VARVE_RULE(
@@ -253,8 +252,7 @@ class DocumentLife final : public DocumentUsers {
     if (run.end == RepairRun::End::refused) {
       VARVE_RULE(repair_works, !is_one_flipped_bit(),
                  "one flipped bit ends the document: " + done.text());
-      VARVE_RULE(repair_works, !fills || !has_own_backup_,
-                 "a restore would repair it: " + done.text());
+      VARVE_RULE(repair_works, !fills, "a restore would repair it: " + done.text());
       return restore() ? void() : give_up();
     }
     const auto value = value_at(k_shop);

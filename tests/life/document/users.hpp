@@ -71,7 +71,6 @@ class DocumentUsers : public ProductLife {
     auto opened = ShopDocument::open_or_create(disk, k_shop, {}, options_);
     if (!existed && disk.identity_of(k_shop)) {
       note("created");
-      has_own_backup_ = false;
       become({}, true);
     }
     if (!opened) {
@@ -295,8 +294,7 @@ class DocumentUsers : public ProductLife {
   std::set<std::string> owed_;              // lost by the store, and so never to be pruned
   std::set<std::string> unless_overtaken_;  // likewise, if a backup comes before the next write
   std::set<std::string> unless_purged_;     // or before the next purge
-  bool has_own_backup_ = false;  // the newest is of this document, and not of a predecessor
-  bool is_quiet_ = true;         // nothing was lost since the last verified backup
+  bool is_quiet_ = true;                    // nothing was lost since the last verified backup
 };
 
 }  // namespace varve::test

@@ -175,7 +175,14 @@ Printed LifeBackups::back_up(bool is_healthy, const Printed::Command& more) {
   command.insert(command.end(), more.begin(), more.end());
   Printed night = life_.varve(command);
   for (const std::string& part : owed) {
-    VARVE_RULE(copy_is_honest, has_intact_copy(part),
+    // A note without a checksum may read as a valid one after a flipped bit.
+    const auto seems_intact = [&](const std::string& backup) {
+      return part.contains(".json") &&
+             !content_of(store_in(backup) + '/' + part).value_or("").empty() &&
+             !warned_of(store_in(backup)).contains(part);
+    };
+    VARVE_RULE(copy_is_honest,
+               has_intact_copy(part) || std::ranges::any_of(verified(), seems_intact),
                "the last intact " + part + " was pruned\n" + night.text());
   }
   if (night.says("has the last intact")) {

@@ -26,10 +26,11 @@ namespace {
 
 class ArchiveLife final : public ProductLife {
  public:
-  ArchiveLife(std::uint64_t seed, const std::string& url)
+  ArchiveLife(std::uint64_t seed, const std::string& url, bool has_readers = true)
       : ProductLife(seed),
         database_(now_, url),
-        index_(now_, seed % 2 == 1),
+        index_(now_, has_readers && seed % 2 == 1),
+        has_readers_(has_readers),
         has_dataset_(url.empty() && seed % 8 == 0 && LifeDataset::has_duckdb()) {
     if (one_in(3)) {
       keep_.age = std::chrono::hours(4 + below(12));
@@ -41,7 +42,7 @@ class ArchiveLife final : public ProductLife {
 
   std::vector<Step> steps() override {
     const auto step = [this](void (ArchiveLife::*run)()) { return std::bind_front(run, this); };
-    return {
+    std::vector<Step> all{
         {"record", 22, [this] { change(1 + below(4)), record({}); }},
         {"outage", 4, step(&ArchiveLife::outage)},
         {"crash", 2, step(&ArchiveLife::crash_recorder)},
@@ -54,6 +55,14 @@ class ArchiveLife final : public ProductLife {
         {"repair", 9, step(&ArchiveLife::repair)},
         {"recover", 2, step(&ArchiveLife::finish)},
         {"get", 2, step(&ArchiveLife::get)},
+    };
+    if (has_readers_) {
+      std::ranges::move(steps_of_readers(), std::back_inserter(all));
+    }
+    return all;
+  }
+  std::vector<Step> steps_of_readers() {
+    return {
         {"export", 13, [this] { database_.follow(sometimes("--allow-gap", 2)); }},
         {"reconcile", 5,
          [this] {
@@ -85,6 +94,9 @@ class ArchiveLife final : public ProductLife {
     repair();
     change(1);
     record("gaps");
+    if (!has_readers_) {
+      return;
+    }
     const Printed done = database_.reconcile({"--trust-database"});
     VARVE_RULE(repair_works, done.exit_code == 0, done.text());
     if (network_.kept != 0 || keep_.age || has_lost_start_) {
@@ -588,7 +600,8 @@ class ArchiveLife final : public ProductLife {
       const auto filled = disk.get(path);
       const bool has_expired = !filled && keep_.age && !has_segment_before(path);
       VARVE_RULE(repair_works, has_expired || (filled && base::as_text(*filled) == bytes),
-                 "the backup had " + path + '\n' + done.text());
+                 "the backup had " + path + '\n' + json_at(done.json(), "detail.fill").text() +
+                     '\n' + done.text());
     }
   }
   bool has_segment_before(const std::string& path) {
@@ -635,6 +648,7 @@ class ArchiveLife final : public ProductLife {
   LifeIndex index_;
   LifeFollower follower_{now_};
   LifeDataset dataset_{now_};
+  bool has_readers_;
   bool has_dataset_;  // it takes ten times as long as the other readers
   serve::Retention keep_;
   std::map<std::string, std::string> damaged_;  // what each file was, until the repair
@@ -671,6 +685,15 @@ TEST(ArchiveLife, KeepsTheRulesWithSqlite) {
   }
   run_lives(plan);
 }
+
+// The readers take most of a life's time, so this meets far more repairs in a second.
+LifePlan plan_without_readers() {
+  return {.make = [](std::uint64_t seed) { return std::make_unique<ArchiveLife>(seed, "", false); },
+          .seeds = 4,
+          .steps = 90};
+}
+
+TEST(UnreadArchiveLife, KeepsTheRules) { run_lives(plan_without_readers()); }
 
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");

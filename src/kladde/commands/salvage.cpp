@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include <algorithm>
+#include <array>
 #include <utility>
 
+#include "engine/fill/fill.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/salvage_context.hpp"
 #include "engine/salvage_output.hpp"
+#include "kladde/codec/record_count.hpp"
 #include "kladde/codec/roots.hpp"
 #include "kladde/commands/append.hpp"
 #include "kladde/commands/salvage_consequences.hpp"
@@ -38,13 +41,13 @@ class Salvage {
         output_(output),
         report_(report) {}
 
-  Result<void> run(FindingSink& findings) {
+  Result<void> run(FindingSink& findings, std::uint64_t first_epoch = 0) {
     if (output_ != nullptr) {
       StoreOptions options;
       options.dialect = source_.load.dialect;
       options.journal_budget_pages = k_no_budget_pages;
       options.max_memory_bytes = UINT64_MAX;  // whatever could be read is kept
-      VARVE_TRY(Store::create(files_, output_->store_path()));
+      VARVE_TRY(create_store(first_epoch));
       VARVE_ASSIGN(store_, Store::open(files_, output_->store_path(), options));
       VARVE_TRY(copy_flushed_state());
     }
@@ -58,6 +61,20 @@ class Salvage {
   }
 
  private:
+  Result<void> create_store(std::uint64_t epoch) {
+    VARVE_TRY(Store::create(files_, output_->store_path()));
+    if (epoch == 0) {
+      return {};
+    }
+    Header header;
+    header.epoch = epoch;
+    std::array<std::byte, k_page_bytes> slot{};
+    encode_slot(slot, header, std::array{std::byte{0}});
+    VARVE_ASSIGN(const auto file,
+                 files_.open_file(output_->store_path(), io::OpenMode::read_write));
+    return file->write_at(slot, 0);
+  }
+
   Result<void> copy_flushed_state() {
     store_->set_roots(roots_of(world_.header));
     const State state(world_.allocations);
@@ -420,6 +437,24 @@ class Salvage {
   std::optional<std::uint64_t> page_number_;  // of page_
 };
 
+// A purge or a migration begins its file at a later, even epoch, which shows pruning that the
+// document's own writer has replaced the file. A salvage keeps that sign unless it does harm.
+Result<std::uint64_t> first_epoch_of_copy(io::FileSystem& files, const SalvageSource& source,
+                                          const SalvageRequest& request, SalvageReport report) {
+  const World& world = source.taken.world;
+  base::Bytes slot = world.slots.bytes[world.slot];
+  if (const auto& mend = source.mended[world.slot]) {
+    slot[mend->offset] = mend->value;
+  }
+  const std::uint64_t first = decode_record_count(world.slots.slot[world.slot], slot).since_epoch;
+  if (first == 0 || first == world.header.epoch || first % k_slot_count != 0) {
+    return 0;
+  }
+  FindingList ignored(0);
+  VARVE_TRY(Salvage(files, source, request, nullptr, report).run(ignored));
+  return model::announces_harm(report) ? 0 : first;
+}
+
 }  // namespace
 
 Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& path,
@@ -465,7 +500,11 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
         report.path = path;
         report.format = "kladde";
         report.verdict = verified.verdict;
-        VARVE_TRY(Salvage(files, source, request, output, report).run(sink));
+        std::uint64_t first_epoch = 0;
+        if (output != nullptr) {
+          VARVE_ASSIGN(first_epoch, first_epoch_of_copy(files, source, request, report));
+        }
+        VARVE_TRY(Salvage(files, source, request, output, report).run(sink, first_epoch));
         // Once another header governs, a writer may use the pages again that were copied from.
         VARVE_ASSIGN(const auto governing, governing_epoch(*source.file));
         if (governing != source.governing) {

@@ -81,7 +81,8 @@ std::string risks_text(const Session& session, const RepairReport& plan) {
   std::string out;
   if (is_store_missing(plan)) {
     out += plan_line(session, "Refuse if the store was moved, or if its volume is not mounted.");
-  } else if (plan.needs.discard_newer && plan.method != RepairMethod::restore && plan.format != "kladde") {
+  } else if (plan.needs.discard_newer && plan.method != RepairMethod::restore &&
+             plan.format != "kladde") {
     out += plan_line(session, "This may discard intact records, which stay in the original.");
   } else if (plan.needs.discard_newer) {
     out += plan_line(session, plan.method == RepairMethod::restore

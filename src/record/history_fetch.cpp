@@ -43,6 +43,7 @@ Result<void> HistoryFetch::find_tip(std::uint64_t sealed_seq) {
   };
   const auto note_one = [&](const jss::Event& event) { return !note(event); };
   std::int64_t until_us = INT64_MIN;  // a server that still replays by then may be busy after all
+  bool has_gone_back = false;
   // An idle server is at its end if it replays a known event and nothing after it.
   for (std::uint64_t from = std::max<std::uint64_t>({terms_.known_seq, sealed_seq, 1});;
        from = tip_.seq) {
@@ -57,6 +58,14 @@ Result<void> HistoryFetch::find_tip(std::uint64_t sealed_seq) {
     VARVE_TRY(server_.sample(from, k_anchor_wait_us, [&](const jss::Event& event) {
       return note(event) && (event.seq == from || world_.steady_us() < until_us);
     }));
+    // An archive that has lost its note may know a seq that the server has not reached.
+    if (tip_.seq == 0 && sealed_seq != 0 && from > sealed_seq &&
+        !std::exchange(has_gone_back, true)) {
+      VARVE_TRY(server_.sample(sealed_seq, k_anchor_wait_us, note_one));
+      if (tip_.seq != 0) {
+        continue;
+      }
+    }
     if (tip_.seq == 0) {
       return fault("the server's stream is silent");
     }

@@ -136,11 +136,14 @@ class CopyComparison {
     VARVE_ASSIGN(const auto gaps, model::list_gaps(after_));
     for (const model::LogGap& gap : gaps) {
       // A recorder lists what it could not fetch again, but under its source's numbers.
-      const model::Gap range =
+      model::Gap range =
           gap.origin == model::GapOrigin::source
               ? model::Gap{0, last, std::min(gap.since_us.value_or(INT64_MAX), INT64_MAX - 1) + 1,
                            gap.until_us}
               : model::Gap{gap.first, std::min(gap.last.value_or(last), last)};
+      if (!gap.first && !gap.since_us && !gap.until_us) {
+        range = {last, last};  // a damaged line, which may have listed the earlier copy's end
+      }
       const bool is_new = range.first <= last && std::ranges::count(known, gap) == 0 &&
                           (!range.since_us || range.since_us < range.until_us);
       if (const Result<bool> fewer = is_new ? has_fewer(range) : false; fewer.value_or(true)) {

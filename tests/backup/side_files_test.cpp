@@ -19,6 +19,7 @@ const std::string k_first_gap = R"({"first":900,"last":909,"cause":"a"})"
                                 "\n";
 const std::string k_second_gap = R"({"first":950,"last":959,"cause":"b"})"
                                  "\n";
+const std::string k_unbounded_gap = R"({"first":null,"last":null,)";  // the start of its line
 
 enum class SideDamage : std::uint8_t { zeroed, overwritten, cut, deleted };
 
@@ -254,11 +255,16 @@ TEST(SideFiles, AFillPutsBackThoseWhoseOlderVersionDoesNoHarm) {
     EXPECT_EQ(store.rows(Face::log), records);
     // A list that was cut may have had other gaps than the copy's.
     const bool is_cut_list = one.damage == SideDamage::cut && store.file == "varve-gaps.jsonl";
-    if (!one.is_kept() || !(one.is_permanent() || one.is_reader_place()) || is_cut_list) {
+    if (!one.is_kept() || !(one.is_permanent() || one.is_reader_place())) {
       EXPECT_THAT(fill_list(report, "filled"), ::testing::IsEmpty());
       return;
     }
-    EXPECT_TRUE(store.has_it_intact());
+    if (is_cut_list) {
+      EXPECT_THAT(store.content(store.path_of(store.file)),
+                  ::testing::StartsWith(k_first_gap + k_unbounded_gap));
+    } else {
+      EXPECT_TRUE(store.has_it_intact());
+    }
     store.night();
     EXPECT_EQ(store.warning, "");
     EXPECT_EQ(store.backups(), 1U);
@@ -364,16 +370,15 @@ TEST_F(FillOfGaps, DoesNotPutAClosedGapOverADamagedNewOne) {
   ASSERT_GE(k_second_gap.size(), k_first_gap.size());
   const std::string damaged = '!' + k_second_gap.substr(1);
   feed.put("varve-gaps.jsonl", damaged);
-  EXPECT_THAT(fill_list(feed.fill(copy), "filled"), ::testing::IsEmpty());
-  EXPECT_EQ(feed.content(list), damaged);
+  feed.fill(copy);
+  EXPECT_THAT(feed.content(list), ::testing::StartsWith(k_first_gap + k_unbounded_gap));
 }
 
-TEST_F(FillOfGaps, LeavesAListThatWasCutOrEdited) {
-  for (const std::string& text : {k_first_gap.substr(0, 10), k_second_gap + "{oops\n"}) {
-    feed.put("varve-gaps.jsonl", text);
-    EXPECT_THAT(fill_list(feed.fill(copy), "filled"), ::testing::IsEmpty());
-    EXPECT_EQ(feed.content(list), text);
-  }
+TEST_F(FillOfGaps, MergesAListThatWasEdited) {
+  feed.put("varve-gaps.jsonl", k_second_gap + "{oops\n");
+  feed.fill(copy);
+  EXPECT_THAT(feed.content(list),
+              ::testing::StartsWith(k_first_gap + k_second_gap + k_unbounded_gap));
 }
 
 }  // namespace

@@ -204,7 +204,7 @@ class Repair(StoreTest):
         gaps.write_text('{"first":900,"last":909}\n')
         self.varve("backup", "feed", "--into", "backups")
         gaps.write_text('{"fir\n{"first":950,"last":959}\n')
-        self.consent(self.repair("feed", "--backups", "backups", expect=2))
+        self.repair("feed", "--backups", "backups", expect=0)
         self.assertEqual([json.loads(line)["first"] for line in gaps.read_text().splitlines()],
                          [900, None, 950])
         self.assert_left_alone("feed", "--backups", "backups")

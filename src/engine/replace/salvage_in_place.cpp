@@ -206,7 +206,13 @@ class InPlaceSalvage {
       }
     }
     SalvageFaults faults(format_);
-    FindingTap tap(nullptr, [&faults](const Finding& finding) { faults.add(finding); });
+    std::string fault;
+    FindingTap tap(nullptr, [&](const Finding& finding) {
+      faults.add(finding);
+      if (fault.empty() && (finding.severity == Severity::error || !finding.kind.empty())) {
+        fault = " (" + finding.message + ')';
+      }
+    });
     auto read_back = format_.salvage(files_, staged, as_opened(format_, request_), tap);
     if (!read_back && !is_inconclusive(read_back.error())) {
       read_back.error().path = path_;
@@ -220,7 +226,8 @@ class InPlaceSalvage {
     if (!needs_no_salvage(copy) && !(faults.explain(copy) && none_is_new)) {
       return fail(ErrorCode::damaged, "replace",
                   "the salvaged store would not be clean either, so nothing was replaced; `varve "
-                  "restore` a backup, or salvage into a new store with -o",
+                  "restore` a backup, or salvage into a new store with -o" +
+                      fault,
                   path_);
     }
     return {};

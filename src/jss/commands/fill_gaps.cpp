@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <ranges>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -46,17 +47,26 @@ bool keeps_its_lines(std::string_view own, std::string_view copied) {
   return true;
 }
 
-// The copy's list, followed by the store's other gaps. A damaged line may have had newer gaps than
-// the copy's, so it becomes the valid line of what readers take it for: a gap without bounds.
+// The copy's gaps, followed by the store's others. A damaged line may have had newer gaps than the
+// copy's, so it becomes the valid line of what readers take it for: a gap without bounds.
 std::string merged_lists(std::string_view own, std::string_view copied) {
-  std::string merged(copied);
-  merged += merged.empty() || merged.ends_with('\n') ? "" : "\n";
+  std::string merged;
+  std::set<std::string> known;
+  const auto add = [&](const std::string& line) {
+    if (!line.empty() && known.insert(line).second) {
+      merged += line + '\n';
+    }
+  };
+  for (const auto part : std::views::split(copied, '\n')) {
+    const std::string line(part.begin(), part.end());
+    // The recorder may have fetched a lost end since.
+    if (const model::Gap gap = parse_gap(line); gap.last || !gap.source.empty()) {
+      add(line);
+    }
+  }
   for (const auto part : std::views::split(own, '\n')) {
     const std::string line(part.begin(), part.end());
-    const std::string valid = (has_damaged_gap(line) ? parse_gap(line).json().text() : line) + '\n';
-    if (!line.empty() && !copied.contains(valid)) {
-      merged += valid;
-    }
+    add(has_damaged_gap(line) ? parse_gap(line).json().text() : line);
   }
   return merged;
 }
@@ -105,7 +115,6 @@ Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) 
   }
   if (ours.size() < copy.file.size ||
       !keeps_its_lines(base::as_text(ours), base::as_text(theirs))) {
-    offer.proof = model::Proof::other_gaps;
     offer.patch = patch_of_whole_text(merged_lists(base::as_text(ours), base::as_text(theirs)));
     offer.note =
         offer.file + " gets the copy's gaps, and a gap without bounds for each damaged line";

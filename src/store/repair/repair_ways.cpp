@@ -246,7 +246,12 @@ void RepairWays::add_unproven_way() {
     return;
   }
   const model::FillOutcome& taken = way->trial->source->outcome();
-  const std::uint64_t regained = untaken - std::min(untaken, taken.untaken_records);
+  std::uint64_t regained = untaken - std::min(untaken, taken.untaken_records);
+  // A salvage or a compaction moves an archive's rows, so a copy may offer those that it has.
+  if (format_.descriptor().log.sparse && best.trial &&
+      way->trial->report.kept.records <= best.trial->report.kept.records) {
+    regained = 0;
+  }
   RepairFacts& facts = way->facts;
   // The doubt is no amount of harm. It needs its own consent, and only lost records are worth it.
   facts.wrong.count -= count_with_code(way->consequences, "unproven_fill");

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstddef>
 #include <functional>
 #include <iterator>
 #include <optional>
@@ -52,6 +53,14 @@ std::unexpected<Error> refuse_unknown_verdict(const std::string& path) {
               path);
 }
 
+// An archive's damaged note is ignored, and its writer begins a new one. That is safer than the
+// note of what may be another history.
+std::ptrdiff_t faults_worth_a_doubt(const model::SalvageSource& source) {
+  return std::ranges::count_if(source.faults(), [](const Finding& fault) {
+    return !base::lists_word("damaged-note recorded-gap", fault.code);
+  });
+}
+
 // Whether a backup has an unproven copy of a side file about which a clean store warns.
 bool puts_back_side_file(const RepairWay& way, const RepairWay& proven) {
   if (way.kind != RepairWay::Kind::unproven || !way.trial || !proven.trial) {
@@ -60,7 +69,7 @@ bool puts_back_side_file(const RepairWay& way, const RepairWay& proven) {
   const model::SalvageSource& source = *way.trial->source;
   return source.is_copied_exactly() && !source.outcome().has_contradicted_bytes &&
          proven.trial->source->outcome().untaken_records == 0 &&
-         source.faults().size() < proven.trial->source->faults().size();
+         faults_worth_a_doubt(source) < faults_worth_a_doubt(*proven.trial->source);
 }
 
 class StoreRepair {
@@ -472,6 +481,11 @@ class StoreRepair {
     report_.consequences = std::move(tried->consequences);
     std::ranges::copy_if(way.consequences, std::back_inserter(report_.consequences),
                          [](const Consequence& one) { return one.count != 0; });
+    // Such as of a loss that the store already had when it was backed up.
+    std::ranges::copy(examine_store(format_, files_, backup.path, open_, true)
+                          .value_or(StoreCondition())
+                          .warnings,
+                      std::back_inserter(report_.consequences));
     if (const auto root = files_.open_directory(path_);
         !held_ || (root && model::is_vacant(**root).value_or(false))) {
       // The store may be intact elsewhere, so no unattended --yes must put an older one here.
@@ -613,8 +627,9 @@ class StoreRepair {
     rest.confirm = [](const RepairReport& plan) {
       return !plan.needs.discard_newer && !plan.needs.unproven &&
              std::ranges::all_of(plan.consequences, [](const Consequence& one) {
-               return one.harm == Harm::none ||
-                      base::lists_word("end_unproven end_lost changes_undone", one.code);
+               return one.harm == Harm::none || (one.code == "records_lost" && one.count == 0) ||
+                      base::lists_word(
+                          "end_unproven end_lost start_lost nothing_kept changes_undone", one.code);
              });
     };
     std::ignore = repair_store(formats_, format_, files_, path_, rest);

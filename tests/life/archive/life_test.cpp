@@ -545,10 +545,13 @@ class ArchiveLife final : public ProductLife {
     Json foretold = varve(salvage).json();
     // Nothing is left of the segment, and the backup has no later row, so only the operator knows
     // that it is of this history.
-    if (fills && has_whole_copy() &&
-        text_at(foretold, "detail.fill.unfilled.0.doubt") ==
-            model::doubt_text(model::Proof::no_witness) &&
-        number_at(foretold, "detail.fill.unfilled.0.offset") == 0U && lacks_witness()) {
+    const auto is_doubted = [](const Json& offer) {
+      return text_at(offer, "doubt") == model::doubt_text(model::Proof::no_witness) &&
+             number_at(offer, "offset") == 0U;
+    };
+    const Json::Array* const unfilled = json_at(foretold, "detail.fill.unfilled").as_array();
+    if (unfilled != nullptr && has_whole_copy() && std::ranges::any_of(*unfilled, is_doubted) &&
+        lacks_witness()) {
       salvage.emplace_back("--fill-unproven");
       foretold = varve(salvage).json();
       note("unproven fill");

@@ -305,6 +305,32 @@ class SegmentOffers {
   std::vector<bool> exists_;  // in the store, for each of `logs_`
 };
 
+// A segment that was compacted since is shorter than the copy's, whose blocks then look like lost
+// ones. But they would overwrite its footer, and contradict its header.
+Result<void> drop_blocks_past_footers(model::FillWork& work, std::span<const model::LogFile> logs) {
+  for (const model::LogFile& log : logs) {
+    const auto is_doubtful = [&log](const model::Offer& offer) {
+      return offer.file == log.file && offer.patch.read && !offer.is_proven() &&
+             !offer.patch.replaces_file && offer.patch.offset != 0;
+    };
+    if (std::ranges::none_of(work.offers, is_doubtful)) {
+      continue;
+    }
+    VARVE_ASSIGN(FileWindow file, work.in_store(log.file));
+    VARVE_ASSIGN(FileWindow copy, work.in_copy(log.from));
+    VARVE_ASSIGN(const SegmentHead own, head_in(file));
+    VARVE_ASSIGN(const SegmentHead copied, head_in(copy));
+    if (own.state == SegmentState::sealed &&
+        own.header.footer_offset != copied.header.footer_offset) {
+      std::erase_if(work.offers, [&](const model::Offer& offer) {
+        return is_doubtful(offer) &&
+               offer.patch.offset + offer.patch.length > own.header.footer_offset;
+      });
+    }
+  }
+  return {};
+}
+
 // Marks the offers past the store's last row, and proves them if the copy is the same recording.
 Result<void> take_lost_end(const model::LogFillRules& rules, model::FillWork& work,
                            std::span<const model::LogFile> logs, const ArchiveNotes& own,
@@ -375,6 +401,7 @@ struct ArchiveFillRules final : model::LogFillRules {
       VARVE_TRY(SegmentOffers(work, logs, place, own, copied).run());
     }
     if (place.is_archive()) {
+      VARVE_TRY(drop_blocks_past_footers(work, logs));
       VARVE_TRY(take_lost_end(*this, work, logs, own, copied));
     }
     return {};

@@ -130,7 +130,9 @@ std::set<std::string> LifeBackups::warned_of(const std::string& store) const {
 bool LifeBackups::is_intact_in(const std::string& backup, const std::string& part) const {
   if (part != k_missing_start) {
     const auto content = content_of(store_in(backup) + '/' + part);
-    if (!content || (spoiled_.contains(part) && spoiled_.at(part).contains(*content))) {
+    const bool lists_nothing = part == "varve-gaps.jsonl" && content == "";
+    if (!content || lists_nothing ||
+        (spoiled_.contains(part) && spoiled_.at(part).contains(*content))) {
       return false;
     }
   }

@@ -625,12 +625,14 @@ class StoreRepair {
     rest.consent = {};
     rest.announce = nullptr;
     rest.confirm = [](const RepairReport& plan) {
+      const auto is_of_an_end = [](const Consequence& one) {
+        return one.harm == Harm::none || (one.code == "records_lost" && one.count == 0) ||
+               base::lists_word("end_unproven end_lost start_lost nothing_kept changes_undone",
+                                one.code);
+      };
       return !plan.needs.discard_newer && !plan.needs.unproven &&
-             std::ranges::all_of(plan.consequences, [](const Consequence& one) {
-               return one.harm == Harm::none || (one.code == "records_lost" && one.count == 0) ||
-                      base::lists_word(
-                          "end_unproven end_lost start_lost nothing_kept changes_undone", one.code);
-             });
+             (plan.verdict == Verdict::torn ||
+              std::ranges::all_of(plan.consequences, is_of_an_end));
     };
     std::ignore = repair_store(formats_, format_, files_, path_, rest);
   }

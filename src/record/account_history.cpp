@@ -289,7 +289,9 @@ Result<void> AccountHistory::continue_survey() {
     if (listing->is_dropped) {
       continue;
     }
-    if (listing->recorded().is_deleted) {
+    if (listing->recorded().is_deleted && compares_reader_) {
+      complete_.push_back(listing);  // empty, for a reader that has missed the deletion
+    } else if (listing->recorded().is_deleted) {
       remove_account(listing->did);
     } else {
       shuffled.emplace(jss::combined_hash(base::xxh3_64(base::as_bytes(did)),

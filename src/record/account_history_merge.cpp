@@ -56,7 +56,9 @@ Result<void> AccountHistory::Merge::compare(std::int64_t cut_us, const Backgroun
     resync.kind = static_cast<std::uint8_t>(jss::Kind::sync);
     resync.did = did;
     resync.rev = listing->rev();
-    resync.witnessed_at = cut_us;
+    // A deleted account was not asked, and the archive may have lost its return.
+    const RecordedAccount& recorded = listing->recorded();
+    resync.witnessed_at = recorded.is_deleted ? recorded.status_us : cut_us;
     VARVE_TRY(add(resync));
     for (const SpooledBlock& block : listing->blocks()) {
       VARVE_ASSIGN(const auto rows, reader.read(block));

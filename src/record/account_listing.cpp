@@ -61,6 +61,7 @@ void AccountListing::add_recorded(const jss::Event& row) {
     const jss::MarkerBody status = jss::MarkerBody::read(row.payload);
     recorded_.is_deleted = status.is_deleted();
     recorded_.is_hidden = status.is_hidden();
+    recorded_.status_us = clamped_time(row.display_time());
   }
 }
 
@@ -119,8 +120,9 @@ bool AccountListing::ask_for_less() {
 Result<bool> AccountListing::take(const RemoteAnswer& answer) {
   answer_bytes_ += answer.body.size();
   if (++answers_ > k_max_listing_answers || answer_bytes_ > k_max_listing_bytes) {
-    return wrong_answer(fmt::format("the listing exceeds {} pages or {}", k_max_listing_answers,
-                                    size_in_words(k_max_listing_bytes)));
+    return fail(ErrorCode::unsupported, "listing-size",
+                fmt::format("the listing exceeds {} pages or {}", k_max_listing_answers,
+                            size_in_words(k_max_listing_bytes)));
   }
   if (step_ != Step::read_revision && step_ != Step::confirm_absence) {
     VARVE_TRY(check_status(answer));
@@ -245,7 +247,7 @@ Result<void> AccountListing::store(const std::vector<ListedRecord>& records) {
 }
 
 bool AccountListing::confirms_absence(const jss::Event& record) {
-  if (confirmed_.contains(record.collection)) {
+  if (recorded_.is_deleted || confirmed_.contains(record.collection)) {
     return true;
   }
   doubts_.emplace(record.collection, record.rkey);

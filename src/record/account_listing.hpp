@@ -30,6 +30,7 @@ struct RecordedAccount {
   bool has_records = false;
   bool is_deleted = false;
   bool is_hidden = false;
+  std::int64_t status_us = 0;
   std::set<std::string, std::less<>> collections = {};  // those that only a prefix includes
 };
 

@@ -73,7 +73,7 @@ set(also_in_io sim)
 set(also_in_model engine)
 set(also_in_damage repair)
 set(also_in_store backup encoders exports query)
-set(also_in_serve http remote mirror record feed explorer)
+set(also_in_serve http remote mirror record accounts feed explorer)
 foreach(folder base io model jss tay arena kladde store cli exhaustive damage metamorphic docs serve
                process life)
   set(patterns ${folder} ${also_in_${folder}})

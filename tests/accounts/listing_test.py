@@ -4,6 +4,7 @@
 import itertools
 import json
 import os
+import pathlib
 import signal
 import threading
 import unittest
@@ -69,6 +70,14 @@ class Listings(RecordTest):
 
     def reasons(self):
         return {one["did"]: one["reason"] for one in self.detail().get("missing_accounts", [])}
+
+    def test_the_manual(self):
+        page = pathlib.Path(__file__).parents[2] / "docs/archives/history.md"
+        command, *shown = page.read_text().split("```console\n$ ")[1].split("```")[0].splitlines()
+        for _ in range(3):
+            self.account()
+        run = varve(*command.split()[1:-2], *self.network.options(), self.stream.url, self.copy)
+        self.assertLessEqual(set(shown) - {"..."}, set(run.stderr.splitlines()))
 
     def test_history_added_collection_and_refetch(self):
         self.enterContext(unittest.mock.patch.dict(os.environ, VARVE_API_KEY="secret"))
@@ -162,7 +171,7 @@ class Listings(RecordTest):
 
     def test_no_fault_becomes_a_change(self):
         victim, outsider = self.account(), self.network.add_server()
-        numbers = itertools.count()
+        numbers = map(str, itertools.count())
         forged = listed_record(victim.did, NOTE, "forged", {})
 
         def page(**members):
@@ -176,11 +185,11 @@ class Listings(RecordTest):
             "does not confirm": page(),
             "repeats a cursor": page(cursor="same"),
             "another account": page(records=[forged]),
-            "without end": on(LIST, lambda _: Answer({"records": [], "cursor": f"{next(numbers)}"})),
+            "without end": on(LIST, lambda _: Answer({"records": [], "cursor": next(numbers)})),
             "malformed": on(LIST, lambda _: Answer(b'{"records":[]')),
             "longer than allowed": on(LIST, lambda _: Answer(b" " * (9 << 20))),
             "listed CID": on(LIST, mismatch),
-            "answered 400": lambda one: refusal("InvalidRequest") if "cursor" in one.query else None,
+            "answered 400": lambda one: refusal("BadCursor") if "cursor" in one.query else None,
             "answered 429": lambda _: refusal("RateLimitExceeded", 429, {"Retry-After": 9000}),
             "stale": on("sync.getLatestCommit", lambda _: Answer({"rev": "2222222222222"})),
             "may have been deleted": lambda _: refusal("RepoNotFound"),

@@ -233,6 +233,7 @@ class Messages(Network):
         self.record(host.url, "--from", 10, "--limit", 1)
         said = self.record(host.url, "--refetch", "all", *IDLE, code=77)["log"]
         self.assertIn("VARVE_API_KEY", said)
+        self.assertIn("--history-from accounts", said)
         host.stream = self.listen(Host([commit(2)], 50, NOW_US))
         self.assertRegex(self.record(host.url, code=66)["log"], "VARVE_API_KEY.*--allow-gap")
 

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The pace of requests, on a simulated clock and without a network.
+#include "record/host_queue.hpp"
+
+#include <gmock/gmock.h>
+
+#include "tests/record/simulated_network.hpp"
+
+namespace varve::serve::test {
+namespace {
+
+class OneQuestion final : public Inquiry {
+ public:
+  explicit OneQuestion(const std::string& url) : server_(RemoteAddress::parse(url).value()) {}
+  Result<Question> question() const override { return Question{server_, "/"}; }
+  Result<bool> take(const RemoteAnswer& /*answer*/) override { return false; }
+
+ private:
+  RemoteAddress server_;
+};
+
+class Guest : public testing::Test, protected SimulatedNetwork {
+ protected:
+  Guest() : SimulatedNetwork(1) {}
+
+  Result<HttpCall> http_client(const RemoteAddress& server, const RemoteOptions& remote) override {
+    EXPECT_TRUE(remote.api_key.empty() && remote.address_rule != nullptr);
+    return HttpCall([this, host = server.host](const RemoteRequest&) {
+      asked_s_[host].push_back(now_s_);
+      return host == "odd.invalid" ? odd_() : reply(200, {});
+    });
+  }
+
+  static Result<RemoteAnswer> reply(int status, HeaderMap headers) {
+    return RemoteAnswer{status, std::move(headers), ""};
+  }
+
+  // Asks the odd host so often, and then a good one. Returns the number of failures.
+  int visit(int inquiries) {
+    RemoteOptions remote;
+    remote.api_key = "secret";
+    HostQueue queue(*this, {"", "", {"odd.invalid", "good.invalid"}, true}, remote);
+    for (int n = 0; n < inquiries; ++n) {
+      queue.add(std::make_shared<OneQuestion>("https://odd.invalid"));
+    }
+    queue.add(std::make_shared<OneQuestion>("https://good.invalid"));
+    int failures = 0;
+    for (; !queue.is_idle(); ++now_s_, clock.advance_ns(1'000'000'000)) {
+      const auto ended = queue.poll().value();
+      for (const auto& inquiry : ended) {
+        failures += inquiry->outcome ? 0 : 1;
+      }
+      for (const auto& task : tasks_) {
+        task();
+      }
+    }
+    EXPECT_THAT(asked_s_["good.invalid"], testing::ElementsAre(0));
+    return failures;
+  }
+
+  std::function<Result<RemoteAnswer>()> odd_;
+  std::map<std::string, std::vector<int>> asked_s_;
+  int now_s_ = 0;
+};
+
+TEST_F(Guest, ARefusalPausesOnlyItsHost) {
+  odd_ = [&] { return reply(now_s_ < 200 ? 429 : 200, {{"Retry-After", "100"}}); };
+  EXPECT_EQ(visit(2), 0);
+  EXPECT_THAT(asked_s_["odd.invalid"], testing::ElementsAre(0, 100, 200, 200));
+}
+
+TEST_F(Guest, AnAnnouncedLimitIsNotExceeded) {
+  odd_ = [] { return reply(200, {{"RateLimit-Remaining", "0"}, {"RateLimit-Reset", "60"}}); };
+  EXPECT_EQ(visit(3), 0);
+  EXPECT_THAT(asked_s_["odd.invalid"], testing::ElementsAre(0, 61, 122));
+}
+
+TEST_F(Guest, EndlessRefusalsEndTheAttempt) {
+  odd_ = [] { return reply(429, {}); };
+  EXPECT_EQ(visit(100), 100);
+  EXPECT_LT(asked_s_["odd.invalid"].size(), 40U);
+}
+
+TEST_F(Guest, ADeadHostIsNotAskedForEachAccount) {
+  odd_ = [] { return fail(ErrorCode::io, "network", "no answer"); };
+  EXPECT_EQ(visit(100), 100);
+  EXPECT_EQ(asked_s_["odd.invalid"].size(), 3U);
+}
+
+}  // namespace
+}  // namespace varve::serve::test

@@ -11,6 +11,7 @@ import concurrent.futures
 import contextlib
 import itertools
 import json
+import math
 import random
 import signal
 import sqlite3
@@ -23,6 +24,7 @@ from mock_network import Answer, Service
 from real_network import Account, RealNetwork
 from recording import PATIENCE_S, VARVE, RecordTest, segments, varve, wait_until
 
+DOWNLOAD_ENDS_AFTER_S = 10
 TABLES = {"posts": "app.bsky.feed.post", "status": "org.example.status"}
 LEXICON = {"lexicon": 1, "id": TABLES["status"], "defs": {"main": {
     "type": "record", "record": {"type": "object", "properties": {"text": {"type": "string"}}}}}}
@@ -128,7 +130,7 @@ class Feed(RecordTest):
                       *(f"--trust-host={url.split('/')[2]}" for url in self.network.hosts)]
 
         self.changing = threading.Lock()
-        self.deletions_between_pages = 0
+        self.pages = self.deletions_between_pages = 0
         is_done = threading.Event()
         pool = self.enterContext(concurrent.futures.ThreadPoolExecutor())
         self.addCleanup(pool.submit(self.keep_writing, is_done).result)
@@ -146,6 +148,7 @@ class Feed(RecordTest):
                 self.random.choice(self.members).change(action, collection)
                 while not self.network.paging.empty():
                     member = by_did[self.network.paging.get()]
+                    self.pages += 1
                     if len(member.keys[collection]) > 100:
                         member.change("delete", collection, 3)
                         self.deletions_between_pages += 1
@@ -156,13 +159,22 @@ class Feed(RecordTest):
         with contextlib.closing(sqlite3.connect(self.database, timeout=PATIENCE_S)) as database:
             return set(database.execute(text))
 
+    def download(self, pages=math.inf):
+        """Starts the feed, and returns it once it has asked for that many pages, or for no more."""
+        feed = self.start(*self.words)
+        feed.wait_for("connected")
+        first = seen = self.pages
+        deadline = time.monotonic() + DOWNLOAD_ENDS_AFTER_S
+        while seen < first + pages and time.monotonic() < deadline:
+            time.sleep(0.05)
+            feed.check_running()
+            if self.pages > seen:
+                seen, deadline = self.pages, time.monotonic() + DOWNLOAD_ENDS_AFTER_S
+        return feed
+
     def kill_repeatedly(self, times):
         for _ in range(times):
-            feed = self.start(*self.words)
-            feed.wait_for("connected")
-            time.sleep(self.random.uniform(0, 2))
-            feed.check_running()
-            feed.stop(signal.SIGKILL)
+            self.download(self.random.randrange(40)).stop(signal.SIGKILL)
 
     def check_tables(self, feed):
         with self.changing:
@@ -195,7 +207,7 @@ class Feed(RecordTest):
         self.kill_repeatedly(2)
         self.network.migrate(self.members[40])
         self.kill_repeatedly(8)
-        feed = self.start(*self.words)
+        feed = self.download()
         self.check_tables(feed)
         self.assertGreater(self.deletions_between_pages, 0)
         self.assertIn(self.members[2].did, varve("info", f"{self.database}.archive").stdout)
@@ -212,7 +224,7 @@ class Feed(RecordTest):
         self.members[4].change("delete", TABLES["status"], 1000)
         self.forget_the_stream()
         self.kill_repeatedly(10)
-        feed = self.start(*self.words)
+        feed = self.download()
         self.check_tables(feed)
 
         self.members[3].set_active(True)

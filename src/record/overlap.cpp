@@ -105,8 +105,12 @@ Result<AccountFacts> Overlap::facts_of(const jss::Event& event, const RowMark& m
   } else if (is_past()) {
     facts.precedes_deletion = mark.time_us < facts.deletion_us;
   } else {
-    const bool began_after = first_repeat_seq_ != 0 ? first_repeat_seq_ > facts.deletion_seq
-                                                    : plan_.cursor_us > facts.deletion_us;
+    // An earlier rewind may have appended the first repeat late, as after a filter has grown.
+    const bool is_earlier =
+        std::max({first_repeat_us_, mark.time_us, jss::tid_time_us(event.rev)}) < facts.deletion_us;
+    const bool began_after = first_repeat_seq_ != 0
+                                 ? first_repeat_seq_ > facts.deletion_seq && !is_earlier
+                                 : plan_.cursor_us > facts.deletion_us;
     // A gap may hide the account's return. A revision that lies in the future is no evidence.
     const std::int64_t written_us = jss::tid_time_us(event.rev) - options_.rewind.count();
     const bool is_later = written_us > facts.deletion_us && written_us < mark.time_us;
@@ -136,6 +140,7 @@ Flow<> Overlap::seek(const jss::Event& event, const RowMark& mark) {
   if (is_repeat && facts.copy_us <= proof_us_) {
     phase_ = Phase::merging;
     first_repeat_seq_ = facts.copy_seq;
+    first_repeat_us_ = facts.copy_us;
     syncs_.clear();  // the held events are judged from their start
     const jss::BlockColumns held = held_.columns();
     for (std::uint32_t row = 0; row < held.rows; ++row) {

@@ -112,6 +112,7 @@ class Overlap {
 
   std::vector<Resync> resyncs_;  // at the archive's end, until they are continued or abandoned
   std::uint64_t first_repeat_seq_ = 0;
+  std::int64_t first_repeat_us_ = 0;
   std::uint64_t last_repeat_seq_ = 0;
   // By account: the last sync and the time of the last deletion in this replay.
   std::unordered_map<std::uint64_t, Revision> syncs_;

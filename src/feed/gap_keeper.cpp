@@ -47,6 +47,18 @@ bool may_take_listed_rows(const model::LogGap& gap, const jss::RecordNote& recor
           gap.first < recorded.ranges.front().first_seq);
 }
 
+// Whether the first segments are gone, although neither retention nor a repair accounts for them.
+Result<bool> has_lost_start(const io::Directory& directory, const model::LogExtent& extent,
+                            const std::vector<model::LogGap>& listed) {
+  VARVE_ASSIGN(const auto removed, jss::read_removed_segment(directory));
+  const auto lists_start = [&](const model::LogGap& gap) {
+    return gap.origin == model::GapOrigin::own_loss &&
+           gap.overlaps(extent.first - 1, extent.first - 1);
+  };
+  return extent.first_segment > (removed ? removed->number + 1 : 0) &&
+         std::ranges::none_of(listed, lists_start);
+}
+
 Result<std::vector<std::string>> ask_until(
     const std::function<bool()>& stop,
     const std::function<Result<std::vector<std::string>>()>& ask) {
@@ -98,6 +110,13 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
     start_us = std::max(start_us, world_.environment.now_us() - age->count());
   }
   std::vector<OpenGap> open;
+  // A later table would lack the history. The listing needs no time of the stream.
+  const std::string start_key = fmt::format("start {}", extent.first_segment.value_or(0));
+  if (note.settings.has_listings && !fetched.contains(start_key) &&
+      has_lost_start(home_.directory(), extent, listed).value_or(false)) {
+    const std::int64_t first_us = std::min(first_row_us(), world_.environment.now_us());
+    open.push_back({start_key, {first_us, first_us}, true});
+  }
   for (const model::LogGap& gap : listed) {
     // The check of the segments has a missing one repaired first.
     if (gap.origin == model::GapOrigin::missing_segment || fetched.contains(gap_key(gap))) {
@@ -133,7 +152,8 @@ void GapKeeper::read_gaps_if_changed() {
   if (version == list_version_) {
     return;
   }
-  auto open = list.size_bytes == 0 ? std::vector<OpenGap>() : find_open_gaps();
+  const bool has_none = list.size_bytes == 0 && !home_.note().settings.has_listings;
+  auto open = has_none ? std::vector<OpenGap>() : find_open_gaps();
   if (!open) {
     return;  // the recorder or the check reports a fault that lasts
   }

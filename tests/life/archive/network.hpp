@@ -33,16 +33,18 @@ class Repositories {
     std::string members;  // of its message, from its type on
   };
 
+  static constexpr std::uint64_t k_accounts = 4;
+
   explicit Repositories(ProductLife& life) : life_(life) {}
 
   void change(std::int64_t pause_ns = 600'000'000'000) {
     life_.environment.advance_ns(pause_ns);
     now_us_ = life_.environment.now_us();
-    const std::string did = fmt::format("did:web:u{}.example.org", life_.below(4));
+    const std::string did = did_at(dormant + life_.below(k_accounts - dormant));
     const std::uint64_t roll = life_.below(100);
     if (status_of(did) == "deleted" || roll < 12) {
       const char* const names[] = {"active", "active", "takendown", "deactivated", "deleted"};
-      set_status(did, status_of(did) == "deleted" ? "active" : life_.one_of(names));
+      set_status(did, status_of(did) == "deleted" || stays_active ? "active" : life_.one_of(names));
     } else if (roll < 17) {
       resync(did);
     } else {
@@ -58,6 +60,23 @@ class Repositories {
     }
   }
 
+  void activate_all() {
+    for (std::uint64_t number = 0; number < k_accounts; ++number) {
+      now_us_ = life_.environment.now_us();
+      set_status(did_at(number), "active");
+    }
+  }
+
+  static std::string did_at(std::uint64_t number) {
+    return fmt::format("did:web:u{}.example.org", number);
+  }
+  static std::string tid_at(std::int64_t time_us) {
+    std::string text;
+    for (int shift = 60; shift >= 0; shift -= 5) {
+      text += "234567abcdefghijklmnopqrstuvwxyz"[((time_us << 10) >> shift) & 31];
+    }
+    return text;
+  }
   static std::string did_of(const std::string& uri) { return uri.substr(5, uri.find('/', 5) - 5); }
   std::vector<std::string> records_of(const std::string& did) const {
     std::vector<std::string> uris;
@@ -76,6 +95,8 @@ class Repositories {
   std::vector<Event> events;                             // the server's seq is the index plus 1
   std::map<std::string, std::vector<Version>> versions;  // each begins with the empty value
   bool has_tids_and_replies = false;
+  std::uint64_t dormant = 0;           // change() leaves out so many accounts
+  bool stays_active = false;           // change() ends or hides no account
   std::set<std::string> unjudged;      // accounts that the recorder has called incomplete
   std::int64_t unlisted_until_us = 0;  // the list of gaps may have lost lines up to this time
 
@@ -90,14 +111,7 @@ class Repositories {
                ? plain
                : tid_uris_.try_emplace(plain, folder + tid).first->second;
   }
-  // A TID.
-  std::string revision(std::int64_t ahead_us = 0) const {
-    std::string text;
-    for (int shift = 60; shift >= 0; shift -= 5) {
-      text += "234567abcdefghijklmnopqrstuvwxyz"[(((now_us_ + ahead_us) << 10) >> shift) & 31];
-    }
-    return text;
-  }
+  std::string revision(std::int64_t ahead_us = 0) const { return tid_at(now_us_ + ahead_us); }
   void set(const std::string& subject, const std::string& value) {
     std::vector<Version>& own = versions.try_emplace(subject, 1).first->second;
     own.push_back({now_us_, value, events.size()});

@@ -113,6 +113,7 @@ class FeedApplication {
   }
 
   exports::DatabaseOptions options;
+  bool resyncs_revive = true;  // the rows that it has deleted
 
  private:
   // What a backup has, besides the tables.
@@ -127,9 +128,10 @@ class FeedApplication {
     const auto deleted = state_.deleted.find(subject);
     if (deleted != state_.deleted.end() && value == deleted->second) {
       // A resync sends the record again, as a new event.
-      VARVE_RULE(told_beforehand,
-                 std::ranges::count(versions, value, &Repositories::Version::value) > 1,
-                 fmt::format("the application has deleted {}, but '{}' is back", subject, value));
+      VARVE_RULE(
+          told_beforehand,
+          resyncs_revive && std::ranges::count(versions, value, &Repositories::Version::value) > 1,
+          fmt::format("the application has deleted {}, but '{}' is back", subject, value));
     } else if (deleted != state_.deleted.end() && value.empty() &&
                has_value_from(versions, first, deleted->second)) {
       life_.note("row stays deleted");

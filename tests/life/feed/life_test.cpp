@@ -7,6 +7,9 @@
 // - The tables equal the true repositories, except for the rows that the application has deleted.
 // - A gap is open only if the server lacks events. The tables are then no older than before it.
 // - Nothing lies beside the archive, and retention removes all segments and damaged bytes in time.
+//
+// With --history, the accounts have earlier records, and the stream's server often lacks events. No
+// gap may then stay open once all accounts are active and their servers answer.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
@@ -27,7 +30,7 @@ constexpr std::int64_t k_day_ns = 24 * 60 * k_minute_ns;
 
 class FeedLife final : public ProductLife, private exports::DatabaseObserver {
  public:
-  FeedLife(std::uint64_t seed, const std::string& url)
+  FeedLife(std::uint64_t seed, const std::string& url, bool has_history = false)
       : ProductLife(seed), app_(*this, truth_, url) {
     options_.urls = {"http://host"};
     options_.archive = k_feed_archive;
@@ -38,11 +41,13 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     if (!one_in(3)) {
       options_.asked.keep = {std::chrono::hours(4 + below(12)), {}};
     }
-    if (one_in(8)) {
+    if (has_history) {
+      ask_for_history();
+    } else if (one_in(8)) {
       pass(5, k_minute_ns);
       options_.record.from.seq = 1;
     }
-    network_.server.has_key = true;
+    network_.server.has_key = !has_history;
     must(disk.add_directory("/data"));
     settle();
   }
@@ -63,6 +68,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
         {"delete rows", 8, [this] { app_.delete_rows(); }},
         {"backup", 5, [this] { app_.back_up(); }},
         {"restore", 5, [this] { app_.restore(); }},
+        {"lose listed rows", 0, step(&FeedLife::lose_listed_rows)},
     };
   }
 
@@ -75,7 +81,9 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     const Printed verified = varve({"verify", k_feed_archive});
     VARVE_RULE(repair_works, verified.exit_code == 0, verified.text());
     judge_archive();
-    if ((options_.record.from.seq || has_lost_note_) && !options_.asked.keep) {
+    if (options_.asked.keep
+            ? options_.asked.keep->empty()
+            : options_.record.from.seq || options_.record.history || has_lost_note_) {
       return;  // it keeps everything
     }
     const std::vector<std::string> before = segments();
@@ -130,21 +138,35 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
   void settle() {
     constexpr std::uint64_t k_max_naps = 600;
     constexpr std::uint64_t k_calm_naps = 7;
+    const bool lists = options_.record.history;
+    if (lists) {
+      network_.accounts.recover();
+      truth_.activate_all();
+      truth_.stays_active = true;
+    }
     const std::int64_t start_us = environment.now_us();
     std::uint64_t calm = 0;
+    bool has_statuses = !lists;
     const auto is_settled = [&](std::uint64_t naps) {
       VARVE_RULE(
           repair_works, naps < k_max_naps,
           fmt::format("it does not settle; {} gap(s) are open", counters_->open_gaps.load()));
-      const bool is_calm = counters_->database.last_time_us > start_us &&
+      // Only the stream has statuses, and a new archive begins at its live end.
+      if (counters_->record.caught_up != 0 && !std::exchange(has_statuses, true)) {
+        truth_.activate_all();
+      }
+      const bool is_calm = has_statuses && counters_->database.last_time_us > start_us &&
                            counters_->record.history_pending == 0 &&
-                           (counters_->open_gaps == 0 || network_.reach() != 0);
+                           counters_->record.missing_accounts == 0 &&
+                           (counters_->open_gaps == 0 || (network_.reach() != 0 && !lists));
       calm = is_calm ? calm + 1 : 0;
       return calm >= (counters_->open_gaps == 0 ? k_calm_naps : 4 * k_calm_naps);
     };
     must(run_feed(is_settled), "the feed");
-    const bool lacks_events =
-        network_.reach() != 0 && truth_.events[network_.reach()].time_us >= app_.exact_us();
+    truth_.stays_active = false;
+    network_.accounts.is_flaky = lists && one_in(3);
+    const bool lacks_events = !lists && network_.reach() != 0 &&
+                              truth_.events[network_.reach()].time_us >= app_.exact_us();
     const std::size_t listed = app_.listed_gaps();
     VARVE_RULE(repair_works, listed == 0 || lacks_events, "a gap stays open");
     VARVE_RULE(loss_is_told, listed == 0 || counters_->open_gaps != 0, "the metric hides a gap");
@@ -181,11 +203,24 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
   }
   void would_remove(const std::string&, const std::string&) override {}
 
+  void ask_for_history() {
+    pass(40 + below(20), 10 * k_minute_ns);
+    network_.server.window = truth_.events.size() - 10;
+    network_.server.forget();
+    network_.accounts.between_pages = [this] { pass(below(2), k_minute_ns / 1000); };
+    options_.record.history = true;
+    app_.resyncs_revive = false;
+    options_.record.accounts = AccountServers::options();
+    may_lose_events_ = true;
+    truth_.dormant = 2;  // or the stream would soon correct whatever a listing has left wrong
+  }
+
   void note_counters() {
     for (const auto& [event, count] : {std::pair{"repair", &counters_->repairs},
                                        {"recorder's gap", &counters_->record.gaps},
                                        {"retention", &counters_->record.segments_removed},
                                        {"compaction", &counters_->record.compactions},
+                                       {"listed account", &counters_->record.listed_accounts},
                                        {"fetched row", &counters_->record.restated}}) {
       if (*count != 0) {
         note(event);
@@ -230,7 +265,10 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     std::erase(kinds, DamageKind::unreadable_sector);  // that is for a person
     if (one_in(6)) {
       // These notes have no checksum, so they cannot show other damage.
-      const char* const notes[] = {"feed.json", "record.json", "record-scope.json"};
+      std::vector<const char*> notes{"feed.json", "record.json", "record-scope.json"};
+      if (options_.record.history) {
+        notes.push_back("record-accounts.json");
+      }
       files = {fmt::format("{}/varve-{}", k_feed_archive, one_of(notes))};
       kinds = {DamageKind::overwritten_sector, DamageKind::emptied_file, DamageKind::missing_file};
     }
@@ -238,6 +276,14 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     set_situation("damage", false);
     has_lost_rows_ = has_lost_rows_ || (done && done->path == files.front());
     has_lost_note_ = has_lost_note_ || (done && done->path.ends_with("feed.json"));
+  }
+  // The stream can still replay their time, but not them.
+  void lose_listed_rows() {
+    options_.asked.keep = serve::Retention();
+    varve({"seal", k_feed_archive});
+    settle();
+    damage(segments().front(), {DamageKind::emptied_file, DamageKind::missing_file});
+    set_situation("damage", false);
   }
   void lose_archive() {
     if (one_in(2)) {
@@ -278,7 +324,9 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
   }
   // For longer than the stream reaches back.
   void stay_down() {
+    const std::uint64_t dormant = std::exchange(truth_.dormant, 0);
     pass(3 + below(8), 30 * k_minute_ns);
+    truth_.dormant = dormant;
     network_.server.window = truth_.events.size() - 1 - below(3);
     if (may_lose_events_ && one_in(4)) {
       network_.server.forget();
@@ -288,7 +336,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
 
   // The archive must serve a new table too.
   void judge_archive() {
-    if (network_.reach() != 0) {
+    if (network_.reach() != 0 && !options_.record.history) {
       return;
     }
     const ArchiveRows rows = read_archive(disk, k_feed_archive);
@@ -299,8 +347,8 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
       }
       live[row.subject] = row.value;
     }
-    const bool has_all =
-        !has_lost_rows_ && !disk.identity_of(std::string(k_feed_archive) + "/varve-retention.json");
+    const bool has_all = (!has_lost_rows_ || options_.record.history) &&
+                         !disk.identity_of(std::string(k_feed_archive) + "/varve-retention.json");
     for (const auto& [subject, versions] : truth_.versions) {
       const std::string value = live[subject];
       const std::size_t first = version_before(versions, rows.rbegin()->second.time_us);
@@ -317,21 +365,38 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
   FeedApplication app_;
   feed::FeedOptions options_;
   std::optional<feed::FeedCounters> counters_;  // of the last process
-  const bool may_lose_events_ = one_in(3);      // the server forgets some, or lacks the key
+  bool may_lose_events_ = one_in(3);            // the server forgets some, or lacks the key
   bool has_lost_rows_ = false;                  // from the archive's start, where no gap is listed
   bool has_lost_note_ = false;
 };
 
-LifePlan feed_plan(const std::string& url) {
-  return {.make = [url](std::uint64_t seed) { return std::make_unique<FeedLife>(seed, url); },
-          .seeds = 16,
-          .steps = 40,
-          .also = {"kill", "power failure", "damage", "fault in a run", "repair", "lost archive",
-                   "full disk", "restored database", "retention", "compaction", "database's gap",
-                   "fetched row", "row stays deleted", "true tables", "bounded disk"}};
+LifePlan feed_plan(const std::string& url, bool has_history = false) {
+  return {
+      .make =
+          [=](std::uint64_t seed) { return std::make_unique<FeedLife>(seed, url, has_history); },
+      .seeds = 16,
+      .steps = 40,
+      .also = {"kill", "power failure", "damage", "fault in a run", "repair", "lost archive",
+               "full disk", "restored database", "retention", "compaction", "database's gap",
+               "fetched row", "row stays deleted", "true tables", "bounded disk"}};
 }
 
 TEST(FeedLife, KeepsTheTablesTrueWithSqlite) { run_lives(feed_plan("")); }
+
+TEST(FeedLife, KeepsAHistoryTrueWithSqlite) {
+  LifePlan plan = feed_plan("", true);
+  plan.seeds = 6;
+  plan.also.emplace_back("listed account");
+  run_lives(plan);
+}
+
+TEST(FeedLife, ListsAgainWhatDamageHasTakenOfAHistory) {
+  LifePlan plan = feed_plan("", true);
+  plan.seeds = 4;
+  plan.story = {"lose listed rows"};
+  plan.also = {"emptied file", "missing file", "true archive"};
+  run_lives(plan);
+}
 
 TEST(FeedLife, NoticesANewArchiveThatWasCompactedBeforeItWasRead) {
   run_life(feed_plan(""), 287, "lost archive");
@@ -342,10 +407,12 @@ TEST(FeedLife, KeepsTheTablesTrueWithPostgres) {
   if (url == nullptr) {
     GTEST_SKIP() << "tests/life/with_postgres.py runs it";
   }
-  LifePlan plan = feed_plan(url);
-  plan.seeds = 2;
-  plan.also = {"fetched row", "true tables"};
-  run_lives(plan);
+  for (const bool has_history : {false, true}) {
+    LifePlan plan = feed_plan(url, has_history);
+    plan.seeds = has_history ? 1 : 2;
+    plan.also = {"fetched row", "true tables"};
+    run_lives(plan);
+  }
 }
 
 constexpr std::uint64_t k_patient_naps = 400;

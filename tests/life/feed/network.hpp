@@ -6,14 +6,17 @@
 #include <functional>
 #include <list>
 
-#include "tests/life/archive/network.hpp"
+#include "tests/life/archive/account_servers.hpp"
 
 namespace varve::test {
 
 class BusyNetwork final : public serve::RecordWorld {
  public:
   BusyNetwork(ProductLife& life, Repositories& truth)
-      : RecordWorld(life.disk, life.environment), server(life, truth), truth_(truth) {}
+      : RecordWorld(life.disk, life.environment),
+        server(life, truth),
+        accounts(life, truth),
+        truth_(truth) {}
 
   // Each wait brings an event, so no stream is silent for as long as a second.
   void nap(std::chrono::microseconds) override {
@@ -61,11 +64,16 @@ class BusyNetwork final : public serve::RecordWorld {
                                                   const serve::RemoteOptions& remote) override {
     return server.open_archive(address, remote);
   }
+  Result<serve::HttpCall> http_client(const serve::RemoteAddress& address,
+                                      const serve::RemoteOptions& remote) override {
+    return accounts.client(address, remote);
+  }
 
   // The index of the oldest event that the feed can get.
   std::size_t reach() const { return server.has_key ? server.kept : server.window; }
 
   LifeNetwork server;
+  AccountServers accounts;
   bool is_up = true;
   bool has_database = true;
   std::uint64_t naps = 0;

@@ -1,0 +1,217 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The accounts' own servers, their DID documents and a relay, as functions of the true
+// repositories. Nothing here opens a socket.
+#pragma once
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/bytes.hpp"
+#include "jss/payload/cid.hpp"
+#include "tests/life/archive/network.hpp"
+
+namespace varve::test {
+
+class AccountServers {
+ public:
+  AccountServers(ProductLife& life, const Repositories& truth) : life_(life), truth_(truth) {}
+
+  static serve::AccountOptions options() {
+    serve::AccountOptions chosen;
+    chosen.plc = "https://plc.test";
+    chosen.relay = "https://relay.test";
+    chosen.trusted_hosts = {"plc.test", "relay.test", "pds0.test", "pds1.test"};
+    for (std::uint64_t number = 0; number < Repositories::k_accounts; ++number) {
+      chosen.trusted_hosts.push_back(Repositories::did_at(number).substr(k_web_method.size()));
+    }
+    chosen.only_trusted = true;
+    return chosen;
+  }
+
+  // For RecordWorld::http_client().
+  serve::HttpCall client(const serve::RemoteAddress& server, const serve::RemoteOptions& remote) {
+    VARVE_RULE(model, remote.api_key.empty(), "the key goes to " + server.host);
+    return [this, host = server.host](const serve::RemoteRequest& request) {
+      return answer(host, request.target);
+    };
+  }
+
+  // The account's server takes no further change, until the account is deleted.
+  void freeze(const std::string& did) { frozen_.try_emplace(did, truth_.events.size()); }
+  void recover() {
+    frozen_.clear();
+    is_flaky = false;
+  }
+
+  bool is_flaky = false;  // some requests fail, or are cut
+  std::function<void()> between_pages;
+  std::function<void(const std::string& did, const std::string& rev)> on_stale_answer;
+
+ private:
+  static constexpr std::string_view k_web_method = "did:web:";
+  static constexpr std::size_t k_page_records = 2;
+
+  static serve::RemoteAnswer reply(std::string body, int status = 200) {
+    serve::RemoteAnswer out;
+    out.status = status;
+    out.body = std::move(body);
+    return out;
+  }
+  static serve::RemoteAnswer refuse(std::string_view error, int status = 400) {
+    return reply(fmt::format(R"({{"error":"{}"}})", error), status);
+  }
+  static std::string parameter(const std::string& target, const std::string& name) {
+    const std::size_t start =
+        std::min(target.find('?' + name + '='), target.find('&' + name + '='));
+    std::string value;
+    if (start == std::string::npos) {
+      return value;
+    }
+    for (std::size_t at = start + name.size() + 2; at < target.size() && target[at] != '&'; ++at) {
+      if (target[at] == '%') {
+        value += static_cast<char>(std::stoi(target.substr(at + 1, 2), nullptr, 16));
+        at += 2;
+      } else {
+        value += target[at];
+      }
+    }
+    return value;
+  }
+  static std::string record_text(const std::string& uri, const std::string& value) {
+    const auto cbor = [](const std::string& text) {
+      return static_cast<char>(0x60 + text.size()) + text;
+    };
+    const std::string block =
+        "\xa2" + cbor("text") + cbor(value) + cbor("displayName") + cbor(value);
+    std::string cid;
+    jss::append_record_cid(cid, base::as_bytes(block));
+    return fmt::format(
+        R"({{"uri":"{0}","cid":"{1}","value":{{"text":"{2}","displayName":"{2}"}}}})", uri, cid,
+        value);
+  }
+
+  // How many of the events the account's server has had.
+  std::size_t known_events(const std::string& did) const {
+    const auto frozen = frozen_.find(did);
+    const auto thaws = [&](const Repositories::Version& status) {
+      return status.value == "deleted" && status.event >= frozen->second;
+    };
+    const bool is_current =
+        frozen == frozen_.end() ||
+        (truth_.versions.contains(did) && std::ranges::any_of(truth_.versions.at(did), thaws));
+    return is_current ? truth_.events.size() : frozen->second;
+  }
+  std::string revision(const std::string& did, std::size_t events) const {
+    for (; events != 0; --events) {
+      const auto& [time_us, members] = truth_.events[events - 1];
+      if (members.contains(did) && (members.contains(R"("rev")") || members.contains("deleted"))) {
+        return Repositories::tid_at(time_us);
+      }
+    }
+    return Repositories::tid_at(1);
+  }
+  // By record key.
+  std::map<std::string, std::string> records(const std::string& did,
+                                             const std::string& collection) const {
+    const std::size_t events = known_events(did);
+    std::map<std::string, std::string> texts;
+    for (const std::string& uri : truth_.records_of(did)) {
+      std::string value;
+      for (const Repositories::Version& version : truth_.versions.at(uri)) {
+        value = version.event < events ? version.value : value;
+      }
+      if (uri.contains(collection) && !value.empty()) {
+        texts[uri.substr(uri.rfind('/') + 1)] = record_text(uri, value);
+      }
+    }
+    return texts;
+  }
+
+  // It leaves out an account whose last record is gone.
+  serve::RemoteAnswer list_accounts(const std::string& collection) const {
+    std::set<std::string> accounts;
+    for (const auto& [uri, versions] : truth_.versions) {
+      if (uri.contains(collection) && !versions.back().value.empty()) {
+        accounts.insert(fmt::format(R"({{"did":"{}"}})", Repositories::did_of(uri)));
+      }
+    }
+    return reply(fmt::format(R"({{"repos":[{}]}})", fmt::join(accounts, ",")));
+  }
+
+  serve::RemoteAnswer latest_commit(const std::string& did) {
+    const std::string rev = revision(did, known_events(did));
+    if (rev != revision(did, truth_.events.size())) {
+      life_.note("stale server");
+      on_stale_answer(did, rev);
+    }
+    return reply(fmt::format(R"({{"rev":"{}"}})", rev));
+  }
+
+  serve::RemoteAnswer list_records(const std::string& did, const std::string& target) {
+    const auto all = records(did, parameter(target, "collection"));
+    std::vector<std::string> page;
+    std::string cursor;
+    for (auto next = all.upper_bound(parameter(target, "cursor"));
+         next != all.end() && page.size() < k_page_records; ++next) {
+      page.push_back(next->second);
+      cursor = fmt::format(R"(,"cursor":"{}")", next->first);
+    }
+    if (between_pages) {
+      between_pages();
+    }
+    return reply(fmt::format(R"({{"records":[{}]{}}})", fmt::join(page, ","), cursor));
+  }
+
+  serve::RemoteAnswer answer_for(const std::string& did, const std::string& target) {
+    const bool asks_for_commit = target.contains("sync.getLatestCommit");
+    if (const std::string status = truth_.latest(did); !status.empty() && status != "active") {
+      life_.note("inactive account");
+      const std::map<std::string, std::string> errors{{"deleted", "RepoNotFound"},
+                                                      {"takendown", "RepoTakendown"},
+                                                      {"deactivated", "RepoDeactivated"}};
+      return refuse(asks_for_commit ? errors.at(status) : "InvalidRequest");
+    }
+    if (asks_for_commit) {
+      return latest_commit(did);
+    }
+    if (target.contains("repo.listRecords")) {
+      return list_records(did, target);
+    }
+    VARVE_RULE(model, target.contains("repo.getRecord"), "an unexpected request: " + target);
+    const auto all = records(did, parameter(target, "collection"));
+    const auto found = all.find(parameter(target, "rkey"));
+    return found == all.end() ? refuse("RecordNotFound") : reply(found->second);
+  }
+
+  Result<serve::RemoteAnswer> answer(const std::string& host, const std::string& target) {
+    if (is_flaky && life_.one_in(8)) {
+      life_.note("failed request");
+      if (life_.one_in(3)) {
+        return fail(ErrorCode::io, "network", "connection reset");
+      }
+      return life_.one_in(2) ? refuse("InternalServerError", 500) : reply(R"({"records":[)");
+    }
+    if (host == "relay.test") {
+      return list_accounts(parameter(target, "collection"));
+    }
+    if (target.ends_with("did.json")) {
+      return reply(fmt::format(R"({{"id":"{}{}","service":[{{"id":"#atproto_pds","type":)"
+                               R"("AtprotoPersonalDataServer","serviceEndpoint":)"
+                               R"("https://pds{}.test"}}]}})",
+                               k_web_method, host, host.at(1) % 2));
+    }
+    return answer_for(parameter(target, "did") + parameter(target, "repo"), target);
+  }
+
+  ProductLife& life_;
+  const Repositories& truth_;
+  std::map<std::string, std::size_t> frozen_;  // as known_events()
+};
+
+}  // namespace varve::test

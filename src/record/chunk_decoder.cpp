@@ -6,6 +6,7 @@
 
 #include <utility>
 
+#include "base/assert.hpp"
 #include "engine/line_fields.hpp"
 #include "record/record.hpp"
 
@@ -16,6 +17,12 @@ namespace {
 void add_other(StreamChunk& chunk, StreamChunk::Other::Kind kind, std::string_view name,
                std::string_view text) {
   chunk.others.push_back({kind, chunk.rows.rows(), std::string(name), std::string(text)});
+}
+
+void forget_decoded(StreamChunk& chunk) {
+  chunk.rows.clear();
+  chunk.others.clear();
+  chunk.unknown_key.reset();
 }
 
 }  // namespace
@@ -35,9 +42,7 @@ std::uint32_t FrameDictionary::id() const { return ZSTD_getDictID_fromDDict(dige
 void StreamChunk::clear() {
   messages.bytes.clear();
   messages.entries.clear();
-  rows.clear();
-  others.clear();
-  unknown_key.reset();
+  forget_decoded(*this);
 }
 
 ChunkDecoder::ChunkDecoder(const FrameDictionary* dictionary)
@@ -46,6 +51,17 @@ ChunkDecoder::ChunkDecoder(const FrameDictionary* dictionary)
 ChunkDecoder::~ChunkDecoder() { ZSTD_freeDCtx(zstd_); }
 
 void ChunkDecoder::decode(StreamChunk& chunk) {
+  VARVE_ASSERT(chunk.rows.empty() && chunk.others.empty());
+  jss::CidChecks cids;
+  parse_all(chunk, &cids);
+  if (!cids.all_match()) {
+    // Only a check of each message finds the wrong one.
+    forget_decoded(chunk);
+    parse_all(chunk, nullptr);
+  }
+}
+
+void ChunkDecoder::parse_all(StreamChunk& chunk, jss::CidChecks* deferred) {
   std::size_t decoded_bytes = 0;
   for (const SocketMessages::Entry& entry : chunk.messages.entries) {
     std::optional text = std::string_view(chunk.messages.bytes).substr(entry.offset, entry.size);
@@ -63,7 +79,7 @@ void ChunkDecoder::decode(StreamChunk& chunk) {
       return;
     }
     decoded_bytes += text->size();
-    parse(*text, chunk);
+    parse(*text, chunk, deferred);
   }
 }
 
@@ -83,13 +99,13 @@ std::optional<std::string_view> ChunkDecoder::decompress(std::string_view frame)
   }
 }
 
-void ChunkDecoder::parse(std::string_view text, StreamChunk& chunk) {
+void ChunkDecoder::parse(std::string_view text, StreamChunk& chunk, jss::CidChecks* deferred) {
   using Kind = StreamChunk::Other::Kind;
   if (!parser_.recognizes(text)) {
     add_other(chunk, Kind::rejected, "not a Jetstream event", text);
     return;
   }
-  const auto event = parser_.take();
+  const auto event = parser_.take(deferred);
   if (!event) {
     add_other(chunk, Kind::rejected, event.error().message, text);
   } else if (!*event) {

@@ -71,7 +71,8 @@ class ChunkDecoder {
 
  private:
   std::optional<std::string_view> decompress(std::string_view frame);
-  void parse(std::string_view text, StreamChunk& chunk);
+  void parse_all(StreamChunk& chunk, jss::CidChecks* deferred);
+  void parse(std::string_view text, StreamChunk& chunk, jss::CidChecks* deferred);
 
   const FrameDictionary* dictionary_;
   ZSTD_DCtx_s* zstd_;

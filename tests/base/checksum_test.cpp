@@ -5,6 +5,8 @@
 
 #include <algorithm>
 
+#include <cstdlib>
+#include <numeric>
 #include "base/sha256_each.hpp"
 #include "base/text_coding.hpp"
 #include "tests/base/random_bytes.hpp"
@@ -12,22 +14,43 @@
 namespace varve::base {
 namespace {
 
-TEST(Sha256Each, AgreesWithSingleHashesAtEveryLength) {
+// sha256() is OpenSSL's. Each message has an allocation of its own, so ASan sees a read past it.
+TEST(Sha256Each, EveryPathEqualsOpenSslAtEveryLengthInBatchesOfEverySize) {
   std::mt19937_64 random(1);
-  std::vector<Bytes> messages;
-  for (std::size_t size = 0; size < 300; ++size) {
+  std::vector<Bytes> messages(20);  // empty ones
+  for (std::size_t size = 1; size <= 1000; ++size) {
     messages.push_back(random_bytes(random, size));
   }
   messages.push_back(random_bytes(random, 100'000));
-  std::ranges::shuffle(messages, random);
-  const std::vector<ByteSpan> all(messages.begin(), messages.end());
-  for (const std::size_t count : {std::size_t{0}, std::size_t{1}, std::size_t{2}, all.size()}) {
-    const std::vector<Sha256> digests = sha256_each(std::span(all).first(count));
-    ASSERT_EQ(digests.size(), count);
-    for (std::size_t i = 0; i < count; ++i) {
-      EXPECT_EQ(digests[i], all[i].empty() ? Sha256() : sha256(all[i])) << all[i].size();
+  std::vector<ByteSpan> all(messages.begin(), messages.end());
+  std::vector<std::size_t> batch_sizes(40);
+  std::iota(batch_sizes.begin(), batch_sizes.end(), 1);
+  batch_sizes.push_back(all.size());
+  for (const Sha256Path& path : sha256_paths()) {
+    EXPECT_TRUE(path.hash({}).empty());
+    for (const std::size_t batch_size : batch_sizes) {
+      std::ranges::shuffle(all, random);
+      for (std::size_t first = 0; first < all.size(); first += batch_size) {
+        const auto batch = std::span(all).subspan(first, std::min(batch_size, all.size() - first));
+        const std::vector<Sha256> digests = path.hash(batch);
+        ASSERT_EQ(digests.size(), batch.size());
+        for (std::size_t i = 0; i < batch.size(); ++i) {
+          ASSERT_EQ(digests[i], batch[i].empty() ? Sha256() : sha256(batch[i]))
+              << path.name << ", " << batch[i].size() << " bytes in a batch of " << batch.size();
+        }
+      }
     }
   }
+}
+
+TEST(Sha256Each, TheEnvironmentForcesAnyPathThatTheProcessorHas) {
+  for (const Sha256Path& path : sha256_paths()) {
+    ::setenv("VARVE_SHA256", std::string(path.name).c_str(), 1);
+    EXPECT_EQ(choose_sha256_path().name, path.name);
+  }
+  ::setenv("VARVE_SHA256", "another", 1);
+  EXPECT_EQ(choose_sha256_path().name, sha256_paths().front().name);
+  ::unsetenv("VARVE_SHA256");
 }
 
 TEST(Crc, CheckValues) {

@@ -8,8 +8,8 @@
 
 namespace varve::jss {
 
-Result<std::optional<Event>> AnyLineParser::parse(std::string_view line,
-                                                  std::int64_t default_time) {
+Result<std::optional<Event>> AnyLineParser::parse(std::string_view line, std::int64_t default_time,
+                                                  CidChecks* deferred) {
   // The form of the previous line is tried first, so that most lines are parsed once.
   if (!reads_stream_ || !stream_parser_.recognizes(line)) {
     auto event = parser_.parse(line, default_time);
@@ -19,7 +19,7 @@ Result<std::optional<Event>> AnyLineParser::parse(std::string_view line,
       return *event;
     }
   }
-  return stream_parser_.take();
+  return stream_parser_.take(deferred);
 }
 
 const char* AnyLineParser::warning(const Event& row) const {
@@ -78,9 +78,10 @@ class BlockGroups::Group final : public model::LineGroup {
     warnings_.clear();
     streamed_.clear();
     ResyncTracker resyncs;
+    CidChecks cids;
     std::uint64_t next_seq = 0;
     for (std::size_t line = 0; line < lines.size(); ++line) {
-      auto event = own->parser.parse(lines[line], default_time_).value_or(std::nullopt);
+      auto event = own->parser.parse(lines[line], default_time_, &cids).value_or(std::nullopt);
       if (!event) {
         return;
       }
@@ -101,6 +102,9 @@ class BlockGroups::Group final : public model::LineGroup {
       if (breach != nullptr && std::ranges::count(warnings_, breach, &Warning::text) == 0) {
         warnings_.push_back({line, breach});
       }
+    }
+    if (!cids.all_match()) {
+      return;  // the lines are appended one by one, which finds the wrong one
     }
     press_block(rows_, own->encoder, own->body, block_);
     ready_ = streamed_.empty() || streamed_.size() == lines.size();

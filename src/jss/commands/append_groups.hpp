@@ -21,8 +21,10 @@ class AnyLineParser {
  public:
   explicit AnyLineParser(StreamLineParser::UnknownKeys keys) : stream_parser_(keys) {}
 
-  // The row, valid until the next call; nullopt for a stream's notice.
-  Result<std::optional<Event>> parse(std::string_view line, std::int64_t default_time);
+  // The row, valid until the next call; nullopt for a stream's notice. See StreamLineParser::take()
+  // for `deferred`.
+  Result<std::optional<Event>> parse(std::string_view line, std::int64_t default_time,
+                                     CidChecks* deferred = nullptr);
   // Whether the last line was a stream's.
   bool reads_stream() const { return reads_stream_; }
   // What is questionable about the last row, or nullptr.

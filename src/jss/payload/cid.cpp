@@ -4,8 +4,10 @@
 #include <array>
 #include <cstring>
 
+#include "base/assert.hpp"
 #include "base/checksum.hpp"
 #include "base/cursor.hpp"
+#include "base/sha256_each.hpp"
 #include "base/text_coding.hpp"
 
 namespace varve::jss {
@@ -71,6 +73,42 @@ void append_digest_cid(std::string& out, const base::Sha256& digest) {
 
 void append_record_cid(std::string& out, base::ByteSpan payload) {
   append_digest_cid(out, base::sha256(payload));
+}
+
+void CidChecks::add(base::ByteSpan payload, std::string_view cid) {
+  // Enough to fill the lanes of the hash many times, and little enough to stay in the cache.
+  constexpr std::size_t k_max_pending_bytes = std::size_t{60} << 10;
+  VARVE_ASSERT(!payload.empty());
+  all_match_ = all_match_ && cid.size() == k_record_cid_chars;
+  payloads_.insert(payloads_.end(), payload.begin(), payload.end());
+  sizes_.push_back(payload.size());
+  cids_ += cid;
+  if (payloads_.size() + cids_.size() >= k_max_pending_bytes) {
+    check_pending();
+  }
+}
+
+bool CidChecks::all_match() {
+  check_pending();
+  return all_match_;
+}
+
+void CidChecks::check_pending() {
+  std::vector<base::ByteSpan> records;
+  base::ByteSpan rest = payloads_;
+  for (const std::size_t size : sizes_) {
+    records.push_back(rest.first(size));
+    rest = rest.subspan(size);
+  }
+  std::string computed;
+  computed.reserve(records.size() * k_record_cid_chars);
+  for (const base::Sha256& digest : base::sha256_each(records)) {
+    append_digest_cid(computed, digest);
+  }
+  all_match_ = all_match_ && computed == cids_;
+  payloads_.clear();
+  sizes_.clear();
+  cids_.clear();
 }
 
 }  // namespace varve::jss

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include <vector>
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
 
@@ -28,5 +29,23 @@ void append_record_cid(std::string& out, base::ByteSpan payload);
 void append_digest_cid(std::string& out, const base::Sha256& digest);
 // Writes k_record_cid_chars characters and returns their end.
 char* write_record_cid(char* to, const base::Sha256& digest);
+
+// Checks the CIDs that come with records, many at a time, which is faster than one by one. It does
+// not say which CID is wrong.
+class CidChecks {
+ public:
+  // Copies both arguments. `payload` must not be empty.
+  void add(base::ByteSpan payload, std::string_view cid);
+  // Whether every CID so far is that of its payload.
+  bool all_match();
+
+ private:
+  void check_pending();
+
+  base::Bytes payloads_;
+  std::vector<std::size_t> sizes_;  // of the payloads
+  std::string cids_;
+  bool all_match_ = true;
+};
 
 }  // namespace varve::jss

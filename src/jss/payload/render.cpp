@@ -238,8 +238,20 @@ bool prints_scanned_cid(const Batch& batch, const RenderOptions& options) {
          batch.columns[k_state_cid].layout != Column::Layout::absent;
 }
 
+std::vector<base::Sha256> payload_digests(const Column& payloads, std::size_t rows) {
+  std::vector<base::ByteSpan> records(rows);
+  for (std::size_t row = 0; row < rows; ++row) {
+    records[row] = base::as_bytes(payloads.bytes(row));
+  }
+  return base::sha256_each(records);
+}
+
 // Fields that the scan left out are null.
 void render_projected_state(const Batch& batch, const RenderOptions& options, std::string& out) {
+  std::vector<base::Sha256> digests;
+  if (!prints_scanned_cid(batch, options)) {
+    digests = payload_digests(batch.columns[k_state_payload], batch.rows);
+  }
   model::JsonLine line(out, options);
   for (std::size_t row = 0; row < batch.rows; ++row) {
     line.columns(batch, k_state_did, k_state_rev, row);
@@ -247,8 +259,7 @@ void render_projected_state(const Batch& batch, const RenderOptions& options, st
       line.column(batch, k_state_cid, row);
     } else {
       const base::ByteSpan payload = base::as_bytes(batch.columns[k_state_payload].bytes(row));
-      const base::Sha256 digest = base::sha256(payload);
-      append_payload_members(out, payload.empty() ? nullptr : &digest, payload, options);
+      append_payload_members(out, payload.empty() ? nullptr : &digests[row], payload, options);
     }
     line.column(batch, k_state_seq, row);
     line.end_line();
@@ -269,11 +280,12 @@ void render_rows(Face face, const Batch& batch, const RenderOptions& options, st
     LineWriter(face, batch, options, out).write_all(batch.rows);
     return;
   }
+  const auto digests = payload_digests(batch.columns[k_log_payload], batch.rows);
   for (std::size_t row = 0; row < batch.rows; ++row) {
     if (options.as != "v1") {
-      append_stream_v2(out, event_at(batch, row));
+      append_stream_v2(out, event_at(batch, row), nullptr, &digests[row]);
       out += '\n';
-    } else if (append_stream_v1(out, event_at(batch, row))) {
+    } else if (append_stream_v1(out, event_at(batch, row), nullptr, &digests[row])) {
       out += '\n';
     }
   }

@@ -50,14 +50,15 @@ std::string_view operation_of(std::uint8_t kind) {
 
 // The members of a commit that both streams share, the first without its comma. `did` stands among
 // them in the v2 stream only. Returns whether the payload was decoded.
-bool commit_members(std::string& out, const Event& event, bool v2, bool for_clients) {
+bool commit_members(std::string& out, const Event& event, bool v2, bool for_clients,
+                    const base::Sha256* digest) {
   std::string record;
   const bool decoded =
       !event.payload.empty() && payload_member(record, "record", event.payload, for_clients);
   const std::size_t from = out.size();
   if (decoded) {
     out += ",\"cid\":\"";
-    append_record_cid(out, event.payload);
+    append_digest_cid(out, digest != nullptr ? *digest : base::sha256(event.payload));
     out += '"';
   }
   text_member(out, "collection", event.collection);
@@ -86,13 +87,15 @@ void note_malformed(const Event& event, bool decoded, bool* malformed) {
 
 }  // namespace
 
-void append_stream_v2(std::string& out, const Event& event, bool* malformed) {
+void append_stream_v2(std::string& out, const Event& event, bool* malformed,
+                      const base::Sha256* digest) {
   out +=
       "{\"$type\":\"message\",\"payload\":{"
       "\"$type\":\"network.bsky.jetstream.subscribeEvents#";
   if (is_commit(event.kind)) {
     out += "commit\",";
-    note_malformed(event, commit_members(out, event, true, malformed != nullptr), malformed);
+    note_malformed(event, commit_members(out, event, true, malformed != nullptr, digest),
+                   malformed);
     integer_member(out, "seq", event.seq);
   } else {
     const std::string_view name = k_kind_names[event.kind];
@@ -116,7 +119,8 @@ void append_stream_v2(std::string& out, const Event& event, bool* malformed) {
   out += "\"}}";
 }
 
-bool append_stream_v1(std::string& out, const Event& event, bool* malformed) {
+bool append_stream_v1(std::string& out, const Event& event, bool* malformed,
+                      const base::Sha256* digest) {
   if (event.kind == static_cast<std::uint8_t>(Kind::sync) ||
       event.kind == static_cast<std::uint8_t>(Kind::create_resync)) {
     return false;
@@ -126,7 +130,8 @@ bool append_stream_v1(std::string& out, const Event& event, bool* malformed) {
   const std::string_view name = commit ? "commit" : k_kind_names[event.kind];
   if (commit) {
     out += ",\"commit\":{";
-    note_malformed(event, commit_members(out, event, false, malformed != nullptr), malformed);
+    note_malformed(event, commit_members(out, event, false, malformed != nullptr, digest),
+                   malformed);
     out += '}';
   } else {
     note_malformed(event, payload_member(out, name, event.payload, malformed != nullptr),

@@ -51,22 +51,22 @@ bool StreamLineParser::recognizes(std::string_view line) {
   return false;
 }
 
-Result<std::optional<Event>> StreamLineParser::take() {
-  auto event = take_as(odd_);
+Result<std::optional<Event>> StreamLineParser::take(CidChecks* deferred) {
+  auto event = take_as(odd_, deferred);
   if (event || !seen_.cid_differs || odd_ != OddValues::store) {
     return event;
   }
   // Only the CID distinguishes a link from a map that is printed like one.
   const std::string line = padded_.substr(0, padded_.size() - simdjson::SIMDJSON_PADDING);
   if (recognizes(line)) {
-    if (auto literal = take_as(OddValues::store_literally)) {
+    if (auto literal = take_as(OddValues::store_literally, nullptr)) {
       return literal;
     }
   }
   return event;
 }
 
-Result<std::optional<Event>> StreamLineParser::take_as(OddValues odd) {
+Result<std::optional<Event>> StreamLineParser::take_as(OddValues odd, CidChecks* deferred) {
   rows_.set_odd_values(odd);
   seen_ = {};
   notice_ = {};
@@ -87,7 +87,7 @@ Result<std::optional<Event>> StreamLineParser::take_as(OddValues odd) {
   if (v2_ && seen_.frame != "message") {
     return model::bad_line("not a frame of subscribeEvents");
   }
-  VARVE_ASSIGN(const Event event, finish());
+  VARVE_ASSIGN(const Event event, finish(deferred));
   return event;
 }
 
@@ -224,7 +224,7 @@ const char* StreamLineParser::take_time(Value value, std::optional<std::int64_t>
   return out ? nullptr : "not an RFC 3339 time";
 }
 
-Result<Event> StreamLineParser::finish() {
+Result<Event> StreamLineParser::finish(CidChecks* deferred) {
   const bool commit = seen_.kind == "commit";
   if (!commit && !is_marker_name(seen_.kind)) {
     return model::bad_line("unknown kind of event " + model::quoted_key(seen_.kind) +
@@ -269,7 +269,12 @@ Result<Event> StreamLineParser::finish() {
   if (is_materialization(event.kind) && event.payload.empty()) {
     return model::bad_line(R"(a create or update has no "record")");
   }
-  if (!seen_.cid.empty() && !event.payload.empty()) {
+  if (seen_.cid.empty() || event.payload.empty()) {
+    return event;
+  }
+  if (deferred != nullptr) {
+    deferred->add(event.payload, seen_.cid);
+  } else {
     computed_cid_.clear();
     append_record_cid(computed_cid_, event.payload);
     seen_.cid_differs = computed_cid_ != seen_.cid;

@@ -16,6 +16,7 @@
 #include <string_view>
 
 #include "jss/codec/layout.hpp"
+#include "jss/payload/cid.hpp"
 #include "jss/payload/event_line.hpp"
 
 namespace varve::jss {
@@ -39,8 +40,9 @@ class StreamLineParser {
   bool recognizes(std::string_view line);
   // The row of the recognized line, valid until the next call; nullopt for an #info or error frame.
   // ErrorCode::invalid_argument for an unknown key or kind, a create or update without a record,
-  // and a cid that does not match the record.
-  Result<std::optional<Event>> take();
+  // and a cid that does not match the record. If `deferred` is given, the cid is added to it
+  // instead. The caller must then discard the rows unless all match, and parse them again without.
+  Result<std::optional<Event>> take(CidChecks* deferred = nullptr);
 
   // After take() returned nullopt.
   const Notice& notice() const { return notice_; }
@@ -65,14 +67,14 @@ class StreamLineParser {
     std::optional<std::int64_t> witnessed_at;
   };
 
-  Result<std::optional<Event>> take_as(OddValues odd);
+  Result<std::optional<Event>> take_as(OddValues odd, CidChecks* deferred);
   Result<void> take_members(Object members, Level level);
   // These return what is wrong with the member, or nullptr.
   const char* take_frame_member(std::string_view key, Value value);
   const char* take_event_member(std::string_view key, Value value, bool v2);
   const char* take_commit_member(std::string_view key, Value value);
   const char* take_time(Value value, std::optional<std::int64_t>& out);
-  Result<Event> finish();
+  Result<Event> finish(CidChecks* deferred);
 
   UnknownKeys unknown_keys_;
   OddValues odd_;

@@ -2,6 +2,7 @@
 // C libraries report a lack of memory as a value, which must not be taken for anything else.
 #pragma once
 
+#include <cerrno>
 #include <new>
 
 namespace varve::base {
@@ -13,6 +14,15 @@ T* allocated(T* made) {
     throw std::bad_alloc();
   }
   return made;
+}
+
+// For a constructor that also returns null for invalid input. Returns make(), but throws
+// std::bad_alloc if that is null after malloc has failed.
+template <class Make>
+auto allocated_or_refused(Make make) {
+  errno = 0;
+  auto* const made = make();
+  return errno == ENOMEM ? allocated(made) : made;
 }
 
 }  // namespace varve::base

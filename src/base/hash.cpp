@@ -1,11 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // XXH3 through libxxhash, SHA-256 through libcrypto.
-#include <openssl/evp.h>
+#include <openssl/sha.h>
 #include <xxhash.h>
-
-#include <cerrno>
-#include <cstdio>
-#include <cstdlib>
 
 #include "base/allocated.hpp"
 #include "base/checksum.hpp"
@@ -47,60 +43,35 @@ void Xxh3Stream::update(ByteSpan bytes) {
 }
 std::uint64_t Xxh3Stream::digest() const { return XXH3_64bits_digest(impl_->state); }
 
+// These functions allocate nothing and cannot fail. Their successors (EVP) load a provider at the
+// first call; if memory runs out there, they fail for the rest of the process without saying why.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+
 struct Sha256Stream::Impl {
-  EVP_MD_CTX* context = allocated(EVP_MD_CTX_new());
-  ~Impl() { EVP_MD_CTX_free(context); }
+  SHA256_CTX context;
 };
 
-namespace {
-
-// A hash that could not be computed must never look like one: without a working libcrypto the
-// process ends.
-void must(bool fine) {
-  if (!fine && errno == ENOMEM) {
-    throw std::bad_alloc();
-  }
-  if (!fine) {
-    std::fputs("varve: libcrypto cannot compute SHA-256 on this system\n", stderr);
-    std::abort();
-  }
-}
-
-// Fetched once: looking an algorithm up by name for each hash costs more than a short hash.
-const EVP_MD* sha256_algorithm() {
-  static EVP_MD* const algorithm = [] {
-    EVP_MD* const fetched = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-    must(fetched != nullptr);
-    return fetched;
-  }();
-  return algorithm;
-}
-
-}  // namespace
-
-Sha256Stream::Sha256Stream() : impl_(std::make_unique<Impl>()) {
-  must(EVP_DigestInit_ex2(impl_->context, sha256_algorithm(), nullptr) == 1);
-}
+Sha256Stream::Sha256Stream() : impl_(std::make_unique<Impl>()) { SHA256_Init(&impl_->context); }
 Sha256Stream::~Sha256Stream() = default;
 void Sha256Stream::update(ByteSpan bytes) {
-  must(EVP_DigestUpdate(impl_->context, bytes.data(), bytes.size()) == 1);
+  SHA256_Update(&impl_->context, bytes.data(), bytes.size());
 }
 Sha256 Sha256Stream::digest() {
   Sha256 out{};
-  auto* to = reinterpret_cast<unsigned char*>(out.data());
-  must(EVP_DigestFinal_ex(impl_->context, to, nullptr) == 1);
+  SHA256_Final(reinterpret_cast<unsigned char*>(out.data()), &impl_->context);
   return out;
 }
 
 Sha256 sha256(ByteSpan bytes) {
-  thread_local std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context(
-      allocated(EVP_MD_CTX_new()), &EVP_MD_CTX_free);
+  SHA256_CTX context;
+  SHA256_Init(&context);
+  SHA256_Update(&context, bytes.data(), bytes.size());
   Sha256 out{};
-  auto* to = reinterpret_cast<unsigned char*>(out.data());
-  must(EVP_DigestInit_ex2(context.get(), sha256_algorithm(), nullptr) == 1 &&
-       EVP_DigestUpdate(context.get(), bytes.data(), bytes.size()) == 1 &&
-       EVP_DigestFinal_ex(context.get(), to, nullptr) == 1);
+  SHA256_Final(reinterpret_cast<unsigned char*>(out.data()), &context);
   return out;
 }
+
+#pragma GCC diagnostic pop
 
 }  // namespace varve::base

@@ -4,6 +4,9 @@
 #include <simdjson.h>
 
 #include <new>
+#include <string_view>
+
+#include "base/allocated.hpp"
 
 namespace varve::base {
 
@@ -14,6 +17,13 @@ inline simdjson::error_code parsed(simdjson::error_code outcome) {
     throw std::bad_alloc();
   }
   return outcome;
+}
+
+// A copy for simdjson. Throws std::bad_alloc where its constructor would leave a null pointer.
+inline simdjson::padded_string padded_json(std::string_view text) {
+  simdjson::padded_string copy(text.size());
+  text.copy(allocated(copy.data()), text.size());
+  return copy;
 }
 
 }  // namespace varve::base

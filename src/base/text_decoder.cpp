@@ -138,6 +138,8 @@ class ZstdStream final : public TextDecoder::Decompressor {
     ZSTD_outBuffer to{out, capacity, 0};
     const std::size_t status = ZSTD_decompressStream(stream_.get(), &to, &from);
     switch (ZSTD_getErrorCode(status)) {
+      case ZSTD_error_memory_allocation:
+        throw std::bad_alloc();
       case ZSTD_error_frameParameter_windowTooLarge:
         return {
             0, 0, false, false,

@@ -138,9 +138,11 @@ std::shared_ptr<const ZstdDictionary> ZstdDictionary::load(Bytes bytes, int leve
   if (out->id_ == 0) {
     return nullptr;
   }
-  out->digest_->dictionary = ZSTD_createCDict_advanced(
-      out->bytes_.data(), out->bytes_.size(), ZSTD_dlm_byRef, ZSTD_dct_fullDict,
-      ZSTD_getCParams(level, ZSTD_CONTENTSIZE_UNKNOWN, out->bytes_.size()), ZSTD_defaultCMem);
+  out->digest_->dictionary = allocated_or_refused([&] {
+    return ZSTD_createCDict_advanced(
+        out->bytes_.data(), out->bytes_.size(), ZSTD_dlm_byRef, ZSTD_dct_fullDict,
+        ZSTD_getCParams(level, ZSTD_CONTENTSIZE_UNKNOWN, out->bytes_.size()), ZSTD_defaultCMem);
+  });
   return out->digest_->dictionary != nullptr ? out : nullptr;
 }
 

@@ -2,6 +2,7 @@
 #include "encoders/text_list.hpp"
 
 #include <simdjson.h>
+#include "base/json_parsed.hpp"
 
 namespace varve::output {
 
@@ -19,7 +20,7 @@ const std::vector<std::string_view>& TextListReader::elements(std::string_view j
   unescaped_.clear();
   simdjson::dom::parser parser;
   if (simdjson::dom::array array;
-      parser.parse(json.data(), json.size()).get(array) == simdjson::SUCCESS) {
+      base::parsed(parser.parse(json.data(), json.size()).get(array)) == simdjson::SUCCESS) {
     for (const simdjson::dom::element element : array) {
       if (std::string_view text; element.get(text) == simdjson::SUCCESS) {
         unescaped_.emplace_back(text);

@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "base/json_parsed.hpp"
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 
@@ -73,11 +74,12 @@ Result<std::uint64_t> offset_key(const std::string& key) {
 
 Json parse_line(std::string_view line, JsonNumbers numbers) {
   try {
-    const simdjson::padded_string padded(line);
+    const simdjson::padded_string padded = base::padded_json(line);
     simdjson::ondemand::parser parser;
     simdjson::ondemand::document document = parser.iterate(padded);
     return json_value(document.get_value(), numbers);
-  } catch (const simdjson::simdjson_error&) {
+  } catch (const simdjson::simdjson_error& failure) {
+    base::parsed(failure.error());
     return Json::raw(std::string(line.substr(0, line.find('\n'))));
   }
 }

@@ -6,6 +6,7 @@
 
 #include <bit>
 
+#include "base/json_parsed.hpp"
 #include "base/time_text.hpp"
 #include "base/whole_number.hpp"
 #include "encoders/arrow/arrow_layout.hpp"
@@ -158,7 +159,7 @@ ResultColumn::ResultColumn(query::ResultType type) : type_(type) {
 bool ResultColumn::add_list(std::string_view json) {
   simdjson::dom::parser parser;
   simdjson::dom::array list;
-  if (parser.parse(json.data(), json.size()).get(list) != simdjson::SUCCESS) {
+  if (base::parsed(parser.parse(json.data(), json.size()).get(list)) != simdjson::SUCCESS) {
     return false;
   }
   std::string scratch;

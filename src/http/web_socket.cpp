@@ -12,6 +12,7 @@
 #include <mutex>
 #include <utility>
 
+#include <new>
 #include "base/text_coding.hpp"
 #include "http/answers.hpp"
 
@@ -303,8 +304,10 @@ std::string accept_key(const std::string& key) {
   const std::string text = key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
   std::array<std::byte, EVP_MAX_MD_SIZE> digest;
   unsigned size = 0;
-  EVP_Digest(text.data(), text.size(), reinterpret_cast<unsigned char*>(digest.data()), &size,
-             EVP_sha1(), nullptr);
+  if (EVP_Digest(text.data(), text.size(), reinterpret_cast<unsigned char*>(digest.data()), &size,
+                 EVP_sha1(), nullptr) != 1) {
+    throw std::bad_alloc();  // its only way to fail with these arguments
+  }
   return base::to_base64({digest.data(), size}) + "=";  // of 20 bytes
 }
 

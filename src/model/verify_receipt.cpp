@@ -196,7 +196,7 @@ Json to_json(const VerifyReceipt& receipt) {
 }
 
 Result<VerifyReceipt> parse_verify_receipt(std::string_view text) {
-  simdjson::padded_string padded(text);
+  simdjson::padded_string padded = base::padded_json(text);
   // The whole text is checked before anything is taken from it.
   simdjson::dom::parser parser;
   object root;

@@ -9,6 +9,7 @@
 #include <limits>
 #include <utility>
 
+#include "base/allocated.hpp"
 #include "base/in_quotes.hpp"
 #include "query/sql_text.hpp"
 #include "query/time_comparison.hpp"
@@ -290,9 +291,11 @@ class Compiler {
 }  // namespace
 
 std::string text_of(sqlite3_value* value) {
-  const auto* text = reinterpret_cast<const char*>(sqlite3_value_text(value));
-  return text == nullptr ? std::string()
-                         : std::string(text, static_cast<std::size_t>(sqlite3_value_bytes(value)));
+  if (sqlite3_value_type(value) == SQLITE_NULL) {
+    return {};
+  }
+  const auto* text = reinterpret_cast<const char*>(base::allocated(sqlite3_value_text(value)));
+  return {text, static_cast<std::size_t>(sqlite3_value_bytes(value))};
 }
 
 std::string ScanPlan::text() const {

@@ -282,6 +282,8 @@ int add_weighted_count(sqlite3* connection, const std::int64_t* weight) {
             sqlite3_aggregate_context(context, static_cast<int>(sizeof(std::int64_t))));
         if (sum != nullptr) {
           *sum += *static_cast<const std::int64_t*>(sqlite3_user_data(context));
+        } else {
+          sqlite3_result_error_nomem(context);
         }
       },
       [](sqlite3_context* context) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/allocated.hpp"
 #include "query/sql_advice.hpp"
 #include "query/sql_connection.hpp"
 #include "query/sql_text.hpp"
@@ -27,8 +28,10 @@ SqlValue value_of(sqlite3_stmt* statement, int column) {
                               static_cast<std::size_t>(sqlite3_column_bytes(statement, column)));
     }
     case SQLITE_BLOB: {
+      // A zeroblob() gets its memory only here.
+      const auto size = static_cast<std::size_t>(sqlite3_column_bytes(statement, column));
       const auto* bytes = static_cast<const char*>(sqlite3_column_blob(statement, column));
-      return SqlBlob{{bytes, static_cast<std::size_t>(sqlite3_column_bytes(statement, column))}};
+      return SqlBlob{{size > 0 ? base::allocated(bytes) : bytes, size}};
     }
     default:
       return std::monostate{};
@@ -57,7 +60,7 @@ Result<void> push_rows(SqlConnection& connection, sqlite3_stmt* statement, SqlSi
   const int columns = sqlite3_column_count(statement);
   std::vector<std::string> names;
   for (int i = 0; i < columns; ++i) {
-    names.emplace_back(sqlite3_column_name(statement, i));
+    names.emplace_back(base::allocated(sqlite3_column_name(statement, i)));
   }
   std::vector<SqlValue> values(static_cast<std::size_t>(columns));
   const auto warn = [&] {

@@ -6,6 +6,7 @@
 
 #include <set>
 
+#include "base/allocated.hpp"
 #include "base/in_quotes.hpp"
 #include "base/text_coding.hpp"
 #include "base/words.hpp"
@@ -58,7 +59,8 @@ Result<std::vector<DescribedColumn>> describe_table(const StoreSource& source,
   VARVE_ASSIGN(const Statement view, connection->prepare("select * from " + base::in_quotes(name)));
   for (int i = 0; i < sqlite3_column_count(view.get()); ++i) {
     const char* const type = sqlite3_column_decltype(view.get(), i);
-    columns.push_back({sqlite3_column_name(view.get(), i), type != nullptr ? type : "", ""});
+    columns.push_back(
+        {base::allocated(sqlite3_column_name(view.get(), i)), type != nullptr ? type : "", ""});
   }
   return columns;
 }

@@ -6,6 +6,7 @@
 
 #include <utility>
 
+#include "base/allocated.hpp"
 #include "base/assert.hpp"
 #include "engine/line_fields.hpp"
 #include "record/record.hpp"
@@ -28,9 +29,11 @@ void forget_decoded(StreamChunk& chunk) {
 }  // namespace
 
 std::unique_ptr<const FrameDictionary> FrameDictionary::load(std::string_view bytes) {
-  ZSTD_DDict* const digest = ZSTD_getDictID_fromDict(bytes.data(), bytes.size()) == 0
-                                 ? nullptr
-                                 : ZSTD_createDDict(bytes.data(), bytes.size());
+  if (ZSTD_getDictID_fromDict(bytes.data(), bytes.size()) == 0) {
+    return nullptr;
+  }
+  ZSTD_DDict* const digest =
+      base::allocated_or_refused([&] { return ZSTD_createDDict(bytes.data(), bytes.size()); });
   return std::unique_ptr<const FrameDictionary>(digest == nullptr ? nullptr
                                                                   : new FrameDictionary(digest));
 }
@@ -46,7 +49,8 @@ void StreamChunk::clear() {
 }
 
 ChunkDecoder::ChunkDecoder(const FrameDictionary* dictionary)
-    : dictionary_(dictionary), zstd_(dictionary != nullptr ? ZSTD_createDCtx() : nullptr) {}
+    : dictionary_(dictionary),
+      zstd_(dictionary != nullptr ? base::allocated(ZSTD_createDCtx()) : nullptr) {}
 
 ChunkDecoder::~ChunkDecoder() { ZSTD_freeDCtx(zstd_); }
 

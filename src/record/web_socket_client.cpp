@@ -11,6 +11,7 @@
 #include <cstring>
 #include <utility>
 
+#include <new>
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "base/time_text.hpp"
@@ -42,7 +43,9 @@ std::string expected_accept(const std::string& key) {
   const std::string text = key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
   std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
   unsigned size = 0;
-  EVP_Digest(text.data(), text.size(), digest.data(), &size, EVP_sha1(), nullptr);
+  if (EVP_Digest(text.data(), text.size(), digest.data(), &size, EVP_sha1(), nullptr) != 1) {
+    throw std::bad_alloc();  // its only way to fail with these arguments
+  }
   return padded_base64(std::as_bytes(std::span(digest).first(size)));
 }
 

@@ -10,6 +10,7 @@
 #include <map>
 #include <utility>
 
+#include "base/json_parsed.hpp"
 #include "base/time_text.hpp"
 #include "base/whole_number.hpp"
 #include "io/text_file.hpp"
@@ -263,7 +264,7 @@ Result<AwsCredentials> run_credential_process(const std::string& command) {
   simdjson::dom::parser parser;
   simdjson::dom::object reply;
   std::int64_t version = 0;
-  if (parser.parse(text).get(reply) != simdjson::SUCCESS ||
+  if (base::parsed(parser.parse(text).get(reply)) != simdjson::SUCCESS ||
       reply["Version"].get(version) != simdjson::SUCCESS || version != 1) {
     return process_failure("did not print a JSON object with \"Version\": 1");
   }

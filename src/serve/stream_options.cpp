@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <limits>
+#include "base/json_parsed.hpp"
 
 namespace varve::serve {
 
@@ -95,7 +96,8 @@ std::expected<std::optional<StreamFilter>, std::string> parse_options_update(
     std::string_view message) {
   dom::parser parser;
   dom::object members;
-  if (parser.parse(message.data(), message.size()).get(members) != simdjson::SUCCESS) {
+  if (base::parsed(parser.parse(message.data(), message.size()).get(members)) !=
+      simdjson::SUCCESS) {
     return std::unexpected("the message is not a JSON object");
   }
   std::string_view type;

@@ -19,20 +19,23 @@ const unsigned char* openssl_bytes(base::ByteSpan span) {
   return reinterpret_cast<const unsigned char*>(span.data());
 }
 
-// This thread's context, ready for the text; null on failure.
+// This thread's context, ready for the text. No key or text can make this fail, so a failure is
+// std::bad_alloc, and is never taken for a wrong key or for damage.
 EVP_CIPHER_CTX* begin_cipher(const Key& key, base::ByteSpan nonce, base::ByteSpan associated,
                              bool encrypt) {
   thread_local const std::unique_ptr<EVP_CIPHER_CTX, void (*)(EVP_CIPHER_CTX*)> context(
       base::allocated(EVP_CIPHER_CTX_new()), &EVP_CIPHER_CTX_free);
   int written = 0;
   const bool ready =
-      context != nullptr &&
       EVP_CipherInit_ex(context.get(), EVP_aes_256_gcm(), nullptr, openssl_bytes(key),
                         openssl_bytes(nonce), encrypt ? 1 : 0) == 1 &&
       (associated.empty() ||
        EVP_CipherUpdate(context.get(), nullptr, &written, openssl_bytes(associated),
                         static_cast<int>(associated.size())) == 1);
-  return ready ? context.get() : nullptr;
+  if (!ready) {
+    throw std::bad_alloc();
+  }
+  return context.get();
 }
 
 // Runs `text` through the cipher into `out`, which has its size.
@@ -65,7 +68,8 @@ Result<Key> derive_key(std::string_view passphrase, base::ByteSpan salt) {
   const int status =
       argon2id_hash_raw(k_argon2_passes, k_argon2_memory_kib, k_argon2_lanes, passphrase.data(),
                         passphrase.size(), salt.data(), salt.size(), key.data(), key.size());
-  if (status == ARGON2_MEMORY_ALLOCATION_ERROR) {
+  // A thread fails to start if there is no memory for its stack.
+  if (status == ARGON2_MEMORY_ALLOCATION_ERROR || status == ARGON2_THREAD_FAIL) {
     throw std::bad_alloc();
   }
   if (status != ARGON2_OK) {
@@ -84,8 +88,7 @@ bool open_envelope(const Key& key, base::ByteSpan envelope, base::Bytes& out,
   std::ranges::copy(envelope.last(k_tag_bytes), tag.begin());
   EVP_CIPHER_CTX* const context =
       begin_cipher(key, envelope.first(k_nonce_bytes), associated, false);
-  return context != nullptr &&
-         run_cipher(context, envelope.subspan(k_nonce_bytes, out.size()), out.data()) &&
+  return run_cipher(context, envelope.subspan(k_nonce_bytes, out.size()), out.data()) &&
          EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, static_cast<int>(k_tag_bytes),
                              tag.data()) == 1 &&
          finish_cipher(context);

@@ -9,6 +9,7 @@
 #include <limits>
 #include <utility>
 
+#include "base/allocated.hpp"
 #include "base/in_quotes.hpp"
 #include "base/text_coding.hpp"
 #include "engine/replace/replace_file.hpp"
@@ -169,8 +170,9 @@ struct SqliteFile::Impl {
   Result<void> read_notes() {
     VARVE_ASSIGN(const Statement all, prepare(fmt::format("select * from {}", k_notes_table)));
     const auto text = [&](int column) {
+      const bool is_null = sqlite3_column_type(all.get(), column) == SQLITE_NULL;
       const auto* value = reinterpret_cast<const char*>(sqlite3_column_text(all.get(), column));
-      return std::string(value == nullptr ? "" : value);
+      return std::string(is_null ? "" : base::allocated(value));
     };
     int rc = sqlite3_step(all.get());
     for (; rc == SQLITE_ROW; rc = sqlite3_step(all.get())) {

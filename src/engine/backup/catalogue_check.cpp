@@ -38,7 +38,8 @@ std::optional<simdjson::padded_string> catalogue_bytes(io::FileSystem& files,
     return std::nullopt;
   }
   simdjson::padded_string text(static_cast<std::size_t>(identity->size_bytes));
-  const auto got = (*file)->read_at({reinterpret_cast<std::byte*>(text.data()), text.size()}, 0);
+  const auto got = (*file)->read_at(
+      {reinterpret_cast<std::byte*>(base::allocated(text.data())), text.size()}, 0);
   if (!got || *got != text.size()) {
     return std::nullopt;
   }

@@ -8,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/allocated.hpp"
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "encoders/sqlite/sqlite_file.hpp"
@@ -163,8 +164,9 @@ class SqliteDatabase final : public Database {
     for (std::size_t i = 0; i < times; ++i, sqlite3_reset(statement)) {
       int code = bind(statement, i) == 0 ? sqlite3_step(statement) : SQLITE_TOOBIG;
       for (; code == SQLITE_ROW; code = sqlite3_step(statement)) {
+        const bool is_null = sqlite3_column_type(statement, 0) == SQLITE_NULL;
         const auto* const value = reinterpret_cast<const char*>(sqlite3_column_text(statement, 0));
-        found.emplace_back(value == nullptr ? "" : value);
+        found.emplace_back(is_null ? "" : base::allocated(value));
       }
       if (code != SQLITE_DONE) {
         auto failure = error();

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/checksum.hpp"
+#include "base/json_parsed.hpp"
 #include "base/whole_number.hpp"
 #include "engine/line_fields.hpp"
 #include "engine/replace/replace_file.hpp"
@@ -43,11 +44,11 @@ std::uint64_t hash_of_line(std::string_view line) { return base::xxh3_64(base::a
 class AsideEvent {
  public:
   explicit AsideEvent(std::string_view line) : line_hash(hash_of_line(line)) {
-    const simdjson::padded_string padded(line);
+    const simdjson::padded_string padded = base::padded_json(line);
     simdjson::ondemand::parser parser;
     simdjson::ondemand::document document;
     simdjson::ondemand::object members;
-    if (parser.iterate(padded).get(document) == simdjson::SUCCESS &&
+    if (base::parsed(parser.iterate(padded).get(document)) == simdjson::SUCCESS &&
         document.get_object().get(members) == simdjson::SUCCESS) {
       take_members(members, true);
     }

@@ -399,7 +399,7 @@ const char* encode_record(ondemand::value value, base::Bytes& out, const char*& 
 const char* encode_dag_cbor(std::string_view json, base::Bytes& out) {
   // Wrapped, since a document that is a bare scalar is no ondemand::value.
   const std::string wrapped = "[" + std::string(json) + "]";
-  const simdjson::padded_string padded(wrapped);
+  const simdjson::padded_string padded = base::padded_json(wrapped);
   ondemand::parser parser;
   ondemand::document document;
   ondemand::array elements;

@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "base/json_parsed.hpp"
 #include "base/json_path.hpp"
 #include "io/text_file.hpp"
 #include "jss/payload/identifiers.hpp"
@@ -123,9 +124,9 @@ Result<void> add_lexicon_table(LexiconNode document, std::vector<TableSpec>& tab
 
 Result<void> add_lexicon_text(std::string_view json, std::vector<TableSpec>& tables) {
   simdjson::dom::parser parser;
-  const simdjson::padded_string padded(json);
+  const simdjson::padded_string padded = base::padded_json(json);
   simdjson::dom::element root;
-  if (const auto error = parser.parse(padded).get(root); error != simdjson::SUCCESS) {
+  if (const auto error = base::parsed(parser.parse(padded).get(root)); error != simdjson::SUCCESS) {
     return bad_lexicon("not JSON: " + base::place_of_syntax_error(json) + ": " +
                        simdjson::error_message(error));
   }

@@ -2,6 +2,7 @@
 #include "jss/payload/stream_line.hpp"
 
 #include "base/integral_number.hpp"
+#include "base/json_parsed.hpp"
 #include "base/whole_number.hpp"
 #include "engine/line_fields.hpp"
 #include "jss/payload/cid.hpp"
@@ -32,7 +33,7 @@ bool StreamLineParser::recognizes(std::string_view line) {
   padded_.assign(line);
   padded_.append(simdjson::SIMDJSON_PADDING, ' ');
   Object members;
-  if (json_.iterate(padded_.data(), line.size(), padded_.size()).get(document_) !=
+  if (base::parsed(json_.iterate(padded_.data(), line.size(), padded_.size()).get(document_)) !=
           simdjson::SUCCESS ||
       document_.get_object().get(members) != simdjson::SUCCESS) {
     return false;

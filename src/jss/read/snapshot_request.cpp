@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cstdint>
 
+#include "base/json_parsed.hpp"
 #include "base/reasons.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/snapshot_plan.hpp"
@@ -94,11 +95,11 @@ Result<SnapshotRequest> SnapshotRequest::parse(std::string_view body) {
   if (body.find_first_not_of(" \t\r\n") == std::string_view::npos) {
     return out;
   }
-  const simdjson::padded_string padded(body);
+  const simdjson::padded_string padded = base::padded_json(body);
   simdjson::ondemand::parser parser;
   simdjson::ondemand::document document;
   simdjson::ondemand::object members;
-  if (parser.iterate(padded).get(document) != simdjson::SUCCESS ||
+  if (base::parsed(parser.iterate(padded).get(document)) != simdjson::SUCCESS ||
       document.get_object().get(members) != simdjson::SUCCESS) {
     return invalid_request("the body is not a JSON object");
   }

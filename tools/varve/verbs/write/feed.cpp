@@ -8,6 +8,7 @@
 #include <new>
 #include <utility>
 
+#include "base/json_parsed.hpp"
 #include "base/reasons.hpp"
 #include "cli/interrupt.hpp"
 
@@ -23,7 +24,8 @@ constexpr std::size_t k_clock_bytes = 8192;
 bool is_data_frame(std::string_view document) {
   simdjson::dom::parser parser;
   simdjson::dom::object members;
-  if (parser.parse(document.data(), document.size()).get(members) != simdjson::SUCCESS) {
+  if (base::parsed(parser.parse(document.data(), document.size()).get(members)) !=
+      simdjson::SUCCESS) {
     return false;
   }
   if (members["data"].is_array()) {

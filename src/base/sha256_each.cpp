@@ -218,7 +218,9 @@ class ShaBlocks {
     tail_offset_ = message.size() - rest;
     end_ = tail_offset_ + tail_bytes;
     offset_ = 0;
-    tail_ = {};
+    // g++ would clear both blocks at once with a string instruction, which is slow to start.
+    std::memset(tail_.data(), 0, k_sha_block_bytes);
+    std::memset(tail_.data() + tail_bytes - k_sha_block_bytes, 0, k_sha_block_bytes);
     copy_bytes(tail_.data(), data_ + tail_offset_, rest);
     tail_[rest] = std::byte{0x80};
     store_be(tail_.data() + tail_bytes - sizeof bits, bits);

@@ -113,6 +113,30 @@ TEST_F(AppendPipeline, KeepsTheLinesBeforeARefusedOne) {
   }
 }
 
+TEST_F(AppendPipeline, ChecksEveryCid) {
+  const auto with_wrong_cid_at = [](int wrong) {
+    return input([wrong](int seq) {
+      // The CID is that of {"n":1}.
+      return R"({"did":"did:plc:a","time_us":)" + std::to_string(seq) + R"(,"cursor":)" +
+             std::to_string(seq) +
+             R"(,"kind":"commit","commit":{"operation":"create","collection":"a.b.c","rkey":"k",)"
+             R"("cid":"bafyreigfqy7j4pd2mndwscktqcj5ktaahdujpwrnxjupjbsehji3mgrtx4",)"
+             R"("record":{"n":)" +
+             (seq == wrong ? "2" : "1") + "}}}";
+    });
+  };
+  for (const int number : {401, 457, 500}) {
+    const RunResult result = expect_as_on_one_thread(with_wrong_cid_at(number));
+    EXPECT_THAT(result.err, HasSubstr("does not match the record"));
+    EXPECT_THAT(result.err, HasSubstr("line " + std::to_string(number) + " is the first"));
+  }
+  write_file(scratch_ / "input", with_wrong_cid_at(0));
+  EXPECT_THAT(run_real({"append", "--json", "--threads", "3", "--batch", "100", "--block-rows",
+                        "128", fresh_store(), scratch_ / "input"})
+                  .out,
+              HasSubstr("\"in_parallel\":1100"));
+}
+
 TEST_F(AppendPipeline, TakesALongLineWarnsAndSkipsRepeats) {
   const std::string start = R"({"witnessed_at":7,"kind":"create","did":"did:plc:a","record":)";
   EXPECT_EQ(expect_as_on_one_thread(

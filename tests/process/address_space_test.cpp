@@ -2,6 +2,11 @@
 // Under `ulimit -v`, a reading command gives its result or says what it lacked.
 #include <map>
 
+#include <sys/resource.h>
+#include <cstdlib>
+#include "arena/payload/encryption.hpp"
+#include "base/checksum.hpp"
+#include "base/json_parsed.hpp"
 #include "tests/from_environment.hpp"
 #include "tests/process/writers.hpp"
 #include "tests/store/probe_stores.hpp"
@@ -94,6 +99,44 @@ TEST_P(AddressSpaceLimit, EndsInAResultOrAMessage) {
 
 INSTANTIATE_TEST_SUITE_P(All, AddressSpaceLimit, ::testing::ValuesIn(k_format_names),
                          [](const auto& tested) { return tested.param; });
+
+// Ends the process, with 0 if `step` returns true or throws std::bad_alloc once malloc fails.
+template <class Step>
+[[noreturn]] void exit_after_running_without_memory(Step step) {
+  constexpr std::size_t k_max_taken_bytes = std::size_t{1} << 30;  // an emulator ignores the limit
+  const rlimit none{0, 0};
+  ::setrlimit(RLIMIT_AS, &none);
+  std::size_t taken_bytes = 0;
+  for (std::size_t size = 1 << 20; size > 0; size -= size > 1024 ? size / 2 : 8) {
+    for (; taken_bytes < k_max_taken_bytes; taken_bytes += size) {
+      if (void* volatile taken = std::malloc(size); taken == nullptr) {
+        break;
+      }
+    }
+  }
+  try {
+    std::_Exit(step() ? 0 : 1);
+  } catch (const std::bad_alloc&) {
+    std::_Exit(0);
+  }
+}
+
+TEST(LibrariesWithoutMemory, GiveTheRightResultOrThrow) {
+  if (address_sanitized() || thread_sanitized()) {
+    GTEST_SKIP() << "the sanitizers end a process whose malloc fails";
+  }
+  const auto passes = ::testing::ExitedWithCode(0);
+  const base::ByteSpan text = base::as_bytes("abc");
+  const auto hash = [&]() noexcept { return base::sha256(text)[0] == std::byte{0xBA}; };
+  EXPECT_EXIT(exit_after_running_without_memory(hash), passes, "");
+  const auto pad = [] { return base::padded_json("{}").data() != nullptr; };
+  EXPECT_EXIT(exit_after_running_without_memory(pad), passes, "");
+  const arena::Key key{};
+  const base::Bytes envelope = arena::seal_envelope(key, text, {}).value();
+  base::Bytes plain(text.size());
+  const auto decrypt = [&] { return arena::open_envelope(key, envelope, plain, {}); };
+  EXPECT_EXIT(exit_after_running_without_memory(decrypt), passes, "");
+}
 
 }  // namespace
 }  // namespace varve::test

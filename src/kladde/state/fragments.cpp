@@ -9,7 +9,76 @@ namespace varve::kladde {
 
 namespace {
 constexpr std::size_t k_chunk_fragments = 128;
+
+[[gnu::always_inline]] inline void prefetch_fragments(std::span<const Fragment> fragments) {
+  constexpr std::size_t k_cache_line_bytes = 64;
+  const auto bytes = std::as_bytes(fragments);
+  for (std::size_t at = 0; at < bytes.size(); at += k_cache_line_bytes) {
+    __builtin_prefetch(&bytes[at]);
+  }
 }
+
+// Merges fresh fragments with old ones, both in ascending order.
+class FragmentMerge {
+ public:
+  FragmentMerge(std::span<const Fragment> fresh, FragmentChanges& changes)
+      : fresh_(fresh), changes_(changes) {}
+
+  bool has_fresh() const { return !fresh_.empty(); }
+  std::uint64_t next_start() const { return has_fresh() ? fresh_.front().start : UINT64_MAX; }
+  bool covers(const Fragment& old) const { return old.start < done_; }
+  // What replaces the old fragments that were taken since restart().
+  std::span<const Fragment> merged() const { return merged_; }
+  void restart() { merged_.clear(); }
+
+  // Takes old fragments until no fresh one begins in or before the rest. Returns their number.
+  std::size_t take_old(std::span<const Fragment> olds) {
+    auto old = olds.begin();
+    while (old != olds.end() && (covers(*old) || next_start() < olds.back().end())) {
+      if (!covers(*old)) {
+        const std::uint64_t start = next_start();
+        const auto touched = std::find_if(
+            old, olds.end(), [start](const Fragment& one) { return one.end() > start; });
+        merged_.insert(merged_.end(), old, touched);
+        old = touched;
+      }
+      cut(*old++);
+    }
+    return static_cast<std::size_t>(old - olds.begin());
+  }
+  void take_fresh() {
+    add(fresh_.front());
+    fresh_ = fresh_.subspan(1);
+  }
+
+ private:
+  void add(const Fragment& fragment) {
+    VARVE_ASSERT(fragment.start >= done_);
+    merged_.push_back(fragment);
+    changes_.added.push_back(fragment);
+    done_ = fragment.end();
+  }
+  void keep(const Fragment& old, std::uint64_t to) {
+    if (std::max<std::uint64_t>(done_, old.start) < to) {
+      add(old.clipped(done_, to));
+    }
+  }
+  void cut(const Fragment& old) {
+    changes_.removed.push_back(old);
+    while (next_start() < old.end()) {
+      keep(old, next_start());
+      take_fresh();
+    }
+    keep(old, old.end());
+  }
+
+  std::span<const Fragment> fresh_;
+  FragmentChanges& changes_;
+  std::vector<Fragment> merged_;
+  std::uint64_t done_ = 0;  // the end of the last fragment that was added
+};
+
+}  // namespace
 
 Fragment Fragment::clipped(std::uint64_t from, std::uint64_t to) const {
   Fragment out = *this;
@@ -59,6 +128,17 @@ FragmentList::Position FragmentList::first_ending_behind(std::uint64_t byte) con
           static_cast<std::size_t>(at - chunk_at->begin())};
 }
 
+std::size_t FragmentList::count_ending_in(std::uint64_t from, std::uint64_t to) const {
+  VARVE_ASSERT(from <= to);
+  const Position first = first_ending_behind(from);
+  const Position end = first_ending_behind(to);
+  std::size_t sum = end.index;
+  for (std::size_t i = first.chunk; i < end.chunk; ++i) {
+    sum += chunk(i).size();
+  }
+  return sum - first.index;
+}
+
 const Fragment* FragmentList::at(std::uint64_t byte) const {
   if (!many_) {
     return one_.start <= byte && byte < one_.end() ? &one_ : nullptr;
@@ -69,6 +149,46 @@ const Fragment* FragmentList::at(std::uint64_t byte) const {
   }
   const Fragment& fragment = chunk(position.chunk)[position.index];
   return fragment.start <= byte ? &fragment : nullptr;
+}
+
+void FragmentList::erase(std::uint64_t from, std::uint64_t to, FragmentChanges& changes) {
+  changes.removed.clear();
+  changes.added.clear();
+  for_range(from, to, [&](const Fragment& old) {
+    changes.removed.push_back(old);
+    if (old.start < from) {
+      changes.added.push_back(old.clipped(old.start, from));
+    }
+    if (old.end() > to) {
+      changes.added.push_back(old.clipped(to, old.end()));
+    }
+  });
+  splice(first_ending_behind(from), changes.removed.size(), changes.added);
+}
+
+void FragmentList::overlay(std::span<const Fragment> fresh, FragmentChanges& changes) {
+  changes.removed.clear();
+  changes.added.clear();
+  for (FragmentMerge merge(fresh, changes); merge.has_fresh(); merge.restart()) {
+    const Position first = first_ending_behind(merge.next_start());
+    std::size_t taken = 0;
+    if (first.chunk == chunk_count()) {
+      while (merge.has_fresh()) {
+        merge.take_fresh();
+      }
+    } else {
+      if (first.chunk + 1 < chunk_count()) {
+        prefetch_fragments(chunk(first.chunk + 1));
+      }
+      taken = merge.take_old(chunk(first.chunk).subspan(first.index));
+      // The last fresh fragment may reach into the following chunks.
+      for (std::size_t i = first.chunk + 1; i < chunk_count() && merge.covers(chunk(i).front());
+           ++i) {
+        taken += merge.take_old(chunk(i));
+      }
+    }
+    splice(first, taken, merge.merged());
+  }
 }
 
 // Puts `instead` where `removed_count` fragments from `first` on stood.
@@ -97,8 +217,10 @@ void FragmentList::splice(Position first, std::size_t removed_count,
   Chunk& target = chunks[first.chunk];
   const std::size_t here = std::min(left, target.size() - first.index);
   count_out(std::span(target).subspan(first.index, here));
-  target.erase(target.begin() + static_cast<std::ptrdiff_t>(first.index),
-               target.begin() + static_cast<std::ptrdiff_t>(first.index + here));
+  // The end of the chunk moves only once.
+  const auto place = target.begin() + static_cast<std::ptrdiff_t>(first.index);
+  const auto [more, end] = std::ranges::copy(instead.first(std::min(here, instead.size())), place);
+  target.insert(target.erase(end, place + static_cast<std::ptrdiff_t>(here)), more, instead.end());
   left -= here;
   std::size_t emptied = 0;
   while (left > 0) {
@@ -114,9 +236,6 @@ void FragmentList::splice(Position first, std::size_t removed_count,
   }
   const auto behind = chunks.begin() + static_cast<std::ptrdiff_t>(first.chunk) + 1;
   chunks.erase(behind, behind + static_cast<std::ptrdiff_t>(emptied));
-  Chunk& final_target = chunks[first.chunk];
-  final_target.insert(final_target.begin() + static_cast<std::ptrdiff_t>(first.index),
-                      instead.begin(), instead.end());
   tidy(first.chunk);
   if (many_->count <= 1) {
     one_ = many_->count == 1 ? chunks.front().front() : Fragment{};
@@ -154,12 +273,15 @@ void FragmentList::tidy(std::size_t index) {
   if (chunks[index].size() > 2 * k_chunk_fragments) {
     const Chunk whole = std::move(chunks[index]);
     std::vector<Chunk> parts;
-    for (std::size_t from = 0; from < whole.size(); from += k_chunk_fragments) {
-      const std::size_t to = std::min(from + k_chunk_fragments, whole.size());
+    const std::size_t part_count = whole.size() / k_chunk_fragments;
+    for (std::size_t part = 0; part < part_count; ++part) {
+      const std::size_t from = whole.size() * part / part_count;
+      const std::size_t to = whole.size() * (part + 1) / part_count;
       parts.emplace_back(whole.begin() + static_cast<std::ptrdiff_t>(from),
                          whole.begin() + static_cast<std::ptrdiff_t>(to));
     }
-    chunks.insert(chunks.erase(at(index)), std::make_move_iterator(parts.begin()),
+    chunks[index] = std::move(parts.front());
+    chunks.insert(at(index + 1), std::make_move_iterator(parts.begin() + 1),
                   std::make_move_iterator(parts.end()));
     return;
   }

@@ -35,6 +35,12 @@ struct Fragment {
   Fragment clipped(std::uint64_t from, std::uint64_t to) const;
 };
 
+// What a change of a list takes out, and what it puts in instead. Each is sorted and disjoint.
+struct FragmentChanges {
+  std::vector<Fragment> removed;
+  std::vector<Fragment> added;
+};
+
 // Copies are cheap, because they share a list of several fragments: after a change of one copy, the
 // others must not be used.
 class FragmentList {
@@ -58,15 +64,16 @@ class FragmentList {
   void for_each(F visit) const {
     for_range(0, UINT64_MAX, visit);
   }
+  // How many fragments have their last byte in [from, to). Does not visit them.
+  std::size_t count_ending_in(std::uint64_t from, std::uint64_t to) const;
   // The fragment that holds the byte, or nullptr.
   const Fragment* at(std::uint64_t byte) const;
 
-  // Makes [from, to) consist of `fresh` (sorted, disjoint, within the range) and nothing else.
-  // `removed` gets each fragment that goes, whole; `added` what stands instead: what is left of
-  // those on both sides, and `fresh`.
-  template <class R, class A>
-  void replace(std::uint64_t from, std::uint64_t to, std::span<const Fragment> fresh, R removed,
-               A added);
+  // Both of these set `changes`. A fragment that is cut is removed whole, and its rest is added.
+  // Leaves no fragment in [from, to).
+  void erase(std::uint64_t from, std::uint64_t to, FragmentChanges& changes);
+  // Puts `fresh` (sorted, disjoint) over the list, in one pass over the parts that it touches.
+  void overlay(std::span<const Fragment> fresh, FragmentChanges& changes);
 
  private:
   using Chunk = std::vector<Fragment>;
@@ -114,32 +121,6 @@ void FragmentList::for_range(std::uint64_t from, std::uint64_t to, F visit) cons
       visit(fragments[at.index]);
     }
   }
-}
-
-template <class R, class A>
-void FragmentList::replace(std::uint64_t from, std::uint64_t to, std::span<const Fragment> fresh,
-                           R removed, A added) {
-  std::vector<Fragment> instead;
-  Fragment right;
-  std::size_t removed_count = 0;
-  for_range(from, to, [&](const Fragment& old) {
-    removed(old);
-    ++removed_count;
-    if (old.start < from) {
-      instead.push_back(old.clipped(old.start, from));
-    }
-    if (old.end() > to) {
-      right = old.clipped(to, old.end());
-    }
-  });
-  instead.insert(instead.end(), fresh.begin(), fresh.end());
-  if (right.size > 0) {
-    instead.push_back(right);
-  }
-  for (const Fragment& fragment : instead) {
-    added(fragment);
-  }
-  splice(first_ending_behind(from), removed_count, instead);
 }
 
 }  // namespace varve::kladde

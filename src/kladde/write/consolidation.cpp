@@ -266,7 +266,7 @@ class Chooser {
     Ledger& ledger = store_.ledger;
     const DataPageUse* const data = ledger.data_page(page);
     const bool fixed = data != nullptr ? data->fixed : ledger.table(page).fixed;
-    if (fixed || sound_.contains(page)) {
+    if (fixed || sound_.at(page)) {
       return !fixed;
     }
     const auto bytes = store_.checked.page(page);
@@ -275,7 +275,7 @@ class Chooser {
     }
     const bool whole = bytes && base::u8((*bytes)[k_kind_offset]) == ledger.kind_of(page);
     if (whole) {
-      sound_.insert(page);
+      sound_[page] = true;
     } else {
       data != nullptr ? ledger.fix(page) : ledger.fix_table(page);
       ++store_.damaged_pages;
@@ -320,11 +320,15 @@ class Chooser {
     store_.committed.at(run.id).fragments.for_range(
         run.from, run.to, [&](const Fragment& fragment) {
           const auto page = static_cast<PageNumber>(fragment.address / k_page_bytes);
-          if (page >= k_slot_count) {  // the header is stated anew by every flush
+          // The header is stated again by every flush.
+          if (page >= k_slot_count && !sound_.at(page)) {
             pages.insert(page);
           }
         });
     for (const PageNumber page : pages) {
+      if (!full_) {
+        VARVE_TRY(store_.checked.hold(page));  // the copy alternates between these pages
+      }
       VARVE_ASSIGN(const bool whole, holds(page));
       if (!whole) {
         return {};
@@ -335,7 +339,7 @@ class Chooser {
     return {};
   }
 
-  // Sorts ranges and joins those that overlap.
+  // Sorts ranges and joins those that overlap or touch.
   static void tidy(std::vector<Rewrite>& ranges) {
     sort_by_id(ranges);
     for (auto first = ranges.begin(); first != ranges.end();) {
@@ -345,7 +349,7 @@ class Chooser {
     }
     std::size_t kept = 0;
     for (const Rewrite& range : ranges) {
-      if (kept > 0 && range.id == ranges[kept - 1].id && range.from < ranges[kept - 1].to) {
+      if (kept > 0 && range.id == ranges[kept - 1].id && range.from <= ranges[kept - 1].to) {
         ranges[kept - 1].to = std::max(ranges[kept - 1].to, range.to);
       } else {
         ranges[kept++] = range;
@@ -359,7 +363,7 @@ class Chooser {
   std::uint64_t max_work_;
   std::uint64_t max_bytes_;
   std::set<PageNumber> evacuated_;
-  std::set<PageNumber> sound_;  // checked before
+  PageMap<bool> sound_;  // checked before
   Consolidation out_;
 };
 

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include <span>
 #include "kladde/write/store_core.hpp"
 
 namespace varve::kladde {
@@ -16,6 +17,13 @@ constexpr std::uint32_t k_few_crumbs = 4;
 constexpr std::uint32_t k_crumb_window = 3500;
 // So many small writes to a page's worth of bytes cost more as statements than copying the page.
 constexpr std::size_t k_dense_writes = 12;
+// A sweep rewrites one page for so many small writes, so a page collects about as many between
+// two sweeps.
+constexpr std::size_t k_writes_per_swept_page = 20;
+constexpr std::size_t k_min_swept_pages = 32;
+constexpr std::size_t k_max_swept_pages = 1024;
+// The stretches that a sweep compares begin at least this fraction of their length apart.
+constexpr std::uint64_t k_sweep_steps = 16;
 
 // The adjacent fragments from the one with byte `at` on, as many as fit a page.
 CrumbRun page_from(Id id, const FragmentList& fragments, std::uint64_t at) {
@@ -48,6 +56,44 @@ CrumbRun run_around(Id id, const FragmentList& fragments, std::uint64_t at, std:
     }
   });
   return run.count >= k_many_crumbs ? run : CrumbRun{};
+}
+
+// Adds the runs of the most fragmented stretch that begins at one of the ascending `writes`, if
+// that has many fragments per page. Returns their bytes.
+//
+// A flush stores scattered writes in the order of their offsets, so the crumbs of one long stretch
+// share few table pages. Each of these is read once and then is free, as are the data pages. Short
+// runs all over the allocation would read a page for nearly every crumb, and free none.
+std::uint64_t sweep(Id id, const FragmentList& fragments, std::span<const std::uint32_t> writes,
+                    std::vector<CrumbRun>& out) {
+  const std::size_t pages = std::min(writes.size() / k_writes_per_swept_page, k_max_swept_pages);
+  if (pages < k_min_swept_pages) {
+    return 0;
+  }
+  const std::uint64_t length = pages * k_page_bytes;
+  std::uint64_t from = 0;
+  std::size_t most = 0;
+  for (auto write = writes.begin(); write != writes.end();
+       write = std::lower_bound(write, writes.end(), *write + length / k_sweep_steps)) {
+    if (const std::size_t count = fragments.count_ending_in(*write, *write + length);
+        count > most) {
+      from = *write;
+      most = count;
+    }
+  }
+  if (most < pages * k_many_crumbs) {
+    return 0;
+  }
+  std::uint64_t bytes = 0;
+  for (std::uint64_t at = from; at < from + length;) {
+    const CrumbRun run = page_from(id, fragments, at);
+    if (run.count >= k_few_crumbs) {
+      bytes += run.bytes();
+      out.push_back(run);
+    }
+    at = run.count > 0 ? run.to : at + k_page_bytes;
+  }
+  return bytes;
 }
 
 std::uint64_t find_all(Id id, const FragmentList& fragments, std::vector<CrumbRun>& out) {
@@ -105,6 +151,7 @@ std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t b
             writes.push_back(at);
           }
         });
+    budget -= std::min(budget, sweep(id, fragments, writes, out));
     std::uint64_t done = 0;
     for (std::size_t i = 0; i < writes.size(); ++i) {
       const std::uint64_t last =

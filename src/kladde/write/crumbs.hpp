@@ -23,9 +23,10 @@ struct CrumbRun {
   void add(const Fragment& fragment);
 };
 
-// Runs of many crumbs around what the journal wrote, which is about to add to them. Disjoint;
-// `budget` bytes in all at most. In addition, runs of any fragments that the
-// journal is about to break into many crumbs.
+// Runs of three kinds, which may overlap:
+// - the most fragmented stretch of an allocation that has many small writes, in proportion to them;
+// - many crumbs around what the journal wrote, within what those stretches leave of `budget` bytes;
+// - any fragments that the journal is about to break into many crumbs.
 std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t budget);
 
 // Runs of a few crumbs or more in the next stretch of all allocations, until there are `budget`

@@ -78,7 +78,9 @@ Result<void> StoreCore::flush() {
   merge_dense_writes();
   settled();
   Consolidation consolidation;
-  if (options.consolidate && !recovering) {
+  if (chosen) {
+    consolidation = *std::exchange(chosen, std::nullopt);
+  } else if (options.consolidate && !recovering) {
     VARVE_ASSIGN(consolidation,
                  choose_consolidation(*this, Effort::budgeted, work_per_flush(*this)));
   }

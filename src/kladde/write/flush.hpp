@@ -54,8 +54,8 @@ class Flush {
              std::span<const ByteRange> cleared);
   void apply_content(const PlannedId& plan, FragmentList& fragments,
                      std::span<const NewStatement> statements, std::span<const ByteRange> cleared);
-  void replace(Id id, FragmentList& fragments, std::uint64_t from, std::uint64_t to,
-               std::span<const Fragment> fresh);
+  void erase(Id id, FragmentList& fragments, std::uint64_t from, std::uint64_t to);
+  void overlay(Id id, FragmentList& fragments, std::span<const Fragment> fresh);
   void apply_anchor(const PlannedId& plan, Allocation& allocation, const NewStatement* anchor);
   void apply_witness(const PlannedId& plan, Allocation& allocation, PageNumber old_anchor,
                      const NewStatement* anchor, const NewStatement* size);
@@ -81,6 +81,7 @@ class Flush {
   std::unique_ptr<std::byte[]> payloads_;  // of the inline statements
   std::size_t payload_bytes_ = 0;
   std::vector<Fragment> fresh_;  // of the id that is being applied
+  FragmentChanges changes_;      // the same
   TableLayout layout_;
   std::vector<PageNumber> taken_;
   PageNumber old_journal_ = 0;

@@ -43,6 +43,7 @@ void Flush::commit() {
   store_.space.committed(epoch_);
   store_.lifetimes = 0;
   store_.overwritten.clear();
+  store_.chosen.reset();
   store_.journal_records = 0;
   store_.state.clear();
   store_.merged_bytes.clear();
@@ -54,11 +55,20 @@ void Flush::commit() {
   store_.recovering = false;
 }
 
-void Flush::replace(Id id, FragmentList& fragments, std::uint64_t from, std::uint64_t to,
-                    std::span<const Fragment> fresh) {
-  fragments.replace(
-      from, to, fresh, [&](const Fragment& fragment) { store_.ledger.remove(id, fragment); },
-      [&](const Fragment& fragment) { store_.ledger.add(id, fragment); });
+void Flush::erase(Id id, FragmentList& fragments, std::uint64_t from, std::uint64_t to) {
+  fragments.erase(from, to, changes_);
+  store_.ledger.apply(id, changes_);
+}
+
+void Flush::overlay(Id id, FragmentList& fragments, std::span<const Fragment> fresh) {
+  // The changes of so many stay in the processor's cache.
+  constexpr std::size_t k_max_batch_fragments = 256;
+  while (!fresh.empty()) {
+    const std::size_t count = std::min(fresh.size(), k_max_batch_fragments);
+    fragments.overlay(fresh.first(count), changes_);
+    store_.ledger.apply(id, changes_);
+    fresh = fresh.subspan(count);
+  }
 }
 
 void Flush::apply_content(const PlannedId& plan, FragmentList& fragments,
@@ -81,11 +91,9 @@ void Flush::apply_content(const PlannedId& plan, FragmentList& fragments,
   }
   if (stated_bytes != plan.size) {
     for (const ByteRange& range : cleared) {
-      replace(plan.id, fragments, range.from, range.to, {});
+      erase(plan.id, fragments, range.from, range.to);
     }
-    for (const Fragment& fragment : fresh_) {
-      replace(plan.id, fragments, fragment.start, fragment.end(), {&fragment, 1});
-    }
+    overlay(plan.id, fragments, fresh_);
     return;
   }
   // The allocation is stated whole. A Ref that only changes its table leaves its data page as it
@@ -163,7 +171,7 @@ inline void Flush::apply_anchor(const PlannedId& plan, Allocation& allocation,
       }
     });
     for (const Fragment& fragment : denied) {
-      replace(plan.id, allocation.fragments, fragment.start, fragment.end(), {});
+      erase(plan.id, allocation.fragments, fragment.start, fragment.end());
     }
   }
 }
@@ -187,7 +195,7 @@ void Flush::deny_growth(const PlannedId& plan, Allocation& allocation, std::uint
   for (const ByteRange& gap : gaps) {
     const Fragment fragment{gap.from, gap.to - gap.from, allocation.anchor_table,
                             FragmentKind::denied, 0};
-    replace(plan.id, allocation.fragments, gap.from, gap.to, {&fragment, 1});
+    overlay(plan.id, allocation.fragments, {&fragment, 1});
   }
 }
 

@@ -2,6 +2,7 @@
 #include "kladde/write/flush_plan.hpp"
 
 #include <algorithm>
+#include <iterator>
 
 #include "kladde/state/id_order.hpp"
 
@@ -240,7 +241,11 @@ void FlushPlanner::plan_bytes(Context& context) {
 // order. Visits each fragment once, however the statements overlap.
 void FlushPlanner::find_orphans(const Context& context) {
   orphans_.clear();
-  std::vector<DroppedStatement> dropped(context.dropped.begin(), context.dropped.end());
+  std::vector<DroppedStatement> dropped;
+  std::ranges::copy_if(
+      context.dropped, std::back_inserter(dropped), [&](const DroppedStatement& one) {
+        return ledger_.table(one.table).live > 0;  // otherwise no fragment rests on it
+      });
   std::ranges::sort(dropped, {}, &DroppedStatement::from);
   std::uint64_t done = 0;
   for (const DroppedStatement& statement : dropped) {
@@ -371,7 +376,9 @@ void FlushPlanner::tidy(PlannedId& plan) {
     return;
   }
   const std::span contents = std::span(out_.content).last(plan.contents);
-  std::ranges::sort(contents, {}, &PlannedContent::start);
+  if (!std::ranges::is_sorted(contents, {}, &PlannedContent::start)) {
+    std::ranges::sort(contents, {}, &PlannedContent::start);
+  }
   plan.contents = 1;
   for (const PlannedContent& content : contents.subspan(1)) {
     PlannedContent& last = contents[plan.contents - 1];

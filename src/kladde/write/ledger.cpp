@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/assert.hpp"
+#include "kladde/state/id_order.hpp"
 
 namespace varve::kladde {
 
@@ -93,6 +94,31 @@ void Ledger::remove(Id id, const Fragment& fragment) {
     *gone = use.uses.back();
     use.uses.pop_back();
   }
+}
+
+// In the order of the offsets, so that a fragment goes before another takes its start, and the rest
+// of a cut fragment finds its page in the processor's cache.
+void Ledger::apply(Id id, const FragmentChanges& changes) {
+  const std::vector<Fragment>& removed = changes.removed;
+  const auto use_of = [&](std::size_t i) -> const DataPageUse& {
+    return data_.at(page_of(removed[std::min(i, removed.size() - 1)]));
+  };
+  auto added = changes.added.begin();
+  const auto add_before = [&](std::uint64_t end) {
+    for (; added != changes.added.end() && added->start < end; ++added) {
+      add(id, *added);
+    }
+  };
+  for (std::size_t i = 0; i < removed.size(); ++i) {
+    __builtin_prefetch(&use_of(i + k_prefetch_items).uses);
+    const std::vector<PageUse>& soon = use_of(i + k_prefetch_items / 2).uses;
+    __builtin_prefetch(soon.data());
+    __builtin_prefetch(soon.data() + soon.size() / 2);
+    __builtin_prefetch(soon.data() + soon.size());
+    remove(id, removed[i]);
+    add_before(removed[i].end());
+  }
+  add_before(UINT64_MAX);
 }
 
 void Ledger::add_table(PageNumber page, const TableUse& use) {

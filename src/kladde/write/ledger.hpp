@@ -74,6 +74,7 @@ class Ledger {
   // A fragment of some allocation comes or goes.
   void add(Id id, const Fragment& fragment);
   void remove(Id id, const Fragment& fragment);
+  void apply(Id id, const FragmentChanges& changes);
   // The same for an anchor or size witness; k_no_table is none.
   void rest_on(PageNumber table) {
     if (table != k_no_table) {

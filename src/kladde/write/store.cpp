@@ -266,6 +266,7 @@ Result<void> StoreCore::check(const TransactionBody& body) {
 
 // Appends to the journal, then applies: the order in which a failure leaves nothing half done.
 Result<void> StoreCore::append(const TransactionBody& body) {
+  VARVE_ASSERT(!chosen);  // make_room() has flushed
   if (!body.borrowed.empty() && !compaction) {
     space.prefer_long_runs(true);  // a document with large values
   }
@@ -300,6 +301,7 @@ Result<void> StoreCore::append(const TransactionBody& body) {
         return;
       }
     }
+    prepare_due_flush();
   });
   return outcome;
 }

@@ -13,6 +13,7 @@
 #include "kladde/read/journal_tail.hpp"
 #include "kladde/read/reader.hpp"
 #include "kladde/state/state.hpp"
+#include "kladde/write/consolidation.hpp"
 #include "kladde/write/journal_writer.hpp"
 #include "kladde/write/ledger.hpp"
 #include "kladde/write/page_space.hpp"
@@ -100,6 +101,8 @@ struct StoreCore {
   PageCounter overwritten;    // the pages of committed allocations that the journal changes
   bool short_pauses = false;  // see Use
   Id highest_flushed_id = 0;
+  // From prepare_due_flush(); valid until the journal or the committed state changes.
+  std::optional<Consolidation> chosen;
 
   RecordCount count;   // for the next header, so it includes the journal
   Roots roots;         // what the next header will name
@@ -152,6 +155,9 @@ struct StoreCore {
   Result<void> check(const TransactionBody& body);
   // Flushes if the journal is over its budget, and refuses what would keep the file from opening.
   Result<void> make_room(const TransactionBody& body);
+  // If the next commit will flush because of its many overwrites, does the part of that flush
+  // which only reads, so that two commits share the pause.
+  void prepare_due_flush();
   Result<void> append(const TransactionBody& body);
   Result<void> commit(const TransactionBody& body);
   Result<void> flush();

@@ -34,7 +34,24 @@ std::uint64_t pieces_of(const TransactionBody& body, const Allocations& committe
   return pieces;
 }
 
+bool has_many_overwrites(const StoreCore& store) {
+  return store.overwritten.count() >=
+         std::max(k_min_overwrites_per_flush,
+                  k_overwrites_per_budget_page * store.options.journal_budget_pages);
+}
+
 }  // namespace
+
+void StoreCore::prepare_due_flush() {
+  if (!has_many_overwrites(*this) || !options.consolidate || compaction) {
+    return;
+  }
+  merge_dense_writes();
+  // After an error, the flush chooses again and reports it.
+  if (auto choice = choose_consolidation(*this, Effort::budgeted, work_per_flush(*this))) {
+    chosen = std::move(*choice);
+  }
+}
 
 Result<void> StoreCore::make_room(const TransactionBody& body) {
   const auto refuse = [&](const std::string& what) {
@@ -61,10 +78,7 @@ Result<void> StoreCore::make_room(const TransactionBody& body) {
   const bool over_budget =
       flush_is_due || journal.pages().size() >= options.journal_budget_pages ||
       lifetimes >= k_lifetimes_per_budget_page * options.journal_budget_pages ||
-      state.noted() >= max_changes ||
-      overwritten.count() >=
-          std::max(k_min_overwrites_per_flush,
-                   k_overwrites_per_budget_page * options.journal_budget_pages) ||
+      state.noted() >= max_changes || has_many_overwrites(*this) ||
       state.pool().nodes() > k_most_pieces;
   if (must_flush || over_budget || (near_limit && journal.transactions() > 0)) {
     VARVE_TRY(flush());

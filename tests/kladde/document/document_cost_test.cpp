@@ -113,6 +113,32 @@ TEST_F(DocumentCost, OneCommitReadsThePagesOfDenseWritesAndTheNextWritesThem) {
   }
 }
 
+TEST_F(DocumentCost, TheCommitBeforeAFlushOfManyOverwritesReadsForIt) {
+  constexpr unsigned k_users = 9000;
+  Users model = users_of(k_users);
+  auto document = must(UserFile::create(counted_, k_path, model, {.journal_budget_pages = 512}));
+  std::uint64_t read_ahead_bytes = 0;
+  std::uint64_t read_later_bytes = 0;
+  for (unsigned round = 0; round < 9; ++round) {
+    counted_.take();
+    must(document.transact([&] {
+      for (unsigned i = 0; i < k_users; ++i) {
+        const std::string key = "user" + std::to_string(random_() % k_users);
+        must(document.root().put(key, model[key] = std::to_string(i).append(random_() % 99, 'b')));
+      }
+      return Result<void>();
+    }));
+    read_ahead_bytes += counted_.take().read_bytes;
+    // What was chosen for the flush must outlast a sync, and must not outlast a compaction.
+    must(round % 4 == 3 ? document.compact() : document.sync());
+    counted_.take();
+    must(document.root().put("user0", model["user0"] = std::to_string(round)));
+    read_later_bytes += counted_.take().read_bytes;
+    ASSERT_TRUE(must(reader().root().get()) == model) << round;
+  }
+  EXPECT_GT(read_ahead_bytes, 4 * read_later_bytes);
+}
+
 TEST_F(DocumentCost, ADrainedFileShrinksOverSeveralCommits) {
   Users model;
   for (int i = 0; i < 10'000; ++i) {

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Many small writes to one allocation are merged in memory: the result, its cost, and damage.
+#include <map>
+#include <numeric>
+
 #include "kladde/write/store_core.hpp"
+#include "tests/kladde/counting.hpp"
 #include "tests/kladde/load.hpp"
 #include "tests/kladde/scripted.hpp"
 
@@ -150,6 +154,100 @@ TEST(DenseWrites, ACorruptPageIsNotCopied) {
     const auto refused = open_strictly(*files, k_path);
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().offset / k_page_bytes, corrupt / k_page_bytes);
+  }
+}
+
+// About two writes per page and flush are too few to be merged.
+TEST(ScatteredWrites, AreSweptAtACostThatFollowsThem) {
+  constexpr std::uint32_t k_writes = 800;
+  for (const auto& [pages, dialect] : {std::pair{300U, Dialect::b}, {900U, Dialect::a}}) {
+    const auto files = memory_store();
+    CountingFiles counted(*files);
+    const auto store = must(Store::open(counted, k_path, {.dialect = dialect}));
+    DenseWriter writer;
+    must(store->commit(writer.filled(pages * k_page_bytes)));
+    must(store->compact());
+    const std::uint32_t flushes = 60 * pages / k_writes;
+    counted.take();
+    for (std::uint32_t flush = 0; flush < flushes; ++flush) {
+      must(store->commit(writer.scattered(k_writes, 0, pages * k_page_bytes)));
+      must(store->flush());
+    }
+    const auto traffic = counted.take();
+    EXPECT_LT(traffic.read_bytes / flushes / k_writes, 400U) << pages;
+    EXPECT_LT(traffic.written_bytes / flushes / k_writes, 400U) << pages;
+    const auto opened = must(open_strictly(*files, k_path, dialect));
+    EXPECT_TRUE(opened.recovered.at(1) == writer.model);
+    EXPECT_LT(opened.world.allocations.at(1).fragments.count(), 28 * pages);
+    EXPECT_EQ(store->status().data_pages, opened.world.data_pages.count());
+  }
+}
+
+TEST(ScatteredWrites, ASweepLeavesACorruptPageWhereItIs) {
+  constexpr std::uint32_t k_bytes = 300 * k_page_bytes;
+  const auto files = memory_store();
+  const auto store = must(Store::open(*files, k_path));
+  DenseWriter writer;
+  must(store->commit(writer.filled(k_bytes)));
+  must(store->compact());
+  const std::uint64_t corrupt =
+      StoreCore::of(*store).committed.at(1).fragments.at(k_bytes / 2)->address;
+  must(must(files->open_file(k_path, io::OpenMode::read_write))
+           ->write_at(base::as_bytes("damage"), corrupt));
+  for (int flush = 0; flush < 40; ++flush) {
+    must(store->commit(writer.scattered(800, 0, k_bytes)));
+    must(store->flush());
+  }
+  EXPECT_EQ(store->status().damaged_pages, 1U);
+  const auto refused = open_strictly(*files, k_path);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().offset / k_page_bytes, corrupt / k_page_bytes);
+}
+
+TEST(ScatteredWrites, OverlayTheFragmentsAsTheyDoAModelOfEachByte) {
+  constexpr std::uint32_t k_bytes = 20'000;
+  using Addresses = std::vector<std::uint64_t>;  // 0 in a gap
+  const auto paint = [](Addresses& bytes, const Fragment& fragment) {
+    std::iota(&bytes[fragment.start], &bytes[fragment.start] + fragment.size, fragment.address);
+  };
+  RandomRecords random{7, {}};
+  FragmentList list;
+  FragmentChanges changes;
+  Addresses model(k_bytes);
+  std::map<std::uint32_t, std::uint32_t> reported;  // sizes by start
+  for (std::uint64_t round = 1; round <= 300; ++round) {
+    if (round % 5 == 0) {
+      const std::uint32_t from = random.below(k_bytes / 2);
+      const std::uint32_t size = random.below(k_bytes / 2);
+      list.erase(from, from + size, changes);
+      std::fill_n(&model[from], size, 0);
+    } else {
+      std::vector<Fragment> fresh;
+      const std::uint32_t max_gap = 1U << random.below(13);
+      for (std::uint32_t at = random.below(max_gap); at < k_bytes; at += random.below(max_gap)) {
+        const std::uint32_t size =
+            std::min(k_bytes - at, 1 + random.below(random.below(300) == 0 ? 5000 : 8));
+        fresh.push_back({at, size, 0, FragmentKind::ref, round * k_bytes + at});
+        paint(model, fresh.back());
+        at += size;
+      }
+      list.overlay(fresh, changes);
+    }
+    for (const Fragment& gone : changes.removed) {
+      ASSERT_EQ(reported.erase(gone.start), 1U);
+    }
+    for (const Fragment& added : changes.added) {
+      ASSERT_TRUE(reported.emplace(added.start, added.size).second);
+    }
+    Addresses found(k_bytes);
+    list.for_each([&](const Fragment& fragment) {
+      paint(found, fragment);
+      EXPECT_EQ(reported.at(fragment.start), fragment.size);
+    });
+    ASSERT_TRUE(found == model) << round;
+    ASSERT_EQ(list.count(), reported.size());
+    ASSERT_EQ(list.count_ending_in(0, k_bytes), reported.size());
+    ASSERT_EQ(list.covered(), k_bytes - static_cast<std::uint64_t>(std::ranges::count(model, 0U)));
   }
 }
 

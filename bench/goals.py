@@ -88,6 +88,10 @@ CEILINGS = [
                    "100,000 rollbacks of one put")),
     *(("kladde_map", f"processor time, {keys} integers, longest commit over LMDB WRITEMAP", 4,
        "times") for keys in ("a million", "ten million")),
+    *(("kladde_map", f"processor time, a million structs, {what} over LMDB WRITEMAP", most, "times")
+      for what, most in (("total", 1.2), ("longest commit", 4))),
+    *(("cids", f"{command}, {path}, over one CID at a time", most, "times")
+      for command, most in (("cat", 0.7), ("CSV", 0.75)) for path in ("avx512", "avx2")),
     ("kladde_map", "processor time, strings after aging, total over LMDB WRITEMAP", 1, "times"),
     ("kladde_map", "processor time, large values, total over writing twice", 1.3, "times"),
     ("kladde_map", "aged strings, that of the worst commit over LMDB WRITEMAP", 5, "times"),

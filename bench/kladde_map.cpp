@@ -38,6 +38,7 @@ enum class Work : std::uint8_t {
   lookups,
   reopen,
   queue,
+  struct_overwrites,
   string_overwrites,
   varied_overwrites,
   large_overwrites,
@@ -228,8 +229,28 @@ Figures fill_and_run_strings(const std::string& directory, const Workload& load)
                             : filled;
 }
 
+template <class Map>
+Figures fill_and_run_structs(const std::string& directory, const Workload& load) {
+  const std::string path = fresh_path(directory);
+  const auto account = [](std::uint64_t i) { return bench::Account{i, ~i, 3 * i, i, 5 * i, i}; };
+  in_child([&] {
+    Map map(path);
+    return time_transactions(map, {"", Work::ascending_inserts, load.keys, load.keys},
+                             [&](std::uint32_t i) { map.put(i, account(i)); });
+  });
+  return in_child([&] {
+    Map map(path);
+    map.transact(true, [&] { map.find(0); });
+    return time_transactions(
+        map, load, [&](std::uint32_t i) { map.put(scrambled(i) % load.keys, account(i)); });
+  });
+}
+
 template <template <class, class> class Map>
 Figures run(const std::string& directory, const Workload& load) {
+  if (load.work == Work::struct_overwrites) {
+    return fill_and_run_structs<Map<std::uint32_t, bench::Account>>(directory, load);
+  }
   if (load.work == Work::strings || load.work >= Work::string_overwrites) {
     return fill_and_run_strings<Map<std::string, std::string>>(directory, load);
   }
@@ -327,7 +348,9 @@ void compare_processor_time(bench::Runner& runner, const std::string& directory,
   constexpr int k_max_rounds = 3;
   load.clocked = true;
   std::vector<Entrant> entrants(k_entrants.begin(), k_entrants.end() - 1);
-  if (load.work == Work::large_overwrites) {
+  if (load.work == Work::struct_overwrites) {
+    entrants.pop_back();  // without MDB_WRITEMAP, LMDB takes more than twice as long
+  } else if (load.work == Work::large_overwrites) {
     entrants.push_back(
         {"writing twice", bench::k_limit, fill_and_run_strings<bench::WrittenTwice>});
   }
@@ -461,6 +484,7 @@ int main(int argc, char** argv) {
   }
   for (const Workload& load : std::initializer_list<Workload>{
            {"processor time, a million integers", Work::overwrites, keys, keys},
+           {"processor time, a million structs", Work::struct_overwrites, keys, keys},
            {"processor time, ten million integers", Work::overwrites, 10 * keys, keys},
            {"processor time, strings after aging", Work::varied_overwrites, keys / 10 * 3, keys,
             k_per_transaction, true},

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Three durable maps behind one interface, with integer or with string keys and values. In each, a
+// Three durable maps behind one interface, with integers, strings or structs. In each, a
 // commit survives the death of the process, and sync() makes it survive a power failure. After
 // sync_commits(), each commit does.
 #pragma once
@@ -14,6 +14,17 @@
 #include "varve/kladde_document.hpp"
 
 namespace varve::bench {
+
+// A value of 48 bytes.
+struct Account {
+  std::uint64_t balance = 0;
+  std::uint64_t credits = 0;
+  std::uint64_t debits = 0;
+  std::uint64_t owner = 0;
+  std::uint64_t opened_us = 0;
+  std::uint64_t changed_us = 0;
+  VARVE_KLADDE_CHECKED_STRUCT(Account, balance, credits, debits, owner, opened_us, changed_us)
+};
 
 template <class Key, class Value>
 class KladdeMap {
@@ -171,7 +182,7 @@ class LmdbMap {
  private:
   template <class T>
   static MDB_val bytes_of(const T& value) {
-    if constexpr (std::is_integral_v<T>) {
+    if constexpr (std::is_trivially_copyable_v<T>) {
       return {sizeof value, const_cast<T*>(&value)};
     } else {
       return {value.size(), const_cast<char*>(value.data())};
@@ -232,6 +243,8 @@ class SqliteMap {
   static sqlite3_stmt* bind(sqlite3_stmt* statement, int position, const T& value) {
     if constexpr (std::is_integral_v<T>) {
       sqlite3_bind_int64(statement, position, static_cast<sqlite3_int64>(value));
+    } else if constexpr (std::is_trivially_copyable_v<T>) {
+      sqlite3_bind_blob(statement, position, &value, sizeof value, SQLITE_STATIC);
     } else {
       sqlite3_bind_text(statement, position, value.data(), static_cast<int>(value.size()),
                         SQLITE_STATIC);

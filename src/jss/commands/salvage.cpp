@@ -26,6 +26,7 @@
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/tail.hpp"
 #include "jss/read/walker.hpp"
+#include "jss/write/compaction_note.hpp"
 #include "jss/write/recovery.hpp"
 #include "model/cursor.hpp"
 
@@ -56,6 +57,7 @@ struct Shared {
   std::optional<Envelope> highest_aside = {};  // of the rows set aside: the highest number
   std::uint64_t emptied_blocks = 0;
   bool is_last_member = true;
+  CompactionNote compaction = {};
 };
 
 class MemberSalvage {
@@ -96,6 +98,7 @@ class MemberSalvage {
     if (shared_.directory != nullptr && !linked) {
       VARVE_ASSIGN(out_, SalvagedSegment::create(*shared_.directory, name_));
     }
+    const std::uint64_t rows_before = shared_.report.kept.records;
     VARVE_TRY(take_header());
     VARVE_TRY(take_blocks());
     deep_.finish(shared_.findings);
@@ -106,7 +109,7 @@ class MemberSalvage {
     // Only the header of a sealed segment can tell the next writer of numbers without rows. A file
     // by itself stays active: sealed, nothing could be appended to it. Servers and compactions
     // ignore an active segment that is not the last.
-    const std::vector<Envelope> taken = taken_bounds();
+    const std::vector<Envelope> taken = taken_bounds(shared_.report.kept.records - rows_before);
     return sealed_ || !shared_.is_last_member || (shared_.is_archive && !taken.empty())
                ? out_->seal(taken)
                : out_->leave_active();
@@ -131,12 +134,18 @@ class MemberSalvage {
   // Bounds whose numbers are taken, though the rows may not be here: the old ones, and the highest
   // number that was set aside. Only where they reach over no rows of the segments around this one,
   // since NEW would overlap.
-  std::vector<Envelope> taken_bounds() const {
+  std::vector<Envelope> taken_bounds(std::uint64_t kept_rows) const {
     std::vector<Envelope> out;
     const Header& old = segment_.head.header;
     const bool lost_its_end = sealed_ && old.max_seq > shared_.last_seq &&
                               has_credible_bounds(segment_.head, file_.size());
-    if ((segment_.trusted() || lost_its_end) && old.min_seq <= old.max_seq &&
+    // Only the bounds show a reader that a compaction has removed the row at which it stopped. The
+    // compaction's note has their hash, so it can stand in for a damaged footer.
+    const CompactedSegment stated{name_, old};
+    const bool is_noted = sealed_ && kept_rows == old.event_count &&
+                          !shared_.compaction.rows.empty() &&
+                          shared_.compaction.watermark_for({&stated, 1}) != 0;
+    if ((segment_.trusted() || lost_its_end || is_noted) && old.min_seq <= old.max_seq &&
         old.min_witnessed_at <= old.max_witnessed_at &&
         (!seq_before_ || old.min_seq > *seq_before_) && old.max_seq < choice_.seq_behind) {
       out.push_back(envelope_of(old));
@@ -497,6 +506,9 @@ Result<std::uint64_t> salvage_log(Archive& archive, const SalvageRequest& reques
                                   const SalvagePlace& place, IntactSegments& intact,
                                   SalvageReport& report, model::VerdictSink& findings) {
   Shared shared{request, report, findings, place.output, place.directory, archive.is_directory()};
+  if (archive.is_directory()) {
+    shared.compaction = read_compaction_note(*archive.directory()).value_or(CompactionNote());
+  }
   VARVE_ASSIGN(auto choices, choose_rows(archive, intact, request.max_memory_bytes));
   std::size_t unreadable_members = 0;
   for (std::size_t i = 0; i < archive.members().size(); ++i) {

@@ -74,7 +74,9 @@ Result<const Format*> format_to_repair(std::span<const Format* const> formats,
     return std::unexpected(std::move(there).error());
   }
   const auto found = locate(formats, files, path, name);
-  if (!found && found.error().code == ErrorCode::not_a_store && !request.backups.empty()) {
+  if (!found &&
+      (found.error().code == ErrorCode::not_a_store || found.error().system_errno == EIO) &&
+      !request.backups.empty()) {
     if (const Format* const format = format_of_backups(formats, files, path, request.backups)) {
       return format;
     }

@@ -40,6 +40,13 @@ bool have_same_counts(const RepairWay& one, const RepairWay& other) {
                             });
 }
 
+// A salvage or a compaction moves an archive's rows, so a copy may offer those that it has. And
+// rows that displace intact ones are of another history.
+bool only_adds_rows(const SalvageReport& filled, const SalvageReport& unfilled) {
+  return filled.kept.records > unfilled.kept.records &&
+         filled.set_aside.records <= unfilled.set_aside.records;
+}
+
 // Records that kept ones follow are not the leftovers of a crash or of an older log.
 bool sets_aside_inner_records(const SalvageReport& report) {
   const auto has_fate = [](Fate fate) {
@@ -247,9 +254,8 @@ void RepairWays::add_unproven_way() {
   }
   const model::FillOutcome& taken = way->trial->source->outcome();
   std::uint64_t regained = untaken - std::min(untaken, taken.untaken_records);
-  // A salvage or a compaction moves an archive's rows, so a copy may offer those that it has.
   if (format_.descriptor().log.sparse && best.trial &&
-      way->trial->report.kept.records <= best.trial->report.kept.records) {
+      !only_adds_rows(way->trial->report, best.trial->report)) {
     regained = 0;
   }
   RepairFacts& facts = way->facts;

@@ -72,6 +72,16 @@ bool puts_back_side_file(const RepairWay& way, const RepairWay& proven) {
          faults_worth_a_doubt(source) < faults_worth_a_doubt(*proven.trial->source);
 }
 
+std::uint64_t last_kept_seq(const SalvageReport& report) {
+  std::uint64_t last = 0;
+  for (const SalvageRange& range : report.ranges) {
+    if (range.fate == Fate::kept) {
+      last = std::max(last, range.last_seq.value_or(0));
+    }
+  }
+  return last;
+}
+
 class StoreRepair {
  public:
   StoreRepair(std::span<const Format* const> formats, const Format& format, io::FileSystem& files,
@@ -238,6 +248,20 @@ class StoreRepair {
     return {};
   }
 
+  // Whether a clean archive would only get unproven rows that an earlier repair or restore has
+  // given up. It may still have lost its end since, which the newest backup would then show.
+  bool offers_abandoned_rows(const RepairWay& way, const RepairWay& proven) const {
+    if (!format_.descriptor().log.sparse || !way.trial || !proven.trial ||
+        has_code(proven.consequences, "start_lost")) {
+      return false;
+    }
+    const bool extends_end = last_kept_seq(way.trial->report) > last_kept_seq(proven.trial->report);
+    return std::ranges::none_of(backups_, [&](const StoreBackup& backup) {
+      return std::ranges::count(way.trial->source->outcome().used_copies, backup.path) != 0 &&
+             (!backup.replaced_since || (extends_end && &backup == &backups_.front()));
+    });
+  }
+
   // A store that has lost its last segment is clean, and only a backup shows the loss.
   Result<void> compare_with_backups(RepairWays& ways) {
     if (are_backups_doubtful_) {
@@ -248,7 +272,8 @@ class StoreRepair {
     }
     const RepairWay& best = ways.all()[ways.choice_of_salvage().index];
     if (best.kind == RepairWay::Kind::unproven && best.facts.is_counted) {
-      if (!is_restored_on_purpose(format_, files_, path_, backups_, open_)) {
+      if (!is_restored_on_purpose(format_, files_, path_, backups_, open_) &&
+          !offers_abandoned_rows(best, ways.all().front())) {
         adopt_salvage(ways, best);
       }
       return {};

@@ -5,7 +5,8 @@
 // What an archive cannot show, and the lives therefore do not ask:
 // - Its oldest segment is missing, which retention also causes.
 // - Its last rows are gone without a trace. The recorder fetches them again, or lists a gap.
-// - Its list of gaps is missing, or is still valid JSON after it lost lines or a digit changed.
+// - Its list of gaps is missing or empty, unless a backup lists a gap that it still has.
+// - That list or a note is still valid JSON after it lost lines or a character changed.
 // - A resync was complete, although a gap follows it. The recorder keeps the account's earlier
 //   records then, and calls it incomplete.
 #include <fmt/ranges.h>
@@ -437,6 +438,7 @@ class ArchiveLife final : public ProductLife {
       }
     }
     nightly_.end_damage();
+    needs_key_ = needs_key_ || !record_note().refetch.empty();  // the note may be a backup's
     damaged_.clear();
     stranded_.clear();
     is_loss_visible_ = now_.is_current = false;
@@ -697,6 +699,50 @@ LifePlan plan_without_readers() {
 }
 
 TEST(UnreadArchiveLife, KeepsTheRules) { run_lives(plan_without_readers()); }
+
+TEST(RareArchiveLife, NoBlockIsOfferedForAFooter) {
+  run_life(plan_without_readers(), 1012, "unreadable sector", true);
+}
+
+TEST(RareArchiveLife, AnEndIsFetchedAgainWithoutTheNote) {
+  run_life(plan_without_readers(), 1046, "refetched row", true);
+}
+
+TEST(RareArchiveLife, ABackupWithoutRowsNeedsOneRepair) {
+  run_life(plan_without_readers(), 2033, "repair by restore", true);
+}
+
+TEST(RareArchiveLife, AnIllegibleGapSparesTheLastCopy) {
+  run_life(plan_without_readers(), 2050, "spared last copy", true);
+}
+
+TEST(RareArchiveLife, NoDoubtfulNoteIsOffered) {
+  run_life(plan_without_readers(), 2192, "repair by fill", true);
+}
+
+TEST(RareArchiveLife, MovedRowsAreNotOffered) {
+  run_life(plan_without_readers(), 2236, "repair by fill", true);
+}
+
+TEST(RareArchiveLife, NoFillDisplacesIntactRows) {
+  run_life(plan_without_readers(), 3089, "harmful repair", true);
+}
+
+TEST(RareArchiveLife, AnAcceptedLossIsNotReopened) {
+  run_life(plan_without_readers(), 3115, "repair by fill", true);
+}
+
+TEST(RareArchiveLife, ADamagedFooterCostsNoBounds) {
+  run_life(plan_without_readers(), 3153, "salvage");
+}
+
+TEST(RareArchiveLife, AFilledListKeepsItsNewerGaps) {
+  run_life(archive_plan({}), 910033, "damage to the list of gaps", true);
+}
+
+TEST(RareArchiveLife, AnUnreadableIndexIsNoLoss) {
+  run_life(archive_plan({}), 920015, "damaged index", true);
+}
 
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");

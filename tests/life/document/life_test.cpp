@@ -489,5 +489,21 @@ TEST(RareDocumentLife, ADialectThatOverlooksTheDamageDoesNotStopTheRepair) {
   run_life(document_plan(), 1278, "advised --drop-damaged");
 }
 
+TEST(RareDocumentLife, APurgeAndAHarmlessRepairKeepNoBackup) {
+  run_life(document_plan(), 920014, "harmless repair", true);
+}
+
+TEST(RareDocumentLife, ABackupWithAnInvalidHeaderNeedsOneRepair) {
+  run_life(document_plan(), 920017, "repair by restore", true);
+}
+
+TEST(RareDocumentLife, ABackupFromBeforeASalvageIsRestored) {
+  run_life(document_plan(), 920081, "consent to unproven data", true);
+}
+
+TEST(RareDocumentLife, AnUnreadableStumpIsRestored) {
+  run_life(document_plan(), 50135, "repair by restore", true);
+}
+
 }  // namespace
 }  // namespace varve::test

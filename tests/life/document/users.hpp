@@ -71,6 +71,7 @@ class DocumentUsers : public ProductLife {
     auto opened = ShopDocument::open_or_create(disk, k_shop, {}, options_);
     if (!existed && disk.identity_of(k_shop)) {
       note("created");
+      nightly_->note_loss();  // no file shows what its predecessor had, even if that was nothing
       become({}, true);
     }
     if (!opened) {
@@ -198,6 +199,9 @@ class DocumentUsers : public ProductLife {
     if (power_fails) {
       possible_ = undurable_;
       is_quiet_ = false;
+      nightly_->note_loss();
+    }
+    if (!existed) {
       nightly_->note_loss();
     }
     if (!existed && disk.identity_of(k_shop) && !is_among({}, possible_)) {

@@ -4,6 +4,7 @@
 VARVE_QUERY_SEEDS=N compares the answers on N archives.
 """
 
+import os
 import pathlib
 import random
 import shutil
@@ -188,6 +189,22 @@ class Answers(unittest.TestCase):
                 statement = form.format(few=f"uri in {tuple(chance.sample(uris, 8))}")
                 wanted = plain.execute(statement).fetchall()
                 self.assertCountEqual(sql(path, "duckdb", statement), wanted, statement)
+
+    def test_active_only_meets_no_damage_beyond_its_rows(self):
+        path = indexed(archive([post(n, n) for n in range(60)], 20, 400_000))
+        [(offset,)] = sql(path, "sqlite", """select "offset" from units where unit = 'block 1'""")
+        segment = min(path.glob("*.jss"))
+        before = segment.stat()
+        with segment.open("r+b") as file:
+            file.seek(offset + 50)
+            file.write(b"damage")
+        os.utime(segment, ns=(before.st_atime_ns, before.st_mtime_ns))  # the index stays in use
+        for table in ("posts", "log"):
+            self.assertEqual(sql(path, "sqlite", "--active-only", NEWEST.format(table, 1)), [(60,)])
+            run("sql", path, "--active-only", NEWEST.format(table, 21), code=2)
+        words = "export", "--to", "jsonl", path, "--active-only", "--limit"
+        self.assertEqual(cost_of(*words, 20)[0], list(range(1, 21)))
+        self.assertEqual(run(*words, 21, code=2).stdout.count("\n"), 21)
 
     def test_active_only_hides_the_same_rows_however_far_it_reads(self):
         for seed in SEEDS:

@@ -73,22 +73,25 @@ class DistinctDamage final : public FindingSink {
   std::set<std::tuple<std::string, std::uint64_t, std::string>> reported_;
 };
 
-// The mapper and sink of a scan. It passes each row on once the status of its account is known:
+// The mapper and sinks of a scan. It passes each row on once the status of its account is known:
 //
 // 1. Batches wait until they have enough records for one lookup.
 // 2. The accounts of those records are looked up, and the rows up to the next unknown one pass.
 // 3. If the caller keeps reading, all statuses are read in one pass, and no row waits any more.
-class StatusGate final : public BatchMapper, public BatchSink {
+//
+// Damage never overtakes a waiting row, because the caller may stop before it.
+class StatusGate final : public BatchMapper, public BatchSink, public FindingSink {
  public:
   // Returns the hidden ones among some accounts, or among all if it is given none.
   using Find = std::function<Result<HiddenAccounts>(const model::HiddenSet::Dids&)>;
 
-  // `next` reads `hidden`, which the gate fills. Both outlive it.
-  StatusGate(Find find, HiddenAccounts& hidden, BatchConversion& next, bool reverse,
-             std::uint64_t expected_rows)
+  // `next` reads `hidden`, which the gate fills. All references outlive it.
+  StatusGate(Find find, HiddenAccounts& hidden, BatchConversion& next, FindingSink& findings,
+             bool reverse, std::uint64_t expected_rows)
       : find_(std::move(find)),
         hidden_(hidden),
         next_(next),
+        findings_(findings),
         reverse_(reverse),
         records_per_lookup_(std::max(k_min_checked_records, with_spare_rows(expected_rows))) {}
 
@@ -104,6 +107,25 @@ class StatusGate final : public BatchMapper, public BatchSink {
   }
   model::ResumableSink* resumable_sink() override { return next_.resumable_sink(); }
 
+  void add(Finding finding) override {
+    if (finding.severity == Severity::error) {
+      if (!waiting_.empty() && next_.wants_more()) {
+        released_ = release(true);
+        stopped_before_damage_ = !next_.wants_more();
+      }
+      if (stopped_before_damage_) {
+        return;
+      }
+      reported_ = worse(reported_, finding.verdict);
+    }
+    findings_.add(std::move(finding));
+  }
+
+  // The scan's verdict, as far as the caller has read.
+  Verdict verdict_of(const ScanSummary& read) const {
+    return stopped_before_damage_ ? reported_ : read.verdict;
+  }
+
   Result<void> learn_all() {
     VARVE_ASSIGN(hidden_, find_({}));
     knows_all_ = true;
@@ -112,6 +134,9 @@ class StatusGate final : public BatchMapper, public BatchSink {
 
   // Passes rows on while the sink wants more. Without `all`, too few for a lookup keep waiting.
   Result<void> release(bool all) {
+    if (!released_) {
+      return released_;
+    }
     while (!waiting_.empty() && next_.wants_more()) {
       if (auto ready = take_known_rows()) {
         VARVE_TRY(next_.consume(*std::move(ready)));
@@ -197,12 +222,16 @@ class StatusGate final : public BatchMapper, public BatchSink {
   Find find_;
   HiddenAccounts& hidden_;  // the decoding threads read it only once knows_all_ is set
   BatchConversion& next_;
+  FindingSink& findings_;
   bool reverse_;
   std::uint64_t records_per_lookup_;
   unsigned lookups_ = 0;
   model::HiddenSet::Dids known_;
   std::atomic<bool> knows_all_ = false;
   std::deque<Batch> waiting_;
+  Result<void> released_;  // by add(), which cannot return a failure
+  Verdict reported_ = Verdict::clean;
+  bool stopped_before_damage_ = false;
 };
 
 }  // namespace
@@ -289,7 +318,7 @@ Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request,
     }
     return found;
   };
-  StatusGate gate(find, hidden, conversion, request.reverse, expected_rows);
+  StatusGate gate(find, hidden, conversion, distinct, request.reverse, expected_rows);
   // A follower's position must not get ahead of its rows, so those cannot wait.
   if (sink.resumable_sink() != nullptr || !may_need_few_statuses(request) || !is_indexed ||
       !is_indexed()) {
@@ -303,9 +332,9 @@ Result<ScanSummary> scan_active_log(StoreView& view, const ScanRequest& request,
   if (!log.columns.empty()) {
     log.columns.insert(log.columns.end(), {"seq", "kind", "did"});
   }
-  VARVE_ASSIGN(const ScanSummary read, view.scan(log, gate, distinct));
+  VARVE_ASSIGN(const ScanSummary read, view.scan(log, gate, gate));
   VARVE_TRY(gate.release(true));
-  summary.verdict = worse(summary.verdict, read.verdict);
+  summary.verdict = worse(summary.verdict, gate.verdict_of(read));
   hidden.report_damage(findings, summary);
   return summary;
 }

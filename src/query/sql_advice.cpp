@@ -208,33 +208,67 @@ std::string_view choices_of(const std::string& name, const std::vector<const Tab
   return choices;
 }
 
+// Whether the name ends a result column that lacks its AS, as in `select 'post' kind from`.
+bool is_bare_alias(const SqlTokens& tokens, std::size_t at) {
+  const SqlToken& previous = tokens.before(at);
+  return tokens[at + 1].is({",", ")", "from", "union"}) &&
+         (previous.kind != SqlToken::Kind::sign || previous.is({")"})) &&
+         !previous.is({"select", "distinct", "all", "by", "from", "join", "is", "not", "in"});
+}
+
+// The names that the statement gives to values of its own.
 std::set<std::string> aliases_in(const SqlTokens& tokens) {
   std::set<std::string> aliases;
   for (std::size_t at = 0; at < tokens.size(); ++at) {
-    aliases.insert(tokens.before(at).is({"as"}) ? tokens[at].value : "");
+    if (tokens.before(at).is({"as"}) || is_bare_alias(tokens, at)) {
+      aliases.insert(tokens[at].value);
+    }
+    // with t(kind, n) as (...)
+    if (tokens[at].is({")"}) && tokens[at + 1].is({"as"}) &&
+        tokens[at + 2].is({"(", "not", "materialized"})) {
+      for (std::size_t back = 1; back <= at && !tokens.before(at, back).is({"("}); ++back) {
+        aliases.insert(tokens.before(at, back).value);
+      }
+    }
   }
   return aliases;
+}
+
+// Whether the statement may add a row with a text that it compares, as `union select 'total'` does.
+bool may_add_value(const SqlTokens& tokens, const std::string& text) {
+  std::size_t uses = 0;
+  for (std::size_t at = 0; at < tokens.size(); ++at) {
+    uses += tokens[at].kind == SqlToken::Kind::text && tokens[at].value == text ? 1U : 0U;
+  }
+  return uses > 1 && (tokens.has_name("union") || tokens.has_name("values"));
 }
 
 // The warning for a statement that searches text and knows only one apostrophe, or "".
 std::string doubt_of_apostrophe(const SqlTokens& tokens) {
   bool searches = false;
+  bool in_search = false;  // or in a list of values, which may be the words to search for
+  bool seeks_apostrophe = false;
   bool has_plain = false;
   bool has_curly = false;
   for (std::size_t at = 0; at < tokens.size(); ++at) {
-    searches = searches || tokens[at].is({"icontains", "contains", "instr", "strpos", "like",
-                                          "ilike", "glob", "regexp_matches"});
+    const bool begins_search = tokens[at].is(
+        {"icontains", "contains", "instr", "strpos", "like", "ilike", "glob", "regexp_matches"});
+    searches = searches || begins_search;
+    in_search = begins_search || tokens[at].is({"values", "json_each", "unnest"}) ||
+                (in_search && !tokens[at].is({"and", "or", "then", "select", "from", "where",
+                                              "group", "order"}));
     std::string text = tokens[at].kind == SqlToken::Kind::text ? tokens[at].value : "";
     if (tokens.before(at, 2).is({"unhex"})) {  // see take_text_constant()
       text = base::as_text(base::from_hex(text).value_or(base::Bytes()));
     }
     const bool is_code = tokens.before(at, 2).is({"char", "chr"});
-    has_plain =
-        has_plain || text.contains(k_plain_apostrophe) || (is_code && tokens[at].is({"39"}));
-    has_curly =
-        has_curly || text.contains(k_curly_apostrophe) || (is_code && tokens[at].is({"8217"}));
+    const bool is_plain = text.contains(k_plain_apostrophe) || (is_code && tokens[at].is({"39"}));
+    const bool is_curly = text.contains(k_curly_apostrophe) || (is_code && tokens[at].is({"8217"}));
+    has_plain = has_plain || is_plain;
+    has_curly = has_curly || is_curly;
+    seeks_apostrophe = seeks_apostrophe || (in_search && (is_plain || is_curly));
   }
-  if (!searches || has_plain == has_curly) {
+  if (!searches || !seeks_apostrophe || has_plain == has_curly) {
     return "";
   }
   return fmt::format(
@@ -370,8 +404,9 @@ std::vector<std::string> impossible_values(std::string_view statement, SqlEngine
       continue;
     }
     const ComparedTexts compared = compared_texts(tokens, at);
-    const auto odd = std::ranges::find_if(
-        compared.texts, [&](const std::string& text) { return !base::lists_word(choices, text); });
+    const auto odd = std::ranges::find_if(compared.texts, [&](const std::string& text) {
+      return !base::lists_word(choices, text) && !may_add_value(tokens, text);
+    });
     if (odd != compared.texts.end() && !compared.is_pattern) {
       auto values = base::split_words(choices);
       std::erase(values, "commit");  // only the filter takes it, which doubt_of_column() explains

@@ -97,6 +97,22 @@ class Text(unittest.TestCase):
         said = warnings_of("select 1 from state where args like '%x%'", store=varve.open(jobs))
         self.assertIn("args_json", said[0])
 
+    def test_the_values_that_a_statement_makes_cause_no_warning(self):
+        for engine, statement in itertools.product(
+            ENGINES,
+            [
+                "select 1 from (select 'post' kind from log) where kind = 'post'",
+                "select 1 from (select upper(kind) kind, seq from log) where kind = 'CREATE'",
+                "with t(kind, n) as (select 'post', seq from log) "
+                "select n from t where kind = 'post'",
+                "select 1 from (select kind from log union select 'all') where kind = 'all'",
+                "select did || '''s post' from posts where icontains(text, 'kitchen')",
+            ],
+        ):
+            self.assertEqual(run("sql", "--engine", engine, PATH, statement).stderr, "", statement)
+        wrong = "select kind, 'post' from log where kind = 'post' group by kind, 2"
+        self.assertIn("no row has", run("sql", PATH, wrong).stderr)
+
     def test_a_state_that_no_job_can_have_warns(self):
         varve.create(jobs := scratch() / "jobs", "tay")
         for engine in ENGINES:

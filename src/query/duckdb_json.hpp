@@ -8,6 +8,7 @@
 #include <optional>
 #include <string_view>
 #include <vector>
+#include "base/json_parsed.hpp"
 
 namespace varve::query {
 
@@ -17,7 +18,7 @@ using PlanMember = simdjson::simdjson_result<PlanNode>;
 template <class T>
 std::optional<T> plan_value(PlanMember member) {
   T value{};
-  return member.get(value) == simdjson::SUCCESS ? std::optional(value) : std::nullopt;
+  return base::parsed(member.get(value)) == simdjson::SUCCESS ? std::optional(value) : std::nullopt;
 }
 
 inline std::string_view plan_text(PlanMember member) {

@@ -9,7 +9,6 @@
 #include <set>
 #include <string>
 #include <utility>
-#include "base/json_parsed.hpp"
 
 #include "query/duckdb_json.hpp"
 
@@ -363,18 +362,12 @@ bool has_text(PlanNode node, std::string_view part) {
                              [&](PlanNode child) { return has_text(child, part); });
 }
 
-std::vector<PlanNode> parse_plans(simdjson::dom::parser& parser, std::string_view text) {
-  const auto root = parser.parse(text.data(), text.size());
-  base::parsed(root.error());
-  return plan_list(root["plans"]);
-}
-
 }  // namespace
 
 std::string plan_without_names(std::string_view plan) {
   simdjson::dom::parser parser;
   std::string out;
-  for (const PlanNode root : parse_plans(parser, plan)) {
+  for (const PlanNode root : plan_list(parser.parse(plan.data(), plan.size())["plans"])) {
     append_without_names(root, out);
   }
   return out;
@@ -382,20 +375,20 @@ std::string plan_without_names(std::string_view plan) {
 
 bool plan_has_text(std::string_view plan, std::string_view part) {
   simdjson::dom::parser parser;
-  return std::ranges::any_of(parse_plans(parser, plan),
+  return std::ranges::any_of(plan_list(parser.parse(plan.data(), plan.size())["plans"]),
                              [&](PlanNode root) { return has_text(root, part); });
 }
 
 bool is_duckdb_plan(std::string_view plan) {
   simdjson::dom::parser parser;
-  return parse_plans(parser, plan).size() == 1;
+  return plan_list(parser.parse(plan.data(), plan.size())["plans"]).size() == 1;
 }
 
 std::optional<TableUse> use_in_plan(std::string_view plan, std::string_view table,
                                     const TableShape& shape) {
   simdjson::dom::parser parser;
   std::vector<PlanPath> scans;
-  for (const PlanNode root : parse_plans(parser, plan)) {
+  for (const PlanNode root : plan_list(parser.parse(plan.data(), plan.size())["plans"])) {
     scans = find_scans(root, table);
   }
   if (scans.empty()) {

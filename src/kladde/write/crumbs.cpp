@@ -64,8 +64,8 @@ CrumbRun run_around(Id id, const FragmentList& fragments, std::uint64_t at, std:
 // A flush stores scattered writes in the order of their offsets, so the crumbs of one long stretch
 // share few table pages. Each of these is read once and then is free, as are the data pages. Short
 // runs all over the allocation would read a page for nearly every crumb, and free none.
-std::uint64_t sweep(Id id, const FragmentList& fragments, std::span<const std::uint32_t> writes,
-                    std::vector<CrumbRun>& out) {
+std::uint64_t sweep_crumbs(Id id, const FragmentList& fragments,
+                           std::span<const std::uint32_t> writes, std::vector<CrumbRun>& out) {
   const std::size_t pages = std::min(writes.size() / k_writes_per_swept_page, k_max_swept_pages);
   if (pages < k_min_swept_pages) {
     return 0;
@@ -151,7 +151,7 @@ std::vector<CrumbRun> crumbs_beside_news(const StoreCore& store, std::uint64_t b
             writes.push_back(at);
           }
         });
-    budget -= std::min(budget, sweep(id, fragments, writes, out));
+    budget -= std::min(budget, sweep_crumbs(id, fragments, writes, out));
     std::uint64_t done = 0;
     for (std::size_t i = 0; i < writes.size(); ++i) {
       const std::uint64_t last =

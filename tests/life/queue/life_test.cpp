@@ -17,7 +17,9 @@ struct Announcement {
     for (const Json& one : consequences.is_null() ? Json::Array() : *consequences.as_array()) {
       const std::string code = text_at(one, "code");
       count[code] = text_at(one, "bound") == "at_least" ? UINT64_MAX : *number_at(one, "count");
-      harms_jobs = harms_jobs || (text_at(one, "harm") != "none" && code != "policy_changes");
+      // What only a backup shows was lost before, which run_the_command() checks.
+      harms_jobs = harms_jobs || (text_at(one, "harm") != "none" && code != "policy_changes" &&
+                                  code != "backup_has_more");
       // A job that comes from a backup is also listed under its fate, if that is any harm.
       const Json::Array* const items = json_at(one, "items").as_array();
       if (items != nullptr && code != "jobs_recovered") {
@@ -204,6 +206,10 @@ class QueueLife final : public FaultyQueue {
     VARVE_RULE(repair_works,
                !run.had_backups || has_lost_retention_ || !told.count.contains("retention_lost"),
                "a backup has the retention: " + run.printed.text());
+    VARVE_RULE(loss_is_told,
+               !run.printed.says("has records that the store lacks") || is_end_cut_ ||
+                   nightly_.precedes_loss(backups().back()),
+               "nothing is lost: " + run.printed.text());
     told.is_of_repair = true;
     told.claims_no_harm = run.claims_no_harm();
     told.keeps_untouched = !run.discards_newer() && !run.takes_unproven();
@@ -520,6 +526,10 @@ TEST(RareQueueLife, AJobThatReturnsUnderAnOldHoldIsListed) {
 TEST(RareQueueLife, ATieGoesToTheWayThatKeepsMore) {
   run_life(queue_plan(), 940198, "damage to a side file", true);
   run_life(queue_plan(), 940030, "consent to unproven data", true);
+}
+
+TEST(RareQueueLife, ALossThatOnlyABackupShowsIsInThePlan) {
+  run_life(queue_plan(), 950074, "repair by fill", true);
 }
 
 }  // namespace

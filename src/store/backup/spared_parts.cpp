@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/backup/spared_parts.hpp"
 
+#include <optional>
 #include <utility>
 
 #include "engine/backup/side_files.hpp"
+#include "engine/fill/fill_rules.hpp"
 #include "engine/function_sink.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
@@ -11,6 +13,25 @@
 #include "store/backup/backup_directory.hpp"
 
 namespace varve::store {
+
+namespace {
+
+// False if either cannot be read, or is too large for a side file.
+bool are_equal_side_files(io::FileSystem& files, const std::string& one, const std::string& other) {
+  constexpr std::uint64_t k_max_bytes = std::uint64_t{1} << 20;
+  const auto content = [&files](const std::string& path) -> std::optional<base::Bytes> {
+    const auto file = model::FileBytes::open(files, path);
+    if (!file || !file->read || file->size > k_max_bytes) {
+      return std::nullopt;
+    }
+    base::Bytes bytes(file->size);
+    return file->read(bytes, 0) ? std::optional(bytes) : std::nullopt;
+  };
+  const auto first = content(one);
+  return first && first == content(other);
+}
+
+}  // namespace
 
 SparedParts::SparedParts(const Format& format, io::FileSystem& files, OpenOptions options,
                          std::string newest)
@@ -77,6 +98,10 @@ Result<void> SparedParts::add_older(const std::string& copy, BackupFacts& facts)
   }
   VARVE_ASSIGN(const Parts damaged, damaged_parts(copy));
   std::erase_if(wanted_, [&](const Parts::value_type& part) {
+    if (!facts.verified && part.second != "." &&
+        are_equal_side_files(files_, io::join(copy, part.second), io::join(newest_, part.second))) {
+      return false;
+    }
     const bool has_it =
         !damaged.contains(part.first) && (part.second == "." || present.contains(part.second));
     if (has_it) {

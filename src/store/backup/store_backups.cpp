@@ -98,6 +98,22 @@ Result<model::Kinship> kinship_by_format(const Format& format, io::FileSystem& f
   return backwards == contained ? model::Kinship::ahead : model::Kinship::unknown;
 }
 
+// The options that read both stores with the key that only one of them has, if that is so.
+std::optional<OpenOptions> with_lone_key(const Format& format, io::FileSystem& files,
+                                         const std::string& one, const std::string& other,
+                                         OpenOptions options) {
+  const model::OutsideKey& key = format.descriptor().outside_key;
+  if (key.file.empty() || options.options.contains(std::string(key.option))) {
+    return std::nullopt;
+  }
+  const bool is_in_one = files.identity_of(io::join(one, key.file)).has_value();
+  if (is_in_one == files.identity_of(io::join(other, key.file)).has_value()) {
+    return std::nullopt;
+  }
+  options.options.emplace(key.option, io::join(is_in_one ? one : other, key.file));
+  return options;
+}
+
 // The salvage of a document counts its epochs from the start again, even if it has lost nothing.
 bool has_new_history(const Format& format, io::FileSystem& files, const std::string& store,
                      const StoreBackup& backup) {
@@ -144,7 +160,12 @@ Result<model::Kinship> kinship_of(const Format& format, io::FileSystem& files,
     return model::Kinship::unknown;
   }
   if (!model::CursorMaker(format, (*copy)->schema(Face::log)).counts_rows()) {
-    return model::kinship_of(format, **copy, **own, options);
+    VARVE_ASSIGN(const model::Kinship kinship, model::kinship_of(format, **copy, **own, options));
+    // A record that only one of the two can decrypt looks like another record.
+    const auto keyed = with_lone_key(format, files, store, backup.path, options);
+    return kinship == model::Kinship::parted && keyed
+               ? kinship_of(format, files, store, backup, *keyed).value_or(kinship)
+               : kinship;
   }
   const auto found = kinship_by_format(format, files, store, backup.path, options);
   if (found == model::Kinship::parted && has_new_history(format, files, store, backup)) {

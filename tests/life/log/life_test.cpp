@@ -156,6 +156,14 @@ TEST(RareLogLife, PruningNoticesASecondRepairWithinOneSecond) {
   run_life(log_life_plan(), 210, "pruning after a repair without a loss");
 }
 
+TEST(RareLogLife, ADamagedBackupIsNotKeptForAPlaceThatTheLogHas) {
+  run_life(log_life_plan(), 950142, "pruning after a repair without a loss");
+}
+
+TEST(RareLogLife, ARepairFinishesTheTornBackupThatItRestores) {
+  run_life(log_life_plan(), 920080, "repair by restore", true);
+}
+
 TEST(RareLogLife, AnEmptyLogHasAReserve) {
   run_life(log_life_plan(), 298, "truncate during full disk");
 }

@@ -97,6 +97,7 @@ Result<bool> FilledStore::fill_side_files(FillWork& work, Accept accept) {
     }
     if (action == SideFileAction::doubt) {
       offer.proof = Proof::may_have_changed;
+      offer.note = side.file + " is that of the copy, so the records dropped since then come back";
     } else if (action == SideFileAction::take_if_related) {
       VARVE_ASSIGN(offer.proof, prove_by_shared_record(work, offer));
     }

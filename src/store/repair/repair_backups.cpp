@@ -13,6 +13,7 @@
 #include "base/shell_word.hpp"
 #include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/intent.hpp"
 #include "engine/backup/replacement_marks.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/other_reading.hpp"
@@ -20,6 +21,7 @@
 #include "io/join.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/backup_series.hpp"
+#include "store/backup/compare_copies.hpp"
 
 namespace varve::store {
 
@@ -205,6 +207,39 @@ std::unexpected<Error> refuse_lost_records(const std::string& store, const Store
                   ", and no repair can put them back among its newer ones; nothing was changed. "
                   "Keep that backup, and read them from there",
               store);
+}
+
+std::vector<Consequence> warn_of_removals(const Format& format, io::FileSystem& files,
+                                          const std::string& store,
+                                          std::span<const StoreBackup> backups,
+                                          const OpenOptions& options) {
+  std::vector<Consequence> warnings;
+  const auto newest = std::ranges::find(backups, true, &StoreBackup::verified);
+  if (newest == backups.end()) {
+    return warnings;
+  }
+  const auto then = model::read_recorded_marks(files, io::split_path(newest->path).parent);
+  const auto now =
+      model::read_marks(format.descriptor().entries, files, model::absolute_origin(files, store));
+  if (newest->replaced_since && then && now && !model::replacements_between(*then, *now).repaired &&
+      compare_copies(format, files, newest->path, store, options, {}) == model::Succession::lost) {
+    warnings.push_back(
+        {"store_replaced", Consequence::Harm::none, Consequence::Bound::at_least, 0,
+         fmt::format(
+             "the store was created again or replaced after its last backup, and lacks "
+             "records of it; unless that is intended, run `varve restore {} -o {} --replace`",
+             base::shell_word(newest->path), base::shell_word(store))});
+  }
+  for (const model::IntentChange& change :
+       model::intent_changes(format, files, newest->path, store)) {
+    if (change.kind == model::IntentChange::Kind::consumer_returns) {
+      warnings.push_back({"follow_up", Consequence::Harm::none, Consequence::Bound::exact, 1,
+                          "the log has lost the consumer " + change.name +
+                              " since its last backup; unless you removed it, start it before the "
+                              "writer drops any records"});
+    }
+  }
+  return warnings;
 }
 
 const Format* format_of_backups(std::span<const Format* const> formats, io::FileSystem& files,

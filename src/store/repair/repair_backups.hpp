@@ -42,6 +42,14 @@ Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::Fi
                                                     std::vector<Consequence>& passed_over);
 std::unexpected<Error> refuse_lost_records(const std::string& store, const StoreBackup& backup);
 
+// Warns of what a store that verifies lacks of its newest good backup, although that may be
+// intended: consumers, or records if other files have taken its place and no repair has kept an
+// original.
+std::vector<Consequence> warn_of_removals(const Format& format, io::FileSystem& files,
+                                          const std::string& store,
+                                          std::span<const StoreBackup> backups,
+                                          const OpenOptions& options);
+
 // For a store that is too damaged to be detected: the format of the backups that were made from its
 // path, or null.
 const Format* format_of_backups(std::span<const Format* const> formats, io::FileSystem& files,

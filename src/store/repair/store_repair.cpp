@@ -114,6 +114,12 @@ class StoreRepair {
     VARVE_TRY(make_plan());
     plan_rewinds();
     plan_for_other_files();
+    if (report_.method != RepairMethod::restore && report_.harm() < Harm::lost &&
+        !are_backups_doubtful_ &&
+        (!trial_ || trial_->source->outcome().verdict == Verdict::clean)) {
+      std::ranges::move(warn_of_removals(format_, files_, path_, backups_, open_),
+                        std::back_inserter(report_.consequences));
+    }
     std::ranges::move(passed_over_, std::back_inserter(report_.consequences));
     if (report_.method == RepairMethod::none) {
       return std::move(report_);

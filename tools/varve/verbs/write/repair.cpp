@@ -82,7 +82,7 @@ std::string risks_text(const Session& session, const RepairReport& plan) {
   if (is_store_missing(plan)) {
     out += plan_line(session, "Refuse if the store was moved, or if its volume is not mounted.");
   } else if (plan.needs.discard_newer && plan.method != RepairMethod::restore &&
-             plan.format != "kladde") {
+             std::ranges::count(plan.consequences, "changes_undone", &Consequence::code) == 0) {
     out += plan_line(session, "This may discard intact records, which stay in the original.");
   } else if (plan.needs.discard_newer) {
     out += plan_line(session, plan.method == RepairMethod::restore

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// `repair` warns of what a clean store lacks of its backup, even if that may be intended.
+#include <gmock/gmock.h>
+
+#include "tests/backup/backed_up_store.hpp"
+#include "varve/arena_consumer.hpp"
+#include "varve/repair.hpp"
+
+namespace varve::test {
+namespace {
+
+std::string plan_as_json(BackedUpStore& store) {
+  RepairRequest request;
+  request.backups = "/backups";
+  request.dry_run = true;
+  request.files = &store.disk;
+  request.environment = &store.environment;
+  request.threads = 1;
+  return to_json(done(repair(FillStore::k_path, request))).text();
+}
+
+TEST(RepairOfACleanStore, WarnsIfAnOlderCopyHasTakenItsPlace) {
+  for (const char* const kind : {"log", "tay2", "jss", "kladde"}) {
+    SCOPED_TRACE(kind);
+    BackedUpStore store(kind);
+    const std::string older = store.night(2);
+    store.append(3);
+    store.restore(store.night(2) + "/store");
+    EXPECT_THAT(plan_as_json(store), ::testing::HasSubstr(R"("consequences":[])"));
+    store.restore(older + "/store");
+    EXPECT_THAT(plan_as_json(store), ::testing::HasSubstr("store_replaced"));
+  }
+}
+
+TEST(RepairOfACleanStore, NamesAConsumerThatOnlyTheBackupHas) {
+  BackedUpStore log("log");
+  done(arena::Consumer::open(log.disk, FillStore::k_path, "audit"));
+  log.night();
+  done(log.disk.erase(log.path_of("consumers")));
+  EXPECT_THAT(plan_as_json(log), ::testing::HasSubstr("lost the consumer audit"));
+}
+
+}  // namespace
+}  // namespace varve::test

@@ -32,6 +32,7 @@ struct FeedOptions {
   serve::RecordOptions record;
   // Without tables, it has all that its lexicons define.
   exports::DatabaseOptions database;
+  bool accepts_gaps = false;  // each counts as closed after one more attempt
 };
 
 // Any thread may read these during a run.

@@ -59,9 +59,7 @@ Result<bool> has_lost_start(const io::Directory& directory, const model::LogExte
          std::ranges::none_of(listed, lists_start);
 }
 
-Result<std::vector<std::string>> ask_until(
-    const std::function<bool()>& stop,
-    const std::function<Result<std::vector<std::string>>()>& ask) {
+auto ask_until(const std::function<bool()>& stop, const auto& ask) -> decltype(ask()) {
   try {
     const base::InterruptScope scope(stop);
     const base::Interruptible allowed(true);
@@ -73,12 +71,12 @@ Result<std::vector<std::string>> ask_until(
 
 }  // namespace
 
-GapKeeper::GapKeeper(serve::RecordWorld& world, ArchiveHome& home,
-                     const exports::DatabaseOptions& database, SegmentCheck& check,
-                     FeedCounters& counters)
+GapKeeper::GapKeeper(serve::RecordWorld& world, ArchiveHome& home, const FeedOptions& options,
+                     SegmentCheck& check, FeedCounters& counters)
     : world_(world),
       home_(home),
-      database_(database),
+      database_(options.database),
+      accepts_gaps_(options.accepts_gaps),
       check_(check),
       counters_(counters),
       inherited_seq_(home.note().inherited_seq),
@@ -314,8 +312,11 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
   std::vector<std::string> closed;
   {
     const base::MutexLock lock(mutex_);
-    const std::int64_t complete_since_us =
+    std::int64_t complete_since_us =
         taken_.needs_listing && !result.was_listed ? INT64_MAX : result.complete_since_us;
+    if (accepts_gaps_) {
+      complete_since_us = INT64_MIN;
+    }
     for (const OpenGap& gap : taken_.gaps) {
       tried_gaps_.insert(gap.key);
       if (gap.span.since_us >= complete_since_us) {
@@ -360,6 +361,18 @@ Result<std::vector<std::string>> GapKeeper::records_before(const serve::AccountT
 
 Result<std::vector<std::string>> GapKeeper::stored_accounts(const std::function<bool()>& stop) {
   return ask_until(stop, [this] { return exports::stored_accounts(world_.files, database_); });
+}
+
+Result<std::vector<serve::ReadAccount>> GapKeeper::read_accounts(
+    const std::vector<std::string>& dids, const std::function<bool()>& stop) {
+  const auto ask = [&] { return exports::account_states(world_.files, database_, dids); };
+  VARVE_ASSIGN(const auto states, ask_until(stop, ask));
+  std::vector<serve::ReadAccount> accounts;
+  accounts.reserve(states.size());
+  for (const auto& [did, state] : states) {
+    accounts.push_back({did, state.rev, state.is_hidden});
+  }
+  return accounts;
 }
 
 }  // namespace varve::feed

@@ -36,7 +36,7 @@ namespace varve::feed {
 class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrders {
  public:
   // The references outlive the object.
-  GapKeeper(serve::RecordWorld& world, ArchiveHome& home, const exports::DatabaseOptions& database,
+  GapKeeper(serve::RecordWorld& world, ArchiveHome& home, const FeedOptions& options,
             SegmentCheck& check, FeedCounters& counters);
 
   // Usually costs one stat call. For one thread. After a failure the next call tries again.
@@ -61,6 +61,8 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   Result<std::vector<std::string>> records_before(const serve::AccountTimes& cuts,
                                                   const std::function<bool()>& stop) override;
   Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& stop) override;
+  Result<std::vector<serve::ReadAccount>> read_accounts(const std::vector<std::string>& dids,
+                                                        const std::function<bool()>& stop) override;
 
  private:
   struct OpenGap {
@@ -87,6 +89,7 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   serve::RecordWorld& world_;
   ArchiveHome& home_;
   const exports::DatabaseOptions& database_;
+  const bool accepts_gaps_;
   SegmentCheck& check_;
   FeedCounters& counters_;
   const std::uint64_t inherited_seq_;

@@ -50,7 +50,7 @@ Round::Round(const Parts& parts)
       record_(options_.record),
       database_(options_.database),
       check_(world_, home_),
-      gaps_(world_, home_, database_, check_, counters_),
+      gaps_(world_, home_, options_, check_, counters_),
       recorder_heartbeat_(counters_.record.heartbeat),
       maintenance_failures_(counters_.record.maintenance_failures) {
   const Settings settings = home_.note().settings;

@@ -37,6 +37,22 @@ std::string reason_text(const Error& error) {
   return text;
 }
 
+Result<void> survey_reader(
+    RepairOrders& reader,
+    const std::map<std::string_view, std::shared_ptr<AccountListing>>& listings,
+    const BackgroundStep::Stop& stop) {
+  std::vector<std::string> dids;
+  dids.reserve(listings.size());
+  for (const auto& [did, listing] : listings) {
+    dids.emplace_back(did);
+  }
+  VARVE_ASSIGN(const auto known, reader.read_accounts(dids, stop));
+  for (const ReadAccount& account : known) {
+    listings.at(account.did)->add_read(account.rev, account.is_hidden);
+  }
+  return {};
+}
+
 // Changes sets of collections, so that the accounts which have shared one still do.
 class SharedSetChange {
  public:
@@ -272,9 +288,15 @@ void AccountHistory::begin_survey() {
     return Result<void>();
   };
   survey_ = std::move(survey);
-  survey_->step.start(world_, [this, rows, take](const BackgroundStep::Stop& stop) {
-    return archive_.read(rows, each_row_until(stop, take));
-  });
+  RepairOrders* const reader = compares_reader_ ? options_.orders : nullptr;
+  survey_->step.start(world_,
+                      [this, rows, take, reader, &listings = survey_->listings](
+                          const BackgroundStep::Stop& stop) -> Result<void> {
+                        if (reader != nullptr) {
+                          VARVE_TRY(survey_reader(*reader, listings, stop));
+                        }
+                        return archive_.read(rows, each_row_until(stop, take));
+                      });
 }
 
 Result<void> AccountHistory::continue_survey() {

@@ -47,6 +47,11 @@ class AccountListing final : public Inquiry {
 
   // Takes the account's rows up to `after_seq` in order, before the first question.
   void add_recorded(const jss::Event& row);
+  // What a reader has had. Call it first, because the archive's status is the later one.
+  void add_read(std::string_view read_rev, bool is_hidden) {
+    recorded_.rev = revision_of(read_rev);
+    recorded_.is_hidden = is_hidden;
+  }
   const RecordedAccount& recorded() const { return recorded_; }
 
   Result<Question> question() const override;

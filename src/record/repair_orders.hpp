@@ -33,6 +33,13 @@ struct RepairResult {
 
 using AccountTimes = std::map<std::string, std::int64_t, std::less<>>;  // by DID
 
+// What a reader knows of an account, which the archive may have lost.
+struct ReadAccount {
+  std::string did;
+  std::string rev;  // the highest; may be empty
+  bool is_hidden = false;
+};
+
 class RepairOrders {
  public:
   virtual ~RepairOrders() = default;
@@ -48,9 +55,10 @@ class RepairOrders {
   virtual Result<std::vector<std::string>> records_before(const AccountTimes& cuts,
                                                           const std::function<bool()>& stop) = 0;
   // The DIDs of all records that a reader has. It may wait likewise.
-  virtual Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& /*stop*/) {
-    return {};
-  }
+  virtual Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& stop) = 0;
+  // Those of `dids` that it knows. It may wait likewise.
+  virtual Result<std::vector<ReadAccount>> read_accounts(const std::vector<std::string>& dids,
+                                                         const std::function<bool()>& stop) = 0;
 };
 
 }  // namespace varve::serve

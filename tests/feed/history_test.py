@@ -12,7 +12,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "accounts"))
 from mock_network import Network, refusal  # noqa: E402
 from mock_stream import Stream  # noqa: E402
-from recording import RecordTest, varve  # noqa: E402
+from recording import RecordTest, varve, wait_until  # noqa: E402
 
 POST, LIKE = "app.bsky.feed.post", "app.bsky.feed.like"
 WEEK_US = 7 * 86400 * 10**6
@@ -93,6 +93,45 @@ class History(RecordTest):
         self.bob.server.hook = lambda _: None
         self.history()
         self.assertEqual((self.posts(), self.sql("select count(*) from varve_gaps")), ("cd", [0]))
+
+    def test_the_database_shows_a_stale_server_and_a_gap_can_be_accepted(self):
+        self.history()
+        old_rev = self.ada.rev
+        self.ada.put(POST, "d", {"text": "d"})
+        self.bob.set_status("takendown")
+        self.history()
+        shutil.rmtree(self.archive)
+        self.stream = self.listen(Stream(self.network))
+        self.assertNotIn("open gap", self.history())  # the database hides that account
+        shutil.rmtree(self.archive)
+        del self.ada.records[POST]["d"]
+        self.ada.rev = old_rev
+        self.assertRegex(self.history(code=75), "(?s)is stale.*1 open gap")
+        self.assertEqual(self.posts(), "abcdx")
+        self.feed("--accept-gaps")
+        self.assertEqual(self.sql("select count(*) from varve_gaps"), [0])
+
+    def test_a_new_column_revives_no_row(self):
+        self.history("--columns", "text")
+        self.sql("delete from posts where text = 'a'")
+        self.history("--columns", "text,created_at")
+        self.assertEqual(self.posts(), "bcx")
+
+    def test_a_new_database_gets_the_history_that_has_expired(self):
+        self.history()
+        feed = self.start("feed", self.stream.url, "-o", self.database, "--table", "posts",
+                          "--keep", "1s")
+
+        def has_expired():
+            feed.check_running()
+            self.ada.put(POST, "e", {"text": "e"})
+            return not (self.archive / "seg_0000000000.jss").exists()
+
+        wait_until(has_expired)
+        feed.stop()
+        self.database.unlink()
+        self.history("--keep", "all")
+        self.assertEqual(self.posts(), "abcex")
 
 
 if __name__ == "__main__":

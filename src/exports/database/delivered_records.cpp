@@ -21,14 +21,17 @@ constexpr std::size_t k_max_delivered_uri_bytes = 2600;
 
 Result<void> DeliveredRecords::open() {
   VARVE_ASSIGN(exists_, layout_.has_own(database_, k_delivered_table));
+  if (exists_) {
+    VARVE_TRY(layout_.prepare_own(database_, k_revisions_table, "did text primary key, rev text",
+                                  "(did)"));
+  }
   return {};
 }
 
 Result<void> DeliveredRecords::create() {
   VARVE_TRY(layout_.prepare_own(database_, k_delivered_table,
                                 "uri text primary key, did text not null, cid text", "(did)"));
-  exists_ = true;
-  return {};
+  return open();
 }
 
 Result<void> DeliveredRecords::add(const Table& table, std::span<const SqlRow> rows) {
@@ -49,6 +52,29 @@ Result<void> DeliveredRecords::add(const Table& table, std::span<const SqlRow> r
       {"on conflict (uri) do update set cid = excluded.cid where " + differs, differs});
 }
 
+Result<void> DeliveredRecords::add_revisions(
+    const std::map<std::string, std::string, std::less<>>& revisions) {
+  if (!exists_ || revisions.empty()) {
+    return {};
+  }
+  const Schema schema{{{.name = "did"}, {.name = "rev"}}};
+  BatchBuilder builder(schema);
+  Batch batch;
+  std::vector<SqlRow> rows;
+  for (const auto& [did, rev] : revisions) {
+    if (did.size() <= k_max_delivered_uri_bytes) {
+      builder.add_bytes(0, did);
+      builder.add_bytes(1, rev);
+      builder.end_row();
+      rows.push_back({&batch, rows.size()});
+    }
+  }
+  batch = builder.finish();
+  return database_.insert(
+      {layout_.own_name(k_revisions_table), {{"did", SqlType::key, 0}, {"rev", SqlType::key, 1}}},
+      rows, {"on conflict (did) do update set rev = excluded.rev where t.rev < excluded.rev"});
+}
+
 Result<void> DeliveredRecords::start(const Table& table) {
   if (!exists_) {
     return {};
@@ -66,22 +92,23 @@ Result<void> DeliveredRecords::start(const Table& table) {
   return {};
 }
 
-Result<void> DeliveredRecords::remove(const char* column, std::span<const std::string> keys) {
+Result<void> DeliveredRecords::remove(std::string_view table, const char* column,
+                                      std::span<const std::string> keys) {
   if (exists_ && !keys.empty()) {
-    VARVE_TRY(
-        database_.for_keys(fmt::format("delete from {} where {} {}", layout_.own(k_delivered_table),
-                                       column, database_.dialect().is_key),
-                           keys));
+    VARVE_TRY(database_.for_keys(fmt::format("delete from {} where {} {}", layout_.own(table),
+                                             column, database_.dialect().is_key),
+                                 keys));
   }
   return {};
 }
 
 Result<void> DeliveredRecords::remove_records(std::span<const std::string> uris) {
-  return remove("uri", uris);
+  return remove(k_delivered_table, "uri", uris);
 }
 
 Result<void> DeliveredRecords::remove_accounts(std::span<const std::string> dids) {
-  return remove("did", dids);
+  VARVE_TRY(remove(k_revisions_table, "did", dids));
+  return remove(k_delivered_table, "did", dids);
 }
 
 Result<Database::Texts> DeliveredRecords::leave_out_deleted(const Table& table,

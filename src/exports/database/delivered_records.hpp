@@ -3,9 +3,10 @@
 //
 // A listing of an account has no times. Only this table then distinguishes a record that the
 // database has missed from a row that the application has deleted. Once it exists, every exporter
-// maintains it.
+// maintains it, and varve_revisions, with which a stale server shows even if the archive is lost.
 #pragma once
 
+#include <map>
 #include <span>
 #include <string>
 #include <vector>
@@ -13,6 +14,8 @@
 #include "exports/database/layout.hpp"
 
 namespace varve::exports {
+
+inline constexpr std::string_view k_revisions_table = "varve_revisions";
 
 // All calls run in the caller's transaction. Without the table, they change nothing. Both arguments
 // outlive the object.
@@ -29,6 +32,8 @@ class DeliveredRecords {
   Result<void> create();
 
   Result<void> add(const Table& table, std::span<const SqlRow> rows);
+  // Keeps the highest revision of each DID.
+  Result<void> add_revisions(const std::map<std::string, std::string, std::less<>>& revisions);
   // Replaces the entries of the table's collection with the rows that the table has.
   Result<void> start(const Table& table);
   Result<void> remove_records(std::span<const std::string> uris);
@@ -37,7 +42,8 @@ class DeliveredRecords {
   Result<Database::Texts> leave_out_deleted(const Table& table, std::vector<SqlRow>& rows);
 
  private:
-  Result<void> remove(const char* column, std::span<const std::string> keys);
+  Result<void> remove(std::string_view table, const char* column,
+                      std::span<const std::string> keys);
 
   Database& database_;
   const DatabaseLayout& layout_;

@@ -117,6 +117,9 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       }
     }
     pending_.add(change, row);
+    if (session_.writer.delivered.exists() && (row.batch || change.kind == Kind::reset)) {
+      pending_.add_revision(change);
+    }
     ends_in_resync_ = change.kind == Kind::reset || change.kind == Kind::restate;
     if (ends_in_resync_) {
       std::string scratch;

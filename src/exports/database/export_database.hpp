@@ -5,6 +5,7 @@
 #include <atomic>
 #include <chrono>
 #include <functional>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -83,5 +84,14 @@ Result<std::vector<std::string>> records_before(const Format& format, io::FileSy
 // The DIDs of all rows, on the same terms.
 Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,
                                                  const DatabaseOptions& options);
+
+struct StoredAccountState {
+  std::string rev;  // the highest that the database has read; empty if it is unknown
+  bool is_hidden = false;
+};
+// Those of `dids` that have a revision or are hidden, on the same terms.
+Result<std::map<std::string, StoredAccountState>> account_states(io::FileSystem& files,
+                                                                 const DatabaseOptions& options,
+                                                                 std::span<const std::string> dids);
 
 }  // namespace varve::exports

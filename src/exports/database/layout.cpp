@@ -191,6 +191,10 @@ std::string stored_table_name(const std::string& prefix, const std::string& name
   return sql_name(prefix + free_table_name(name));
 }
 
+std::string own_table_name(const std::string& prefix, std::string_view name) {
+  return sql_name(prefix + std::string(name));
+}
+
 Result<StoredTables> read_stored_tables(Database& database, const std::string& prefix) {
   const std::string list = sql_name(prefix + "varve_columns");
   StoredTables tables;
@@ -264,7 +268,7 @@ std::string DatabaseLayout::own(std::string_view name) const {
 }
 
 std::string DatabaseLayout::own_name(std::string_view name) const {
-  return sql_name(prefix_ + std::string(name));
+  return own_table_name(prefix_, name);
 }
 
 Result<bool> DatabaseLayout::has_own(Database& database, std::string_view name) const {

@@ -10,7 +10,7 @@
 //   varve_gaps        what the archive could not supply
 //   varve_gap_bounds  the ranges of those gaps, and whether the database had read them
 //   varve_missed, varve_reached   only with a keeper; see missed_times.hpp
-//   varve_delivered   only after a history; see delivered_records.hpp
+//   varve_delivered, varve_revisions   only after a history; see delivered_records.hpp
 //
 // A table is Varve's if it has Varve's index, which goes with the table if that is dropped.
 #pragma once
@@ -37,6 +37,9 @@ const Schema& database_account_schema();
 
 // The name in the database of one of the feed's tables.
 std::string stored_table_name(const std::string& prefix, const std::string& name);
+
+// The same for one of the fixed tables.
+std::string own_table_name(const std::string& prefix, std::string_view name);
 
 // The collection of each table of records that exists, by its name in the database. Only reads.
 using StoredTables = std::map<std::string, std::string>;

@@ -91,9 +91,11 @@ Result<void> DatabaseLoad::fill_accounts() {
 Result<void> DatabaseLoad::refresh(std::size_t table, const std::function<Result<void>(Rows)>& seen,
                                    Difference* difference) {
   const DatabaseLayout::Table& target = session.run.layout.tables[table];
+  // A feed's new column must not bring back the rows that the application has deleted.
+  const bool only_stored = session.missed && !session.run.must_reconcile;
   return read_live_rows(*this, table, false, [&](Rows some) -> Result<void> {
     std::unordered_map<std::string, std::string> cids;
-    if (guarded_seq || difference != nullptr) {
+    if (only_stored || guarded_seq || difference != nullptr) {
       VARVE_ASSIGN(cids, session.writer.stored_cids(target, some));
     }
     std::vector<SqlRow> decided;  // the archive's version is the latest
@@ -103,6 +105,9 @@ Result<void> DatabaseLoad::refresh(std::size_t table, const std::function<Result
     Difference& counts = difference != nullptr ? *difference : ignored;
     for (const SqlRow& one : some) {
       const auto stored = cids.empty() ? cids.end() : cids.find(one.key());
+      if (only_stored && stored == cids.end()) {
+        continue;
+      }
       const bool is_same = stored != cids.end() && stored->second == target.cid_of(one);
       const bool keeps = target.keeps(one);
       if (one.seq() <= guarded_seq && !is_same) {

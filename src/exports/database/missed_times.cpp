@@ -191,6 +191,7 @@ void MissedTimes::end_at_complete_time(const model::Cursor& cursor) {
   }
   // Until the first row, only the keeper shows how far the database is current.
   if (!read_us_ || (!cursor.last && *complete_us > *read_us_)) {
+    has_changed_ |= !read_us_;  // without a stored time, a lost archive would leave no gap
     reach(*complete_us);
   }
   for (auto& [description, entry] : entries_) {

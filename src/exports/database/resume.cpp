@@ -83,7 +83,9 @@ class Resumption {
     VARVE_ASSIGN(const auto first, model::cursor_of_first({}, format_, log_));
     const std::optional<std::int64_t> first_us = first.value_or(model::Cursor()).time_us;
     if (!first_us || *first_us > read_us) {
-      missed_.add(read_us, first_us, "the time before the archive's first row");
+      const std::string text = "the time before the archive's first row";
+      session_.gaps.list(text);
+      missed_.add(read_us, first_us, text);
     }
     return {};
   }

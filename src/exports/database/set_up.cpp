@@ -61,8 +61,8 @@ class DatabaseSetUp final : private FindingSink {
       run_.observer.say(
           "only `varve feed --history` asks the accounts for missing records; if you no longer use "
           "it, "
-          "stop this command and drop the table " +
-          layout_.own("varve_delivered"));
+          "stop this command and drop the tables " +
+          layout_.own(k_revisions_table) + " and " + layout_.own("varve_delivered"));
     }
     const bool loads = lacks_accounts_ || lacks_delivered() || run_.must_reconcile ||
                        std::ranges::count(needs_, Need::nothing) != std::ssize(needs_);
@@ -175,6 +175,7 @@ class DatabaseSetUp final : private FindingSink {
     }
     if (extent.first > 1 && std::ranges::count(needs_, Need::first_load) != 0) {
       warn_of_lost_start(*log);
+      VARVE_TRY(miss_expired_history(extent, *log));
     }
     const bool takes_all = !place_ || run_.must_reconcile;
     if (takes_all) {
@@ -214,6 +215,15 @@ class DatabaseSetUp final : private FindingSink {
       session_.warn_of_gap(how.text(), advice.empty() ? "" : advice + ", unless you have done so");
     } else if (how.kind != Answer::continues) {
       return session_.pass(how);
+    }
+    return {};
+  }
+
+  Result<void> miss_expired_history(const model::LogExtent& extent, StoreView& log) {
+    if (options_.notes_deliveries && extent.first_segment.value_or(0) != 0) {
+      VARVE_ASSIGN(const auto first, model::cursor_of_first({}, run_.format, log));
+      session_.miss(INT64_MIN, first.value_or(model::Cursor()).time_us,
+                    "a new table lacks the records that the archive no longer has");
     }
     return {};
   }

@@ -9,6 +9,7 @@
 
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
+#include "exports/database/delivered_records.hpp"
 #include "exports/database/export_database.hpp"
 
 namespace varve::exports {
@@ -32,6 +33,38 @@ bool lacks_sqlite_file(io::FileSystem& files, const DatabaseOptions& options) {
 }
 
 }  // namespace
+
+Result<std::map<std::string, StoredAccountState>> account_states(
+    io::FileSystem& files, const DatabaseOptions& options, std::span<const std::string> dids) {
+  std::map<std::string, StoredAccountState> states;
+  if (lacks_sqlite_file(files, options)) {
+    return states;
+  }
+  VARVE_ASSIGN(const auto database, open_as_reader(files, options));
+  const SqlDialect& dialect = database->dialect();
+  const std::string revisions = own_table_name(options.prefix, k_revisions_table);
+  VARVE_ASSIGN(const auto columns, database->run(std::string(dialect.columns_of), {revisions}));
+  if (columns.empty()) {
+    return states;
+  }
+  VARVE_ASSIGN(const auto rows,
+               database->for_keys(fmt::format("select did || ' ' || rev from {} where did {}",
+                                              base::in_quotes(revisions), dialect.is_key),
+                                  dids));
+  for (const std::string& row : rows) {
+    states[row.substr(0, row.find(' '))].rev = row.substr(row.find(' ') + 1);
+  }
+  VARVE_ASSIGN(
+      const auto hidden,
+      database->for_keys(
+          fmt::format("select did from {} where hidden and did {}",
+                      base::in_quotes(own_table_name(options.prefix, "accounts")), dialect.is_key),
+          dids));
+  for (const std::string& did : hidden) {
+    states[did].is_hidden = true;
+  }
+  return states;
+}
 
 Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,
                                                  const DatabaseOptions& options) {

@@ -71,6 +71,14 @@ void PendingChanges::add(const model::Change& change, const store::FeedRow& row)
   account.witnessed_at = change.witnessed_at;
 }
 
+void PendingChanges::add_revision(const model::Change& change) {
+  std::string scratch;
+  std::string& highest = revisions[std::string(stored_key(change.did, scratch))];
+  if (change.revision > highest) {
+    highest = change.revision;
+  }
+}
+
 bool PendingChanges::is_full() const {
   return count >= k_max_pending_changes || bytes >= k_max_pending_bytes;
 }
@@ -328,6 +336,7 @@ Result<void> DatabaseWriter::apply(const PendingChanges& changes) {
   }
   VARVE_TRY(put_accounts(layout_.accounts, changes));
   VARVE_TRY(sweep(changes.ends));
+  VARVE_TRY(delivered.add_revisions(changes.revisions));
   VARVE_TRY(delivered.remove_accounts(changes.ends));
   std::string scratch;
   for (const auto& [table, own] : changes.tables) {

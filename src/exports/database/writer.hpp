@@ -36,12 +36,14 @@ struct PendingChanges {
   };
 
   void add(const model::Change& change, const store::FeedRow& row);
+  void add_revision(const model::Change& change);
   bool is_full() const;
 
   std::map<std::size_t, OfTable> tables;
   std::map<std::string, Account> accounts;
   std::map<std::string, Cut, std::less<>> cuts;  // an account's last reset or end
   Database::Texts ends;
+  std::map<std::string, std::string, std::less<>> revisions;  // the highest, by DID
   std::size_t count = 0;
   std::size_t bytes = 0;
 };

@@ -132,6 +132,11 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   options.urls = session.arguments().operands;
   VARVE_ASSIGN(options.record, record_options(session));
   options.record.compress = true;
+  options.accepts_gaps = session.has("accept-gaps");
+  if (options.accepts_gaps && !options.record.catch_up) {
+    return usage_error(
+        "--accept-gaps needs --catch-up, because a service would hide all later gaps");
+  }
   if (options.record.history) {
     VARVE_ASSIGN(options.record.accounts, account_options(session));
   }
@@ -235,6 +240,7 @@ std::vector<Option> options_of_feed() {
       {"index", "", "index each sealed segment for fast lookups (stored)"},
       {"no-index", "", "stop indexing (stored)"},
       {"catch-up", "", "stop once the database has caught up with the server"},
+      {"accept-gaps", "", "--catch-up: try each open gap once more, and then stop listing it"},
       {"resync-wait", "DURATION",
        "a resync has ended after this long without a record (default 5m)"},
       {"reconcile", "",

@@ -116,6 +116,10 @@ class History(RecordTest):
         self.sql("delete from posts where text = 'a'")
         self.history("--columns", "text,created_at")
         self.assertEqual(self.posts(), "bcx")
+        self.database.unlink()
+        self.history()  # a load notes the revisions too
+        self.assertCountEqual(self.sql("select rev from varve_revisions"),
+                              [self.ada.rev, self.bob.rev])
 
     def test_a_new_database_gets_the_history_that_has_expired(self):
         self.history()

@@ -82,6 +82,23 @@ Result<void> DatabaseLoad::recall_delivered(std::size_t table) {
   return {};
 }
 
+Result<void> DatabaseLoad::recall_revisions() {
+  constexpr std::size_t k_max_pending_revisions = 10'000;
+  DeliveredRecords& delivered = session.writer.delivered;
+  PendingChanges pending;
+  const auto add = [&](const model::Change& change, const store::FeedRow&) -> Result<void> {
+    if (!change.revision.empty()) {
+      pending.add_revision(change);
+    }
+    if (pending.revisions.size() < k_max_pending_revisions) {
+      return {};
+    }
+    return delivered.add_revisions(std::exchange(pending.revisions, {}));
+  };
+  VARVE_TRY(session.run.feed.replay(snapshot, rows, add, findings));
+  return delivered.add_revisions(pending.revisions);
+}
+
 Result<void> DatabaseLoad::fill_accounts() {
   return replay(rows, false, [&](const PendingChanges& changes) {
     return session.writer.put_accounts(session.run.layout.accounts, changes);

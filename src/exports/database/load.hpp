@@ -34,6 +34,8 @@ struct DatabaseLoad {
   Result<void> fill_accounts();
   // Enters what an existing table has had into a new varve_delivered, as far as the store shows it.
   Result<void> recall_delivered(std::size_t table);
+  // Enters the revisions of the rows that a load has passed into varve_revisions.
+  Result<void> recall_revisions();
   // Puts every live record of a table. `seen` gets those after `guarded_seq`, and the guarded ones
   // that the table no longer selects. With it, the caller removes rows, and gets the difference.
   Result<void> refresh(std::size_t table, const std::function<Result<void>(Rows)>& seen = {},

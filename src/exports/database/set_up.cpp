@@ -390,6 +390,9 @@ class DatabaseSetUp final : private FindingSink {
     } else if (damage_ && lacks_accounts_) {
       VARVE_TRY(load_.fill_accounts());
     }
+    if (damage_ && session_.writer.delivered.exists()) {
+      VARVE_TRY(load_.recall_revisions());
+    }
     return damage_;
   }
 

@@ -348,15 +348,15 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
   });
 }
 
-Result<std::vector<std::string>> GapKeeper::records_before(const serve::AccountTimes& cuts,
-                                                           const std::function<bool()>& stop) {
+Result<void> GapKeeper::records_before(const serve::AccountTimes& cuts,
+                                       const serve::UriVisitor& visit,
+                                       const std::function<bool()>& stop) {
   std::vector<exports::AccountCut> accounts;
   for (const auto& [did, time_us] : cuts) {
     accounts.push_back({did, time_us});
   }
-  return ask_until(stop, [&] {
-    return exports::records_before(jss::format(), world_.files, database_, accounts);
-  });
+  return ask_until(
+      stop, [&] { return exports::records_before(world_.files, database_, accounts, visit); });
 }
 
 Result<std::vector<std::string>> GapKeeper::stored_accounts(const std::function<bool()>& stop) {

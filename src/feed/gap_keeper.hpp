@@ -58,8 +58,8 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   bool has_order() override;
   serve::RepairOrder take_order() override;
   void finish_order(const serve::RepairResult& result) override;
-  Result<std::vector<std::string>> records_before(const serve::AccountTimes& cuts,
-                                                  const std::function<bool()>& stop) override;
+  Result<void> records_before(const serve::AccountTimes& cuts, const serve::UriVisitor& visit,
+                              const std::function<bool()>& stop) override;
   Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& stop) override;
   Result<std::vector<serve::ReadAccount>> read_accounts(const std::vector<std::string>& dids,
                                                         const std::function<bool()>& stop) override;

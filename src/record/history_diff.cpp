@@ -238,16 +238,11 @@ Result<void> HistoryDiff::add_missed_end(const jss::Event& row, FoldedLog::Subje
 Result<void> HistoryDiff::compare_readers_records(const FetchedLog& log,
                                                   const std::function<bool()>& stop) {
   std::erase_if(cuts_, [&](const auto& cut) { return cut.second < log.complete_since_us; });
-  constexpr std::size_t k_accounts_per_query = 16;  // their keys are in memory together
-  while (!cuts_.empty()) {
-    AccountTimes some;
-    while (!cuts_.empty() && some.size() < k_accounts_per_query) {
-      some.insert(cuts_.extract(cuts_.begin()));
-    }
-    VARVE_ASSIGN(const auto uris, terms.reader->records_before(some, stop));
-    VARVE_TRY(compare_uris(uris));
+  if (cuts_.empty()) {
+    return {};
   }
-  return {};
+  return terms.reader->records_before(
+      cuts_, [this](const std::vector<std::string>& uris) { return compare_uris(uris); }, stop);
 }
 
 Result<void> HistoryDiff::compare_uris(const std::vector<std::string>& uris) {

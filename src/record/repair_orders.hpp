@@ -32,6 +32,7 @@ struct RepairResult {
 };
 
 using AccountTimes = std::map<std::string, std::int64_t, std::less<>>;  // by DID
+using UriVisitor = std::function<Result<void>(const std::vector<std::string>& uris)>;
 
 // What a reader knows of an account, which the archive may have lost.
 struct ReadAccount {
@@ -50,10 +51,10 @@ class RepairOrders {
   virtual RepairOrder take_order() = 0;
   virtual void finish_order(const RepairResult& result) = 0;
 
-  // The URIs of the records that a reader has from before each account's time, at which a resync or
-  // a deletion has ended the account's records. It may wait until `stop` returns true.
-  virtual Result<std::vector<std::string>> records_before(const AccountTimes& cuts,
-                                                          const std::function<bool()>& stop) = 0;
+  // Visits, in bounded pages, the records that a reader has from before each account's time, at
+  // which a resync or a deletion has ended them. It may wait until `stop` returns true.
+  virtual Result<void> records_before(const AccountTimes& cuts, const UriVisitor& visit,
+                                      const std::function<bool()>& stop) = 0;
   // The DIDs of all records that a reader has. It may wait likewise.
   virtual Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& stop) = 0;
   // Those of `dids` that it knows. It may wait likewise.

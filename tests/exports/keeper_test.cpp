@@ -259,12 +259,21 @@ TEST_F(KeptDatabase, DoubtsAnArchiveWithoutRowsOncePerKeeper) {
 }
 
 TEST_F(KeptDatabase, NamesAnAccountsRecordsBeforeATime) {
-  append({{1, 10, "a"}, {2, 20, "b"}});
-  EXPECT_EQ(keys(), "ab");
+  append({{1, 10, "d"}, {2, 11, "a"}, {3, 12, "c"}, {4, 20, "b"}});
+  EXPECT_EQ(keys(), "abcd");
   const std::vector<exports::AccountCut> cuts{{"did:web:a", keeper_time(20)},
                                               {"did:web:b", keeper_time(20)}};
-  EXPECT_THAT(exports::records_before(jss::format(), files_, options_, cuts).value(),
-              ElementsAre("at://did:web:a/app.bsky.feed.post/a"));
+  const std::string posts = "at://did:web:a/app.bsky.feed.post/";
+  for (std::size_t page_size = 1; page_size <= 4; ++page_size) {
+    std::vector<std::string> uris;
+    const auto collect = [&](const std::vector<std::string>& page) {
+      EXPECT_LE(page.size(), page_size);
+      uris.insert(uris.end(), page.begin(), page.end());
+      return Result<void>();
+    };
+    ASSERT_TRUE(exports::records_before(files_, options_, cuts, collect, page_size));
+    EXPECT_THAT(uris, testing::UnorderedElementsAre(posts + 'a', posts + 'c', posts + 'd'));
+  }
 }
 
 }  // namespace

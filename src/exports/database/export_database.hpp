@@ -76,11 +76,16 @@ struct AccountCut {
   std::int64_t time_us = 0;
 };
 
-// The URIs, in all tables, of each account's rows whose `witnessed_at` is before its time. It has
-// its own connection, takes no exporter's lock and writes nothing, so any thread may call it.
-Result<std::vector<std::string>> records_before(const Format& format, io::FileSystem& files,
-                                                const DatabaseOptions& options,
-                                                std::span<const AccountCut> cuts);
+using UriPageVisitor = std::function<Result<void>(const std::vector<std::string>& uris)>;
+// A few megabytes. The pages are large, because each may cost a pass over the account's rows.
+inline constexpr std::size_t k_uris_per_page = 50'000;
+
+// Visits the URIs, in all tables, of each account's rows whose `witnessed_at` is before its time.
+// It has its own connection, takes no exporter's lock and writes nothing, so any thread may call
+// it.
+Result<void> records_before(io::FileSystem& files, const DatabaseOptions& options,
+                            std::span<const AccountCut> cuts, const UriPageVisitor& visit,
+                            std::size_t page_size = k_uris_per_page);
 // The DIDs of all rows, on the same terms.
 Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,
                                                  const DatabaseOptions& options);

@@ -32,6 +32,29 @@ bool lacks_sqlite_file(io::FileSystem& files, const DatabaseOptions& options) {
   return !file && file.error().system_errno == ENOENT;
 }
 
+Result<void> visit_account_uris(Database& database, const std::string& table, const AccountCut& cut,
+                                const UriPageVisitor& visit, std::size_t page_size) {
+  std::string scratch;
+  const std::string did(stored_key(cut.did, scratch));
+  const std::string select =
+      fmt::format("select uri from {} where did = $1 and witnessed_at < {}", base::in_quotes(table),
+                  fmt::format(fmt::runtime(database.dialect().time_of), cut.time_us));
+  // Most accounts fit into a page. An order could make the planner walk all keys for each of them.
+  VARVE_ASSIGN(auto page, database.run(fmt::format("{} limit {}", select, page_size), {did}));
+  if (page.size() < page_size) {
+    return visit(page);
+  }
+  const std::string next = fmt::format("{} and uri > $2 order by uri limit {}", select, page_size);
+  for (std::string after;; after = page.back()) {
+    base::interruption_point();
+    VARVE_ASSIGN(page, database.run(next, {did, after}));
+    VARVE_TRY(visit(page));
+    if (page.size() < page_size) {
+      return {};
+    }
+  }
+}
+
 }  // namespace
 
 Result<std::map<std::string, StoredAccountState>> account_states(
@@ -82,30 +105,21 @@ Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,
   return std::vector(dids.begin(), dids.end());
 }
 
-Result<std::vector<std::string>> records_before(const Format& /*format*/, io::FileSystem& files,
-                                                const DatabaseOptions& options,
-                                                std::span<const AccountCut> cuts) {
-  std::vector<std::string> uris;
+Result<void> records_before(io::FileSystem& files, const DatabaseOptions& options,
+                            std::span<const AccountCut> cuts, const UriPageVisitor& visit,
+                            std::size_t page_size) {
   if (cuts.empty() || lacks_sqlite_file(files, options)) {
-    return uris;
+    return {};
   }
   VARVE_ASSIGN(const auto database, open_as_reader(files, options));
   VARVE_ASSIGN(const StoredTables tables, read_stored_tables(*database, options.prefix));
-  std::string scratch;
   for (const auto& [table, collection] : tables) {
     for (const AccountCut& cut : cuts) {
       base::interruption_point();
-      VARVE_ASSIGN(
-          const auto found,
-          database->run(
-              fmt::format("select uri from {} where did = $1 and witnessed_at < {}",
-                          base::in_quotes(table),
-                          fmt::format(fmt::runtime(database->dialect().time_of), cut.time_us)),
-              {std::string(stored_key(cut.did, scratch))}));
-      uris.insert(uris.end(), found.begin(), found.end());
+      VARVE_TRY(visit_account_uris(*database, table, cut, visit, page_size));
     }
   }
-  return uris;
+  return {};
 }
 
 }  // namespace varve::exports

@@ -3,10 +3,13 @@
 //
 // Each host has a queue of its own, a few requests at a time, and its own pauses. A thread is held
 // for one request only, never for a pause, so the trouble of one host leaves the others alone.
+// Slow hosts share half of the threads. If more requests are overdue, those to hosts that were not
+// yet known to be slow are withdrawn, and wait for that half.
 #pragma once
 
 #include <atomic>
 #include <deque>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -61,7 +64,8 @@ class HostQueue {
  private:
   struct Entry {
     std::shared_ptr<Inquiry> inquiry;
-    unsigned failures = 0;  // of the current question
+    unsigned failures = 0;      // of the current question
+    std::int64_t spent_us = 0;  // in its requests, and in the pauses that their answers asked for
   };
   // All times are steady ones.
   struct Host {
@@ -75,10 +79,25 @@ class HostQueue {
     std::int64_t not_before_us = 0;
     std::optional<Error> long_limit;  // that pause is too long to wait for
     std::int64_t used_us = 0;
+    bool is_slow = false;  // its last request was overdue
+
+    // From `used_us` on. What that adds to a current pause is time that `cause` has spent.
+    void pause_for(Entry& cause, std::int64_t pause_us);
   };
+  struct OpenRequest {
+    const Inquiry* inquiry = nullptr;
+    std::int64_t overdue_us = 0;
+    bool is_slow = false;  // as its host was at the start
+    std::atomic<bool> is_withdrawn = false;
+  };
+  struct Reply;
   enum class Place : std::uint8_t { first, last };
 
+  static Reply put_question(const HttpCall& call, const Inquiry::Question& question,
+                            Inquiry& inquiry, const std::atomic<bool>& is_withdrawn);
   bool send_next();
+  void take_reply(Host& host, Entry entry, Reply reply, bool is_service) VARVE_REQUIRES(mutex_);
+  void withdraw_requests() VARVE_REQUIRES(mutex_);
   Result<HttpCall> connect(const Inquiry::Question& question) const;
   Host* next_host() VARVE_REQUIRES(mutex_);
   void enqueue(Entry entry, Place place) VARVE_REQUIRES(mutex_);
@@ -88,7 +107,8 @@ class HostQueue {
   void take_silence(Host& host, Entry entry, Error error) VARVE_REQUIRES(mutex_);
   void take_rate_limit(Host& host, Entry entry, const RemoteAnswer& answer, const Error& error)
       VARVE_REQUIRES(mutex_);
-  void pace(Host& host, const RemoteAnswer& answer, bool is_service) VARVE_REQUIRES(mutex_);
+  void pace(Host& host, Entry& entry, const RemoteAnswer& answer, bool is_service)
+      VARVE_REQUIRES(mutex_);
   std::size_t review_hosts() VARVE_REQUIRES(mutex_);
 
   RecordWorld& world_;
@@ -102,6 +122,7 @@ class HostQueue {
   std::string last_host_ VARVE_GUARDED_BY(mutex_);                       // the hosts take turns
   std::multimap<std::int64_t, Entry> resting_ VARVE_GUARDED_BY(mutex_);  // until their retry
   std::vector<std::shared_ptr<Inquiry>> ended_ VARVE_GUARDED_BY(mutex_);
+  std::list<OpenRequest> open_ VARVE_GUARDED_BY(mutex_);
 
   std::vector<std::shared_ptr<void>> tasks_;  // last, so that they end first
 };

@@ -85,12 +85,6 @@ bool is_public_ip(const IpAddress& ip) {
          std::ranges::none_of(k_special_ipv6, [&](IpPrefix one) { return one.includes(ip[0]); });
 }
 
-std::string canonical_host(std::string_view host) {
-  std::string name(host.substr(0, host.find_last_not_of('.') + 1));
-  std::ranges::transform(name, name.begin(), ascii_lower);
-  return name;
-}
-
 // libcurl decodes escapes in a host, and would then connect to another one than was judged.
 std::optional<RemoteAddress> parse_plain_origin(const std::string& origin) {
   const auto address = RemoteAddress::parse(origin);
@@ -114,6 +108,12 @@ std::unexpected<Error> distrust(const std::string& origin, std::string_view why)
 }
 
 }  // namespace
+
+std::string canonical_host(std::string_view host) {
+  std::string name(host.substr(0, host.find_last_not_of('.') + 1));
+  std::ranges::transform(name, name.begin(), ascii_lower);
+  return name;
+}
 
 bool is_host_pattern(const std::string& text) {
   return parse_plain_origin("http://" + text).has_value();

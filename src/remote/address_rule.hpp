@@ -34,6 +34,8 @@ struct AddressRule {
   Result<Route> judge(const std::string& origin) const;
 };
 
+// In lower case, and without a final dot.
+std::string canonical_host(std::string_view host);
 // Whether the text is HOST or HOST:PORT, with an IPv6 address in brackets.
 bool is_host_pattern(const std::string& text);
 // Whether a name or a numeric address always means this machine.

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The pace of requests, on a simulated clock and without a network.
+// The pace of requests, without a network.
 #include "record/host_queue.hpp"
 
 #include <gmock/gmock.h>
+
+#include <thread>
 
 #include "tests/record/simulated_network.hpp"
 
@@ -13,7 +15,7 @@ class OneQuestion final : public Inquiry {
  public:
   explicit OneQuestion(const std::string& url) : server_(RemoteAddress::parse(url).value()) {}
   Result<Question> question() const override { return Question{server_, "/"}; }
-  Result<bool> take(const RemoteAnswer& /*answer*/) override { return false; }
+  Result<bool> take(const RemoteAnswer& answer) override { return answer.headers.contains("More"); }
 
  private:
   RemoteAddress server_;
@@ -25,9 +27,9 @@ class Guest : public testing::Test, protected SimulatedNetwork {
 
   Result<HttpCall> http_client(const RemoteAddress& server, const RemoteOptions& remote) override {
     EXPECT_TRUE(remote.api_key.empty() && remote.address_rule != nullptr);
-    return HttpCall([this, host = server.host](const RemoteRequest&) {
+    return HttpCall([this, host = canonical_host(server.host)](const RemoteRequest&) {
       asked_s_[host].push_back(now_s_);
-      return host == "odd.invalid" ? odd_() : reply(200, {});
+      return host != "good.invalid" ? odd_() : reply(200, {});
     });
   }
 
@@ -41,7 +43,8 @@ class Guest : public testing::Test, protected SimulatedNetwork {
     remote.api_key = "secret";
     HostQueue queue(*this, {"", "", {"odd.invalid", "good.invalid"}, true}, remote);
     for (int n = 0; n < inquiries; ++n) {
-      queue.add(std::make_shared<OneQuestion>("https://odd.invalid"));
+      queue.add(std::make_shared<OneQuestion>(n % 2 == 0 ? "https://odd.invalid"
+                                                         : "https://ODD.invalid."));
     }
     queue.add(std::make_shared<OneQuestion>("https://good.invalid"));
     int failures = 0;
@@ -85,6 +88,62 @@ TEST_F(Guest, ADeadHostIsNotAskedForEachAccount) {
   odd_ = [] { return fail(ErrorCode::io, "network", "no answer"); };
   EXPECT_EQ(visit(100), 100);
   EXPECT_EQ(asked_s_["odd.invalid"].size(), 3U);
+}
+
+TEST_F(Guest, ASlowAndEndlessListingEnds) {
+  odd_ = [] {
+    return reply(200, {{"More", "1"}, {"RateLimit-Remaining", "0"}, {"RateLimit-Reset", "599"}});
+  };
+  EXPECT_EQ(visit(1), 1);
+  EXPECT_EQ(asked_s_["odd.invalid"].back(), 6 * 3600);
+}
+
+// It has real threads. No host answers before the good one has been asked.
+class HangingHosts final : public RecordWorld {
+ public:
+  HangingHosts() : RecordWorld(io::posix_file_system(), io::system_environment()) {}
+
+  Result<HttpCall> http_client(const RemoteAddress& server, const RemoteOptions& remote) override {
+    return HttpCall([this, host = server.host, stop = remote.interrupted](
+                        const RemoteRequest& request) -> Result<RemoteAnswer> {
+      if (host == "good.invalid") {
+        are_released_ = true;
+      }
+      while (!are_released_) {
+        if (*request.cancelled || stop()) {
+          return fail(ErrorCode::io, "cancelled", "the request was cancelled");
+        }
+        std::this_thread::sleep_for(std::chrono::milliseconds(20));
+      }
+      return RemoteAnswer{200, {}, ""};
+    });
+  }
+
+ private:
+  std::atomic<bool> are_released_ = false;
+};
+
+TEST(CrowdedGuest, HangingHostsNeitherBlockAnotherNorFailByYielding) {
+  AccountOptions options{"", "", {"good.invalid"}, true};
+  for (int number = 0; number < 150; ++number) {
+    options.trusted_hosts.push_back("bad" + std::to_string(number) + ".invalid");  // asked first
+  }
+  RemoteOptions remote;
+  remote.read_timeout = std::chrono::seconds(1);
+  HangingHosts world;
+  HostQueue queue(world, options, remote);
+  for (const std::string& host : options.trusted_hosts) {
+    queue.add(std::make_shared<OneQuestion>("https://" + host));
+  }
+  const std::int64_t deadline_us = world.steady_us() + in_us(std::chrono::minutes(2));
+  while (!queue.is_idle()) {
+    ASSERT_LT(world.steady_us(), deadline_us);
+    const auto ended = queue.poll().value();
+    for (const auto& inquiry : ended) {
+      EXPECT_TRUE(inquiry->outcome);
+    }
+    world.nap(std::chrono::milliseconds(20));
+  }
 }
 
 }  // namespace

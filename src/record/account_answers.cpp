@@ -24,6 +24,7 @@ namespace {
 constexpr std::size_t k_max_revision_chars = 15;  // all that a Revision holds
 constexpr std::size_t k_max_cursor_bytes = 4096;
 constexpr std::size_t k_max_page_records = 10'000;  // a hundred times what is requested
+constexpr std::size_t k_max_described_collections = 10'000;
 // A server may hide all records of a page.
 constexpr unsigned k_max_empty_pages = 100;
 
@@ -148,6 +149,10 @@ Result<std::vector<std::string>> parse_repo_description(std::string_view body) {
   }
   std::vector<std::string> collections;
   for (const jss::NoteValue& one : (*json)["collections"].items()) {
+    if (collections.size() == k_max_described_collections) {
+      return wrong_answer(
+          fmt::format("the account has more than {} collections", k_max_described_collections));
+    }
     collections.push_back(one.text());
   }
   return collections;
@@ -197,7 +202,7 @@ Result<RecordPage> parse_record_page(std::string_view body, std::string_view did
       VARVE_ASSIGN(page.records, parse_listed_records(value, uri_prefix));
     } else if (key == "cursor" && !jss::is_null(value)) {
       std::string_view cursor;
-      if (!read_page_text(value, cursor)) {
+      if (!page.cursor.empty() || !read_page_text(value, cursor)) {
         return malformed_page();
       }
       page.cursor = cursor;

@@ -49,10 +49,10 @@ TEST(AccountAnswers, AChangedByteNeverChangesARecord) {
 
 TEST(AccountAnswers, OnlyAListIsAnEmptyList) {
   EXPECT_TRUE(read_page(R"({"cursor":null,"records":[]} )"));
-  for (const char* body :
-       {"{}", "[]", "null", "<html>", R"({"error":"x"})", R"({"records":null})",
-        R"({"records":{}})", R"({"records":[1]})", R"({"records":[{}]})",
-        R"({"records":[],"cursor":1})", R"({"records":[],"records":[]})", R"({"records":[]}{})"}) {
+  for (const char* body : {"{}", "[]", "null", "<html>", R"({"error":"x"})", R"({"records":null})",
+                           R"({"records":{}})", R"({"records":[1]})", R"({"records":[{}]})",
+                           R"({"records":[],"cursor":1})", R"({"records":[],"records":[]})",
+                           R"({"records":[]}{})", R"({"records":[],"cursor":"k","cursor":""})"}) {
     EXPECT_FALSE(read_page(body)) << body;
   }
   EXPECT_TRUE(parse_account_page(R"({"repos":[],"cursor":null})"));
@@ -63,6 +63,15 @@ TEST(AccountAnswers, OnlyAListIsAnEmptyList) {
   for (const char* body : {"{}", R"({"rev":"a\nb"})", R"({"rev":"2222222222222222"})"}) {
     EXPECT_FALSE(parse_latest_commit(body)) << body;
   }
+}
+
+TEST(AccountAnswers, ADescriptionIsBounded) {
+  std::string body = R"({"collections":["")";
+  for (int count = 1; count < 10'000; ++count) {
+    body += R"(,"")";
+  }
+  EXPECT_TRUE(parse_repo_description(body + "]}"));
+  EXPECT_FALSE(parse_repo_description(body + R"(,""]})"));
 }
 
 TEST(AccountAnswers, AServerSuppliesOnlyTheRequestedRecords) {

@@ -339,7 +339,11 @@ Flow<> Recorder::cross(const Hole& hole) {
   VARVE_ASSIGN(const auto accepted, archive_.gaps());
   const model::Gap gap = gap_of(hole);
   const auto covers_it = [&](const model::Gap& one) {
-    return one.source == gap.source && one.since_us == gap.since_us && one.last && one.covers(gap);
+    // An archive that has only a history knows none of the stream's seqs, so the times decide.
+    const bool lasts_as_long =
+        !position_.has_rows() && !gap.first && gap.until_us && one.until_us >= gap.until_us;
+    return one.source == gap.source && one.since_us == gap.since_us &&
+           (one.last ? one.covers(gap) : lasts_as_long);
   };
   if (std::ranges::any_of(accepted, covers_it)) {
     last_gap_ = gap;  // an earlier run accepted it, and no row has followed
@@ -404,11 +408,12 @@ Result<void> Recorder::record_gap(const Hole& hole) {
   }
   VARVE_TRY(archive_.record_gap(gap));
   ++counters_.gaps;
+  const char* const remedy =
+      options_.accounts
+          ? "; `--refetch all` repairs the records from the accounts' servers"
+          : "; `record --refetch gaps` repairs the records from a server that has them";
   options_.notify("warning: " + host().name + ": " + gap.text() + "; continuing without them" +
-                  (options_.orders != nullptr
-                       ? ""
-                       : "; `record --refetch gaps` repairs the records from a "
-                         "server that has them"));
+                  (options_.orders != nullptr ? "" : remedy));
   return {};
 }
 

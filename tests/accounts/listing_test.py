@@ -12,7 +12,7 @@ import unittest.mock
 
 from mock_network import Answer, Network, listed_record, refusal
 from mock_stream import Stream
-from recording import PATIENCE_S, RecordTest, varve, wait_until
+from recording import PATIENCE_S, RecordTest, self_signed, varve, wait_until
 
 NOTE, TAG = "org.example.note", "org.example.tag"
 NOTES = ("--collection", NOTE)
@@ -112,6 +112,19 @@ class Listings(RecordTest):
         self.assertEqual(self.live(), self.network.records())
         self.assertEqual({row["kind"] for row in self.rows()}, {"create_resync", "delete"})
         varve("verify", self.copy)
+
+    def test_https_is_verified_and_carries_no_credentials(self):
+        context, certificate = self_signed(self.directory)
+        self.server.use_tls(context)
+        self.account(120)
+        (self.directory / ".netrc").write_text("default login ada password secret\n")
+        self.enterContext(unittest.mock.patch.dict(
+            os.environ, HOME=str(self.directory), VARVE_API_KEY="secret"))
+        self.assertIn("cannot verify the server's certificate", self.fetch(*NOTES, code=75)["log"])
+        self.assertEqual(self.server.requests, [])
+        self.fetch(*NOTES, "--ca-file", certificate)
+        self.assertEqual(self.live(), self.network.records())
+        self.assertEqual({one.headers["Authorization"] for one in self.server.requests}, {None})
 
     def test_prefix_and_added_account(self):
         ada, bob = self.account(), self.account()
@@ -284,6 +297,25 @@ class Listings(RecordTest):
         (self.copy / "varve-record-accounts.json").write_text("{")
         report = self.fetch(*NOTES)
         self.assertEqual((report["listed_accounts"], report["recorded"]), (25, 0))
+
+    def test_the_advice_after_a_gap_repairs_it(self):
+        ada = self.account()
+        self.fetch(*NOTES)
+        with self.network.unseen():
+            ada.delete(NOTE, "k0")
+        self.stream.oldest = len(self.stream.messages) + 10
+        wait_until(lambda: len(self.stream.messages) > self.stream.oldest)
+        self.assertIn("`--refetch all` repairs", self.fetch(*NOTES, "--allow-gap")["log"])
+        self.assertEqual(self.fetch(*AGAIN)["gaps"], 0)
+        self.assertEqual(self.live(), self.network.records())
+        self.stream.oldest = len(self.stream.messages) - 1  # a longer gap was not accepted
+        self.fetch(*NOTES, code=66)
+
+    def test_an_empty_archive_shows_that_it_waits_for_the_relay(self):
+        self.network.relay.hook = self.hold
+        self.follow(*NOTES)
+        wait_until(lambda: self.network.relay.requests)
+        self.assertIn("refetch", self.detail())
 
     def test_too_many_accounts(self):
         for _ in range(3):

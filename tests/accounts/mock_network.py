@@ -127,6 +127,7 @@ class Service(http.server.ThreadingHTTPServer):
     `requests` has all that arrived, and `most_active` how many were open at once."""
 
     request_queue_size = 128
+    tls = None
 
     def __init__(self, network):
         super().__init__(("127.0.0.1", 0), Handler, bind_and_activate=False)
@@ -139,6 +140,14 @@ class Service(http.server.ThreadingHTTPServer):
         self.requests = []
         self.active = self.most_active = 0
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def use_tls(self, context):
+        """Call it before the server gets its accounts."""
+        self.tls, self.url = context, f"https://{self.host}"
+
+    def get_request(self):
+        client, address = super().get_request()
+        return self.tls.wrap_socket(client, server_side=True) if self.tls else client, address
 
     def respond(self, request):
         with self.network.lock:

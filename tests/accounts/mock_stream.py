@@ -15,6 +15,8 @@ from unattended_test import stamp  # noqa: E402
 
 NOISE = {"did": "did:plc:noise", "operation": "delete", "collection": "net.example.noise",
          "rkey": "k", "rev": "2222222222222"}
+OUTDATED = {"$type": "message", "payload": {
+    "$type": "network.bsky.jetstream.subscribeEvents#info", "name": "OutdatedCursor"}}
 
 
 class Stream(Mock):
@@ -23,6 +25,7 @@ class Stream(Mock):
     def __init__(self, network, first_seq=1):
         self.first_seq = first_seq
         self.times, self.messages = [], []
+        self.oldest = 0  # the index of the first message that it still replays
         self.closed = threading.Event()
         super().__init__(self.replay, paths=[V2_PATH])
         self.events, self.taken = network.events, len(network.events)
@@ -46,7 +49,11 @@ class Stream(Mock):
             at = max(0, peer.cursor - self.first_seq)
         else:
             at = bisect.bisect_left(self.times, peer.cursor)
-        peer.accept()
+        if at < self.oldest and peer.cursor < 10**15:
+            peer.refuse(400, "CursorTooOld")
+            return
+        peer.accept([json.dumps(OUTDATED)] if at < self.oldest else [])
+        at = max(at, self.oldest)
         while not self.closed.wait(0.02):
             fresh = self.messages[at:]
             peer.send(fresh)

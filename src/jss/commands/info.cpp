@@ -389,15 +389,16 @@ class InfoGatherer {
 
   // Which rows a recorder got from which server, and what it still lacks.
   void add_sources() {
-    if (archive_.is_directory()) {
-      add_missing_accounts(*archive_.directory(), info_.detail);
-    }
-    if (!archive_.is_directory() || !info_.first_seq || !info_.last_seq) {
+    if (!archive_.is_directory()) {
       return;
     }
+    add_missing_accounts(*archive_.directory(), info_.detail);
     RecordNote note = read_record_note(*archive_.directory()).value_or(RecordNote());
-    note.fit_to(*info_.last_seq);
+    note.fit_to(info_.last_seq.value_or(0));
     add_incomplete_accounts(note, info_.detail);
+    if (!info_.first_seq || !info_.last_seq) {
+      return;
+    }
     Json sources = Json::array();
     for (std::size_t at = 0; at < note.ranges.size(); ++at) {
       const std::uint64_t first = std::max(note.ranges[at].first_seq, *info_.first_seq);

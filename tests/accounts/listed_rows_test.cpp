@@ -2,6 +2,7 @@
 // How the rest of the recorder treats the rows that a listing has appended.
 #include <gmock/gmock.h>
 
+#include "record/account_history.hpp"
 #include "record/feed_position.hpp"
 #include "record/history_diff.hpp"
 #include "tests/record/simulated_network.hpp"
@@ -79,6 +80,67 @@ TEST_F(ListedRows, OutrankARefetchOnlyUntilTheStreamChangesTheirRecord) {
   EXPECT_EQ(refetched_rows(change(jss::Kind::remove, "7")), 1U);
   ASSERT_TRUE(position_->append_listed(std::array{change(jss::Kind::remove, "9")}));
   EXPECT_EQ(refetched_rows(change(jss::Kind::update, "6")), 0U);
+}
+
+// A reader that has one record, which it got at `witnessed_us`.
+class ReaderOfOneRecord final : public RepairOrders {
+ public:
+  bool has_order() override { return false; }
+  RepairOrder take_order() override { return {}; }
+  void finish_order(const RepairResult& /*result*/) override {}
+  Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& /*stop*/) override {
+    return std::vector<std::string>{"did:plc:ada"};
+  }
+  Result<std::vector<ReadAccount>> read_accounts(const std::vector<std::string>& /*dids*/,
+                                                 const std::function<bool()>& /*stop*/) override {
+    return {};
+  }
+  Result<void> records_before(const AccountTimes& cuts, const UriVisitor& visit,
+                              const std::function<bool()>& /*stop*/) override {
+    if (witnessed_us >= cuts.at("did:plc:ada")) {
+      return {};
+    }
+    return visit({"at://did:plc:ada/org.example.note/missed"});
+  }
+
+  std::int64_t witnessed_us = 0;
+};
+
+TEST_F(ListedRows, EndWhatAReaderHasFromBeforeADeletionThatItMissed) {
+  jss::Event deletion = change(jss::Kind::account, "");
+  deletion.collection = deletion.rkey = "";
+  // {"active": false, "status": "deleted"}
+  deletion.payload = base::as_bytes(std::string_view("\242\146active\364\146status\147deleted"));
+  ASSERT_TRUE(position_->offer(deletion) && position_->commit());
+
+  ReaderOfOneRecord reader;
+  options_.orders = &reader;
+  options_.accounts = AccountOptions{"", "", {}, true};  // no host can be asked
+  const HistoryScope wanted = HistoryScope::of({});
+  const RemoteOptions remote;
+  AccountHistory history(
+      {*this, *archive_, *position_, filter_, wanted, options_, remote, counters_});
+  ASSERT_TRUE(history.load());
+  const RepairOrder order{.spans = {{0, now()}}, .unread = {{0, now()}}};
+  const auto deleted_keys = [&](std::int64_t witnessed_us) {
+    reader.witnessed_us = witnessed_us;
+    EXPECT_TRUE(history.add({"did:plc:ada"}, wanted.collections, &order));
+    for (int step = 0; step < 100 && history.is_pending(); ++step) {
+      EXPECT_TRUE(history.advance());
+      for (const auto& task : tasks_) {
+        task();
+      }
+      clock.advance_ns(1'000'000'000);
+    }
+    EXPECT_TRUE(history.close_order().value());
+    std::string keys;
+    EXPECT_TRUE(archive_->scan({}, UINT64_MAX, false, [&](const jss::Event& row) {
+      keys += is_kind(row.kind, jss::Kind::remove) ? row.rkey : "";
+    }));
+    return keys;
+  };
+  EXPECT_EQ(deleted_keys(deletion.witnessed_at + 1), "");  // the account may have returned
+  EXPECT_EQ(deleted_keys(deletion.witnessed_at - 1), "missed");
 }
 
 }  // namespace

@@ -145,6 +145,12 @@ class Repair(StoreTest):
         self.consent(lines)
         self.assertEqual(self.records_in("kladde", store), ALL)
 
+    def test_an_emptied_document_has_nothing_to_discard(self):
+        store, _ = self.backed_up("kladde")
+        store.write_bytes(b"")
+        self.repair(store, "--backups", "backups", "--yes", expect=1)
+        self.assertEqual(self.records_in("kladde", store), ALL)
+
     def test_damaged_policies_without_a_backup_are_given_up(self):
         store = self.work / "jobs"
         self.make("tay2", store, 2)

@@ -299,7 +299,9 @@ void RepairWays::weigh_restore(const std::string& backup) {
     facts.lost = best.facts.lost;
     facts.lost.count += unseen_loss_ + count->undone + count->revived + count->reused;
     facts.lost.count -= count->regained;
-    facts.discards_newer = count->undone != 0 || best.facts.discards_newer;
+    // Intact pages that the salvage cannot place are not in the count, and may be newer too.
+    facts.discards_newer = count->undone != 0 || best.facts.discards_newer ||
+                           best.facts.may_invent || has_code(best.consequences, "fields_lost");
     facts.is_unproven = count->is_unproven;
     // The damage may hide later changes, so even a restore that undoes nothing may lose some.
     facts.delayed.unknown_parts = 1;
@@ -318,6 +320,9 @@ void RepairWays::weigh_restore(const std::string& backup) {
     facts.lost.unknown_parts = 1;
     facts.discards_newer = !best.trial || !best.facts.keeps_nothing ||
                            best.trial->report.set_aside.records != 0 || best.facts.may_invent;
+    if (const auto file = files_.identity_of(path_); is_document && file && file->size_bytes == 0) {
+      facts.discards_newer = false;
+    }
   }
   ways_.push_back(std::move(restore));
 }

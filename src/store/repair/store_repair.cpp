@@ -426,6 +426,11 @@ class StoreRepair {
     }
     const model::FillOutcome& fill = trial_->source->outcome();
     report_.consequences = way.consequences;
+    // The bounds of a gap may be all that is known of the amount.
+    if (const auto gaps = std::ranges::find(report_.consequences, "gaps", &Consequence::code);
+        gaps != report_.consequences.end() && gaps->items.size() == 1) {
+      gaps->message += " (" + *gaps->items.front().as_text() + ')';
+    }
     report_.needs = model::consent_needed(way.facts);
     report_.method = fill.is_filled ? RepairMethod::fill : RepairMethod::salvage;
     if (ways.is_recovery(way) && held_ && held_->guard().is_recoverable()) {
@@ -503,7 +508,8 @@ class StoreRepair {
     auto tried = restore_from(backup.path, true);
     if (!tried && (shows_broken_store(tried.error()) || model::is_unreadable(tried.error()))) {
       passed_over_.push_back({"backup_damaged", Harm::none, Bound::exact, 1,
-                              backup.path + " is passed over, because it is damaged"});
+                              backup.path + " is passed over, because it is damaged; `varve "
+                                            "salvage` with -o can save its intact records"});
       return false;
     }
     VARVE_TRY(tried);

@@ -351,7 +351,7 @@ class SeriesBackup {
       case BackupFate::last_intact:
         return "it has the last intact " + facts.intact_part +
                (facts.part_is_missing
-                    ? ", which the store has lost; `varve salvage --fill-from` puts that back, or "
+                    ? ", which the store has lost; `varve repair --backups` puts that back, or "
                       "delete this backup"
                     : "; see `varve verify`");
       case BackupFate::last_copy:

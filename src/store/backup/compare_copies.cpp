@@ -93,6 +93,12 @@ class CopyComparison {
     if (!is_sparse && !has_number) {
       return unreadable();
     }
+    if (!has_number) {
+      VARVE_ASSIGN(const bool may_be_listed, has_new_gap_without_bounds());
+      if (may_be_listed) {
+        return Succession::unexplained;
+      }
+    }
     // A record with a time vouches for those before it, unless a repair has kept its number.
     if (pair_.replaced || (before_removal_ && !end.time_us)) {
       return by_every_record(last);
@@ -136,14 +142,11 @@ class CopyComparison {
     VARVE_ASSIGN(const auto gaps, model::list_gaps(after_));
     for (const model::LogGap& gap : gaps) {
       // A recorder lists what it could not fetch again, but under its source's numbers.
-      model::Gap range =
+      const model::Gap range =
           gap.origin == model::GapOrigin::source
               ? model::Gap{0, last, std::min(gap.since_us.value_or(INT64_MAX), INT64_MAX - 1) + 1,
                            gap.until_us}
               : model::Gap{gap.first, std::min(gap.last.value_or(last), last)};
-      if (!gap.first && !gap.since_us && !gap.until_us) {
-        range = {last, last};  // a damaged line, which may have listed the earlier copy's end
-      }
       const bool is_new = range.first <= last && std::ranges::count(known, gap) == 0 &&
                           (!range.since_us || range.since_us < range.until_us);
       if (const Result<bool> fewer = is_new ? has_fewer(range) : false; fewer.value_or(true)) {
@@ -153,13 +156,23 @@ class CopyComparison {
     return false;
   }
 
+  // Such a gap is a damaged line of the list, which may have named the earlier copy's end.
+  Result<bool> has_new_gap_without_bounds() const {
+    VARVE_ASSIGN(const auto known, model::list_gaps(before_));
+    VARVE_ASSIGN(const auto gaps, model::list_gaps(after_));
+    return std::ranges::any_of(gaps, [&known](const model::LogGap& gap) {
+      return !gap.first && !gap.since_us && !gap.until_us && std::ranges::count(known, gap) == 0;
+    });
+  }
+
   // Whether the later copy has fewer records in this range, whose `until_us` is exclusive.
   Result<bool> has_fewer(const model::Gap& range) const {
     ScanRequest request;
     request.predicate = {range.first, range.last, range.since_us, range.until_us, {}};
     VARVE_ASSIGN(const ScanSummary then, count(before_, request));
     VARVE_ASSIGN(const ScanSummary now, count(after_, request));
-    if (now.verdict > Verdict::torn) {
+    // Times come from a recorder's gap, which says itself that these records are missing.
+    if (now.verdict > Verdict::torn && !range.since_us) {
       return unreadable();
     }
     return now.rows < then.rows;

@@ -736,6 +736,14 @@ TEST(RareArchiveLife, ADamagedFooterCostsNoBounds) {
   run_life(plan_without_readers(), 3153, "salvage");
 }
 
+TEST(RareArchiveLife, DamageHidesNoEarlierLossFromThePlan) {
+  run_life(plan_without_readers(), 4148, "harmful repair", true);
+}
+
+TEST(RareArchiveLife, AnIllegibleGapProvesNoLoss) {
+  run_life(plan_without_readers(), 4160, "damage to the list of gaps", true);
+}
+
 TEST(RareArchiveLife, AFilledListKeepsItsNewerGaps) {
   run_life(archive_plan({}), 910033, "damage to the list of gaps", true);
 }

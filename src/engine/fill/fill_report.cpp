@@ -129,7 +129,10 @@ void FilledStore::describe(SalvageReport& report) const {
                          ? worse(report.verdict, outcome_.verdict)
                          : Verdict::damaged;
   }
-  if (!is_all_made_good() && report.missing_bytes() == 0 && !announces_harm(report)) {
+  // A document sets pages aside without a loss, so they do not account for those sectors.
+  const bool is_accounted_for = report.lost.bytes != 0 || (report.missing_bytes() != 0 &&
+                                                           !format_.descriptor().entries.empty());
+  if (!is_all_made_good() && !is_accounted_for && !announces_harm(report)) {
     add_consequence(
         report, {"unreadable_bytes", Harm::lost, Bound::at_least, 0,
                  "no record is known to be lost, but the unreadable sectors may have had some"});

@@ -11,6 +11,7 @@
 #include "io/range_lock.hpp"
 #include "io/read_meter.hpp"
 #include "kladde/codec/record_count.hpp"
+#include "kladde/codec/roots.hpp"
 #include "kladde/commands/append.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/read/epoch_pin.hpp"
@@ -226,6 +227,14 @@ Result<model::Succession> compare_copies(const model::CopyPair& pair) {
   VARVE_ASSIGN(const model::Succession flushes, compare_flushes(then, now));
   const bool is_journal_kept =
       std::ranges::mismatch(then.transactions, now.transactions).in1 == then.transactions.end();
+  // The older header and its journal may have all that a lost newer one had.
+  if (flushes != lost && now.epoch + 1 == then.epoch &&
+      !now.slots.slot[then.epoch % k_slot_count].valid() &&
+      now.count.since_epoch == then.count.since_epoch && now.count.records == then.count.records &&
+      then.transactions.empty() &&
+      roots_of(now.header().header) == roots_of(then.header().header)) {
+    return undecided;
+  }
   if (flushes == lost || now.epoch < then.epoch || (now.epoch == then.epoch && !is_journal_kept) ||
       (now.count.since_epoch == then.count.since_epoch && now.count.records < then.count.records)) {
     return pair.replaced ? undecided : lost;  // a salvage starts a new history, loss or no loss

@@ -359,6 +359,10 @@ class StoreRepair {
         way.trial->report.missing_bytes() != 0) {
       return nullptr;
     }
+    // So could a byte of a document's header or journal that only the salvage corrects.
+    if (!source.is_copied_exactly() && format_.descriptor().entries.empty()) {
+      return nullptr;
+    }
     const auto filled = source.filled_files();
     return filled ? backup_with_more_than_store_on(**filled) : nullptr;
   }

@@ -158,7 +158,7 @@ class DocumentLife final : public DocumentUsers {
     VARVE_RULE(
         model,
         night.exit_code == 0 || is_damaged() || during("full disk") || !disk.identity_of(k_shop),
-        "the backup failed: " + night.text());
+        "the backup failed: " + night.text() + varve({"verify", k_shop}).text());
     if (night.exit_code == 0) {
       owed_.merge(unless_overtaken_);
       owed_.merge(unless_purged_);
@@ -503,6 +503,18 @@ TEST(RareDocumentLife, ABackupFromBeforeASalvageIsRestored) {
 
 TEST(RareDocumentLife, AnUnreadableStumpIsRestored) {
   run_life(document_plan(), 50135, "repair by restore", true);
+}
+
+TEST(RareDocumentLife, ACorrectedByteIsNoLoss) {
+  run_life(document_plan(), 60022, "harmless repair", true);
+}
+
+TEST(RareDocumentLife, AnUnreadableHeaderLeavesADoubt) {
+  run_life(document_plan(), 60090, "advised --skip-unreadable");
+}
+
+TEST(RareDocumentLife, ALostHeaderWithoutChangesKeepsNoBackup) {
+  run_life(document_plan(), 60124, "repair by fill", true);
 }
 
 }  // namespace

@@ -288,7 +288,8 @@ void AccountHistory::begin_survey() {
     return Result<void>();
   };
   survey_ = std::move(survey);
-  RepairOrders* const reader = compares_reader_ ? options_.orders : nullptr;
+  // An archive that replaces a lost one lists its accounts before any order tells it of that loss.
+  RepairOrders* const reader = options_.orders;
   survey_->step.start(world_,
                       [this, rows, take, reader, &listings = survey_->listings](
                           const BackgroundStep::Stop& stop) -> Result<void> {

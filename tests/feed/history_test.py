@@ -105,6 +105,7 @@ class History(RecordTest):
         self.assertNotIn("open gap", self.history())  # the database hides that account
         shutil.rmtree(self.archive)
         del self.ada.records[POST]["d"]
+        self.ada.records[POST]["a"] = {"$type": POST, "text": "an old version"}
         self.ada.rev = old_rev
         self.assertRegex(self.history(code=75), "(?s)is stale.*1 open gap")
         self.assertEqual(self.posts(), "abcdx")

@@ -61,7 +61,9 @@ TEST_F(Repair, AKeyKeptElsewhereIsNoDamageToRestore) {
   corrupt("broken/vectors_data.bin/seg_0.bin", 40);
   must("varve backup broken -o bad --key-file key");
   refuses("varve restore bad -o s --replace", 2, "this backup is damaged");
-  must("cp key s/master.key; varve restore good -o s --replace; varve verify s --key-file key");
+  must("cp key s/master.key; varve restore good -o s --replace --dry-run > plan 2>&1");
+  EXPECT_EQ(shell("grep 'another history' plan").exit_code, 1);
+  must("varve restore good -o s --replace; varve verify s --key-file key");
   EXPECT_EQ(shell("varve verify s").exit_code, 3);
   EXPECT_EQ(shell("varve verify broken").exit_code, 2);
   refuses("varve repair s --backups good --yes", 3, "key");

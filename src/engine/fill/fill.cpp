@@ -159,7 +159,10 @@ Result<void> FilledStore::fill_from(const std::string& copy, Accept accept) {
   for (bool progress = true; progress;) {
     FillWork work{store_, path_, copies_, copy, surveying_, survey_};
     auto filled = fill_side_files(work, accept);
-    if (filled && !*filled) {
+    if (filled && *filled) {
+      continue;  // even a log that is clean now may be shorter than the copy's
+    }
+    if (filled) {
       filled = fill_log(work, accept);
     }
     if (!filled && !stops_the_fill(filled.error())) {

@@ -532,5 +532,9 @@ TEST(RareQueueLife, ALossThatOnlyABackupShowsIsInThePlan) {
   run_life(queue_plan(), 950074, "repair by fill", true);
 }
 
+TEST(RareQueueLife, AFillComparesTheLogAfterItHasPutBackASideFile) {
+  run_life(queue_plan(), 960116, "consent to unproven data", true);
+}
+
 }  // namespace
 }  // namespace varve::test

@@ -7,8 +7,10 @@
 #include <span>
 
 #include "base/bytes.hpp"
+#include "engine/get.hpp"
 #include "model/descriptor.hpp"
 #include "model/entries.hpp"
+#include "tests/support.hpp"
 #include "varve/store.hpp"
 
 namespace varve::test {
@@ -179,9 +181,10 @@ Printed LifeBackups::back_up(bool is_healthy, const Printed::Command& more) {
   for (const std::string& part : owed) {
     // A note without a checksum may read as a valid one after a flipped bit.
     const auto seems_intact = [&](const std::string& backup) {
-      return part.contains(".json") &&
-             !content_of(store_in(backup) + '/' + part).value_or("").empty() &&
-             !warned_of(store_in(backup)).contains(part);
+      const auto lines = lines_of(content_of(store_in(backup) + '/' + part).value_or(""));
+      return !lines.empty() && std::ranges::all_of(lines, [](const std::string& line) {
+        return model::parse_line(line, model::JsonNumbers::verbatim).as_object() != nullptr;
+      });
     };
     VARVE_RULE(copy_is_honest,
                has_intact_copy(part) || std::ranges::any_of(verified(), seems_intact),

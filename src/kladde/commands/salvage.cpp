@@ -442,11 +442,11 @@ class Salvage {
 Result<std::uint64_t> first_epoch_of_copy(io::FileSystem& files, const SalvageSource& source,
                                           const SalvageRequest& request, SalvageReport report) {
   const World& world = source.taken.world;
-  base::Bytes slot = world.slots.bytes[world.slot];
-  if (const auto& mend = source.mended[world.slot]) {
-    slot[mend->offset] = mend->value;
+  if (source.mended[world.slot]) {
+    return 0;  // a writer that missed this header may have reused its journal without a trace
   }
-  const std::uint64_t first = decode_record_count(world.slots.slot[world.slot], slot).since_epoch;
+  const std::uint64_t first =
+      decode_record_count(world.slots.slot[world.slot], world.slots.bytes[world.slot]).since_epoch;
   if (first == 0 || first == world.header.epoch || first % k_slot_count != 0) {
     return 0;
   }

@@ -520,6 +520,14 @@ class StoreRepair {
     report_.method = RepairMethod::restore;
     report_.needs = model::consent_needed(way.facts);
     report_.consequences = std::move(tried->consequences);
+    if (const auto torn =
+            std::ranges::find(report_.consequences, "backup_torn", &Consequence::code);
+        torn != report_.consequences.end()) {
+      torn->message =
+          "the backup ends in an unfinished write, so the restored store is salvaged too; you can "
+          "delete the copy " +
+          report_.path + ".before-salvage-TIME that this leaves";
+    }
     std::ranges::copy_if(way.consequences, std::back_inserter(report_.consequences),
                          [](const Consequence& one) { return one.count != 0; });
     // Such as of a loss that the store already had when it was backed up.

@@ -514,7 +514,7 @@ TEST(RareDocumentLife, AnUnreadableHeaderLeavesADoubt) {
 }
 
 TEST(RareDocumentLife, ALostHeaderWithoutChangesKeepsNoBackup) {
-  run_life(document_plan(), 60124, "repair by fill", true);
+  run_life(document_plan(), 60124, "purge during damage", true);
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <cerrno>
+#include <utility>
 
 #include "jss/payload/identifiers.hpp"
 #include "model/continuity.hpp"

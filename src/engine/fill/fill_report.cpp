@@ -51,8 +51,6 @@ std::string_view doubt_text(Proof proof) {
       return "the copy has no record in common with the store";
     case Proof::not_continued:
       return "the store is not known to continue the copy, which may be of another history";
-    case Proof::other_gaps:
-      return "the list may have had other gaps than the copy's";
     case Proof::may_revive_records:
       return "later events are lost, so this older segment could revive deleted records";
     case Proof::may_have_expired:

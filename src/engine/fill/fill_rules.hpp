@@ -96,7 +96,6 @@ enum class Proof : std::uint8_t {
   may_have_changed,  // this and the next three are about side files
   no_common_record,
   not_continued,
-  other_gaps,
   may_revive_records,  // a segment from before a compaction, whose later deletions are lost
   may_have_expired,
   page_may_be_reused,

@@ -25,7 +25,12 @@ enum FoldedFact : std::uint8_t {
   k_account_sync_time,
   k_account_survivor,
   k_subject_time,
+  k_subject_judged,
 };
+
+std::uint64_t judged_key(const jss::Event& record) {
+  return jss::combined_hash(subject_hash(record), k_subject_judged);
+}
 
 std::uint64_t listed_rev_key(std::uint64_t subject, std::uint64_t seq) {
   return jss::combined_hash(jss::combined_hash(subject, k_subject_rev), seq);
@@ -191,6 +196,9 @@ Result<void> HistoryDiff::compare_recorded(const jss::Event& row, const FetchedL
   if (theirs.is_live) {
     return keep();
   }
+  if (cuts_.contains(row.did)) {
+    VARVE_TRY(survivors_.raise(judged_key(row), {1, 0}));
+  }
   VARVE_ASSIGN(const auto our_account, recorded_.account_of(row));
   const Revision rev = revision_of(row.rev);
   // A resync or a download lists all records that exist at its revision.
@@ -254,7 +262,15 @@ Result<void> HistoryDiff::compare_uris(const std::vector<std::string>& uris) {
     VARVE_ASSIGN(const auto theirs, fetched_.subject_of(*record));
     VARVE_ASSIGN(const auto ours, recorded_.subject_of(*record));
     VARVE_ASSIGN(const auto account, fetched_.account_of(*record));
-    if (!theirs.is_live && !ours.is_live) {
+    if (theirs.is_live) {
+      continue;
+    }
+    // Retention may have removed the row since the fold, so that compare_recorded() never saw it.
+    // Of a partial history, compare_fetched() ends the records that were fetched.
+    VARVE_ASSIGN(const auto judged, survivors_.get(judged_key(*record)));
+    const bool is_cut =
+        terms.is_partial ? theirs.seq == 0 && account.ends(ours) : account.sync_rev > ours.rev;
+    if (!ours.is_live || (is_cut && judged.high == 0)) {
       VARVE_TRY(add_delete(*record, std::max({account.sync_rev, theirs.rev, ours.rev})));
     }
   }

@@ -126,8 +126,8 @@ class HistoryDiff {
   RowSpool fetched_commits_;
   FoldedLog fetched_;
   FoldedLog recorded_;
-  jss::MaxTable survivors_;
-  AccountTimes cuts_;  // the last fetched sync or deletion of each account, for `reader`
+  jss::MaxTable survivors_;  // also marks the records of `cuts_` that compare_recorded() judged
+  AccountTimes cuts_;        // the last fetched sync or deletion of each account, for `reader`
   bool has_folded_ = false;
   std::uint64_t first_compared_seq_ = UINT64_MAX;  // earlier rows have expired since the fold
 };

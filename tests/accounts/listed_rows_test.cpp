@@ -106,6 +106,53 @@ class ReaderOfOneRecord final : public RepairOrders {
   std::int64_t witnessed_us = 0;
 };
 
+TEST_F(ListedRows, EndAReadersRecordThatExpiresDuringTheComparison) {
+  jss::Event record = change(jss::Kind::create, "5");
+  record.rkey = "missed";
+  ASSERT_TRUE(position_->offer(record) && position_->commit());
+
+  ReaderOfOneRecord reader;
+  const auto fold_empty_resync = [&](std::string_view rev, bool is_listing) {
+    HistoryDiff::Terms terms{HistoryScope::of({}), counters_.last_seq, {}};
+    terms.is_listing = is_listing;
+    terms.is_partial = terms.adds_deletes = !is_listing;
+    terms.unread = {{0, 1}};
+    terms.reader = &reader;
+    auto diff = std::make_unique<HistoryDiff>(*archive_, terms);
+    EXPECT_TRUE(diff->add_fetched(change(jss::Kind::sync, rev)));
+    EXPECT_TRUE(diff->fold_recorded([] { return false; }));
+    return diff;
+  };
+  const auto deleted_keys = [](HistoryDiff& diff) {
+    EXPECT_TRUE(diff.compare({}, [] { return false; }));
+    const auto rows = diff.changes.next().value();
+    std::string keys;
+    for (const jss::Event& row : rows) {
+      keys += is_kind(row.kind, jss::Kind::remove) ? row.rkey : "?";
+    }
+    return keys;
+  };
+  EXPECT_EQ(deleted_keys(*fold_empty_resync("7", true)), "missed");  // only once
+  const auto listing = fold_empty_resync("7", true);
+  const auto refetch = fold_empty_resync("7", false);
+  const auto older_listing = fold_empty_resync("4", true);
+  const auto older_refetch = fold_empty_resync("4", false);
+
+  options_.keep.age = std::chrono::hours(1);
+  for (int round = 0; round < 4; ++round) {
+    clock.advance_ns(2 * k_day * 1000);
+    ASSERT_TRUE(archive_->append(std::array{change(jss::Kind::create, "8")}));
+    counters_.state = RecordState::live;
+    ASSERT_TRUE(archive_->maintain());
+    archive_->finish_retention();
+  }
+  ASSERT_GT(archive_->marks({}, 1, false).value().at(0).seq, listing->terms.last_seq);
+  EXPECT_EQ(deleted_keys(*listing), "missed");
+  EXPECT_EQ(deleted_keys(*refetch), "missed");
+  EXPECT_EQ(deleted_keys(*older_listing), "");
+  EXPECT_EQ(deleted_keys(*older_refetch), "");
+}
+
 TEST_F(ListedRows, EndWhatAReaderHasFromBeforeADeletionThatItMissed) {
   jss::Event deletion = change(jss::Kind::account, "");
   deletion.collection = deletion.rkey = "";

@@ -263,7 +263,7 @@ void AccountHistory::begin_survey() {
       continue;
     }
     account.has_news = false;
-    account.listing = std::make_shared<AccountListing>(*options_.accounts, spool_, did,
+    account.listing = std::make_shared<AccountListing>(*options_.accounts, archive_, spool_, did,
                                                        account.collections, counters_.last_seq);
     ++attempts_;
     survey->listings.emplace(account.listing->did, account.listing);

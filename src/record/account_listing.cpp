@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <utility>
 
 #include "base/ensure.hpp"
@@ -21,10 +22,25 @@ constexpr std::array k_page_sizes{100, 10, 2};
 constexpr std::uint64_t k_max_listing_answers = 100'000;
 constexpr std::uint64_t k_max_listing_bytes = std::uint64_t{8} << 30;
 constexpr std::size_t k_max_row_key_bytes = 255;
+// How far the clock of an account's server may be ahead.
+constexpr std::int64_t k_max_revision_lead_us = in_us(std::chrono::minutes(10));
 
 constexpr std::array k_inactive_errors{std::pair("RepoDeactivated", "deactivated"),
                                        std::pair("RepoSuspended", "suspended"),
                                        std::pair("RepoTakendown", "taken down")};
+
+// The first TID of that time. Unlike a time, it also bounds the revisions that are no TIDs.
+Revision revision_at(std::int64_t time_us) {
+  constexpr std::string_view k_digits = "234567abcdefghijklmnopqrstuvwxyz";
+  constexpr std::size_t k_tid_chars = 13;
+  constexpr unsigned k_clock_id_bits = 10;
+  std::uint64_t rest = static_cast<std::uint64_t>(time_us) << k_clock_id_bits;
+  std::string text;
+  for (; text.size() < k_tid_chars; rest /= k_digits.size()) {
+    text.insert(text.begin(), k_digits[rest % k_digits.size()]);
+  }
+  return revision_of(text);
+}
 
 std::unexpected<Error> unresolvable(const char* message) {
   return fail(ErrorCode::unsupported, "did", message);
@@ -168,6 +184,11 @@ Result<bool> AccountListing::take_revision(const RemoteAnswer& answer) {
   if (revision_of(rev_) < recorded_.rev) {
     return wrong_answer(fmt::format("the server is stale: it has revision {}, and the archive {}",
                                     rev_, revision_text(recorded_.rev)));
+  }
+  // Once recorded, it would make each honest listing look stale.
+  if (revision_of(rev_) > revision_at(archive_.latest_plausible_us() + k_max_revision_lead_us)) {
+    return wrong_answer(fmt::format(
+        "the server's revision {} is in the future, unless this machine's clock is behind", rev_));
   }
   if (collections->is_all || std::ranges::any_of(collections->names, jss::is_collection_wildcard)) {
     step_ = Step::describe;

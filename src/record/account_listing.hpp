@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // One attempt to list an account's records at its own server.
 //
-// 1. Resolve the DID, and read the revision. A server that is behind the archive is stale.
+// 1. Resolve the DID, and read the revision. It may be neither behind the archive nor in the
+// future.
 // 2. Page through each collection, into scratch blocks. Fetch the block of a record whose JSON does
 //    not match its CID.
 // 3. If the listing would delete a record, it is queued again: the server must confirm one absence
@@ -17,6 +18,7 @@
 #include "record/account_rule.hpp"
 #include "record/history_scope.hpp"
 #include "record/host_queue.hpp"
+#include "record/recorded_archive.hpp"
 #include "record/row_spool.hpp"
 
 namespace varve::serve {
@@ -37,12 +39,13 @@ struct RecordedAccount {
 class AccountListing final : public Inquiry {
  public:
   // The references outlive the object.
-  AccountListing(const AccountOptions& options, BlockSpool& spool, std::string account,
-                 std::shared_ptr<const NameSet> wanted, std::uint64_t last_seq)
+  AccountListing(const AccountOptions& options, RecordedArchive& archive, BlockSpool& spool,
+                 std::string account, std::shared_ptr<const NameSet> wanted, std::uint64_t last_seq)
       : did(std::move(account)),
         collections(std::move(wanted)),
         after_seq(last_seq),
         options_(options),
+        archive_(archive),
         spool_(spool) {}
 
   // Takes the account's rows up to `after_seq` in order, before the first question.
@@ -92,6 +95,7 @@ class AccountListing final : public Inquiry {
   bool choose_next_page();
 
   const AccountOptions& options_;
+  RecordedArchive& archive_;
   BlockSpool& spool_;
   RecordedAccount recorded_;
   Step step_ = Step::resolve;

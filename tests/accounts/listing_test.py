@@ -190,6 +190,9 @@ class Listings(RecordTest):
         def page(**members):
             return on(LIST, lambda _: Answer({"records": []} | members))
 
+        def revision(rev):
+            return on("sync.getLatestCommit", lambda _: Answer({"rev": rev}))
+
         def mismatch(request):
             record = listed_record(request.query["repo"], NOTE, "k1", {}) | {"value": {"n": 9}}
             return Answer({"records": [record]})
@@ -204,7 +207,10 @@ class Listings(RecordTest):
             "listed CID": on(LIST, mismatch),
             "answered 400": lambda one: refusal("BadCursor") if "cursor" in one.query else None,
             "answered 429": lambda _: refusal("RateLimitExceeded", 429, {"Retry-After": 9000}),
-            "stale": on("sync.getLatestCommit", lambda _: Answer({"rev": "2222222222222"})),
+            "stale": revision("2222222222222"),
+            "in the future": revision("5222222222222"),  # a TID of the year 2077
+            "k222222222222 is in the future": revision("k222222222222"),  # exceeds 64 bits
+            "22222222222222 is in the future": revision("22222222222222"),  # longer than a TID
             "may have been deleted": lambda _: refusal("RepoNotFound"),
             "taken down": lambda _: refusal("RepoTakendown"),
             "--trust-host": on(LIST, lambda _: Answer({}, 302, {"Location": outsider.url})),

@@ -5,7 +5,7 @@
 option(VARVE_UNITY "Compile the sources of a component several at a time" ON)
 
 # Larger batches save a fifth of a full build, but cost memory and time after a change to one file.
-set(VARVE_BATCH_FILES 26 CACHE STRING "The most sources of the library that are compiled together")
+set(VARVE_BATCH_FILES 30 CACHE STRING "The most sources of the library that are compiled together")
 set(VARVE_LARGE_BATCH_FACTOR 3 CACHE STRING "How many times as many for the tests and the program")
 
 # Puts the sources of a target into batches of even size, component by component. LARGE multiplies

@@ -26,17 +26,39 @@ foreach(part ${varve_parts})
 endforeach()
 list(REMOVE_DUPLICATES varve_sources)
 
-add_library(varve_objects OBJECT ${varve_sources})
-target_link_libraries(varve_objects PUBLIC varve_settings ${varve_libraries})
-target_include_directories(varve_objects PUBLIC
-  "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
-  "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/src>")
-target_include_directories(varve_objects SYSTEM PRIVATE ${varve_private_includes})
+# Backups, repairs and descriptions leave the work on each record to the readers and writers, so
+# they are optimised lightly.
+set(cold_commands "[a-z_]*salvage|backup|convert|explain|fill|info|inspect|plan|recover|repair|restore")
+set(cold_pattern "/src/[a-z]+/((backup|fill|repair|replace)/|commands/(${cold_commands}))[^/]*$")
+set(cold_sources ${varve_sources})
+list(FILTER cold_sources INCLUDE REGEX "${cold_pattern}")
+list(REMOVE_ITEM varve_sources ${cold_sources})
+
+function(varve_object_library target)
+  add_library(${target} OBJECT ${ARGN})
+  target_link_libraries(${target} PUBLIC varve_settings ${varve_libraries})
+  target_include_directories(${target} PUBLIC
+    "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
+    "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/src>")
+  target_include_directories(${target} SYSTEM PRIVATE ${varve_private_includes})
+  varve_precompile(${target} <fmt/format.h> <simdjson.h>)
+  varve_batch(${target})
+  # Otherwise g++ inlines no function that a shared library could export.
+  target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
+  # Lets a program's linker drop what it does not call. The builds for debugging link sooner without.
+  if(NOT VARVE_SANITIZE AND NOT CMAKE_CXX_FLAGS MATCHES "-O0")
+    target_compile_options(${target} PRIVATE -ffunction-sections -fdata-sections)
+  endif()
+endfunction()
+
+varve_object_library(varve_objects ${varve_sources})
+varve_object_library(varve_cold_objects ${cold_sources})
+target_compile_options(varve_cold_objects PRIVATE "${varve_lightly_optimised}")
+# In this order, because the linker keeps the first copy of each template.
+set(all_objects $<TARGET_OBJECTS:varve_objects> $<TARGET_OBJECTS:varve_cold_objects>)
 # Alone, so that their neighbours do not need CCTZ, SQLite and utf8proc.
 set_source_files_properties(tay/state/recurrence.cpp store/version_details.cpp query/text_search.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-varve_precompile(varve_objects <fmt/format.h> <simdjson.h>)
-varve_batch(varve_objects)
 # At -O2 these take up to 13 % more instructions per record; jss takes under 1 % more.
 varve_batch_option(varve_objects "$<$<CONFIG:Release>:-O3>" base model arena kladde tay)
 # It sets up a library's header by a macro, before anybody else may have read it.
@@ -53,12 +75,6 @@ set_source_files_properties(query/sql.cpp query/sql_connection.cpp query/sql_adv
                             PROPERTIES UNITY_GROUP query_program)
 set_source_files_properties(model/version.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
                             COMPILE_DEFINITIONS VARVE_VERSION="${PROJECT_VERSION}")
-# Otherwise g++ inlines no function that a shared library could export.
-target_compile_options(varve_objects PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
-# Lets a program's linker drop what it does not call. The builds for debugging link sooner without.
-if(NOT VARVE_SANITIZE AND NOT CMAKE_CXX_FLAGS MATCHES "-O0")
-  target_compile_options(varve_objects PRIVATE -ffunction-sections -fdata-sections)
-endif()
 
 set(public_includes "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
                     "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
@@ -68,7 +84,7 @@ function(varve_form target)
   target_link_libraries(${target} PUBLIC ${varve_libraries} PRIVATE $<BUILD_INTERFACE:varve_settings>)
 endfunction()
 
-add_library(varve STATIC $<TARGET_OBJECTS:varve_objects>)
+add_library(varve STATIC ${all_objects})
 varve_form(varve)
 add_library(varve::varve ALIAS varve)
 
@@ -98,7 +114,7 @@ list(TRANSFORM varve_libraries REPLACE ".+" "$<BUILD_INTERFACE:$<LINK_ONLY:\\0>>
      OUTPUT_VARIABLE c_libraries)
 varve_component(c ${c_libraries} ${varve_cxx_runtime})
 if(VARVE_BUILD_SHARED)
-  add_library(varve_shared SHARED $<TARGET_OBJECTS:varve_objects>)
+  add_library(varve_shared SHARED ${all_objects})
   varve_form(varve_shared)
   set_target_properties(varve_shared PROPERTIES OUTPUT_NAME varve
     VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
@@ -113,6 +129,7 @@ if(VARVE_BUILD_TOOL)
   target_link_libraries(varve_remote PUBLIC varve PRIVATE varve_settings wslay)
   varve_precompile(varve_remote)
   varve_batch(varve_remote)
+  varve_batch_option(varve_remote "${varve_lightly_optimised}" feed)
   varve_unoptimised_when_sanitized(varve_remote)
 
   file(GLOB serve_sources CONFIGURE_DEPENDS http/*.cpp serve/*.cpp explorer/*.cpp)

@@ -2,10 +2,12 @@
 // The life of a document: a writer, a reader that refreshes, nightly backups, and an operator who
 // knows only what the commands print.
 //
-// The format cannot keep two of the rules everywhere (docs/safety/verify.md):
+// The format cannot keep three of the rules everywhere (docs/safety/verify.md):
 // - Damage to the journal can look like its end, so the changes after it may go without a word.
 // - If the writer then overtakes the last backup before the next one is made, pruning cannot know.
 //   Nor can it if a repair's original is deleted and the document is purged before that backup.
+// - A salvage counts epochs from the start. If a purge follows before the next backup, the file
+//   looks like an older copy that was put in its place, so pruning keeps the backup before them.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -153,6 +155,7 @@ class DocumentLife final : public DocumentUsers {
     if (!listed.empty() && listed.front().verified && !backups_.contains(listed.front().name)) {
       const std::string copy = k_nightly + ('/' + listed.front().name) + k_shop;
       inspect(copy);
+      is_replaced_ = false;
       backups_[listed.front().name] = must(value_at(copy)).payloads();
     }
     VARVE_RULE(

@@ -170,6 +170,9 @@ class DocumentUsers : public ProductLife {
     unless_overtaken_.clear();
     if (call == &ShopDocument::purge) {
       unless_purged_.clear();
+      if (is_replaced_) {
+        nightly_->note_loss();
+      }
     }
   }
 
@@ -237,6 +240,7 @@ class DocumentUsers : public ProductLife {
     if (possible_ != std::vector{value}) {
       nightly_->note_loss();
     }
+    is_replaced_ = is_replaced_ || is_replaced;
     is_quiet_ = is_quiet_ && !is_replaced && is_among(value, possible_);
     possible_ = undurable_ = {value};
     if (!is_among(value, past_)) {
@@ -293,6 +297,7 @@ class DocumentUsers : public ProductLife {
   Shop shown_instead_;
 
   bool journal_hit_ = false;
+  bool is_replaced_ = false;  // since the last verified backup
 
   std::map<std::string, std::set<std::string>> backups_;  // the payloads of the verified ones
   std::set<std::string> owed_;              // lost by the store, and so never to be pruned

@@ -220,8 +220,8 @@ class InPlaceSalvage {
                                        "nothing was replaced, because the copy would not open: ");
     }
     VARVE_ASSIGN(const SalvageReport copy, std::move(read_back));
-    const bool none_is_new = std::ranges::all_of(faults.beyond_salvage, [&](const auto& fault) {
-      return faults_.beyond_salvage.contains(fault.first);
+    const bool none_is_new = std::ranges::all_of(faults.beyond_salvage, [&](const auto& one) {
+      return faults_.beyond_salvage.contains(one.first);
     });
     if (!needs_no_salvage(copy) && !(faults.explain(copy) && none_is_new)) {
       return fail(ErrorCode::damaged, "replace",

@@ -2,9 +2,11 @@
 // The store's calls: creating, recovery, transactions, reading, closing. Flushing is in flush.cpp.
 #include <algorithm>
 #include <cerrno>
+#include <span>
 #include <utility>
 
 #include "base/assert.hpp"
+#include "base/endian.hpp"
 #include "io/create_or_undo.hpp"
 #include "kladde/codec/roots.hpp"
 #include "kladde/read/lost_header.hpp"
@@ -24,6 +26,29 @@ constexpr std::uint64_t k_least_trim_pages = 8;
 constexpr std::uint64_t k_most_trim_pages = 64;
 // More than a journal of the default budget notes, so that its ropes are built once.
 constexpr std::size_t k_most_noted = std::size_t{1} << 18;
+
+// Beside a slot without the magic, readers take the pages or the journal of a later epoch for proof
+// of a lost header, because no crash wipes a slot. A crash during the flush that replaces such a
+// slot would forge that proof. So unless the file has it already, the slot first becomes what a
+// torn write of that flush's header leaves.
+Result<void> mark_wiped_slot_as_torn(io::File& file, const World& world,
+                                     const HiddenState& hidden) {
+  const unsigned other = 1 - world.slot;
+  const std::uint64_t epoch = world.slots.slot[world.slot].header.epoch;
+  if (world.slots.slot[other].has_magic || epoch == 0 || hidden.mended || !hidden.flushed.empty() ||
+      !hidden.journal.empty()) {
+    return {};
+  }
+  base::Bytes page = world.slots.bytes[other];
+  page.resize(k_page_bytes);
+  std::ranges::copy(std::as_bytes(std::span(k_magic)), page.begin());
+  base::store_le(page.data() + k_slot_epoch_offset, epoch + 1);
+  if (decode_slot(other, page).valid() || mend_slot(other, page)) {
+    return {};  // it must not govern again, now that the writer continues from the older header
+  }
+  VARVE_TRY(file.write_at(page, other * k_page_bytes));
+  return file.data_sync();
+}
 
 }  // namespace
 
@@ -173,8 +198,9 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
     slots->slots = world.slots;
     slots->slot = world.slot;
     slots->page_count = world.page_count;
-    save_lost_header = [this, &home = files.anchored(), slots, pages = *hidden] {
-      return save_hidden_state(home, path, *file, *slots, pages);
+    save_lost_header = [this, &home = files.anchored(), slots, pages = *hidden]() -> Result<void> {
+      VARVE_TRY(save_hidden_state(home, path, *file, *slots, pages));
+      return mark_wiped_slot_as_torn(*file, *slots, pages);
     };
     if (!defer_fold) {
       VARVE_TRY(std::exchange(save_lost_header, nullptr)());

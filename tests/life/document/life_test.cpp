@@ -520,5 +520,9 @@ TEST(RareDocumentLife, ALostHeaderWithoutChangesKeepsNoBackup) {
   run_life(document_plan(), 60124, "purge during damage", true);
 }
 
+TEST(RareDocumentLife, ACrashWhileAWipedHeaderIsReplacedIsNoDamage) {
+  run_life(document_plan(), 60024, "power failure");
+}
+
 }  // namespace
 }  // namespace varve::test

@@ -116,8 +116,9 @@ Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) 
   if (ours.size() < copy.file.size ||
       !keeps_its_lines(base::as_text(ours), base::as_text(theirs))) {
     offer.patch = patch_of_whole_text(merged_lists(base::as_text(ours), base::as_text(theirs)));
-    offer.note =
-        offer.file + " gets the copy's gaps, and a gap without bounds for each damaged line";
+    offer.note = offer.file +
+                 " gets the copy's gaps, even any that you have removed since, and a gap without "
+                 "bounds for each damaged line";
     return {};
   }
   offer.patch.replaces_file = false;

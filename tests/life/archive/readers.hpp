@@ -58,9 +58,11 @@ class LifeDatabase {
     const auto cursor = model::Cursor::parse(run("select cursor from varve_place").at(0)).value();
     const std::uint64_t last = cursor.last.value_or(0);
     const bool has_reconciled = reconciles && has_finished;
-    const bool undoes = has_reconciled && (done.says("undoes the later changes") ||
-                                           now_.truth.unlisted_until_us != 0 ||
-                                           std::ranges::count(more, "--trust-archive") != 0);
+    // A reconcile is committed before the run follows the archive, where a gap may stop it.
+    const bool has_announced = has_reconciled || done.says("--reconcile will remove");
+    const bool undoes = has_announced && (done.says("undoes the later changes") ||
+                                          now_.truth.unlisted_until_us != 0 ||
+                                          std::ranges::count(more, "--trust-archive") != 0);
     // A reconcile takes all rows again, except those that it names and the database had read.
     std::uint64_t after = has_reconciled ? 0 : seq_;
     if (const std::size_t at = done.err.find("lacks after seq "); at != std::string::npos) {

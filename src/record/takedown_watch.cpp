@@ -9,6 +9,8 @@
 #include "base/bytes.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/payload/marker_body.hpp"
+#include "jss/payload/row_identity.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "record/row_mark.hpp"
 
 namespace varve::serve {
@@ -17,6 +19,53 @@ namespace {
 
 // About 10 MiB, or a day of the whole network.
 constexpr std::size_t k_max_watched_takedowns = 32'768;
+
+// Whether the list of gaps or the segments' names and headers show that the archive has lost rows
+// between these two.
+bool has_loss_between(const jss::Archive& archive, std::uint64_t first, std::uint64_t last) {
+  const jss::Member* previous = nullptr;
+  for (const jss::Member& segment : archive.members()) {
+    if (segment.head.fault) {
+      continue;  // it counts as missing
+    }
+    const bool is_sealed = segment.head.state == jss::SegmentState::sealed;
+    const std::uint64_t max_seq = is_sealed ? segment.head.header.max_seq : UINT64_MAX;
+    if (previous != nullptr && jss::missing_between(*previous, segment)) {
+      return true;
+    }
+    if (max_seq >= last) {
+      break;
+    }
+    if (previous != nullptr || max_seq >= first) {
+      previous = &segment;
+    }
+  }
+  return std::ranges::any_of(archive.gaps(), [&](const model::Gap& gap) {
+    return jss::is_own_loss(gap) && gap.overlaps(first, last);
+  });
+}
+
+// A reader may have seen the account return in rows that are now lost, and a repeated takedown
+// would hide it again. A relay passes on no new commit of a hidden account, so such a commit shows
+// the return. A record that was fetched or resynced shows nothing, and the takedown then stands.
+Result<bool> has_ended_in_lost_rows(StoreView& view, const jss::Archive& archive,
+                                    const TakedownWatch::Takedown& takedown) {
+  if (!has_loss_between(archive, takedown.seq, takedown.record_seq)) {
+    return false;
+  }
+  const auto is_new_commit = [&](const jss::Event& row) {
+    return !is_kind(row.kind, jss::Kind::create_resync) && row.indexed_at == 0 &&
+           jss::tid_time_us(row.rev) > takedown.time_us;
+  };
+  Predicate record;
+  record.seq_first = record.seq_last = takedown.record_seq;
+  bool has_ended = false;
+  VARVE_TRY(scan_readable(view, record, 1, false, [&](std::span<const jss::Event> rows) {
+    has_ended = has_ended || std::ranges::any_of(rows, is_new_commit);
+    return true;
+  }));
+  return has_ended;
+}
 
 }  // namespace
 
@@ -102,6 +151,12 @@ Result<bool> TakedownWatch::prepare(StoreView& view, const jss::Archive& archive
   }
   if (!is_settled()) {
     VARVE_TRY(read(view, std::nullopt));
+  }
+  for (const Takedown& takedown : endangered()) {
+    VARVE_ASSIGN(const bool has_ended, has_ended_in_lost_rows(view, archive, takedown));
+    if (has_ended) {
+      hidden_.erase(takedown.did);
+    }
   }
   return true;
 }

@@ -752,6 +752,14 @@ TEST(RareArchiveLife, AnUnreadableIndexIsNoLoss) {
   run_life(archive_plan({}), 920015, "damaged index", true);
 }
 
+TEST(RareArchiveLife, RetentionRepeatsNoTakedownThatEndedInLostRows) {
+  run_life(archive_plan({}), 80215, "retention", true);
+}
+
+TEST(RareArchiveLife, AReconcileStandsIfAGapThenStopsTheRun) {
+  run_life(archive_plan({}), 80186, "reconcile", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import unittest
 
-from stores import RECORDS, StoreTest
+from stores import INIT, RECORDS, StoreTest, copy
 
 LOGS = ("arena", "jss", "tay1", "tay2")
 ALL = set(range(RECORDS))
@@ -23,6 +23,10 @@ def contents(path):
             with one.open("rb") as file:
                 found[one] = file.read(1 << 16)
     return found
+
+
+def remove(*paths):
+    subprocess.run(["rm", "-r", *paths], check=True)
 
 
 class Repair(StoreTest):
@@ -94,7 +98,7 @@ class Repair(StoreTest):
                 self.varve("verify", store)
                 lines = self.repair(store, "--backups", "backups", "--yes", expect=2)
                 self.assertTrue(lines[-1].endswith("--yes --accept-unproven"), lines)
-                self.consent(lines)
+                self.assertEqual("records, if any" in self.consent(lines)[-1], kind == "jss")
                 self.assertEqual(self.records_in(kind, store), ALL)
                 self.assert_left_alone(store, "--backups", "backups")
         self.assertEqual(self.held(store), RECORDS)
@@ -221,6 +225,96 @@ class Repair(StoreTest):
         self.make("tay2", store, 0)
         self.assertIn("varve restore",
                       self.varve("repair", store, "--backups", "backups", expect=2).stderr)
+
+    def with_two_backups(self, kind):
+        """Returns a store with the records 0 to 2, and its older backup, which lacks the last."""
+        store = self.work / kind
+        self.make(kind, store, 2)
+        self.varve("backup", store, "--into", "backups")
+        older = next(self.work.glob(f"backups/{kind}-*")) / kind
+        self.add(kind, store, 2)
+        self.varve("backup", store, "--into", "backups")
+        return store, older
+
+    def refusal(self, store):
+        """Returns the words of the command that the refusal advises."""
+        before = contents(self.work)
+        done = self.varve("repair", store, "--backups", "backups", "--yes", expect=2)
+        self.assertEqual(contents(self.work), before)
+        self.assertIn("take its next backup", done.stderr)
+        return shlex.split(done.stderr.split("`")[1])[1:]
+
+    def test_an_older_copy_is_not_healthy_until_it_is_restored_or_accepted(self):
+        for kind in ("arena", "jss", "tay2", "kladde"):
+            with self.subTest(kind):
+                store, older = self.with_two_backups(kind)
+                remove(store)
+                copy(older, store)
+                self.varve(*self.refusal(store))
+                self.assertEqual(self.records_in(kind, store), {0, 1, 2})
+                self.assert_left_alone(store, "--backups", "backups")
+                remove(store)  # the original of that restore does not excuse this
+                copy(older, store)
+                self.refusal(store)
+                self.varve("backup", store, "--into", "backups")
+                self.assertIn("healthy, apart from 1 warning",
+                              self.repair(store, "--backups", "backups", expect=0)[-1])
+
+    def test_a_store_that_was_created_again_and_written_to_is_not_healthy(self):
+        for kind in ("arena", "jss", "tay2", "kladde"):
+            with self.subTest(kind):
+                store, _ = self.with_two_backups(kind)
+                remove(store)
+                self.varve("init", "--format", *INIT[kind], store)
+                self.add(kind, store, 50)
+                self.refusal(store)
+                self.varve("backup", store, "--into", "backups")
+                self.assert_left_alone(store, "--backups", "backups")
+
+    def test_an_empty_successor_is_restored_over_unless_it_is_accepted(self):
+        for kind in ("arena", "jss"):
+            with self.subTest(kind):
+                store, _ = self.with_two_backups(kind)
+                remove(store)
+                self.varve("init", "--format", kind, store)
+                lines = self.repair(store, "--backups", "backups", "--yes", "--accept-unproven",
+                                    expect=2)
+                self.assertIn("Lost: whatever is newer than the backup", self.consent(lines)[-1])
+                self.assertEqual(self.records_in(kind, store), {0, 1, 2})
+                remove(store)
+                self.varve("init", "--format", kind, store)
+                self.varve("backup", store, "--into", "backups")
+                self.assert_left_alone(store, "--backups", "backups")
+
+    def test_a_deliberate_restore_is_healthy_without_an_original(self):
+        for kind in ("arena", "jss", "tay2", "kladde"):
+            with self.subTest(kind):
+                store, older = self.with_two_backups(kind)
+                remove(store)
+                self.varve("restore", older, "-o", store)
+                self.assert_left_alone(store, "--backups", "backups")
+                self.add(kind, store, 50)
+                self.assert_left_alone(store, "--backups", "backups")
+
+    def test_an_accepted_loss_is_healthy_without_its_original(self):
+        store, extents = self.backed_up("arena")
+        self.damage(store, extents[4])
+        self.repair(store, "--yes", expect=1)
+        remove(*self.work.glob("arena.before-*"))
+        self.assert_left_alone(store, "--backups", "backups")
+
+    def test_the_plan_for_a_damaged_older_copy_states_what_it_lacks(self):
+        store, extents = self.backed_up("jss")
+        older = next(self.work.glob("backups/*/jss"))
+        self.add("jss", store, RECORDS)
+        self.varve("backup", store, "--into", "backups")
+        remove(store)
+        copy(older, store)
+        self.add("jss", store, 50)
+        self.damage(store, extents[1])
+        lines = self.repair(store, "--backups", "backups", expect=2)
+        self.assertIn("records that only a backup has", self.consent(lines)[-1])
+        self.assert_left_alone(store, "--backups", "backups")
 
     def test_a_missing_store_is_restored_with_more_than_yes(self):
         for kind in ("kladde", *LOGS):

@@ -80,8 +80,21 @@ class Routine(unittest.TestCase):
         self.night()
         self.log.close()
         Path("wal/first_record").unlink()
+        self.assertIn("records dropped since then come back",
+                      self.varve("repair", "wal", "--backups", "b", code=2))
         self.assertEqual(varve.repair("wal", "b", yes=True, accept_unproven=True)["method"], "fill")
         self.assertEqual(self.numbers("cat", "wal"), list(range(3, 55)))
+
+    def test_a_log_that_was_emptied_and_created_again_gets_its_start_and_consumers_back(self):
+        self.log.drop_before_number(3)
+        varve.Consumer("wal", "mailer").close()
+        self.night()
+        self.log.close()
+        subprocess.run(["find", "wal", "-mindepth", "1", "-delete"], check=True)
+        varve.Log.open_or_create("wal", segment_bytes=10200).close()
+        self.varve("repair", "wal", "--backups", "b", "--yes", "--discard-newer", code=1)
+        self.assertEqual(self.numbers("cat", "wal"), list(range(3, 55)))
+        self.assertTrue(Path("wal/consumers/mailer.place").exists())
 
     def test_the_latest_backup_of_another_store_replaces_nothing(self):
         self.night()

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// `repair` warns of what a clean store lacks of its backup, even if that may be intended.
+// `repair` reports what a clean store lacks of its backup, even if that may be intended.
 #include <gmock/gmock.h>
 
 #include "tests/backup/backed_up_store.hpp"
@@ -9,26 +9,29 @@
 namespace varve::test {
 namespace {
 
-std::string plan_as_json(BackedUpStore& store) {
+// The plan as JSON, or the refusal.
+std::string answer_of_repair(BackedUpStore& store) {
   RepairRequest request;
   request.backups = "/backups";
   request.dry_run = true;
   request.files = &store.disk;
   request.environment = &store.environment;
   request.threads = 1;
-  return to_json(done(repair(FillStore::k_path, request))).text();
+  const auto plan = repair(FillStore::k_path, request);
+  return plan ? to_json(*plan).text() : plan.error().message;
 }
 
-TEST(RepairOfACleanStore, WarnsIfAnOlderCopyHasTakenItsPlace) {
+TEST(RepairOfACleanStore, IsRefusedIfAnOlderCopyHasTakenItsPlace) {
   for (const char* const kind : {"log", "tay2", "jss", "kladde"}) {
     SCOPED_TRACE(kind);
     BackedUpStore store(kind);
     const std::string older = store.night(2);
     store.append(3);
     store.restore(store.night(2) + "/store");
-    EXPECT_THAT(plan_as_json(store), ::testing::HasSubstr(R"("consequences":[])"));
+    EXPECT_THAT(answer_of_repair(store), ::testing::HasSubstr(R"("consequences":[])"));
     store.restore(older + "/store");
-    EXPECT_THAT(plan_as_json(store), ::testing::HasSubstr("store_replaced"));
+    EXPECT_THAT(answer_of_repair(store),
+                ::testing::StartsWith("the store verifies, but it was created again"));
   }
 }
 
@@ -37,7 +40,7 @@ TEST(RepairOfACleanStore, NamesAConsumerThatOnlyTheBackupHas) {
   done(arena::Consumer::open(log.disk, FillStore::k_path, "audit"));
   log.night();
   done(log.disk.erase(log.path_of("consumers")));
-  EXPECT_THAT(plan_as_json(log), ::testing::HasSubstr("lost the consumer audit"));
+  EXPECT_THAT(answer_of_repair(log), ::testing::HasSubstr("lost the consumer audit"));
 }
 
 }  // namespace

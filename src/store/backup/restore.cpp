@@ -25,6 +25,7 @@
 #include "model/descriptor.hpp"
 #include "model/job_queue_format.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/backup/placement.hpp"
 #include "store/backup/restored_access.hpp"
 #include "store/backup/store_backups.hpp"
 #include "store/open.hpp"
@@ -103,10 +104,19 @@ class Restorer {
     if (!request_.write.dry_run && format_->descriptor().make_reserve != nullptr) {
       format_->descriptor().make_reserve(files_, request_.target);
     }
+    if (!request_.write.dry_run && is_nightly_backup_of_target()) {
+      note_placement(*format_, files_, request_.target);
+    }
     return Restored{format_, report(replaced->kept), consequences_, replaced->kept};
   }
 
  private:
+  // A repair will compare such a store with backups that may be newer.
+  bool is_nightly_backup_of_target() const {
+    return model::parse_backup_name(io::split_path(directory_).name) &&
+           catalogue_.origin == model::absolute_origin(files_, request_.target);
+  }
+
   // No backup has the reserve. Only the old store shows whether a queue is one that keeps it.
   void renew_reserve(const std::string& staged) const {
     constexpr std::uint64_t k_most_bytes = 256 << 10;  // the next writer grows it

@@ -22,6 +22,7 @@
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/backup_series.hpp"
 #include "store/backup/compare_copies.hpp"
+#include "store/backup/placement.hpp"
 
 namespace varve::store {
 
@@ -80,6 +81,13 @@ bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::s
          share_most_pages(files, store, backup.path).value_or(false);
 }
 
+std::string restore_or_accept(const std::string& store, const StoreBackup& backup) {
+  return fmt::format(
+      "To accept the store as it is, take its next backup. To go back to the backup, run `varve "
+      "restore {} -o {} --replace`",
+      base::shell_word(backup.path), base::shell_word(store));
+}
+
 // A program that finds no store may create an empty one, which must not pass for the old one.
 Result<void> refuse_successor(const Format& format, io::FileSystem& files, const std::string& store,
                               const StoreBackup& backup, std::span<const StoreBackup> all,
@@ -93,16 +101,14 @@ Result<void> refuse_successor(const Format& format, io::FileSystem& files, const
   // A salvage that renumbers a queue gives it a new id too, and a restore may bring back an old
   // one.
   if (!marks || !marks->last_repair.empty() || model::is_made_by_lossless_repair(files, origin) ||
-      std::ranges::any_of(all, is_its_own) ||
+      is_placement_noted(format, files, store) || std::ranges::any_of(all, is_its_own) ||
       kinship_of(format, files, store, backup, options).value_or(model::Kinship::unknown) !=
           model::Kinship::other_store) {
     return {};
   }
   return fail(ErrorCode::damaged, "repair",
-              fmt::format("the store verifies, but it has taken the place of the one in the "
-                          "backups; unless that is intended, `varve restore {} -o {} --replace` "
-                          "brings the old one back",
-                          base::shell_word(backup.path), base::shell_word(store)),
+              "the store verifies, but it has taken the place of the one in the backups. " +
+                  restore_or_accept(store, backup),
               store);
 }
 
@@ -172,9 +178,9 @@ Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::Fi
                                                     const OpenOptions& options,
                                                     std::vector<Consequence>& passed_over) {
   // A nightly backup has already reported such a loss, and the later ones no longer show it.
-  const auto kept = std::ranges::find_if(backups, [&files](const StoreBackup& one) {
-    return !one.replaced_since &&
-           files.identity_of(io::join(io::split_path(one.path).parent, k_hold_name));
+  const auto kept = std::ranges::find_if(backups, [&](const StoreBackup& one) {
+    return files.identity_of(io::join(io::split_path(one.path).parent, k_hold_name)) &&
+           (!one.replaced_since || is_replaced_from_outside(format, files, store, one));
   });
   if (kept != backups.end()) {
     passed_over.push_back(
@@ -205,7 +211,8 @@ std::unexpected<Error> refuse_lost_records(const std::string& store, const Store
   return fail(ErrorCode::damaged, "repair",
               "the store verifies, but has lost records of " + backup.path +
                   ", and no repair can put them back among its newer ones; nothing was changed. "
-                  "Keep that backup, and read them from there",
+                  "Keep that backup, and read them from there. " +
+                  restore_or_accept(store, backup),
               store);
 }
 
@@ -218,17 +225,12 @@ std::vector<Consequence> warn_of_removals(const Format& format, io::FileSystem& 
   if (newest == backups.end()) {
     return warnings;
   }
-  const auto then = model::read_recorded_marks(files, io::split_path(newest->path).parent);
-  const auto now =
-      model::read_marks(format.descriptor().entries, files, model::absolute_origin(files, store));
-  if (newest->replaced_since && then && now && !model::replacements_between(*then, *now).repaired &&
+  if (is_replaced_from_outside(format, files, store, *newest) &&
       compare_copies(format, files, newest->path, store, options, {}) == model::Succession::lost) {
-    warnings.push_back(
-        {"store_replaced", Consequence::Harm::none, Consequence::Bound::at_least, 0,
-         fmt::format(
-             "the store was created again or replaced after its last backup, and lacks "
-             "records of it; unless that is intended, run `varve restore {} -o {} --replace`",
-             base::shell_word(newest->path), base::shell_word(store))});
+    warnings.push_back({"store_replaced", Consequence::Harm::none, Consequence::Bound::at_least, 0,
+                        "the store verifies, but it was created again or replaced after its last "
+                        "backup, and lacks records of that backup. " +
+                            restore_or_accept(store, *newest)});
   }
   for (const model::IntentChange& change :
        model::intent_changes(format, files, newest->path, store)) {

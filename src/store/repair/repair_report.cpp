@@ -110,7 +110,11 @@ std::string amount_lost(const RepairReport& report, const CountedNoun& noun) {
     }
   }
   if (count == 0) {
-    return bound == Bound::at_least ? "an unknown number of " + std::string(noun.many) : "";
+    const bool may_be_none =
+        std::ranges::count(report.consequences, "loss_unproven", &Consequence::code) != 0;
+    return bound == Bound::at_least
+               ? fmt::format("an unknown number of {}{}", noun.many, may_be_none ? ", if any" : "")
+               : "";
   }
   constexpr std::array k_bounds{"", "up to ", "at least "};
   return k_bounds[std::to_underlying(bound)] + model::count_of(count, noun.one, noun.many);

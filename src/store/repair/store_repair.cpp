@@ -17,6 +17,7 @@
 #include "base/shell_word.hpp"
 #include "base/words.hpp"
 #include "engine/backup/intent.hpp"
+#include "engine/backup/replacement_marks.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/other_reading.hpp"
@@ -26,6 +27,8 @@
 #include "io/access.hpp"
 #include "model/descriptor.hpp"
 #include "model/table_options.hpp"
+#include "store/backup/compare_copies.hpp"
+#include "store/backup/placement.hpp"
 #include "store/backup/restore.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/repair_ways.hpp"
@@ -82,6 +85,11 @@ std::uint64_t last_kept_seq(const SalvageReport& report) {
   return last;
 }
 
+Consequence loss_of_missing_store() {
+  return {"store_missing", Harm::lost, Bound::at_least, 0,
+          "whatever was written after the backup is lost, and new records will take its numbers"};
+}
+
 class StoreRepair {
  public:
   StoreRepair(std::span<const Format* const> formats, const Format& format, io::FileSystem& files,
@@ -114,12 +122,7 @@ class StoreRepair {
     VARVE_TRY(make_plan());
     plan_rewinds();
     plan_for_other_files();
-    if (report_.method != RepairMethod::restore && report_.harm() < Harm::lost &&
-        !are_backups_doubtful_ &&
-        (!trial_ || trial_->source->outcome().verdict == Verdict::clean)) {
-      std::ranges::move(warn_of_removals(format_, files_, path_, backups_, open_),
-                        std::back_inserter(report_.consequences));
-    }
+    VARVE_TRY(check_for_removals());
     std::ranges::move(passed_over_, std::back_inserter(report_.consequences));
     if (report_.method == RepairMethod::none) {
       return std::move(report_);
@@ -137,6 +140,7 @@ class StoreRepair {
     } else {
       VARVE_TRY(carry_out());
       VARVE_TRY(check_result());
+      note_accepted_loss();
       report_.outcome = RepairOutcome::repaired;
     }
     return std::move(report_);
@@ -214,12 +218,119 @@ class StoreRepair {
     if (are_backups_doubtful_ && !looks_clean) {
       return refuse_foreign_backups(report_.path, request_.backups);
     }
+    if (first && is_created_again_empty(*first)) {
+      VARVE_ASSIGN(const bool works, restore_over_empty_store());
+      if (works) {
+        return {};
+      }
+    }
     RepairWays ways(format_, files_, path_, salvage_, std::move(first), UnfinishedEnd::is_unknown);
     if (looks_clean) {
       return plan_for_clean_store(ways);
     }
     report_.verdict = worse(report_.verdict, Verdict::torn);
     return plan_for_damage(ways);
+  }
+
+  const StoreBackup* newest_good_backup() const {
+    const auto newest = std::ranges::find(backups_, true, &StoreBackup::verified);
+    return newest != backups_.end() && !are_backups_doubtful_ ? &*newest : nullptr;
+  }
+
+  bool lacks_records_of(const StoreBackup& backup, io::FileSystem& files) const {
+    return compare_copies(format_, files, backup.path, path_, open_, {}) == model::Succession::lost;
+  }
+
+  // A log or an archive has no id, so a fill would take a new one for the old one without its end.
+  // That would revive dropped records, and bring no consumer back.
+  bool is_created_again_empty(const model::SalvageTrial& trial) const {
+    const model::FormatDescriptor& rules = format_.descriptor();
+    const StoreBackup* const newest = newest_good_backup();
+    if (newest == nullptr || rules.entries.empty() || rules.job_queue != nullptr ||
+        trial.source->outcome().verdict != Verdict::clean || trial.report.kept.records != 0 ||
+        trial.report.set_aside.records != 0) {
+      return false;
+    }
+    // A directory that was only emptied keeps its creation time, but not its consumers.
+    const bool was_emptied =
+        !newest->replaced_since &&
+        std::ranges::count(model::intent_changes(format_, files_, newest->path, path_),
+                           model::IntentChange::Kind::consumer_returns,
+                           &model::IntentChange::kind) != 0;
+    return (was_emptied || is_replaced_from_outside(format_, files_, path_, *newest)) &&
+           lacks_records_of(*newest, files_);
+  }
+
+  // False if every backup is damaged.
+  Result<bool> restore_over_empty_store() {
+    // As for a missing store, the real one may be intact elsewhere.
+    const RepairWay way{.kind = RepairWay::Kind::restore, .facts = {.discards_newer = true}};
+    for (const StoreBackup& backup : backups_) {
+      if (!backup.verified || backup.created_us == 0) {
+        continue;
+      }
+      VARVE_ASSIGN(const bool works, adopt_intact_backup(way, backup));
+      if (works) {
+        report_.verdict = Verdict::damaged;
+        std::erase_if(report_.consequences,
+                      [](const Consequence& one) { return one.code == "newer_changes_lost"; });
+        add_harm(loss_of_missing_store());
+        report_.consequences.push_back(
+            {"store_replaced", Harm::none, Bound::exact, 1,
+             "an empty store has taken its place; to accept that one, take its next backup"});
+        return true;
+      }
+    }
+    return false;
+  }
+
+  // Refuses a store that verifies, but that other files with fewer records have replaced: only the
+  // operator knows which of the two is wanted. The plan for a damaged one states that loss.
+  Result<void> check_for_removals() {
+    const StoreBackup* const newest = newest_good_backup();
+    if (newest == nullptr || report_.method == RepairMethod::restore) {
+      return {};
+    }
+    const bool stays_short =
+        is_replaced_from_outside(format_, files_, path_, *newest) && plan_lacks_records_of(*newest);
+    if (report_.harm() >= Harm::lost ||
+        (trial_ && trial_->source->outcome().verdict != Verdict::clean)) {
+      if (stays_short) {
+        add_harm({"backup_has_more", Harm::lost, Bound::at_least, 0,
+                  "the store was created again or replaced, and lacks records of " + newest->path +
+                      "; unless that is intended, restore that backup instead"});
+      }
+      return {};
+    }
+    for (Consequence& one : warn_of_removals(format_, files_, path_, backups_, open_)) {
+      if (one.code != "store_replaced") {
+        report_.consequences.push_back(std::move(one));
+      } else if (stays_short) {
+        return fail(ErrorCode::damaged, "repair", std::move(one.message), report_.path);
+      }
+    }
+    return {};
+  }
+
+  // False if damage remains in view, which could pass for a loss.
+  bool plan_lacks_records_of(const StoreBackup& backup) const {
+    if (!trial_ || report_.method == RepairMethod::recover) {
+      return lacks_records_of(backup, files_);
+    }
+    if (!trial_->source->is_copied_exactly()) {
+      return false;
+    }
+    const auto filled = trial_->source->filled_files();
+    return filled && lacks_records_of(backup, **filled);
+  }
+
+  // So that the store stays healthy after its original is deleted.
+  void note_accepted_loss() const {
+    if (report_.method == RepairMethod::restore ||
+        has_code(report_.consequences, "backup_has_more") ||
+        (!report_.original.empty() && !model::is_made_by_lossless_repair(files_, path_))) {
+      note_placement(format_, files_, path_);
+    }
   }
 
   Result<void> plan_for_clean_store(RepairWays& ways) {
@@ -268,6 +379,21 @@ class StoreRepair {
     });
   }
 
+  // Whether the way only takes records from before a replacement that a later backup has accepted.
+  bool undoes_accepted_replacement(const RepairWay& way) const {
+    const StoreBackup* const newest = newest_good_backup();
+    if (!way.trial || newest == nullptr || newest->replaced_since) {
+      return false;
+    }
+    const auto& used = way.trial->source->outcome().used_copies;
+    return std::ranges::all_of(backups_,
+                               [&](const StoreBackup& backup) {
+                                 return std::ranges::count(used, backup.path) == 0 ||
+                                        is_replaced_from_outside(format_, files_, path_, backup);
+                               }) &&
+           !lacks_records_of(*newest, files_);
+  }
+
   // A store that has lost its last segment is clean, and only a backup shows the loss.
   Result<void> compare_with_backups(RepairWays& ways) {
     if (are_backups_doubtful_) {
@@ -277,7 +403,8 @@ class StoreRepair {
       return {};
     }
     const RepairWay& best = ways.all()[ways.choice_of_salvage().index];
-    if (best.kind == RepairWay::Kind::unproven && best.facts.is_counted) {
+    if (best.kind == RepairWay::Kind::unproven && best.facts.is_counted &&
+        !undoes_accepted_replacement(best)) {
       if (!is_restored_on_purpose(format_, files_, path_, backups_, open_) &&
           !offers_abandoned_rows(best, ways.all().front())) {
         adopt_salvage(ways, best);
@@ -435,6 +562,12 @@ class StoreRepair {
         gaps != report_.consequences.end() && gaps->items.size() == 1) {
       gaps->message += " (" + *gaps->items.front().as_text() + ')';
     }
+    if (format_.descriptor().log.sparse && has_code(way.consequences, "records_lost") &&
+        trial_->report.lost.records == 0 && trial_->report.unknown_records == 0 &&
+        trial_->report.set_aside.records == 0) {
+      report_.consequences.push_back({"loss_unproven", Harm::none, Bound::exact, 1,
+                                      "no row is known to be missing, so the gap may be empty"});
+    }
     report_.needs = model::consent_needed(way.facts);
     report_.method = fill.is_filled ? RepairMethod::fill : RepairMethod::salvage;
     if (ways.is_recovery(way) && held_ && held_->guard().is_recoverable()) {
@@ -539,9 +672,7 @@ class StoreRepair {
         !held_ || (root && model::is_vacant(**root).value_or(false))) {
       // The store may be intact elsewhere, so no unattended --yes must put an older one here.
       report_.needs.discard_newer = true;
-      add_harm({"store_missing", Harm::lost, Bound::at_least, 0,
-                "whatever was written after the backup is lost, and new records will take its "
-                "numbers"});
+      add_harm(loss_of_missing_store());
     }
     report_.backups_used.clear();
     use_backup(backup);

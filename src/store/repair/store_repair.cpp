@@ -306,7 +306,13 @@ class StoreRepair {
       if (one.code != "store_replaced") {
         report_.consequences.push_back(std::move(one));
       } else if (stays_short) {
-        return fail(ErrorCode::damaged, "repair", std::move(one.message), report_.path);
+        // These files are a repair's own, so the earlier replacement only gets a warning.
+        if (!model::is_made_by_lossless_repair(files_, path_)) {
+          return fail(ErrorCode::damaged, "repair", "the store verifies, but " + one.message,
+                      report_.path);
+        }
+        one.message.insert(0, "the store has been repaired, but before that ");
+        report_.consequences.push_back(std::move(one));
       }
     }
     return {};

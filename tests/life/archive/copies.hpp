@@ -28,8 +28,9 @@ struct ArchiveRow {
 using ArchiveRows = std::map<std::uint64_t, ArchiveRow>;
 using TableValues = std::map<std::string, std::string>;  // by subject
 
-// The rows that can be read.
-inline ArchiveRows read_archive(io::FileSystem& files, const std::string& path) {
+// The rows that can be read, from the start or from `first_seq` on.
+inline ArchiveRows read_archive(io::FileSystem& files, const std::string& path,
+                                std::optional<std::uint64_t> first_seq = {}) {
   ArchiveRows rows;
   const auto view = jss::format().open(files, path, {.threads = 1, .options = {}});
   const auto take = [&](std::span<const jss::Event> events) {
@@ -55,6 +56,7 @@ inline ArchiveRows read_archive(io::FileSystem& files, const std::string& path) 
     return true;
   };
   ScanRequest request;
+  request.predicate.seq_first = first_seq;
   request.threads = 1;
   FindingList ignored(0);
   std::ignore = view ? jss::scan_events(**view, request, ignored, take) : Result<void>();

@@ -760,6 +760,10 @@ TEST(RareArchiveLife, AReconcileStandsIfAGapThenStopsTheRun) {
   run_life(archive_plan({}), 80186, "reconcile", true);
 }
 
+TEST(RareArchiveLife, ADatasetContinuesAfterAnUnreadableSector) {
+  run_life(archive_plan({}), 7320056, "unreadable sector", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

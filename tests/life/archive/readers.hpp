@@ -322,11 +322,11 @@ class LifeDataset : RestartingReader {
     }
     const std::uint64_t last = summary->state.cursor->last.value_or(0);
     rows_.insert(now_.rows.upper_bound(std::min(seq_, last)), now_.rows.upper_bound(last));
-    // An unreadable sector ends a scan of the whole archive, but the dataset may start after it.
+    // An unreadable sector ends a scan, but the dataset may start after it, even in its segment.
     for (const std::string& path :
          life_.during("damage") ? life_.files_below(k_life_archive) : std::vector<std::string>()) {
       const ArchiveRows own =
-          path.ends_with(".jss") ? read_archive(life_.disk, path) : ArchiveRows();
+          path.ends_with(".jss") ? read_archive(life_.disk, path, seq_ + 1) : ArchiveRows();
       rows_.insert(own.upper_bound(std::min(seq_, last)), own.upper_bound(last));
     }
     gaps_ += summary->gaps.size() > std::exchange(listed_, summary->gaps.size()) || seq_ == 0

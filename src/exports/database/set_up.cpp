@@ -190,7 +190,9 @@ class DatabaseSetUp final : private FindingSink {
     for (const model::LogGap& gap : gaps) {
       VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, run_.format, *log));
       VARVE_ASSIGN(const GapState state, judge(gap, at, how.kind));
-      if (at.until_us > end_us.value_or(INT64_MIN)) {
+      // A gap stays listed when the rows before it are cut off, and does not account for those.
+      const bool follows_place = place_ && gap.since_us && gap.since_us >= place_->time_us;
+      if (!follows_place && at.until_us > end_us.value_or(INT64_MIN)) {
         end_us = at.until_us.value_or(0) - 1;  // the event after the gap is still to come
       }
       if (gap.origin == model::GapOrigin::source ? !model::awaits_recorder(gap, at)

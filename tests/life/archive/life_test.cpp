@@ -764,6 +764,10 @@ TEST(RareArchiveLife, ADatasetContinuesAfterAnUnreadableSector) {
   run_life(archive_plan({}), 7320056, "unreadable sector", true);
 }
 
+TEST(RareArchiveLife, ALaterGapHidesNoLostEndFromAReconcile) {
+  run_life(archive_plan({}), 7320160, "reconcile", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

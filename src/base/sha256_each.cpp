@@ -110,7 +110,7 @@ class ShaPairKernel {
   std::array<std::array<std::uint32_t, 8>, k_lanes> states_{};
 };
 
-// Section 6.2.2 of FIPS 180-4 on vectors with one word per lane. All of it is inlined into a caller
+// The rounds of FIPS 180-4 on vectors with one word per lane. All of it is inlined into a caller
 // that names the instruction set. No function passes a vector by value, because the calling
 // convention for that depends on the instruction set; so rotations are written out.
 template <class Words>

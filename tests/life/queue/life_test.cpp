@@ -30,7 +30,13 @@ struct Announcement {
     }
   }
   // Counts a job against a bound.
-  bool allows(const std::string& code) { return count[code] != 0 && count[code]-- != 0; }
+  bool allows(const std::string& code) {
+    if (count[code] == 0) {
+      return false;
+    }
+    --count[code];
+    return true;
+  }
 
   std::string text;
   std::map<std::string, std::uint64_t> count;

@@ -206,14 +206,14 @@ TEST(ScatteredWrites, ASweepLeavesACorruptPageWhereItIs) {
 
 TEST(ScatteredWrites, OverlayTheFragmentsAsTheyDoAModelOfEachByte) {
   constexpr std::uint32_t k_bytes = 20'000;
-  using Addresses = std::vector<std::uint64_t>;  // 0 in a gap
-  const auto paint = [](Addresses& bytes, const Fragment& fragment) {
+  using Positions = std::vector<std::uint64_t>;  // 0 in a gap
+  const auto paint = [](Positions& bytes, const Fragment& fragment) {
     std::iota(&bytes[fragment.start], &bytes[fragment.start] + fragment.size, fragment.address);
   };
   RandomRecords random{7, {}};
   FragmentList list;
   FragmentChanges changes;
-  Addresses model(k_bytes);
+  Positions model(k_bytes);
   std::map<std::uint32_t, std::uint32_t> reported;  // sizes by start
   for (std::uint64_t round = 1; round <= 300; ++round) {
     if (round % 5 == 0) {
@@ -239,7 +239,7 @@ TEST(ScatteredWrites, OverlayTheFragmentsAsTheyDoAModelOfEachByte) {
     for (const Fragment& added : changes.added) {
       ASSERT_TRUE(reported.emplace(added.start, added.size).second);
     }
-    Addresses found(k_bytes);
+    Positions found(k_bytes);
     list.for_each([&](const Fragment& fragment) {
       paint(found, fragment);
       EXPECT_EQ(reported.at(fragment.start), fragment.size);

@@ -4,7 +4,7 @@
 //
 // 1. after the row that has the cursor's fingerprint;
 // 2. or else before the first row that is later than what the database has read;
-// 3. or else at the archive's end, once the recorder has caught up.
+// 3. or else at the archive's end, once the recorder has caught up beyond that time.
 //
 // If no row precedes that place, the database has missed the time up to the first one. The feed
 // finds the listed gaps after it. No row of the database is changed.
@@ -128,8 +128,9 @@ class Resumption {
 
   Result<std::optional<model::Cursor>> place_by_time(const model::Cursor& cursor,
                                                      std::int64_t read_us) {
-    // Asked first, so that the search sees every row up to that time.
-    const bool is_complete = session_.run.options.keeper->complete_us().has_value();
+    // Asked first, so that the search sees every row up to that time. A recorder that caught up
+    // earlier has lost the later rows without noticing it yet, and will record them again.
+    const bool is_complete = session_.run.options.keeper->complete_us() >= read_us;
     VARVE_ASSIGN(const Found found, search(cursor, read_us));
     if (!found.same && !found.unread && !is_complete) {
       return std::nullopt;

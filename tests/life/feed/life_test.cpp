@@ -402,6 +402,10 @@ TEST(FeedLife, NoticesANewArchiveThatWasCompactedBeforeItWasRead) {
   run_life(feed_plan(""), 287, "lost archive");
 }
 
+TEST(FeedLife, AppliesNoRowAgainThatWasCutFromUnderTheRecorder) {
+  run_life(feed_plan(""), 223, "shortened file");
+}
+
 TEST(FeedLife, KeepsTheTablesTrueWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

@@ -169,9 +169,10 @@ Result<model::Kinship> kinship_of(const Format& format, io::FileSystem& files,
   }
   const auto found = kinship_by_format(format, files, store, backup.path, options);
   // A lossless salvage only seems to part them. After a restore or a loss, they have parted.
-  if (found == model::Kinship::parted && !backup.replaced_since &&
-      has_new_history(format, files, store, backup)) {
-    return model::Kinship::unknown;
+  if (found == model::Kinship::parted && has_new_history(format, files, store, backup)) {
+    StoreBackup listed = backup;  // the caller may know only its path
+    add_catalogue_facts(format, files, store, listed);
+    return listed.replaced_since ? model::Kinship::parted : model::Kinship::unknown;
   }
   return !found && model::is_caused_by_damage(found.error()) ? model::Kinship::unknown : found;
 }

@@ -244,6 +244,8 @@ TEST_P(FillEach, EveryCrashAndFailureLeavesTheOldStoreOrTheFilledOne) {
   const CallOutcome failures = every_call(store.disk.image(), run, check, calls);
   EXPECT_GT(failures.runs, 20U);
   EXPECT_EQ(failures.problems, 0U) << failures.first_problem;
+  EXPECT_TRUE(publish_row("fills from a copy", GetParam(), crashes));
+  EXPECT_TRUE(publish_row("fills from a copy", GetParam(), failures));
 }
 
 INSTANTIATE_TEST_SUITE_P(Damage, FillEach, ::testing::Values("log", "tay", "tay2", "jss"),

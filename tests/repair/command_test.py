@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`varve repair` as an operator uses it."""
 
+import itertools
 import json
 import os
 import pty
+import re
 import shlex
 import shutil
 import subprocess
 import unittest
 
-from stores import INIT, RECORDS, StoreTest, copy
+from stores import INIT, RECORDS, Extent, StoreTest, copy
 
 LOGS = ("arena", "jss", "tay1", "tay2")
 ALL = set(range(RECORDS))
@@ -39,6 +41,14 @@ class Repair(StoreTest):
     def damage(self, store, extent):
         with open(store / extent.file if store.is_dir() else store, "r+b") as file:
             os.pwrite(file.fileno(), b"damaged!", extent.begin + 100)
+
+    def damage_record(self, kind, store, number):
+        """In a store with one segment."""
+        pattern = {"arena": "seg_0.bin", "jss": "*.jss"}.get(kind, "*.tay")
+        segment = max(store.rglob(pattern))
+        start = b"\x28\xb5\x2f\xfd" if kind == "jss" else b"record-"  # of a zstd frame
+        at = list(re.finditer(re.escape(start), contents(segment)[segment]))[number].start()
+        self.damage(store, Extent(segment, at, at))
 
     def repair(self, store, *words, expect):
         lines = self.varve("repair", store, *words, expect=expect).stdout.splitlines()
@@ -328,6 +338,67 @@ class Repair(StoreTest):
                 self.assertEqual(self.records_in(kind, store), ALL)
                 self.assert_left_alone(store, "--backups", "backups")
         self.assertEqual(self.held(store), RECORDS)
+
+    def test_a_bad_sector_in_the_backup_of_a_missing_store_costs_at_most_its_record(self):
+        for kind, number in itertools.product(LOGS, (1, 4)):
+            with self.subTest(kind=kind, number=number):
+                store = self.work / f"{kind}-{number}"
+                self.make(kind, store, 3)
+                self.varve("backup", store, "--into", "backups")
+                for newer in range(3, RECORDS):
+                    self.add(kind, store, newer)
+                self.varve("backup", store, "--into", "backups")
+                newest = max(self.work.glob(f"backups/{store.name}-*")) / store.name
+                self.damage_record(kind, newest, number)
+                before = contents(self.work / "backups")
+                remove(store)
+                if kind != "tay1":
+                    store.mkdir()
+                last = self.consent(self.repair(store, "--backups", "backups", "--yes",
+                                                expect=2))[-1]
+                kept = ALL if number < 3 else ALL - {number}
+                self.assertEqual(self.records_in(kind, store), kept)
+                self.assertEqual("Lost: whatever is newer" in last, kept == ALL, last)
+                if kind.startswith("tay"):
+                    self.assertIn(f"Held: {len(kept)} jobs", last)
+                    self.assertEqual(self.held(store), len(kept))
+                self.assertEqual(contents(self.work / "backups"), before)
+                self.assert_left_alone(store, "--backups", "backups")
+                self.add(kind, store, 50)
+
+    def test_a_lossless_repair_does_not_excuse_an_older_copy(self):
+        for kind in ("arena", "jss", "tay2"):
+            with self.subTest(kind):
+                store, older = self.with_two_backups(kind)
+                remove(store)
+                copy(older, store)
+                self.damage_record(kind, store, 0)
+                self.repair(store, "--backups", older, expect=0)
+                self.varve(*self.refusal(store))
+                self.assertEqual(self.records_in(kind, store), {0, 1, 2})
+
+    def test_a_salvage_without_its_original_is_questioned_until_the_next_backup(self):
+        store, extents = self.backed_up("tay2")
+        self.damage(store, extents[4])
+        self.varve("salvage", store, "--replace", "--renumber", expect=2)
+        remove(*self.work.glob("tay2.before-*"))
+        self.refusal(store)
+        self.varve("backup", store, "--into", "backups")
+        self.assert_left_alone(store, "--backups", "backups")
+
+    def test_a_plain_copy_is_named_because_it_has_no_time(self):
+        store = self.work / "archive"
+        extents = self.make("jss", store, 3)
+        copy(store, self.work / "spare")
+        self.damage(store, extents[1])
+        self.assertIn("the copy spare", self.repair("archive", "--backups", "spare", expect=0)[0])
+
+    def test_a_repair_says_if_it_cannot_leave_its_note(self):
+        store, extents = self.backed_up("jss")
+        (self.work / ".jss.varve-history").mkdir()
+        self.damage(store, extents[1])
+        self.assertIn("could not be noted",
+                      " ".join(self.repair(store, "--backups", "backups", expect=0)))
 
     def test_a_mistyped_path_or_a_missing_volume_gets_no_store(self):
         store = self.work / "volume/app"

@@ -29,6 +29,7 @@ namespace varve::model {
 
 namespace {
 
+constexpr std::string_view k_history_tag = "varve-history-1";
 constexpr std::string_view k_history_suffix = ".varve-history";
 constexpr std::string_view k_original_infix = ".before-";  // in NAME.before-VERB-TIME
 constexpr std::size_t k_max_history_bytes = 256;
@@ -38,14 +39,11 @@ struct HistoryNote {
   std::string repair;
   std::uint64_t earlier_birth = 0;
   std::string earlier_repair;
-
-  std::string text() const {
-    const std::string line =
-        fmt::format("varve-history-1 {} {} {} {}", birth, repair, earlier_birth,
-                    earlier_repair.empty() ? "-" : earlier_repair);
-    return fmt::format("{} {:08x}\n", line, base::crc32(base::as_bytes(line)));
-  }
 };
+
+std::string with_checksum(std::string_view line) {
+  return fmt::format("{} {:08x}\n", line, base::crc32(base::as_bytes(line)));
+}
 
 std::string history_beside(const std::string& store) {
   const io::SplitPath split = io::split_path(store);
@@ -62,25 +60,13 @@ std::string history_inside(const std::string& store) {
 }
 
 std::optional<HistoryNote> read_history_note(io::FileSystem& files, const std::string& path) {
-  const auto identity = files.identity_of(path);
-  if (!identity || identity->type != io::FileType::regular) {
+  const std::vector<std::string> words = read_checked_note(files, path);
+  if (words.size() != 5 || words[0] != k_history_tag) {
     return std::nullopt;
   }
-  const auto file = files.open_file(path, io::OpenMode::read);
-  std::array<std::byte, k_max_history_bytes> bytes{};
-  const std::size_t length = file ? (*file)->read_at(bytes, 0).value_or(0) : 0;
-  const std::string_view text = base::as_text(std::span(bytes).first(length));
-  const std::vector<std::string> words = base::split_words(text);
-  if (words.size() != 6) {
-    return std::nullopt;
-  }
-  HistoryNote note{base::whole_number<std::uint64_t>(words[1]).value_or(0), words[2],
-                   base::whole_number<std::uint64_t>(words[3]).value_or(0),
-                   words[4] == "-" ? "" : words[4]};
-  if (note.text() != text) {
-    return std::nullopt;
-  }
-  return note;
+  return HistoryNote{base::whole_number<std::uint64_t>(words[1]).value_or(0), words[2],
+                     base::whole_number<std::uint64_t>(words[3]).value_or(0),
+                     words[4] == "-" ? "" : words[4]};
 }
 
 // 0 if it is unknown.
@@ -99,20 +85,10 @@ std::optional<HistoryNote> fulfilled_pending_note(io::FileSystem& files, const s
 Result<void> write_history_note(io::FileSystem& files, const std::string& store,
                                 const std::string& path, const HistoryNote& note) {
   VARVE_ENSURE(!note.repair.empty());
-  const io::SplitPath split = io::split_path(store);
-  VARVE_ASSIGN(const auto parent, files.open_directory(split.parent));
-  const io::SplitPath place = io::split_path(path);
-  VARVE_ASSIGN(const auto home, files.open_directory(place.parent));
-  // It needs no staging name, because a torn note counts as none.
-  std::ignore = home->remove_file(place.name);
-  VARVE_ASSIGN(const auto file, home->open_file(place.name, io::OpenMode::create_exclusive));
-  if (auto access = io::access_of(*parent, split.name)) {
-    access->mode &= 0666U;
-    io::set_access(*file, *access);  // the nightly backup may run as the store's owner
-  }
-  VARVE_TRY(file->write_at(base::as_bytes(note.text()), 0));
-  VARVE_TRY(file->sync());
-  return home->sync();
+  return write_checked_note(
+      files, store, path,
+      fmt::format("{} {} {} {} {}", k_history_tag, note.birth, note.repair, note.earlier_birth,
+                  note.earlier_repair.empty() ? "-" : note.earlier_repair));
 }
 
 // The later of the two, since a store may have become a mount point, or have ceased to be one.
@@ -264,6 +240,37 @@ Result<void> note_lossless_repair(io::FileSystem& files, const std::string& stor
   return write_history_note(
       files, store, is_inner_original(original) ? history_inside(store) : history_beside(store),
       note_of_repair(birth_at(files, store), original, before));
+}
+
+std::vector<std::string> read_checked_note(io::FileSystem& files, const std::string& path) {
+  const auto identity = files.identity_of(path);
+  if (!identity || identity->type != io::FileType::regular) {
+    return {};
+  }
+  const auto file = files.open_file(path, io::OpenMode::read);
+  std::array<std::byte, k_max_history_bytes> bytes{};
+  const std::size_t length = file ? (*file)->read_at(bytes, 0).value_or(0) : 0;
+  const std::string_view text = base::as_text(std::span(bytes).first(length));
+  const std::string_view line = text.substr(0, text.rfind(' '));
+  return with_checksum(line) == text ? base::split_words(line) : std::vector<std::string>();
+}
+
+Result<void> write_checked_note(io::FileSystem& files, const std::string& store,
+                                const std::string& path, const std::string& line) {
+  const io::SplitPath split = io::split_path(store);
+  VARVE_ASSIGN(const auto parent, files.open_directory(split.parent));
+  const io::SplitPath place = io::split_path(path);
+  VARVE_ASSIGN(const auto home, files.open_directory(place.parent));
+  // It needs no staging name, because a torn note counts as none.
+  std::ignore = home->remove_file(place.name);
+  VARVE_ASSIGN(const auto file, home->open_file(place.name, io::OpenMode::create_exclusive));
+  if (auto access = io::access_of(*parent, split.name)) {
+    access->mode &= 0666U;
+    io::set_access(*file, *access);  // its reader may run as the store's owner
+  }
+  VARVE_TRY(file->write_at(base::as_bytes(with_checksum(line)), 0));
+  VARVE_TRY(file->sync());
+  return home->sync();
 }
 
 }  // namespace varve::model

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "model/entries.hpp"
 #include "varve/file_system.hpp"
@@ -67,5 +68,11 @@ Result<bool> settle_pending_note(io::FileSystem& files, const std::string& store
 // leaves the store alone.
 Result<void> note_lossless_repair(io::FileSystem& files, const std::string& store,
                                   const std::string& kept, const ReplacementMarks& before);
+
+// A note about a store is one line of words and their CRC-32. Reading gives the words, or none if
+// the note is missing or damaged. Writing is durable, and gives the note the store's owner.
+std::vector<std::string> read_checked_note(io::FileSystem& files, const std::string& path);
+Result<void> write_checked_note(io::FileSystem& files, const std::string& store,
+                                const std::string& path, const std::string& line);
 
 }  // namespace varve::model

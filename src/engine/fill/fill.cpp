@@ -374,7 +374,9 @@ Result<SalvageReport> FilledStore::salvage(const SalvageRequest& request, Findin
     return format_.salvage(files_, path_, filled, findings);
   }
   change_context(filled).copies = context_of(surveying_).copies;
-  change_context(filled).lost_end_bytes = lost_end_bytes_;
+  if (lost_end_bytes_) {
+    change_context(filled).lost_end_bytes = lost_end_bytes_;
+  }
   VARVE_ASSIGN(SalvageReport report, is_exact_ ? copy_exactly(filled, findings)
                                                : format_.salvage(store_, path_, filled, findings));
   describe(report);

@@ -91,19 +91,29 @@ class InPlaceSalvage {
     auto replaced = replace_whole(
         files_, request_.environment != nullptr ? *request_.environment : io::system_environment(),
         replacement);
-    const bool is_noted = settle_pending_note(files_, path_).value_or(false);
+    const Result<bool> settled = settle_pending_note(files_, path_);
     if (!replaced) {
       return std::unexpected(io::explain_full_disk(
           std::move(replaced).error(), *volume,
           guard.allocated_bytes() - std::min(guard.allocated_bytes(), shared_bytes())));
     }
-    if (marks && is_lossless() && !is_noted) {  // without the note, more backups are kept
-      std::ignore = note_lossless_repair(files_, path_, replaced->kept, *marks);
+    // The store has been replaced, so a note that cannot be settled is written again.
+    if (marks && is_lossless() && (!settled || !*settled)) {
+      write_note(replaced->kept, *marks);
     }
     return SalvagedInPlace{std::move(report_), replaced->kept};
   }
 
  private:
+  void write_note(const std::string& kept, const ReplacementMarks& before) {
+    if (const auto noted = note_lossless_repair(files_, path_, kept, before); !noted) {
+      add_consequence(report_, {"note_unwritten", Harm::none, Bound::exact, 1,
+                                "the repair could not be noted, so `backup --keep-last` may keep "
+                                "the backups from before it (" +
+                                    noted.error().text() + ')'});
+    }
+  }
+
   bool is_lossless() const {
     // A document's or a queue's records may be superseded, or be made good from a backup.
     const FormatDescriptor& format = format_.descriptor();
@@ -279,7 +289,8 @@ Result<HeldStore> HeldStore::take(const Format& format, io::FileSystem& files,
   VARVE_TRY(files.identity_of(store));
   VARVE_ASSIGN(StoreGuard guard, StoreGuard::take(format, files, store, request));
   if (!request.dry_run) {
-    std::ignore = settle_pending_note(files, store);  // of a repair that was killed
+    // Of a repair that was killed. After a failure the note stays pending, and is read as before.
+    std::ignore = settle_pending_note(files, store);
   }
   return HeldStore(format, files, std::move(store), std::move(guard));
 }

@@ -6,23 +6,16 @@
 
 #include <fmt/format.h>
 
-#include <array>
-#include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <string_view>
 #include <tuple>
 #include <vector>
 
-#include "base/bytes.hpp"
-#include "base/checksum.hpp"
 #include "base/whole_number.hpp"
-#include "base/words.hpp"
 #include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/replacement_marks.hpp"
-#include "io/access.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
 
@@ -30,41 +23,22 @@ namespace varve::store {
 
 namespace {
 
-constexpr std::size_t k_max_placement_bytes = 128;
+constexpr std::string_view k_placement_tag = "varve-placed-1";
 
 // The suffix makes it a disposable side file where stores are nested, as tenants are.
-std::string placement_name(const std::string& store_name) {
-  return '.' + store_name + ".varve-placed.varve-history";
-}
-
-std::string placement_text(const model::ReplacementMarks& marks) {
-  const std::string line = fmt::format("varve-placed-1 {} {}", marks.birth,
-                                       marks.last_repair.empty() ? "-" : marks.last_repair);
-  return fmt::format("{} {:08x}\n", line, base::crc32(base::as_bytes(line)));
+std::string placement_path(const std::string& origin) {
+  const io::SplitPath split = io::split_path(origin);
+  return io::join(split.parent, '.' + split.name + ".varve-placed.varve-history");
 }
 
 std::optional<model::ReplacementMarks> read_placement(io::FileSystem& files,
                                                       const std::string& origin) {
-  const io::SplitPath split = io::split_path(origin);
-  const std::string path = io::join(split.parent, placement_name(split.name));
-  const auto identity = files.identity_of(path);
-  if (!identity || identity->type != io::FileType::regular) {
+  const std::vector<std::string> words = model::read_checked_note(files, placement_path(origin));
+  if (words.size() != 3 || words[0] != k_placement_tag) {
     return std::nullopt;
   }
-  const auto file = files.open_file(path, io::OpenMode::read);
-  std::array<std::byte, k_max_placement_bytes> bytes{};
-  const std::size_t length = file ? (*file)->read_at(bytes, 0).value_or(0) : 0;
-  const std::string_view text = base::as_text(std::span(bytes).first(length));
-  const std::vector<std::string> words = base::split_words(text);
-  if (words.size() != 4) {
-    return std::nullopt;
-  }
-  model::ReplacementMarks marks{base::whole_number<std::uint64_t>(words[1]).value_or(0),
-                                words[2] == "-" ? "" : words[2]};
-  if (placement_text(marks) != text) {
-    return std::nullopt;
-  }
-  return marks;
+  return model::ReplacementMarks{base::whole_number<std::uint64_t>(words[1]).value_or(0),
+                                 words[2] == "-" ? "" : words[2]};
 }
 
 Result<void> write_placement(const Format& format, io::FileSystem& files,
@@ -73,19 +47,10 @@ Result<void> write_placement(const Format& format, io::FileSystem& files,
   if (marks.birth == 0) {
     return {};
   }
-  const io::SplitPath split = io::split_path(origin);
-  const std::string name = placement_name(split.name);
-  VARVE_ASSIGN(const auto parent, files.open_directory(split.parent));
-  // It needs no staging name, because a torn note counts as none.
-  std::ignore = parent->remove_file(name);
-  VARVE_ASSIGN(const auto file, parent->open_file(name, io::OpenMode::create_exclusive));
-  if (auto access = io::access_of(*parent, split.name)) {
-    access->mode &= 0666U;
-    io::set_access(*file, *access);  // the next repair may run as the store's owner
-  }
-  VARVE_TRY(file->write_at(base::as_bytes(placement_text(marks)), 0));
-  VARVE_TRY(file->sync());
-  return parent->sync();
+  return model::write_checked_note(
+      files, origin, placement_path(origin),
+      fmt::format("{} {} {}", k_placement_tag, marks.birth,
+                  marks.last_repair.empty() ? "-" : marks.last_repair));
 }
 
 }  // namespace

@@ -12,10 +12,12 @@
 #include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/intent.hpp"
+#include "engine/fill/fill.hpp"
 #include "engine/function_sink.hpp"
 #include "engine/other_reading.hpp"
 #include "engine/replace/inner_swap.hpp"
 #include "engine/replace/replace_whole.hpp"
+#include "engine/replace/salvage_trial.hpp"
 #include "engine/replace/staging_directory.hpp"
 #include "engine/replace/store_guard.hpp"
 #include "engine/tree_copy.hpp"
@@ -59,8 +61,8 @@ class Restorer {
     VARVE_TRY(find_backup());
     VARVE_TRY(check_target());
     // A dry run has no copy to read back, so it hashes the backup.
-    VARVE_TRY(compare_with_catalogue(source_, !request_.write.dry_run));
-    VARVE_TRY(survey());
+    VARVE_TRY(compare_with_catalogue(source_, !request_.write.dry_run || is_salvaged()));
+    VARVE_TRY(survey(source_));
     VARVE_TRY(check_records());
     find_consequences();
     model::Replacement replacement{
@@ -69,8 +71,13 @@ class Restorer {
         .verb = "restore",
         .dry_run = request_.write.dry_run,
         .format = &format_->descriptor()};
-    replacement.build = [this](const std::string& staged) { return copy_to(staged); };
+    replacement.build = [this](const std::string& staged) {
+      return is_salvaged() ? salvage_to(staged) : copy_to(staged);
+    };
     replacement.verify = [this](const std::string& staged) -> Result<void> {
+      if (is_salvaged()) {
+        return check_salvaged(staged);
+      }
       VARVE_TRY(compare_with_catalogue(staged, false));
       return add_holes(staged);
     };
@@ -111,6 +118,8 @@ class Restorer {
   }
 
  private:
+  bool is_salvaged() const { return request_.salvage != nullptr; }
+
   // A repair will compare such a store with backups that may be newer.
   bool is_nightly_backup_of_target() const {
     return model::parse_backup_name(io::split_path(directory_).name) &&
@@ -335,12 +344,14 @@ class Restorer {
   }
 
   // Everything in the backup's store is copied: the catalogue lists no directories.
-  Result<void> survey() {
-    VARVE_ASSIGN(const io::FileIdentity identity, files_.identity_of(source_));
+  Result<void> survey(const std::string& store) {
+    survey_ = {};
+    bytes_ = 0;
+    VARVE_ASSIGN(const io::FileIdentity identity, files_.identity_of(store));
     if (identity.type != io::FileType::directory) {
       survey_.items.push_back({{"", "", catalogue_.store, identity}, model::Treatment::member});
     } else {
-      VARVE_ASSIGN(root_, files_.open_directory(source_));
+      VARVE_ASSIGN(root_, files_.open_directory(store));
       const auto all = [](const model::TreeEntry&) {
         return model::Treatment{model::Treatment::member};
       };
@@ -422,8 +433,11 @@ class Restorer {
   }
 
   void find_consequences() {
-    consequences_ = model::restore_consequences(
-        *format_, files_, source_, guard_ != nullptr ? request_.target : "", request_.carries_over);
+    if (!is_salvaged()) {
+      consequences_ = model::restore_consequences(*format_, files_, source_,
+                                                  guard_ != nullptr ? request_.target : "",
+                                                  request_.carries_over);
+    }
     if (guard_ != nullptr) {
       intent_ = model::intent_changes(*format_, files_, source_, request_.target);
       for (const model::IntentChange& change : intent_) {
@@ -476,6 +490,31 @@ class Restorer {
       VARVE_TRY(tree.copy(std::move(file), model::member_of(item), path));
     }
     return tree.sync();
+  }
+
+  Result<void> salvage_to(const std::string& staged) {
+    model::SalvageSource& source = *request_.salvage->source;
+    SalvageRequest writing = request_.salvage->request;
+    writing.target = staged;
+    FindingList planned(0);
+    VARVE_TRY(source.salvage(writing, planned));
+    if (source.is_copied_exactly()) {
+      VARVE_TRY(add_holes(staged));
+    }
+    return survey(staged);  // it may have other files than the backup, and each needs its owner
+  }
+
+  Result<void> check_salvaged(const std::string& staged) const {
+    const WriteRequest& write = request_.write;
+    VARVE_ASSIGN(const Health health,
+                 health_of(staged, {write.threads, write.max_memory_bytes, write.options}));
+    if (health != Health::sound) {
+      return fail(ErrorCode::damaged, "replace",
+                  "the salvage of this backup does not verify, so nothing was restored; name an "
+                  "older backup",
+                  directory_);
+    }
+    return {};
   }
 
   Result<void> add_holes(const std::string& staged) const {
@@ -531,7 +570,7 @@ class Restorer {
   std::unique_ptr<io::Directory> parent_;  // of the target
   std::optional<model::StoreGuard> own_guard_;
   model::StoreGuard* guard_ = nullptr;   // of a store that is replaced
-  std::unique_ptr<io::Directory> root_;  // of `source_`; null if that is a file
+  std::unique_ptr<io::Directory> root_;  // of the surveyed store; null if that is a file
   model::TreeSurvey survey_;
   std::set<std::string> listed_;  // the paths in the catalogue
   std::uint64_t bytes_ = 0;

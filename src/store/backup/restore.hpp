@@ -16,8 +16,9 @@
 #include "varve/store.hpp"
 
 namespace varve::model {
-class StoreGuard;  // engine/replace/store_guard.hpp
-}
+class StoreGuard;     // engine/replace/store_guard.hpp
+struct SalvageTrial;  // engine/replace/salvage_trial.hpp
+}  // namespace varve::model
 
 namespace varve::store {
 
@@ -32,6 +33,9 @@ struct RestoreRequest {
   // (model::JobQueueFormat::carry_over).
   bool carries_over = false;
   model::StoreGuard* guard = nullptr;  // of the store to be replaced, if the caller holds it
+  // If set, the store is made by this salvage of a damaged backup, whose consequences the caller
+  // states. The catalogue's lengths must still match, but a verification replaces its hashes.
+  const model::SalvageTrial* salvage = nullptr;
 };
 
 struct Restored {

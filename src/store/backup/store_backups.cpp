@@ -169,10 +169,16 @@ Result<model::Kinship> kinship_of(const Format& format, io::FileSystem& files,
   }
   const auto found = kinship_by_format(format, files, store, backup.path, options);
   // A lossless salvage only seems to part them. After a restore or a loss, they have parted.
-  if (found == model::Kinship::parted && has_new_history(format, files, store, backup)) {
+  if (found == model::Kinship::parted) {
     StoreBackup listed = backup;  // the caller may know only its path
-    add_catalogue_facts(format, files, store, listed);
-    return listed.replaced_since ? model::Kinship::parted : model::Kinship::unknown;
+    const model::Replacements since =
+        add_catalogue_facts(format, files, model::absolute_origin(files, store), listed);
+    // The catalogue of a copy from another path leads to another store's marks.
+    const bool is_salvaged = listed.is_of_this_path ? since.repaired_losslessly
+                                                    : has_new_history(format, files, store, backup);
+    if (is_salvaged && !listed.replaced_since) {
+      return model::Kinship::unknown;
+    }
   }
   return !found && model::is_caused_by_damage(found.error()) ? model::Kinship::unknown : found;
 }

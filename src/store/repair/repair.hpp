@@ -6,7 +6,8 @@
 //   3. Make a dry run of a salvage that fills from them. If that finds nothing, verify the store in
 //      full and compare it with the newest backup; a healthy store ends here.
 //   4. Gather the other ways (repair_ways.hpp), and let the planner choose (model/repair_plan.hpp).
-//   5. Get the consent that the plan needs.
+//      way_search.hpp does both of these steps.
+//   5. Get the consent that the plan needs (chosen_repair.hpp).
 //   6. Carry it out, as `recover`, `salvage --replace` or `restore --replace` would, and check the
 //      result.
 #pragma once

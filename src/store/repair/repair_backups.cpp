@@ -227,10 +227,11 @@ std::vector<Consequence> warn_of_removals(const Format& format, io::FileSystem& 
   }
   if (is_replaced_from_outside(format, files, store, *newest) &&
       compare_copies(format, files, newest->path, store, options, {}) == model::Succession::lost) {
-    warnings.push_back({"store_replaced", Consequence::Harm::none, Consequence::Bound::at_least, 0,
-                        "it was created again or replaced after its last backup, and lacks records "
-                        "of that backup. " +
-                            restore_or_accept(store, *newest)});
+    warnings.push_back(
+        {"store_replaced", Consequence::Harm::none, Consequence::Bound::at_least, 0,
+         "it was created again, replaced or salvaged after its last backup, and lacks records "
+         "of that backup. " +
+             restore_or_accept(store, *newest)});
   }
   for (const model::IntentChange& change :
        model::intent_changes(format, files, newest->path, store)) {

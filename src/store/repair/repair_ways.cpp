@@ -24,7 +24,6 @@ using WayKind = RepairWay::Kind;
 constexpr RepairFacts k_no_way = {
     .wrong = {UINT32_MAX, 0}, .may_invent = true, .keeps_nothing = true};
 
-constexpr const char* k_hold_option = "hold";
 constexpr const char* k_unproven_end_code = "end_unproven";
 
 // Of a salvage that holds jobs. Two such ways can hold the same jobs, but in different states.
@@ -77,6 +76,15 @@ bool is_clean_by_itself(const model::SalvageTrial& trial) {
   const Verdict verdict = fill.copies.empty() ? trial.report.verdict : fill.verdict;
   return verdict == Verdict::clean && !fill.is_filled && !fill.has_unreadable &&
          trial.report.missing_bytes() == 0 && !trial.faults.hides_records;
+}
+
+bool is_comparable(const Format& format, const model::SalvageTrial& trial) {
+  if (trial.source->is_copied_exactly()) {
+    return true;
+  }
+  // A document may have a wrong byte in its header or journal that only the salvage corrects.
+  return !format.descriptor().entries.empty() &&
+         (trial.report.verdict <= Verdict::torn || trial.report.missing_bytes() == 0);
 }
 
 RepairWays::RepairWays(const Format& format, io::FileSystem& files, std::string path,

@@ -23,6 +23,9 @@
 
 namespace varve::store {
 
+// Of a queue's salvage: holds the jobs that could run again.
+inline constexpr const char* k_hold_option = "hold";
+
 struct RepairWay {
   enum class Kind : std::uint8_t {
     salvage,   // the requested one, or one that the format offers
@@ -85,6 +88,10 @@ class RepairWays {
 
 // Whether nothing is wrong with the store, unless a copy shows that its end is missing.
 bool is_clean_by_itself(const model::SalvageTrial& trial);
+
+// Whether the filled store can be compared with a backup. Damage that remains in view could pass
+// for a loss.
+bool is_comparable(const Format& format, const model::SalvageTrial& trial);
 
 // The consequence that a repaired store lacks records of this backup.
 Consequence loss_shown_by(const std::string& backup);

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/json_writer.hpp"
 #include "base/shell_word.hpp"
@@ -44,9 +45,12 @@ std::size_t lines_in(const std::string& text) {
 
 // "the backup of 2026-07-04T03:00:00Z"
 std::string backup_words(const RepairReport& plan) {
+  if (!plan.backup_time_us) {  // a plain copy has no catalogue
+    return "the copy " + plan.backups_used.back();
+  }
   constexpr std::int64_t k_second_us = 1'000'000;
   std::string time;
-  base::append_rfc3339(time, plan.backup_time_us.value_or(0) / k_second_us * k_second_us);
+  base::append_rfc3339(time, *plan.backup_time_us / k_second_us * k_second_us);
   time = time.substr(0, time.find_first_of(".Z")) + 'Z';
   return plan.backups_used.size() == 1
              ? "the backup of " + time
@@ -194,8 +198,10 @@ Result<int> run_repair(Session& session, const std::string& path) {
   }
   VARVE_ASSIGN(RepairRequest request, repair_request(session));
   bool is_shown = false;
+  std::vector<Consequence> planned;
   const auto show = [&](const RepairReport& plan) {
     if (!session.json() && !std::exchange(is_shown, true)) {
+      planned = plan.consequences;
       session.out().print(plan_text(session, plan));
       session.out().flush();
     }
@@ -217,6 +223,12 @@ Result<int> run_repair(Session& session, const std::string& path) {
     return exit_code(report);
   }
   show(report);
+  // Such as the name of a backup that has more, which only the repaired store could show.
+  for (const Consequence& one : report.consequences) {
+    if (std::ranges::count(planned, one.message, &Consequence::message) == 0) {
+      session.out().print(plan_line(session, one.message, 2));
+    }
+  }
   if (!report.original.empty()) {
     session.print_report("The original is kept as " + terminal::printable(report.original) + '\n');
   }

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The plan of a repair: the way that was chosen, with all that the operator is told about it.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "engine/backup/intent.hpp"
+#include "store/repair/repair_subject.hpp"
+#include "store/repair/repair_ways.hpp"
+
+namespace varve::store {
+
+struct RepairPlan {
+  RepairReport report;
+  std::optional<model::SalvageTrial> trial;         // of the store's salvage or fill
+  std::optional<model::SalvageTrial> backup_trial;  // if a damaged backup is restored
+  std::vector<Consequence> passed_over;             // notes on backups, which end the report
+  std::vector<model::LostPlace> rewinds;
+  bool only_rewinds = false;
+
+  void add_harm(Consequence consequence);
+  // Older backups follow newer ones.
+  void use_backup(const StoreBackup& backup);
+};
+
+// Each replaces the way that the plan had.
+void adopt_salvage(RepairSubject& store, RepairPlan& plan, const RepairWays& ways,
+                   const RepairWay& way);
+// False if the backup is damaged, and no salvage of it is better than an older one.
+Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWay& way,
+                          const StoreBackup& backup);
+
+// Adds what follows whichever way was chosen, even none: lost places, unreadable files, and what a
+// replaced store lacks. ErrorCode::damaged if only the operator can decide about such a store.
+Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan);
+// Sorts the consequences, and sets the command that consents to them.
+void finish_plan(const RepairSubject& store, RepairPlan& plan);
+
+Consequence loss_of_missing_store();
+
+}  // namespace varve::store

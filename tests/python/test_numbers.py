@@ -2,7 +2,6 @@
 """Every way into a log knows its records by the numbers that the appends returned."""
 
 import csv
-import importlib.util
 import json
 import random
 import sqlite3
@@ -140,18 +139,6 @@ class Sql(unittest.TestCase):
         rows = database.execute(statement + "where number >= 301").fetchall()
         self.assertEqual(rows, expected([301, 302]))
 
-    @unittest.skipUnless(importlib.util.find_spec("duckdb"), "needs DuckDB")
-    def test_duckdb_extension(self):
-        import duckdb
-
-        database = duckdb.connect(config={"allow_unsigned_extensions": True})
-        database.load_extension(varve.extension_path("duckdb"))
-        plain = database.sql(f"from varve_log('{OUTBOX}')")
-        self.assertEqual(plain.columns, [*RELEASED_COLUMNS, "mutations"])
-        call = f"varve_log('{OUTBOX}', extra_columns := 'number', filters := ['number=301..'])"
-        rows = database.sql(f"select number, decode(payload) from {call}").fetchall()
-        self.assertEqual(rows, expected([301, 302]))
-
 
 class Python(unittest.TestCase):
     def test_get(self):
@@ -198,11 +185,6 @@ class Python(unittest.TestCase):
                 for condition in (f"= {n}", f">= {records - 1}"):
                     statement = f"select frame from log where number {condition}"
                     lookups.append(lambda s=statement, e=engine: list(store.sql(s, engine=e)))
-            if importlib.util.find_spec("polars"):
-                import polars
-
-                frame = store.log(columns=["number"]).to_polars()
-                lookups.append(frame.filter(polars.col("number").is_between(n, n)).collect)
             for lookup in lookups:
                 before = bytes_read()
                 self.assertEqual(len(lookup()), 1)

@@ -98,9 +98,10 @@ def _with_numbers(scan: Scan, conditions: list[tuple[str, Any]]) -> Scan:
     first, last = 0, 2**64 - 1
     for operator, value in conditions:
         values = value if operator == "In" else [value]
-        if values and all(type(one) is int for one in values):
+        if values and all(type(one) is int and one < 2**64 for one in values):
             first = first if operator in ("Lt", "LtEq") else max(first, min(values))
             last = last if operator in ("Gt", "GtEq") else min(last, max(values))
+    last = max(first, last)  # a scan takes no empty range, and Polars rejects the one row
     return _with_filter(scan, "number", [f"{first or ''}..{last}"]) if conditions else scan
 
 

@@ -303,3 +303,37 @@ class Pushdown(ArchiveTest):
         first = polars.DataFrame(STORE.log(limit=100))["witnessed_at"].max()
         for predicate in (polars.col("seq") <= 100, polars.col("witnessed_at") <= first):
             self.assertEqual(lazy.filter(predicate).collect().height, 100)
+
+
+class RecordNumbers(ArchiveTest):
+    def setUp(self):
+        super().setUp()
+        self.path = self.scratch / "outbox"
+        with varve.Log.open_or_create(self.path, standalone=True, segment_bytes=4096) as log:
+            log.append_numbered([b"invoice %d" % number for number in range(303)])
+            log.drop_before_number(120)
+
+    def test_polars_reads_only_the_range_of_its_conditions(self):
+        scan, number = varve.open(self.path).log(columns=["number"]), polars.col("number")
+        for predicate, wanted, most_read in (
+            (number.is_between(150, 150), [150], 1),
+            (number < 122, [120, 121], 3),
+            ((number > 299) & (number != 301), [300, 302], 4),
+            (number.is_in([130, 134]), [130, 134], 5),
+            ((number == 120) | (number == 302), [120, 302], 183),
+            ((number > 200) & (number < 150), [], 1),
+            (number < -1, [], 183),
+        ):
+            with self.subTest(str(predicate)):
+                found = scan.to_polars().filter(predicate).collect()
+                self.assertEqual(found["number"].to_list(), wanted)
+                self.assertLessEqual(polars.DataFrame(narrowed(scan, predicate)).height, most_read)
+
+    @unittest.skipUnless("VARVE_DUCKDB_EXTENSION" in os.environ, "the extension was not given")
+    def test_the_extension_has_them_only_on_request(self):
+        database = extended()
+        released = "frame seq raw_len comp_len payload at.segment at.offset at.global mutations"
+        self.assertEqual(database.sql(f"FROM varve_log('{self.path}')").columns, released.split())
+        call = f"varve_log('{self.path}', extra_columns := 'number', filters := ['number=301..'])"
+        rows = database.sql(f"SELECT number, decode(payload) FROM {call}").fetchall()
+        self.assertEqual(rows, [(301, "invoice 301"), (302, "invoice 302")])

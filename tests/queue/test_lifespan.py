@@ -128,6 +128,29 @@ class Lifespan(Application):
                     "imported": 1, "inherited exit handler": 1, "buffered": 2, "relayed": 2,
                     "rolled back": 1})
 
+    def test_an_application_can_join_its_log_queue_after_the_flush(self):
+        # The listener's thread is busy until the worker has taken the next record from its queue.
+        self.write("shop.py", SHOP + """
+import threading
+taken = threading.Event()
+class Slow(logging.Handler):
+    def handle(self, record):
+        if record.msg == "first":
+            note("busy")
+            taken.wait()
+        taken.set()
+relayed.addHandler(logging.handlers.QueueHandler(records := queue.Queue()))
+listener = logging.handlers.QueueListener(records, Slow())
+listener.start()
+relayed.warning("first")
+relayed.warning("second")
+atexit.register(lambda: note(f"unfinished {listener.stop() or records.unfinished_tasks}"))
+""")
+        worker = self.worker("--threads=1")
+        until(lambda: self.notes()["busy"] and self.notes()["began"])
+        self.stop(worker)
+        self.assertIn("unfinished 0", self.notes())
+
     def test_a_queue_in_memory_enters_it_too(self):
         async def on_the_loop_of_the_test():
             async with self.shop.app.testing():

@@ -41,11 +41,18 @@ def _attempt(what: str) -> Iterator[None]:
         log.exception("%s could not be flushed", what)
 
 
+def _take(records: Any) -> Any:
+    record = records.get_nowait()
+    if hasattr(records, "task_done"):  # or the application's join() would never return
+        records.task_done()
+    return record
+
+
 def _drain(listener: Any) -> None:
     """A listener's thread does not survive a fork. A queue between processes needs no help."""
     if isinstance(listener.queue, (queue.Queue, queue.SimpleQueue)):
         with contextlib.suppress(queue.Empty):
-            while (record := listener.queue.get_nowait()) is not None:
+            while (record := _take(listener.queue)) is not None:
                 listener.handle(record)
             listener.enqueue_sentinel()  # which was meant for its thread
 

@@ -12,6 +12,7 @@
 #include "base/bytes.hpp"
 #include "base/words.hpp"
 #include "cli/session.hpp"
+#include "exports/export_parquet.hpp"
 #include "io/posix_calls.hpp"
 #include "tests/exhaustive/every_crash.hpp"
 #include "tests/sim/fixed_environment.hpp"
@@ -103,6 +104,12 @@ std::vector<Replacing> replacing_commands() {
 class ReplacingCommand : public ::testing::TestWithParam<Replacing> {
  protected:
   void SetUp() override {
+    // The commands run in this process, and would look for DuckDB next to the test program.
+    if (row_.name == "dataset" &&
+        !exports::load_parquet_writer(
+            {.installation = fs::path(VARVE_TEST_TOOL).parent_path().parent_path()})) {
+      GTEST_SKIP() << "a dataset needs DuckDB's library";
+    }
     io::SimulatedFileSystem files;
     const Format& format = *find_format(row_.format);
     ASSERT_TRUE(files.add_directory(row_.format == "jss" ? "/d/store" : "/d"));
@@ -124,9 +131,6 @@ class ReplacingCommand : public ::testing::TestWithParam<Replacing> {
     std::istringstream commands(row_.before);
     for (std::string command; std::getline(commands, command, ';');) {
       const RunResult made = run_simulated(files, command);
-      if (row_.name == "dataset" && made.err.contains("DuckDB")) {
-        GTEST_SKIP() << made.err;
-      }
       ASSERT_EQ(made.exit_code, 0) << made.err;
     }
     append(2, 3);

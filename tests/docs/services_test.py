@@ -86,6 +86,11 @@ class Services(unittest.TestCase):
         row = json.loads(self.shell("varve cat --numbers --payload text 'my log'"))
         self.assertEqual((row["number"], row["payload"]), (0, "hello"))
 
+    def test_an_append_without_its_store_advises_the_recommended_log(self):
+        advice = self.shell("varve append 'my log' < /dev/null", code=66)
+        self.shell(re.search("`(.*?)`", advice)[1])
+        self.assertIn('"standalone":true', self.shell("varve info --json 'my log'"))
+
     def test_the_next_command_after_a_new_queue_serves_it(self):
         made = json.loads(self.shell("varve init --as queue jobs --json"))
         self.log_of(made["detail"]["next"] + " --socket jobs.sock", "serving jobs")

@@ -116,7 +116,7 @@ std::string full_description(const Command& command) {
 
 std::vector<HelpSection> help_sections() {
   constexpr std::pair<const char*, const char*> k_tasks[] = {
-      {"Keep and query a Bluesky feed", "record feed sql export index serve mirror plan seal"},
+      {"Keep and query a Bluesky feed", "feed record sql export index serve mirror plan seal"},
       {"Run a job queue", "job"},
       {"Write and read a log or a document", "init append cat follow get state compact convert"},
       {"Check and repair", "info verify repair backup restore"},

@@ -19,8 +19,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"append", "sync batch ack json keep-valid-prefix set-aside passphrase-file"},
     {"cat",
      "limit reverse payload numbers number from seq since until did collection kind job type as "
-     "strict "
-     "json passphrase-file"},
+     "strict json passphrase-file"},
     {"compact", "dry-run retention full merge-blocks watermark json passphrase-file"},
     {"convert", "output dry-run retention json"},
     {"diff", "only brief content payload did collection json passphrase-file"},
@@ -29,8 +28,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
      "partition-by resume face to url create force"},
     {"feed",
      "output table lexicon columns containing prefix did-file archive keep compact-every "
-     "collection "
-     "narrow from history catch-up metrics api-key-file"},
+     "collection narrow from history catch-up metrics api-key-file"},
     {"follow",
      "from cursor-file table columns numbers payload did collection kind active-only limit "
      "idle-exit allow-gap lexicon json"},

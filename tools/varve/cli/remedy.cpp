@@ -125,10 +125,12 @@ std::string next_step(const Session& session, const Error& error, const std::str
     return command_on(session, "verify", store) + " names the repair";
   }
   if (error.system_errno == ENOENT && error.path == store && lists_word("append job", verb.name)) {
+    const bool is_queue = verb.name == "job";
     return fmt::format(
         "if the store should exist, check that its volume is mounted; otherwise `varve init {} {}` "
-        "creates it",
-        verb.name == "job" ? "--as queue" : "--format FORMAT", shell_word(store));
+        "creates {}",
+        is_queue ? "--as queue" : "--as log", shell_word(store),
+        is_queue ? "it" : "a log, and `varve init --format` any other store");
   }
   if (error.system_errno == ENOENT && verb.name == "sql" && store.contains(' ')) {
     return "the store comes first: `varve sql STORE QUERY`";

@@ -4,14 +4,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <utility>
 
-#include "base/interrupt.hpp"
 #include "jss/payload/identifiers.hpp"
-#include "jss/state/tombstones.hpp"
 #include "record/account_history.hpp"
-#include "record/history_diff.hpp"
+#include "record/history_job.hpp"
 #include "record/recorder.hpp"
 
 namespace varve::serve {
@@ -20,11 +17,6 @@ namespace {
 
 constexpr std::string_view k_incomplete_accounts = "incomplete";
 constexpr const char* k_recorded_gaps = "gaps";
-// The pause after a failure doubles, to about eight minutes.
-constexpr unsigned k_max_pause_doublings = 10;
-// An incomplete refetch of gaps is repeated as a whole, so its pauses grow to about a day.
-constexpr unsigned k_min_gap_pause_doublings = 3;
-constexpr unsigned k_max_gap_pause_doublings = 17;
 
 jss::RefetchTimes times_of(const jss::RecordNote& note, const std::string& name) {
   const auto found = note.refetch_times.find(name);
@@ -39,85 +31,7 @@ void set_refetch(jss::RecordNote& note, const std::string& name, const jss::Refe
   }
 }
 
-std::string spans_text(const std::vector<TimeSpan>& spans) {
-  const TimeSpan all{spans.front().since_us, spans.back().until_us};
-  return (spans.size() > 1 ? fmt::format(", in {} periods", spans.size()) : "") +
-         (all.since_us != INT64_MIN ? ", since " + time_in_words(all.since_us) : "") +
-         (all.until_us != INT64_MAX ? ", until " + time_in_words(all.until_us) : "");
-}
-
 }  // namespace
-
-struct HistoryKeeper::Job : Work {
-  enum class State : std::uint8_t { waiting, fetching, compared, paused };
-
-  Job(RecordedArchive& archive, Work work, HistoryDiff::Terms terms)
-      : Work(std::move(work)), changed(archive.make_table()), diff(archive, std::move(terms)) {}
-
-  std::string host;
-  std::vector<TimeSpan> spans;
-  bool has_all_collections = true;
-  bool only_gaps = false;
-  std::optional<std::int64_t> ordered_until_us;  // set for an order
-  jss::MaxTable changed;  // the subjects, ended accounts and survivors of the stream's rows
-  Result<void> watched;
-  std::uint64_t records = 0;
-  std::uint64_t deletes = 0;
-  std::uint64_t failed_at_seq = 0;
-
-  // The task owns these while the state is `waiting` or `fetching`.
-  std::optional<Subscriber> server;
-  std::optional<HistoryFetch> download;
-  HistoryDiff diff;
-  Result<FetchedLog> outcome;
-
-  std::atomic<State> state = State::waiting;
-  std::atomic<bool> is_cancelled = false;
-  std::shared_ptr<void> task;  // last, so that it ends first
-
-  void fetch() {
-    if (state != State::waiting || !server || !download) {
-      return;
-    }
-    state = State::fetching;
-    const base::Interruptible never(false);  // every step polls `is_cancelled`
-    try {
-      // The spans rely on the archive's deletions, which retention may remove during the download.
-      const auto& stop = server->remote().interrupted;
-      Result<void> folded;
-      if (ordered_until_us && !download->can_resume()) {
-        folded = download->check_reach(*ordered_until_us);  // spares most retries the fold
-      }
-      if (folded && diff.terms.is_partial) {
-        folded = diff.fold_recorded(stop);
-      }
-      outcome = folded ? download->run() : std::unexpected(folded.error());
-      if (const auto compared = outcome ? diff.compare(*outcome, stop) : Result<void>();
-          !compared) {
-        outcome = std::unexpected(compared.error());
-      }
-    } catch (const std::bad_alloc&) {
-      outcome = fail_errno(ENOMEM, "record", host);
-      download.reset();
-    }
-    state = State::compared;
-  }
-
-  void watch(const jss::Event& row) {
-    const auto note = [this](std::uint64_t key) {
-      watched = watched ? changed.raise(key, {1, 0}) : watched;
-    };
-    if (jss::is_materialization(row.kind) && scope.accounts.includes(row.did)) {
-      note(survivor_hash(row));
-    }
-    if (scope.includes(row)) {
-      note(subject_hash(row));
-      if (jss::ends_account(row.kind, row.payload)) {
-        note(account_hash(row));
-      }
-    }
-  }
-};
 
 Result<void> check_refetch(const RecordOptions& options, const FeedFilter& filter) {
   const NameSet accounts = HistoryScope::of(filter.terms()).accounts;
@@ -183,10 +97,6 @@ std::set<std::string> HistoryKeeper::incomplete_accounts(std::uint64_t after_seq
     }
   }
   return accounts;
-}
-
-bool HistoryKeeper::has_order() const {
-  return options_.orders != nullptr && options_.orders->has_order();
 }
 
 bool HistoryKeeper::is_pending() const {
@@ -324,19 +234,6 @@ HistoryKeeper::Work HistoryKeeper::choose_work() const {
   return work;
 }
 
-void HistoryKeeper::announce(const Job& job, std::uint64_t bytes) const {
-  const bool is_partial = job.diff.terms.is_partial;
-  options_.notify(fmt::format(
-      "fetching the history of {} from {}{}{}", job.diff.terms.scope.text(), job.host,
-      spans_text(job.spans),
-      bytes == 0 ? "" : (is_partial ? ": up to " : ", whose archive has ") + size_in_words(bytes)));
-  if (options_.keep.bytes && job.diff.terms.last_seq != 0) {
-    if (const auto listed = archive_.list()) {
-      options_.notify(describe_displacement(**listed, *options_.keep.bytes, bytes));
-    }
-  }
-}
-
 std::optional<std::uint64_t> HistoryKeeper::covered_after(const HistoryScope& scope) const {
   const bool is_covered = scope.accounts.without(covered_.accounts).empty() &&
                           scope.collections.without(covered_.collections).empty();
@@ -382,151 +279,6 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
   return start_download(host);
 }
 
-Result<void> HistoryKeeper::begin_order(const RecordHost& host) {
-  RepairOrder order = order_ = options_.orders->take_order();
-  std::erase_if(order.spans, [&](const TimeSpan& span) { return span.since_us < order_since_us_; });
-  // The server's whole past may still lack the records that the accounts had supplied.
-  const bool needs_accounts = accounts_ && !std::ranges::all_of(order.spans, &TimeSpan::has_start);
-  if (order.spans.empty() || needs_accounts) {
-    return finish_order({.complete_since_us = INT64_MAX});
-  }
-  const std::int64_t until_us = std::ranges::max(order.spans, {}, &TimeSpan::until_us).until_us;
-  const SpanRequest request{{}, false, covered_after(wanted_), host.name, std::move(order.spans)};
-  VARVE_ASSIGN(auto spans, plan_spans(archive_, position_.note(), options_, request));
-  HistoryDiff::Terms terms{.scope = wanted_,
-                           .last_seq = counters_.last_seq,
-                           .incomplete = position_.note().incomplete,
-                           .is_partial = !spans.front().is_everything(),
-                           .adds_deletes = true,
-                           .unread = std::move(order.unread),
-                           .reader = options_.orders,
-                           .unplaced = position_.note().unplaced,
-                           .listed = position_.note().listed};
-  job_ = std::make_unique<Job>(archive_, Work{wanted_, {}}, std::move(terms));
-  job_->host = host.name;
-  job_->spans = std::move(spans);
-  job_->ordered_until_us = until_us;
-  return start_download(host);
-}
-
-Result<void> HistoryKeeper::finish_order(RepairResult result) {
-  result.complete_since_us =
-      std::max(result.complete_since_us, std::exchange(order_since_us_, INT64_MIN));
-  const auto is_open = [&](const TimeSpan& span) {
-    return span.since_us < result.complete_since_us;
-  };
-  if (accounts_ && (order_.needs_listing || std::ranges::any_of(order_.spans, is_open))) {
-    if (order_.needs_listing) {
-      result.complete_since_us = INT64_MAX;
-    }
-    unfilled_ = result;
-    is_order_listed_ = false;
-  } else {
-    VARVE_TRY(answer_order(result));
-  }
-  failures_ = 0;
-  cancel();
-  return {};
-}
-
-Result<void> HistoryKeeper::answer_order(RepairResult result) {
-  VARVE_TRY(archive_.make_durable());
-  result.last_seq = counters_.last_seq;
-  unfilled_.reset();
-  options_.orders->finish_order(result);
-  return {};
-}
-
-// The times after a span that has failed can still be fetched. Those before it cannot, because
-// their records may have changed in it.
-Result<void> HistoryKeeper::give_up_order(const Error& error) {
-  options_.notify((accounts_ ? "the stream's server cannot supply a missing time: "
-                             : "warning: a missing time cannot be fetched, and stays a gap: ") +
-                  error.text());
-  const auto span = job_->download ? job_->download->failed_span() : std::nullopt;
-  if (!span || span == job_->spans.back()) {
-    return finish_order(
-        {.complete_since_us = INT64_MAX, .met_damage = error.code == ErrorCode::damaged});
-  }
-  order_since_us_ = span->until_us + 1;
-  failures_ = 0;
-  cancel();
-  return {};
-}
-
-Result<void> HistoryKeeper::start_download(const RecordHost& host) {
-  Job& job = *job_;
-  StreamAddress address = host.subscriber.address();
-  address.legacy = false;  // that stream leaves out resyncs
-  address.version_given = true;
-  RemoteOptions remote = host.subscriber.remote();
-  remote.interrupted = [&job] { return job.is_cancelled.load(); };
-  remote.attempts = RemoteOptions().attempts;
-  remote.max_wait = RemoteOptions().max_wait;
-  job.server.emplace(world_, std::move(address), std::move(remote), options_);
-  job.download.emplace(
-      world_, *job.server, options_,
-      HistoryFetch::Terms{job.scope, job.spans, position_.seq().value_or(0),
-                          [this, &job](std::uint64_t bytes) { announce(job, bytes); },
-                          [&job](const jss::Event& row) { return job.diff.add_fetched(row); },
-                          job.only_gaps || job.ordered_until_us.has_value()});
-  VARVE_ASSIGN(job.task, world_.repeat([&job] { job.fetch(); }));
-  return {};
-}
-
-Result<void> HistoryKeeper::append_block() {
-  Job& job = *job_;
-  VARVE_TRY(job.outcome);
-  VARVE_TRY(job.watched);
-  if (accounts_ && job.diff.fetched != 0) {
-    accounts_->cancel();  // the listings may be older than these events, and do not watch them
-  }
-  VARVE_ASSIGN(const auto block, job.diff.changes.next());
-  if (block.empty()) {
-    options_.notify(fmt::format("fetched the history of {}: added {} record{} and deleted {}",
-                                job.diff.terms.scope.text(), job.records,
-                                job.records == 1 ? "" : "s", job.deletes));
-    if (job.ordered_until_us) {
-      if (job.outcome->refusal && !accounts_) {
-        options_.notify("warning: a part of the missing time cannot be fetched: " +
-                        job.outcome->refusal->text());
-      }
-      return finish_order({.complete_since_us = job.outcome->complete_since_us});
-    }
-    if (job.diff.fetched == 0 && !job.diff.terms.is_partial) {
-      options_.notify("warning: the server has no event of " + job.diff.terms.scope.text());
-    }
-    if (job.outcome->refusal) {
-      gap_refusal_ = job.outcome->refusal;
-    } else if (!job.outcome->is_complete) {
-      options_.notify("warning: " + job.host +
-                      " lacks some of its earlier events, so the history may be incomplete");
-    }
-    if (job.diff.unknown_records != 0 && !job.outcome->refusal) {
-      options_.notify(
-          fmt::format("warning: the server lacks {} of the recorded records, but does not show "
-                      "that they were deleted; they are kept",
-                      job.diff.unknown_records));
-    }
-    return finish();
-  }
-  std::vector<jss::Event> rows;
-  for (const jss::Event& row : block) {
-    VARVE_ASSIGN(const auto change, job.changed.get(subject_hash(row)));
-    VARVE_ASSIGN(const auto end, job.changed.get(account_hash(row)));
-    VARVE_ASSIGN(const auto survivor, jss::ends_account(row.kind, row.payload)
-                                          ? job.changed.get(survivor_hash(row))
-                                          : jss::MaxTable::Value());
-    if (change.high == 0 && survivor.high == 0 && (end.high == 0 || !jss::is_commit(row.kind)) &&
-        job.scope.includes(row) && filter_.rows().wants_kind(row.kind)) {
-      rows.push_back(row);
-      job.records += jss::is_materialization(row.kind) ? 1U : 0U;
-      job.deletes += is_kind(row.kind, jss::Kind::remove) ? 1U : 0U;
-    }
-  }
-  return job.ordered_until_us ? position_.append_unplaced(rows) : position_.append_history(rows);
-}
-
 Result<void> HistoryKeeper::widen_coverage(const HistoryScope& added) {
   HistoryScope scope = covered_;
   scope.accounts.add(added.accounts);
@@ -567,27 +319,6 @@ Result<void> HistoryKeeper::finish() {
   return {};
 }
 
-// After a refetch that has repaired all other gaps.
-void HistoryKeeper::note_unfetched_gaps(const RecordHost& host) {
-  if (!gap_refusal_ || job_ || !failed_spans_.empty()) {
-    return;
-  }
-  const std::int64_t pause_us =
-      in_us(host.subscriber.remote().first_pause)
-      << std::min(k_min_gap_pause_doublings + incomplete_refetches_, k_max_gap_pause_doublings);
-  gaps_not_before_us_ = world_.steady_us() + pause_us;
-  Error error = std::exchange(gap_refusal_, std::nullopt).value_or(Error());
-  error.message = "the history cannot be fetched: " + error.message +
-                  "; the gaps are repaired only as far as the server supplies them";
-  if (options_.ends_by_itself()) {
-    gaps_not_before_us_ = INT64_MAX;
-    unfetched_gaps_ = std::move(error);
-  } else {
-    options_.notify(
-        fmt::format("warning: {}; retrying in {} s", error.text(), pause_us / 1'000'000));
-  }
-}
-
 Flow<> HistoryKeeper::advance(const RecordHost& host, bool is_live) {
   const bool may_retry = world_.steady_us() >= not_before_us_;
   if (job_ && job_->state == Job::State::paused && may_retry) {
@@ -611,68 +342,6 @@ Flow<> HistoryKeeper::advance(const RecordHost& host, bool is_live) {
     return retry(host, std::move(done).error());
   }
   note_unfetched_gaps(host);
-  return {};
-}
-
-// The rows so far may end within a resync, so the refetch begins again without that span.
-bool HistoryKeeper::sets_span_aside(const Error& error) {
-  const bool may_continue = job_ && job_->only_gaps && job_->state == Job::State::compared &&
-                            !job_->outcome && job_->download &&
-                            (job_->spans.size() > 1 || !failed_spans_.empty());
-  const auto span = may_continue ? job_->download->failed_span() : std::nullopt;
-  if (!span) {
-    return false;
-  }
-  failed_spans_.push_back(*span);
-  gap_refusal_ = error;
-  failures_ = 0;
-  cancel();
-  return true;
-}
-
-std::int64_t HistoryKeeper::retry_pause_us(const RecordHost& host, unsigned failures) {
-  return in_us(host.subscriber.remote().first_pause) << std::min(failures, k_max_pause_doublings);
-}
-
-Flow<> HistoryKeeper::retry(const RecordHost& host, Error error) {
-  const bool has_fetched = job_ && job_->state == Job::State::compared;
-  const bool has_appended = has_fetched && job_->outcome;
-  if (has_fetched && error.system_errno == EACCES && error.reason.starts_with("http-") &&
-      !job_->diff.terms.is_partial && options_.orders == nullptr) {
-    error.message += "; --history-from accounts needs no key";
-  }
-  const bool has_moved = job_ && job_->host != host.name;
-  const std::uint64_t seq = has_fetched && !has_appended && job_->download &&
-                                    job_->download->can_resume() && is_transient(error)
-                                ? job_->download->read_seq()
-                                : 0;
-  failures_ = seq != 0 && std::exchange(job_->failed_at_seq, seq) < seq ? 1 : failures_ + 1;
-  const bool gives_up = failures_ >= k_max_history_failures || !is_transient(error);
-  if (gives_up && !has_moved && has_fetched && !has_appended && job_->ordered_until_us) {
-    VARVE_TRY(give_up_order(error));
-    return {};
-  }
-  if (gives_up && !has_moved && sets_span_aside(error)) {
-    return {};
-  }
-  const bool resumes = seq != 0 && !(gives_up && (has_moved || options_.ends_by_itself()));
-  if (resumes) {
-    job_->state = Job::State::paused;
-  } else {
-    cancel();
-    failures_ = has_moved ? 0 : failures_;
-  }
-  error.message = "the history cannot be fetched: " + error.message;
-  if (gives_up && !has_moved && options_.ends_by_itself()) {
-    return turn(Cause::fatal, std::move(error));
-  }
-  const std::int64_t pause_us = retry_pause_us(host, failures_);
-  not_before_us_ = world_.steady_us() + pause_us;
-  if (has_appended) {
-    return std::unexpected(std::move(error));  // a rewind in progress may have lost its index
-  }
-  options_.notify(fmt::format("warning: {}; {} in {} s", error.text(),
-                              resumes ? "continuing" : "retrying", pause_us / 1'000'000));
   return {};
 }
 

@@ -78,23 +78,27 @@ class HistoryKeeper {
   Work choose_work() const;
   std::optional<std::uint64_t> covered_after(const HistoryScope& scope) const;
   Result<void> begin(const RecordHost& host);
-  Result<void> begin_order(const RecordHost& host);
-  Result<void> start_download(const RecordHost& host);
-  Result<void> finish_order(RepairResult result);
-  Result<void> give_up_order(const Error& error);
-  void announce(const Job& job, std::uint64_t bytes) const;
-  Flow<> retry(const RecordHost& host, Error error);
-  bool sets_span_aside(const Error& error);
-  Result<void> append_block();
   Result<void> finish();
-  bool has_order() const;
   bool wants_gaps() const;
   bool has_due_work() const;
-  void note_unfetched_gaps(const RecordHost& host);
-  Result<void> answer_order(RepairResult result);
   Result<void> widen_coverage(const HistoryScope& added);
   void forget_refetches(jss::RecordNote& note, const std::set<std::string>& done) const;
+
+  // history_job.cpp
+  void announce(const Job& job, std::uint64_t bytes) const;
+  Result<void> start_download(const RecordHost& host);
+  Result<void> append_block();
+  void note_unfetched_gaps(const RecordHost& host);
+  bool sets_span_aside(const Error& error);
   static std::int64_t retry_pause_us(const RecordHost& host, unsigned failures);
+  Flow<> retry(const RecordHost& host, Error error);
+
+  // history_keeper_orders.cpp
+  bool has_order() const;
+  Result<void> begin_order(const RecordHost& host);
+  Result<void> finish_order(RepairResult result);
+  Result<void> answer_order(RepairResult result);
+  Result<void> give_up_order(const Error& error);
 
   // history_keeper_accounts.cpp
   Result<void> load_accounts(const RemoteOptions& remote);

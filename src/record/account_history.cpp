@@ -26,8 +26,8 @@ constexpr std::int64_t k_progress_interval_us = in_us(std::chrono::seconds(10));
 constexpr unsigned k_max_reported_accounts = 10;
 constexpr std::size_t k_max_reason_bytes = 400;
 constexpr std::size_t k_max_filtered_survey = 1000;  // more accounts would rule out no block
-// A scratch file is freed once all its listings are merged.
-constexpr std::uint64_t k_listing_file_bytes = std::uint64_t{256} << 20;
+// Of all listings. One may take half, which is also the limit of its answers.
+constexpr std::uint64_t k_max_listing_scratch_bytes = std::uint64_t{16} << 30;
 
 // It may quote a stranger, and ends up in a JSON file and on terminals.
 std::string reason_text(const Error& error) {
@@ -89,7 +89,7 @@ AccountHistory::AccountHistory(const Parts& parts)
       options_(parts.options),
       counters_(parts.counters),
       first_pause_us_(in_us(parts.remote.first_pause)),
-      spool_(archive_, k_listing_file_bytes),
+      spool_(archive_, k_max_listing_scratch_bytes),
       hosts_(world_, *options_.accounts, parts.remote) {}
 
 Result<void> AccountHistory::load() {

@@ -262,7 +262,8 @@ Result<void> AccountListing::store(const std::vector<ListedRecord>& records) {
     const auto fault = rows.append(row);
     VARVE_ENSURE(!fault);  // each length has its limit
   }
-  VARVE_ASSIGN(SpooledBlock block, spool_.write(rows));
+  VARVE_ASSIGN(SpooledBlock block, spool_.write(rows, spooled_bytes_));
+  spooled_bytes_ += block.size_bytes;
   blocks_.push_back(std::move(block));
   return {};
 }

@@ -2,7 +2,7 @@
 // One attempt to list an account's records at its own server.
 //
 // 1. Resolve the DID, and read the revision. It may be neither behind the archive nor in the
-// future.
+//    future.
 // 2. Page through each collection, into scratch blocks. Fetch the block of a record whose JSON does
 //    not match its CID.
 // 3. If the listing would delete a record, it is queued again: the server must confirm one absence
@@ -111,6 +111,7 @@ class AccountListing final : public Inquiry {
   std::uint64_t answers_ = 0;
   std::uint64_t answer_bytes_ = 0;
   std::vector<SpooledBlock> blocks_;
+  std::uint64_t spooled_bytes_ = 0;
   std::uint64_t overlong_records_ = 0;
 
   std::map<std::string, std::string> doubts_;     // a key for each collection

@@ -316,6 +316,10 @@ Result<std::unique_ptr<io::File>> RecordedArchive::make_scratch_file() const {
   return io::create_unnamed(world_.files, place_->directory->path());
 }
 
+std::optional<std::uint64_t> RecordedArchive::free_disk_bytes() const {
+  return io::free_bytes(*place_->directory);
+}
+
 Result<void> RecordedArchive::maintain() {
   return guarded([this] { return writer_ ? do_due_work() : Result<void>(); });
 }

@@ -88,6 +88,7 @@ class RecordedArchive {
   // Its scratch files lie in the archive, which may be all that a service can write to.
   jss::MaxTable make_table() const;
   Result<std::unique_ptr<io::File>> make_scratch_file() const;
+  std::optional<std::uint64_t> free_disk_bytes() const;  // nullopt if that is unknown
 
   void saw_server_time(std::int64_t time_us);
   // A later time of an event is false.

@@ -4,7 +4,9 @@
 
 #include <deque>
 #include <memory>
+#include <optional>
 #include <span>
+#include <vector>
 
 #include "base/mutex.hpp"
 #include "jss/codec/block_builder.hpp"
@@ -12,28 +14,45 @@
 
 namespace varve::serve {
 
+inline constexpr const char* k_scratch_space_reason = "scratch-space";
+
+class SpoolFile;
+
 // A file lasts as long as one of its blocks.
 struct SpooledBlock {
-  std::shared_ptr<io::File> file;
+  std::shared_ptr<SpoolFile> file;
   std::uint64_t offset = 0;
   std::size_t size_bytes = 0;
 };
 
-// Thread-safe.
+// Thread-safe. Its blocks may be read while others are written.
 class BlockSpool {
  public:
-  // `archive` takes the files, and outlives the object. A new one begins after `file_bytes`.
-  BlockSpool(const RecordedArchive& archive, std::uint64_t file_bytes)
-      : archive_(archive), file_bytes_(file_bytes) {}
+  // `archive` takes the files, and outlives the object. With `max_bytes`, they never exceed that
+  // size together, nor half of the disk's free space.
+  BlockSpool(const RecordedArchive& archive, std::optional<std::uint64_t> max_bytes)
+      : archive_(archive), max_bytes_(max_bytes) {}
 
-  Result<SpooledBlock> write(const jss::BlockBuilder& rows);
+  // `held_bytes` is the size of the caller's earlier blocks. A caller may hold only as much as it
+  // leaves to the others, so the largest is refused first. A failure affects no later call.
+  //
+  // Errors: k_scratch_space_reason for that refusal, and those of the file.
+  Result<SpooledBlock> write(const jss::BlockBuilder& rows, std::uint64_t held_bytes = 0);
 
  private:
+  std::uint64_t count_used_bytes() VARVE_REQUIRES(mutex_);
+  std::uint64_t limit_bytes(std::uint64_t used_bytes) const;
+
+  struct WrittenFile {
+    std::weak_ptr<SpoolFile> file;
+    std::uint64_t size_bytes = 0;
+    bool is_closed = false;
+  };
+
   const RecordedArchive& archive_;
-  const std::uint64_t file_bytes_;
+  const std::optional<std::uint64_t> max_bytes_;
   base::Mutex mutex_;
-  std::weak_ptr<io::File> file_ VARVE_GUARDED_BY(mutex_);
-  std::uint64_t offset_ VARVE_GUARDED_BY(mutex_) = 0;
+  std::vector<WrittenFile> files_ VARVE_GUARDED_BY(mutex_);  // the last one takes new blocks
   base::ZstdEncoder encoder_ VARVE_GUARDED_BY(mutex_){1};
 };
 
@@ -52,7 +71,7 @@ class SpoolReader {
 class RowSpool {
  public:
   // `archive` takes the file, and outlives the object.
-  explicit RowSpool(const RecordedArchive& archive) : spool_(archive, UINT64_MAX) {}
+  explicit RowSpool(const RecordedArchive& archive) : spool_(archive, std::nullopt) {}
 
   Result<void> add(const jss::Event& row);
   // The next rows, valid until the next call; none at the end.

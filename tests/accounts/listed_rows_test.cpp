@@ -82,6 +82,53 @@ TEST_F(ListedRows, OutrankARefetchOnlyUntilTheStreamChangesTheirRecord) {
   EXPECT_EQ(refetched_rows(change(jss::Kind::update, "6")), 0U);
 }
 
+TEST_F(ListedRows, AnEndlessListingLeavesScratchSpaceForOthers) {
+  constexpr std::uint64_t k_limit_bytes = 64 << 10;
+  jss::BlockBuilder page;
+  ASSERT_FALSE(page.append(change(jss::Kind::create_resync, "5")));
+  BlockSpool spool(*archive_, k_limit_bytes);
+  std::vector<SpooledBlock> blocks;
+  const auto list_until_refused = [&] {
+    std::uint64_t held_bytes = 0;
+    while (held_bytes <= k_limit_bytes) {
+      const auto block = spool.write(page, held_bytes);
+      if (!block) {
+        EXPECT_EQ(block.error().reason, k_scratch_space_reason);
+        break;
+      }
+      held_bytes += blocks.emplace_back(*block).size_bytes;
+    }
+    return held_bytes;
+  };
+  const std::uint64_t first_bytes = list_until_refused();
+  EXPECT_GT(first_bytes, k_limit_bytes / 3);
+  std::uint64_t total_bytes = first_bytes + list_until_refused();
+  EXPECT_GT(total_bytes - first_bytes, k_limit_bytes / 5);
+  for (int listing = 0; listing < 20; ++listing) {
+    total_bytes += list_until_refused();
+  }
+  EXPECT_LE(total_bytes, k_limit_bytes);
+  blocks.clear();
+  EXPECT_EQ(list_until_refused(), first_bytes);
+}
+
+TEST_F(ListedRows, AFailedScratchWriteFailsNoOtherListing) {
+  jss::BlockBuilder page;
+  ASSERT_FALSE(page.append(change(jss::Kind::create_resync, "5")));
+  BlockSpool spool(*archive_, std::nullopt);
+  const SpooledBlock earlier = spool.write(page).value();
+  disk.limit_space(0);
+  for (int count = 0; spool.write(page); ++count) {
+    ASSERT_LT(count, 1000);
+  }
+  disk.limit_space(std::nullopt);
+  const auto later = spool.write(page);
+  ASSERT_TRUE(later) << later.error().text();
+  SpoolReader reader;
+  EXPECT_EQ(reader.read(earlier).value().at(0).rev, "5");
+  EXPECT_EQ(reader.read(*later).value().at(0).rev, "5");
+}
+
 // A reader that has one record, which it got at `witnessed_us`.
 class ReaderOfOneRecord final : public RepairOrders {
  public:

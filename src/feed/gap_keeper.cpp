@@ -267,6 +267,14 @@ bool GapKeeper::has_order() {
   return std::ranges::any_of(gaps_, due) || std::ranges::any_of(missed_, due);
 }
 
+bool GapKeeper::has_unread_order() {
+  const base::MutexLock lock(mutex_);
+  return std::ranges::any_of(missed_, [this](const MissedTime& time) {
+    mutex_.assume_held();
+    return is_due(time);
+  });
+}
+
 // INT64_MAX if there is none, or it cannot be read.
 std::int64_t GapKeeper::first_row_us() const {
   const auto view = home_.open_view();

@@ -58,6 +58,7 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   bool has_order() override;
   serve::RepairOrder take_order() override;
   void finish_order(const serve::RepairResult& result) override;
+  bool has_unread_order() override;
   Result<void> records_before(const serve::AccountTimes& cuts, const serve::UriVisitor& visit,
                               const std::function<bool()>& stop) override;
   Result<std::vector<std::string>> stored_accounts(const std::function<bool()>& stop) override;

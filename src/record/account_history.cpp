@@ -163,11 +163,16 @@ Result<std::set<std::uint64_t>> AccountHistory::keys_of(const RepairOrder& order
   VARVE_ASSIGN(const std::string gaps, archive_.read_file(jss::k_gaps_note_name));
   const std::uint64_t losses = base::xxh3_64(base::as_bytes(gaps));
   std::set<std::uint64_t> keys;
-  for (const TimeSpan& span : order.spans) {
-    const std::string key = fmt::format("{} {} {} {}", losses, span.since_us, span.until_us,
-                                        std::ranges::count(order.unread, span));
-    keys.insert(base::xxh3_64(base::as_bytes(key)));
-  }
+  // After a start, a gap may be ordered before the reader has reported it. Those keys are a subset.
+  const auto add_keys = [&](const std::vector<TimeSpan>& spans, std::string_view kind) {
+    for (const TimeSpan& span : spans) {
+      const std::string key =
+          fmt::format("{} {} {} {}", losses, span.since_us, span.until_us, kind);
+      keys.insert(base::xxh3_64(base::as_bytes(key)));
+    }
+  };
+  add_keys(order.spans, "lost");
+  add_keys(order.unread, "unread");
   return keys;
 }
 

@@ -324,6 +324,7 @@ Flow<> HistoryKeeper::advance(const RecordHost& host, bool is_live) {
   if (job_ && job_->state == Job::State::paused && may_retry) {
     job_->state = Job::State::waiting;
   }
+  abandon_order_if_outdated();
   const bool takes_order = !job_ && !unfilled_ && is_live && has_order();
   if (accounts_ && !job_ && !takes_order) {
     return may_retry && !position_.at_limit() ? advance_accounts(host) : Flow<>();

@@ -95,6 +95,7 @@ class HistoryKeeper {
 
   // history_keeper_orders.cpp
   bool has_order() const;
+  void abandon_order_if_outdated();
   Result<void> begin_order(const RecordHost& host);
   Result<void> finish_order(RepairResult result);
   Result<void> answer_order(RepairResult result);

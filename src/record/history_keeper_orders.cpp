@@ -12,8 +12,27 @@ bool HistoryKeeper::has_order() const {
   return options_.orders != nullptr && options_.orders->has_order();
 }
 
+// A reader notices a gap later than the archive does, and its order needs all accounts again. An
+// order that has unread times is always finished, so a series of gaps cannot starve a listing.
+void HistoryKeeper::abandon_order_if_outdated() {
+  if (!unfilled_ || !order_.unread.empty() || !options_.orders->has_unread_order()) {
+    return;
+  }
+  unfilled_.reset();
+  if (searched_.is_order) {
+    search_.reset();
+  }
+  accounts_->cancel();
+}
+
 Result<void> HistoryKeeper::begin_order(const RecordHost& host) {
   RepairOrder order = order_ = options_.orders->take_order();
+  if (accounts_ && order.needs_listing) {
+    VARVE_ASSIGN(const bool is_repeated, accounts_->has_taken(order));
+    if (!is_repeated) {
+      accounts_->cancel();  // or they would run through the download, and then begin again
+    }
+  }
   std::erase_if(order.spans, [&](const TimeSpan& span) { return span.since_us < order_since_us_; });
   // The server's whole past may still lack the records that the accounts had supplied.
   const bool needs_accounts = accounts_ && !std::ranges::all_of(order.spans, &TimeSpan::has_start);

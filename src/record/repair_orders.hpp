@@ -45,11 +45,13 @@ class RepairOrders {
  public:
   virtual ~RepairOrders() = default;
 
-  // These three are called on the recorder's thread. The first is called after each batch.
+  // These four are called on the recorder's thread. The first is called after each batch.
   virtual bool has_order() = 0;
   // It may be called again before finish_order(), which abandons the earlier order.
   virtual RepairOrder take_order() = 0;
   virtual void finish_order(const RepairResult& result) = 0;
+  // Whether the next order would have unread times.
+  virtual bool has_unread_order() { return false; }
 
   // Visits, in bounded pages, the records that a reader has from before each account's time, at
   // which a resync or a deletion has ended them. It may wait until `stop` returns true.

@@ -7,12 +7,13 @@ import pathlib
 import shutil
 import sqlite3
 import sys
+import threading
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "accounts"))
 from mock_network import Network, refusal  # noqa: E402
 from mock_stream import Stream  # noqa: E402
-from recording import RecordTest, varve, wait_until  # noqa: E402
+from recording import PATIENCE_S, RecordTest, varve, wait_until  # noqa: E402
 
 POST, LIKE = "app.bsky.feed.post", "app.bsky.feed.like"
 WEEK_US = 7 * 86400 * 10**6
@@ -111,6 +112,46 @@ class History(RecordTest):
         self.assertEqual(self.posts(), "abcdx")
         self.feed("--accept-gaps")
         self.assertEqual(self.sql("select count(*) from varve_gaps"), [0])
+
+    def test_an_outage_lists_each_account_once_although_the_database_is_late(self):
+        def start_before_the_database(message):
+            with contextlib.closing(sqlite3.connect(self.database)) as database:
+                database.execute("begin immediate")
+                feed = self.start("feed", self.stream.url, "-o", self.database, "--table", "posts",
+                                  "--history", *self.network.options())
+                feed.wait_for(message)
+            return feed
+
+        def hold(_):
+            release.wait(PATIENCE_S)
+
+        self.history()
+        self.ada.put(POST, "d", {"text": "d"})
+        self.history()
+        with self.network.unseen():
+            self.ada.delete(POST, "a")
+        self.stream.oldest = len(self.stream.messages) + 10
+        wait_until(lambda: len(self.stream.messages) > self.stream.oldest)
+        self.ada.put(POST, "e", {"text": "e"})
+        release = threading.Event()
+        self.addCleanup(release.set)
+        self.ada.server.hook = hold
+        self.ada.server.requests.clear()
+        self.bob.server.hook = lambda _: refusal("RepoDeactivated")  # the gap stays open
+
+        feed = start_before_the_database("asking the servers")
+        feed.wait_for("(?s)asking the servers.*asking the servers")
+        self.assertNotIn("stays a gap", feed.output())
+        release.set()
+        feed.wait_for("stays a gap")
+        feed.stop()
+        feed = start_before_the_database("(?s)cannot supply.*(asking the servers|stays a gap)")
+        feed.stop()
+        self.assertNotIn("asking the servers", feed.output())
+        self.bob.server.hook = lambda _: None
+        self.history()
+        self.assertEqual((self.posts(), self.sql("select count(*) from varve_gaps")), ("bcdex", [0]))
+        self.assertEqual(sum("cursor" in one.query for one in self.ada.server.requests), 1)
 
     def test_a_new_column_revives_no_row(self):
         self.history("--columns", "text")

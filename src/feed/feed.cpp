@@ -210,9 +210,10 @@ class Supervisor {
       return {};
     }
     VARVE_ASSIGN(const auto home, ArchiveHome::open(world_, options_));
-    return home->has_lost_all_rows
-               ? set_remains_aside(home->directory(), world_.environment.now_us())
-               : Result<void>();
+    if (home->has_lost_all_rows) {
+      return set_remains_aside(home->directory(), world_.environment.now_us());
+    }
+    return {};
   }
 
   serve::RecordWorld& world_;

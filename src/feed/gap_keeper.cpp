@@ -110,10 +110,12 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
   std::vector<OpenGap> open;
   // A later table would lack the history. The listing needs no time of the stream.
   const std::string start_key = fmt::format("start {}", extent.first_segment.value_or(0));
-  if (note.settings.has_listings && !fetched.contains(start_key) &&
-      has_lost_start(home_.directory(), extent, listed).value_or(false)) {
-    const std::int64_t first_us = std::min(first_row_us(), world_.environment.now_us());
-    open.push_back({start_key, {first_us, first_us}, true});
+  if (note.settings.has_listings && !fetched.contains(start_key)) {
+    VARVE_ASSIGN(const bool is_lost, has_lost_start(home_.directory(), extent, listed));
+    if (is_lost) {
+      const std::int64_t first_us = std::min(first_row_us(), world_.environment.now_us());
+      open.push_back({start_key, {first_us, first_us}, true});
+    }
   }
   for (const model::LogGap& gap : listed) {
     // The check of the segments has a missing one repaired first.

@@ -154,6 +154,17 @@ void Round::do_upkeep() {
   expire_damaged_bytes_if_due();
 }
 
+Result<void> Round::run_recorder() {
+  try {
+    serve::RemoteOptions remote = options_.remote;
+    remote.interrupted = [this] { return is_over(); };
+    return serve::record(world_, options_.urls, home_.path(), std::move(remote), record_,
+                         counters_.record);
+  } catch (const std::bad_alloc&) {
+    return fail_errno(ENOMEM, "record", home_.path());  // the caller must still end the exporter
+  }
+}
+
 Result<void> Round::record_with_tasks() {
   is_ending_ = false;
   const std::function<bool()> ends = [this] { return is_ending_ || is_over(); };
@@ -167,11 +178,7 @@ Result<void> Round::record_with_tasks() {
       do_upkeep();
     }
   });
-  serve::RemoteOptions remote = options_.remote;
-  remote.interrupted = [this] { return is_over(); };
-  Result<void> recorded = upkeep ? serve::record(world_, options_.urls, home_.path(),
-                                                 std::move(remote), record_, counters_.record)
-                                 : std::unexpected(upkeep.error());
+  Result<void> recorded = upkeep ? run_recorder() : std::unexpected(upkeep.error());
   is_ending_ = true;  // or the exporter's task could not be joined
   return recorded;
 }

@@ -35,6 +35,7 @@ class Round {
   std::optional<PartFault> run();
 
  private:
+  Result<void> run_recorder();
   Result<void> record_with_tasks();
   void watch_recorder();
   void keep_database(exports::DatabaseOptions database, const std::function<bool()>& stop);

@@ -93,8 +93,11 @@ Result<void> AccountSearch::find_known(const BackgroundStep::Stop& stop) {
   for (const std::string& collection : scope.collections.names) {
     VARVE_TRY(check_relay_lists(options_, collection));
   }
-  const auto add_author = [this](const jss::Event& row) {
-    return jss::is_materialization(row.kind) ? add(row.did) : Result<void>();
+  const auto add_author = [this](const jss::Event& row) -> Result<void> {
+    if (jss::is_materialization(row.kind)) {
+      return add(row.did);
+    }
+    return {};
   };
   VARVE_TRY(archive_.read(HistoryScope{{true}, terms_.recorded_collections}.predicate(),
                           each_row_until(stop, add_author)));

@@ -9,9 +9,9 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <new>
 #include <utility>
 
-#include <new>
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "base/time_text.hpp"

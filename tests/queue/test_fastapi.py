@@ -117,6 +117,7 @@ class FastAPI(Web):
 
     def test_the_test_suite_of_the_application(self):
         self.write("test_shop.py", pages.block(GUIDE, "Test it", "python") + """
+from unittest import mock
 import fastapi.testclient
 @pytest.mark.parametrize("eager", [False, True])
 def test_with_a_plain_client(eager):
@@ -125,8 +126,15 @@ def test_with_a_plain_client(eager):
             job_id = web.post("/orders", json={"item": item}).json()
             assert web.get(f"/jobs/{job_id}").json() == {"total": "2.50"}
         assert web.get("/jobs/mistyped").status_code == 404
+
+def test_a_job_without_a_result(monkeypatch):
+    with shop.app.testing(), fastapi.testclient.TestClient(shop.web) as web:
+        declined = shop.work.enqueue(shop.Order(item="0"))
+        assert web.get(f"/jobs/{declined.id}").status_code == 409
+        monkeypatch.setattr(type(declined), "aresult", mock.Mock(side_effect=TimeoutError))
+        assert web.get(f"/jobs/{declined.id}").status_code == 202
 """)
-        self.assertIn("3 passed", self.script("-m", "pytest", "-p", "no:cacheprovider"))
+        self.assertIn("4 passed", self.script("-m", "pytest", "-p", "no:cacheprovider"))
         self.assertFalse(os.path.exists("jobs"))
 
     def test_each_job_runs_once_and_is_reported_through_restarts_of_the_unit(self):

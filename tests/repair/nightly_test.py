@@ -69,6 +69,7 @@ class Routine(unittest.TestCase):
         varve.Consumer("wal", "mailer").close()
         self.log.close()
         Path("wal/consumers/mailer.place").write_bytes(b"damaged")
+        self.assertRaisesRegex(ValueError, "empty path", varve.repair, "wal", "", yes=True)
         self.assertEqual(varve.repair("wal")["outcome"], "needs_consent")
         self.assertIn("a consumer's place", varve.repair("wal", yes=True)["summary"])
         report = varve.repair("wal")

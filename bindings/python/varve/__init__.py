@@ -341,6 +341,8 @@ def repair(path, backups=None, *, yes=False, discard_newer=False, accept_unprove
     "needs_consent"; otherwise it is "healthy", "repaired" or, with `dry_run`, "planned".
     report["summary"] says what was lost and what to do next. Returns the report, schema
     varve.repair/1."""
+    if backups is not None and not os.fspath(backups):  # as from a variable that is not set
+        raise ValueError("backups is an empty path; pass None to repair without backups")
     return json.loads(_varve.repair(
         os.fsencode(path), os.fsencode(backups or ""), format, threads, max_memory_bytes,
         bool(dry_run), (bool(yes), bool(discard_newer), bool(accept_unproven)), _words(options)))

@@ -94,6 +94,15 @@ std::string advice_on_nightly_backups(io::FileSystem& files, const std::string& 
          ", or run `varve restore " + base::shell_word(path) + " --latest -o STORE`";
 }
 
+// `varve feed -o app.db` names only the database, so its user may take that for the store.
+std::string advice_on_feed_archive(io::FileSystem& files, const std::string& path) {
+  const std::string archive = path + ".archive";
+  if (serve::is_remote(path) || !files.identity_of(archive)) {
+    return "";
+  }
+  return "; for a feed's database, name its archive, " + archive;
+}
+
 }  // namespace
 
 std::string format_names(std::span<const Format* const> formats) {
@@ -162,7 +171,7 @@ Result<Located> locate(std::span<const Format* const> formats, io::FileSystem& f
   return fail(ErrorCode::not_a_store, "not_a_store",
               std::string(what) + " of a known format (" + format_names(formats) + ")" +
                   (is_emptied ? "; it is empty, so if it was a store, restore a backup" : "") +
-                  advice_on_nightly_backups(files, path),
+                  advice_on_nightly_backups(files, path) + advice_on_feed_archive(files, path),
               path);
 }
 

@@ -46,6 +46,8 @@ function makeArchive() {
     { kind: "account", did: did("c"), record: { active: false, status: "takendown" } },
     ...Array.from({ length: 70 }, (_, i) => post("d", `n${i}`, `News of the day, part ${i}`)),
     { ...post("e", "old", "Years ago"), kind: "create_resync" }]);
+  place.run(["init", "--format", "jss", "moods"]);
+  place.run(["append", "moods"], [{ ...post("a", "today", "calm"), collection: "org.example.status" }]);
 }
 
 // The log of the guide, after its first drop.
@@ -262,7 +264,7 @@ async function main() {
     setTimeout(write, 300);
   };
   write();
-  const served = await place.start("serve", "--listen", "127.0.0.1:0", "feed", "jobs", "pantry", "log", "outbox");
+  const served = await place.start("serve", "--listen", "127.0.0.1:0", "feed", "jobs", "pantry", "log", "outbox", "moods");
   const url = await proxy(/http\S+/.exec(served)[0]);
   const browser = await chromium.launch({ executablePath, args: ["--no-sandbox"] });
   const page = await browser.newPage({ reducedMotion: "reduce" });
@@ -284,6 +286,10 @@ async function main() {
   assert.deepStrictEqual(await page.locator(".grid :is(a, code)").allTextContents(), ["2", markup, "1", "hex 00 01", "0", "debit 5"]);
   await page.getByRole("link", { name: "1", exact: true }).click();
   assert.match(await page.textContent("pre.json"), /"AAE"/);
+  await page.goto(url);
+  await page.selectOption("#store", "moods");
+  await page.getByText("no records for the tables below").getByRole("link", { name: "org.example.status" }).click();
+  await page.locator("table.rows", { hasText: "calm" }).waitFor();
   await browser.close();
   console.log(`posts and jobs were found during ${written} writes to each store`);
 }

@@ -201,6 +201,7 @@ class Services(unittest.TestCase):
         self.assertIn("at seq 1", self.shell(
             f"varve feed {self.source()} --collection a.b.c --table posts -o app.db --from 1 "
             "--catch-up"))
+        self.assertIn("its archive, app.db.archive", self.shell("varve verify app.db", code=66))
 
 
 if __name__ == "__main__":

@@ -37,6 +37,12 @@ async function activity(context) {
   }
   const parts = chart(told, series, (since, until) => context.go("content", { ...context.parameters, since, until }));
   if (told.estimated) parts[0].append(el("span", {}, "bars estimated from the indexes"));
+  // The tables below are all empty for an application that records only its own types.
+  const own = series.filter((one) => one.href && one.name.includes("."));
+  if (own.length && !all.some((one) => one.total && tables.has(one.name))) {
+    parts.push(notice("This archive has no records for the tables below. Show the events of ",
+      ...own.flatMap((one, i) => [i ? ", " : "", el("a", { href: one.href }, one.name)]), "."));
+  }
   return [...parts, omission];
 }
 

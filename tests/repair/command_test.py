@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`varve repair` as an operator uses it."""
 
+import base64
 import itertools
 import json
 import os
@@ -354,13 +355,12 @@ class Repair(StoreTest):
                 remove(store)
                 if kind != "tay1":
                     store.mkdir()
-                last = self.consent(self.repair(store, "--backups", "backups", "--yes",
-                                                expect=2))[-1]
+                lines = self.consent(self.repair(store, "--backups", "backups", "--yes", expect=2))
                 kept = ALL if number < 3 else ALL - {number}
                 self.assertEqual(self.records_in(kind, store), kept)
-                self.assertEqual("Lost: whatever is newer" in last, kept == ALL, last)
+                self.assertEqual("intact" in " ".join(lines), kept != ALL, lines)
                 if kind.startswith("tay"):
-                    self.assertIn(f"Held: {len(kept)} jobs", last)
+                    self.assertIn(f"Held: {len(kept)} jobs", lines[-1])
                     self.assertEqual(self.held(store), len(kept))
                 self.assertEqual(contents(self.work / "backups"), before)
                 self.assert_left_alone(store, "--backups", "backups")
@@ -384,6 +384,58 @@ class Repair(StoreTest):
         remove(*self.work.glob("tay2.before-*"))
         self.refusal(store)
         self.varve("backup", store, "--into", "backups")
+        self.assert_left_alone(store, "--backups", "backups")
+
+    def test_completing_a_killed_swap_is_no_clean_bill(self):
+        store = self.work / "archive"
+        self.make("jss", store, 3)
+        work = store / "varve-repair"
+        self.make("jss", self.work / "new", 2)
+        (work / "old").mkdir(parents=True)
+        (self.work / "new").rename(work / "new")
+        (work / "plan").write_text("varve.before-salvage-20260101T000000Z")
+        self.assertIn("interrupted repair", self.repair(store, expect=1)[-1])
+        self.assertEqual(self.records_in("jss", store), {0, 1})
+        self.assert_left_alone(store)
+
+    def test_backups_that_are_named_too_late_are_pointed_out(self):
+        for kind in ("jss", "tay2"):
+            with self.subTest(kind):
+                store, extents = self.backed_up(kind)
+                self.damage(store, extents[4])
+                original = json.loads(self.varve("repair", store, "--yes", "--json",
+                                                 expect=1).stdout)["original"]
+                plan = self.plan(store, "--backups", "backups")
+                self.assertIn("earlier_loss", [one["code"] for one in plan["consequences"]])
+                remove(store)
+                os.rename(original, store)
+                self.repair(store, "--backups", "backups", expect=0)
+                self.assertEqual(self.records_in(kind, store), ALL)
+
+    def test_a_document_that_its_older_state_repairs_keeps_no_backup(self):
+        store = self.work / "kladde"
+        self.make("kladde", store, 0)
+        for day in range(1, 5):
+            self.varve("backup", store, "--into", "backups")
+            value = {"$bytes": base64.b64encode(b"day%d-%0598d" % (day, 0)).decode()}
+            self.varve("append", store, feed="\n".join(
+                json.dumps({"op": "write", "id": 20 * day + i, "offset": 0, "bytes": value})
+                for i in range(20)))
+        at = store.read_bytes().rindex(b"day4-")
+        self.damage(store, Extent(".", at, at))
+        self.assertIn("Nothing was lost", self.repair(store, "--backups", "backups", expect=0)[-1])
+        self.varve("backup", store, "--into", "backups", "--keep-last", 1)
+        self.assertEqual(len(list(self.work.glob("backups/*"))), 1)
+
+    def test_a_restored_note_that_is_damaged_needs_no_second_repair(self):
+        store = self.work / "archive"
+        self.make("jss", store, 3)
+        for text in ('{"first":900,"last":909}\n', "\0" * 25):
+            (store / "varve-gaps.jsonl").write_text(text)
+            self.varve("backup", store, "--into", "backups")
+        remove(store)
+        self.consent(self.repair(store, "--backups", "backups", expect=2))
+        self.assertIn("900", (store / "varve-gaps.jsonl").read_text())
         self.assert_left_alone(store, "--backups", "backups")
 
     def test_a_plain_copy_is_named_because_it_has_no_time(self):

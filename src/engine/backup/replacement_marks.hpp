@@ -50,7 +50,7 @@ struct Replacements {
 Replacements replacements_between(ReplacementMarks then, const ReplacementMarks& now);
 
 // Whether a salvage gives up nothing, by the consequences that it states. The caller must also know
-// that it took no unproven bytes, and chose no older state.
+// that it took no unproven bytes.
 bool loses_no_record(const SalvageReport& report);
 
 // Step 2 must survive a kill right after the swap. So this first writes a pending note, which

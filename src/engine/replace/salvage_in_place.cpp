@@ -30,6 +30,9 @@ namespace varve::model {
 
 namespace {
 
+// The receipt, the notes and the directories of a replacement take a few blocks each.
+constexpr std::uint64_t k_bookkeeping_bytes = 64 << 10;
+
 std::unexpected<Error> cannot_replace(const std::string& path, const std::string& why) {
   return fail(ErrorCode::invalid_argument, "replace", "cannot replace the store: " + why, path);
 }
@@ -83,6 +86,7 @@ class InPlaceSalvage {
     replacement.confirm = [&](const std::string& staged, const std::string& kept) -> Result<void> {
       VARVE_TRY(rewrite_receipt(staged, kept));
       VARVE_TRY(guard.share_access(staged, log_files()));
+      VARVE_TRY(give_lost_bytes_to_owner(guard, staged));
       if (marks && is_lossless()) {
         VARVE_TRY(announce_lossless_repair(files_, path_, staged, kept, *marks));
       }
@@ -93,10 +97,12 @@ class InPlaceSalvage {
         replacement);
     const Result<bool> settled = settle_pending_note(files_, path_);
     if (!replaced) {
-      return std::unexpected(io::explain_full_disk(
-          std::move(replaced).error(), *volume,
-          guard.allocated_bytes() - std::min(guard.allocated_bytes(), shared_bytes())));
+      return std::unexpected(
+          io::explain_full_disk(std::move(replaced).error(), *volume,
+                                k_bookkeeping_bytes + guard.allocated_bytes() -
+                                    std::min(guard.allocated_bytes(), shared_bytes())));
     }
+    free_reserve_if_needed(replaced->kept);
     // The store has been replaced, so a note that cannot be settled is written again.
     if (marks && is_lossless() && (!settled || !*settled)) {
       write_note(replaced->kept, *marks);
@@ -114,6 +120,32 @@ class InPlaceSalvage {
     }
   }
 
+  // Some formats keep them next to the store, where root's repair would leave them to root.
+  Result<void> give_lost_bytes_to_owner(const StoreGuard& guard, const std::string& staged) const {
+    const io::SplitPath place = io::split_path(staged);
+    const std::string suffix(k_lost_and_found_suffix);
+    VARVE_ASSIGN(const auto work, files_.open_directory(place.parent));
+    const auto of_store = io::access_of(*work, place.name);
+    const auto of_bytes = io::access_of(*work, place.name + suffix);
+    if (!of_store || !of_bytes || of_store->user == of_bytes->user) {
+      return {};
+    }
+    return guard.share_access(staged + suffix, log_files());
+  }
+
+  // The original's reserve has no data, and on a full disk the next writer needs its space. If this
+  // fails, that writer says how much to free.
+  void free_reserve_if_needed(const std::string& kept) const {
+    const auto reserve = files_.identity_of(io::join(kept, io::k_reserve_name));
+    if (!reserve) {
+      return;
+    }
+    const auto original = files_.open_directory(kept);
+    if (original && io::free_bytes(**original).value_or(UINT64_MAX) < reserve->size_bytes) {
+      std::ignore = io::release_reserve(**original);
+    }
+  }
+
   bool is_lossless() const {
     // A document's or a queue's records may be superseded, or be made good from a backup.
     const FormatDescriptor& format = format_.descriptor();
@@ -123,8 +155,7 @@ class InPlaceSalvage {
       return false;
     }
     return loses_no_record(report_) && source_->outcome().unproven_bytes == 0 &&
-           source_->outcome().untaken_records == 0 &&
-           as_opened(format_, request_).options == request_.options;
+           source_->outcome().untaken_records == 0;
   }
 
   // The last file of a log can still change.

@@ -10,8 +10,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/article.hpp"
 #include "base/shell_word.hpp"
 #include "base/words.hpp"
+#include "engine/replace/inner_swap.hpp"
 #include "io/access.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
@@ -178,11 +180,24 @@ Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
   return report;
 }
 
+// The plan of the killed run is not stored, and an unknown loss never counts as none.
+void state_completed_swap(RepairReport& report) {
+  report.consequences.insert(report.consequences.begin(),
+                             {"repair_completed", model::Harm::lost, model::Bound::at_least, 0,
+                              "this has completed an interrupted repair, whose plan still applies; "
+                              "the original is kept inside the store"});
+  if (report.outcome == RepairOutcome::healthy) {
+    report.verdict = Verdict::damaged;
+    report.outcome = RepairOutcome::repaired;
+  }
+}
+
 }  // namespace
 
 Result<RepairReport> repair(std::span<const Format* const> formats, const std::string& path,
                             const RepairRequest& request, std::string_view format) {
   io::FileSystem& files = request.files != nullptr ? *request.files : io::posix_file_system();
+  const bool was_interrupted = !model::refuse_inner_swap(files, path);
   if (!request.dry_run) {
     VARVE_TRY(finish_killed_swap(files, path));
   }
@@ -192,8 +207,8 @@ Result<RepairReport> repair(std::span<const Format* const> formats, const std::s
           return spec.name == option.first && base::lists_word(spec.verbs, "repair");
         })) {
       return fail(ErrorCode::invalid_argument, "usage",
-                  fmt::format("the option {} does not apply to the repair of a {} store",
-                              option.first, found->name()));
+                  fmt::format("the option {} does not apply to the repair of {} store",
+                              option.first, base::with_article(found->name())));
     }
   }
   auto report = repair_store(formats, *found, files, path, request);
@@ -201,6 +216,9 @@ Result<RepairReport> repair(std::span<const Format* const> formats, const std::s
     if (const auto tenants = tenants_in(*found, files, path, request); !tenants.empty()) {
       return repair_next_tenant(formats, *found, files, path, tenants, request);
     }
+  }
+  if (report && was_interrupted && !request.dry_run) {
+    state_completed_swap(*report);
   }
   if (report && !report->command.empty() && !format.empty()) {
     report->command += " --format " + std::string(format);

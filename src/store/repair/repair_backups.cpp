@@ -112,6 +112,23 @@ Result<void> refuse_successor(const Format& format, io::FileSystem& files, const
               store);
 }
 
+// Only while that repair's original is kept.
+bool may_lack_records_since_repair(const Format& format, io::FileSystem& files,
+                                   const std::string& store, const StoreBackup& backup,
+                                   const OpenOptions& options) {
+  if (!backup.replaced_since) {
+    return false;
+  }
+  const auto then = model::read_recorded_marks(files, io::split_path(backup.path).parent);
+  const auto now =
+      model::read_marks(format.descriptor().entries, files, model::absolute_origin(files, store));
+  if (!then || !now || !model::replacements_between(*then, *now).repaired) {
+    return false;
+  }
+  const auto found = compare_copies(format, files, backup.path, store, options, {});
+  return found && *found >= model::Succession::renumbered;
+}
+
 Consequence damaged_backup(const StoreBackup& backup) {
   return {"backup_damaged", Consequence::Harm::none, Consequence::Bound::exact, 1,
           backup.path + " is passed over, because it is damaged"};
@@ -140,6 +157,9 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
   auto found = backups_of(format, files, store, directory);
   if (!found && found.error().code == ErrorCode::not_a_store) {
     return refuse_foreign_backups(store, directory);
+  }
+  if (!found && found.error().system_errno == EACCES) {
+    found.error().message += "; repair as root or as the user who made the backups";
   }
   VARVE_ASSIGN(std::vector<StoreBackup> backups, std::move(found));
   std::vector<Consequence> passed_over;
@@ -225,7 +245,15 @@ std::vector<Consequence> warn_of_removals(const Format& format, io::FileSystem& 
   if (newest == backups.end()) {
     return warnings;
   }
-  if (is_replaced_from_outside(format, files, store, *newest) &&
+  const bool is_replaced = is_replaced_from_outside(format, files, store, *newest);
+  if (!is_replaced && may_lack_records_since_repair(format, files, store, *newest, options)) {
+    warnings.push_back(
+        {"earlier_loss", Consequence::Harm::none, Consequence::Bound::at_least, 0,
+         newest->path +
+             " may have records that an earlier repair or restore gave up; if that repair had no "
+             "backups and nothing was written since, put its original back and repair that"});
+  }
+  if (is_replaced &&
       compare_copies(format, files, newest->path, store, options, {}) == model::Succession::lost) {
     warnings.push_back(
         {"store_replaced", Consequence::Harm::none, Consequence::Bound::at_least, 0,

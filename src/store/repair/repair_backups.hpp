@@ -43,8 +43,7 @@ Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::Fi
 std::unexpected<Error> refuse_lost_records(const std::string& store, const StoreBackup& backup);
 
 // Warns of what a store that verifies lacks of its newest good backup, although that may be
-// intended: consumers, or records if other files have taken its place and no repair has kept an
-// original.
+// intended: consumers, or records if other files have taken its place.
 std::vector<Consequence> warn_of_removals(const Format& format, io::FileSystem& files,
                                           const std::string& store,
                                           std::span<const StoreBackup> backups,

@@ -14,6 +14,8 @@
 #include "base/shell_word.hpp"
 #include "base/words.hpp"
 #include "model/consequences.hpp"
+#include "model/descriptor.hpp"
+#include "store/open.hpp"
 #include "varve/repair.hpp"
 
 namespace varve {
@@ -46,12 +48,13 @@ constexpr CountedNoun k_lost_nouns[] = {
 struct Phrase {
   std::string_view codes;
   std::string_view text;
+  bool is_for_queues = false;
 };
 
 constexpr Phrase k_uncounted_losses[] = {
     {"nothing_kept", "all of its contents"},
     {"newer_changes_lost store_missing", "whatever is newer than the backup"},
-    {"policy_changes", "any change to its policies since the backup"},
+    {"policy_changes", "any change to its settings since the backup"},
     {"backup_has_more", "records that only a backup has"},
     {"entries_from_backup", "any later changes to the entries that come from the backup"},
     {"start_lost", "the rows before its first segment"},
@@ -59,6 +62,7 @@ constexpr Phrase k_uncounted_losses[] = {
     {"retention_lost", "its retention"},
     {"consumer_rewound", "a consumer's place"},
     {"numbers_change", "the records' numbers"},
+    {"repair_completed", "whatever the interrupted repair announced, if anything"},
 };
 
 // Of a repair that may well have lost nothing.
@@ -66,7 +70,7 @@ constexpr Phrase k_doubts[] = {
     {"unproven_fill",
      "nothing proves that the records from the backup are the right ones, or that none is missing "
      "after them"},
-    {"end_unproven", "its last records are gone unless a crash explains its end"},
+    {"end_unproven", "its end was cut short, which is harmless only if a crash did that"},
 };
 
 constexpr Phrase k_next_steps[] = {
@@ -76,7 +80,7 @@ constexpr Phrase k_next_steps[] = {
     {"unproven_records", "check the log's last records"},
     {"tenants_remain", "repair the data directory again, for its other tenants"},
     {"jobs_held", "review `varve job list STORE --held`"},
-    {"settings_lost policy_changes", "check `varve job policy STORE`"},
+    {"settings_lost policy_changes", "check `varve job policy STORE`", true},
     {"schedules_go_back", "check `varve job schedules STORE`"},
     {"retention_lost", "run `varve compact STORE --retention TIME`"},
     {"gaps", "let a recorder refetch the gaps, or pass --allow-gap to readers"},
@@ -86,7 +90,12 @@ constexpr Phrase k_next_steps[] = {
 
 std::vector<std::string> phrases_for(const RepairReport& report, std::span<const Phrase> table) {
   std::vector<std::string> out;
+  const Format* const format = store::find_format(formats(), report.format);
+  const bool is_queue = format != nullptr && format->descriptor().job_queue != nullptr;
   for (const Phrase& phrase : table) {
+    if (phrase.is_for_queues && !is_queue) {
+      continue;
+    }
     if (std::ranges::any_of(report.consequences, [&](const Consequence& one) {
           return base::lists_word(phrase.codes, one.code);
         })) {

@@ -53,6 +53,12 @@ void finish_restored_store(const RepairSubject& store) {
            (plan.verdict == Verdict::torn || std::ranges::all_of(plan.consequences, is_of_an_end));
   };
   std::ignore = repair_store(store.formats, store.format, store.files, store.path, rest);
+  // The backup may also have a damaged side file, which an older one can supply without harm.
+  if (!found->warnings.empty()) {
+    rest.backups = store.request.backups;
+    rest.confirm = nullptr;
+    std::ignore = repair_store(store.formats, store.format, store.files, store.path, rest);
+  }
 }
 
 Result<void> carry_out(RepairSubject& store, RepairPlan& plan) {

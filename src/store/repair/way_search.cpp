@@ -343,7 +343,7 @@ class WaySearch {
         std::ranges::find(plan_.report.consequences, "newer_changes_lost", &Consequence::code);
     const std::uint64_t count =
         best.trial ? best.trial->report.kept.records + best.trial->report.set_aside.records : 0;
-    if (lost != plan_.report.consequences.end() && count != 0 &&
+    if (lost != plan_.report.consequences.end() && count != 0 && plan_.report.needs.discard_newer &&
         !store_.format.descriptor().entries.empty()) {
       lost->message += "; that is up to " + model::count_of(count, "intact record");
     }

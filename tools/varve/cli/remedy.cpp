@@ -5,6 +5,7 @@
 
 #include <cerrno>
 
+#include "base/reasons.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/other_reading.hpp"
 #include "io/disk_reserve.hpp"
@@ -37,7 +38,13 @@ std::string command_on(const Session& session, const char* verb, const std::stri
 }
 
 std::string advice_to_repair(const Session& session, const std::string& store) {
-  return model::repair_advice(store, carried_options(session, *find_command("repair")));
+  const std::string options = carried_options(session, *find_command("repair"));
+  if (session.command().name == "backup" && session.has("into")) {
+    return fmt::format("`{} --backups {}` finds the least harmful repair",
+                       model::repair_command(store, options),
+                       shell_word(session.arguments().value("into")));
+  }
+  return model::repair_advice(store, options);
 }
 
 // A rewrite never takes more than the store occupies now.
@@ -141,6 +148,10 @@ std::string next_step(const Session& session, const Error& error, const std::str
   if (error.code == ErrorCode::locked && error.reason == k_lock_is_held &&
       verb.group == Group::write) {
     return "stop the other writer, or try again later";
+  }
+  if (error.code == ErrorCode::locked && verb.name == "repair" &&
+      error.reason != reasons::k_changed) {
+    return "stop the store's server or writer first";
   }
   if (io::is_out_of_space(error) && !io::names_space_to_free(error) &&
       lists_word("backup compact convert salvage repair", verb.name)) {

@@ -2,8 +2,8 @@
 #include "kladde/write/crumbs.hpp"
 
 #include <algorithm>
-
 #include <span>
+
 #include "kladde/write/store_core.hpp"
 
 namespace varve::kladde {

@@ -310,6 +310,9 @@ void Flush::add_size(const PlannedId& plan) {
 }
 
 Result<void> Flush::write_pages() {
+  if (store_.has_wiped_slot) {
+    VARVE_TRY(store_.file->data_sync());
+  }
   VARVE_TRY(write_data());
   VARVE_TRY(write_tables());
   if (store_.first_flush && next_journal_ < store_.space.page_count()) {
@@ -404,6 +407,9 @@ Result<void> Flush::write_slot() {
     store_.count = {epoch_, 0};  // another writer's list of children fills the slot
   }
   VARVE_TRY(store_.write_page(slot_, page));
+  if (store_.has_wiped_slot) {
+    VARVE_TRY(store_.file->data_sync());
+  }
   store_.header = header;
   store_.checked.reset(page);
   return {};

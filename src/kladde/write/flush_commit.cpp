@@ -50,6 +50,7 @@ void Flush::commit() {
   store_.journal.begin(epoch_ + 1, next_journal_);
   store_.recovered_journal.clear();
   store_.first_flush = false;
+  store_.has_wiped_slot = false;
   store_.must_flush = false;
   store_.flush_is_due = false;
   store_.recovering = false;

@@ -191,6 +191,10 @@ Result<void> StoreCore::recover(io::FileSystem& files, const World& world,
   if (found.transactions > 0) {
     checked.add_journal(found.sums);
   }
+  // The second slot of a new file is blank too. One that a purge or a salvage stages has a later
+  // epoch, but no page and no allocation.
+  const bool is_new = header.epoch == 0 || (world.page_count <= k_slot_count && highest_id == 0);
+  has_wiped_slot = !is_new && !world.slots.slot[1 - world.slot].has_magic;
   VARVE_ASSIGN(const auto hidden, find_hidden_state(*file, world, found));
   if (hidden) {
     lost_header = path + hidden_state_suffix(world);

@@ -108,6 +108,10 @@ struct StoreCore {
   Roots roots;         // what the next header will name
   PageSet unused_ids;  // that may be handed out
   bool first_flush = true;
+  // The next header replaces a slot without the magic. Beside such a slot, a later flush's pages
+  // without their journal, or the journal after them, pass for proof of a lost header. So that
+  // flush syncs before its pages and after its header, and no crash leaves either.
+  bool has_wiped_slot = false;
   bool recovering = false;    // the next flush folds a recovered journal
   bool must_flush = false;    // before the first append (section 3.1)
   bool flush_is_due = false;  // see make_room()

@@ -2,6 +2,7 @@
 // "Flush interruption" and "Failing fsync" of section 16: every crash and every failing call.
 #include <functional>
 
+#include "kladde/format.hpp"
 #include "tests/kladde/scripted.hpp"
 
 namespace varve::kladde::test {
@@ -124,6 +125,54 @@ TEST(FlushInterruption, AnySubsetOfUnsyncedWritesKept) {
     expect_kept(("the same with holes punched" + in).c_str(), image, script, crash_options(2000));
   }
   EXPECT_TRUE(table.publish("kladde-crash"));
+}
+
+// The image with zeros in the slot that does not govern.
+io::simulated::Image with_blank_slot(const io::simulated::Image& image) {
+  io::SimulatedFileSystem files(image, {});
+  const unsigned other = 1 - must(open_strictly(files, k_path)).world.slot;
+  must(files.rot(k_path, other * k_page_bytes, base::Bytes(k_page_bytes)));
+  files.settle();
+  return files.image();
+}
+
+// A file as kladde's own consolidation leaves it: one header, no count of records, no free page.
+io::simulated::Image consolidated_image(const std::string& short_text) {
+  io::SimulatedFileSystem files(empty_image(), {});
+  const auto store = must(Store::open(files, k_path));
+  Transaction transaction;
+  transaction.write(1, 0, base::as_bytes(short_text));
+  must(store->commit(transaction));
+  must(store->close());
+  const World world = must(open_strictly(files, k_path)).world;
+  base::Bytes bytes(std::size_t{k_slot_count} * k_page_bytes);
+  encode_slot(std::span(bytes).first<k_page_bytes>(), {.epoch = 4, .journal_pointer = k_slot_count},
+              std::span(world.slots.bytes[world.slot])
+                  .subspan(k_slot_content_offset, world.slots.slot[world.slot].content_bytes));
+  must(files.put(k_path, bytes));
+  files.settle();
+  return files.image();
+}
+
+TEST(FlushInterruption, NoCrashTurnsABlankSlotIntoALostHeader) {
+  const auto expect_no_damage = [](const char* name, const io::simulated::Image& image,
+                                   const Script& script) {
+    const auto check = [&](io::SimulatedFileSystem& files, const Claim& claim) -> std::string {
+      FindingList findings;
+      const auto report = must(must(format().open(files, k_path, {}))->verify({}, findings));
+      return report.verdict == Verdict::damaged ? "called damaged" : script.check(files, claim);
+    };
+    const CrashOutcome outcome = every_crash(image, std::cref(script), check, crash_options(100));
+    EXPECT_EQ(outcome.problems, 0U) << name << ": " << outcome.first_problem;
+    EXPECT_GT(outcome.report.states, 3U) << name;
+  };
+  for (const char* plan : {"cfcfcc", "cfcx"}) {  // with a journal, and without one
+    const Script first(plan, 31, k_small);
+    expect_no_damage(plan, with_blank_slot(image_after(empty_image(), first)),
+                     Script("cfc", 32, k_small, first.states.back()));
+  }
+  expect_no_damage("consolidated", consolidated_image("tea"),
+                   Script("ccfc", 33, k_large, {{1, "tea"}}));
 }
 
 TEST(FailingSync, AnyFailingCallLeavesATransactionBoundary) {

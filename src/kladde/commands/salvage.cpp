@@ -225,7 +225,7 @@ class Salvage {
       hurt += count != before ? 1 : 0;
     });
     VARVE_ASSIGN(const bool hides, may_hide_newer_state(*source_.file, world_, journal));
-    report_.absent_unknown = !source_.taken.table_whole || hides;
+    report_.absent_unknown = !source_.taken.table_whole || hides || source_.is_journal_cut_off;
     Json mended = Json::array();
     for (unsigned slot = 0; slot < k_slot_count; ++slot) {
       if (const auto& mend = source_.mended[slot]) {
@@ -243,7 +243,8 @@ class Salvage {
         .set("hole_bytes", hole_bytes_)
         .set("holes", std::move(holes))
         .set("transactions", journal_.transactions);
-    const bool unproven = hides || journal.corrupt || journal.malformed > 0;
+    const bool unproven =
+        hides || source_.is_journal_cut_off || journal.corrupt || journal.malformed > 0;
     const bool cut = journal.went_on || (journal.transactions > 0 && !journal.tail_is_zero);
     if (typed) {
       VARVE_TRY(examine_value(state, journal, unnamed_loss(unproven), cut, sink));

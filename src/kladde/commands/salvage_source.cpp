@@ -38,6 +38,10 @@ Result<std::optional<LookedAtWorld>> look_at_world(const io::File& file,
     if (page >= k_first_free_page) {
       out.bad_tables.try_emplace(page, finding.code);
     }
+    if ((finding.code == word::reference || finding.code == word::not_a_tree) &&
+        finding.actual.value >= world->page_count) {
+      out.reaches_past_end = true;
+    }
   }
   FindingList of_data;
   VARVE_TRY(check_data_pages(file, request, Policy::report(of_data), *world));
@@ -108,6 +112,18 @@ Result<bool> leads_to(SalvageSource& source, const LookedAtWorld& older, const W
   return all_holds(older) && findings.errors() == 0 && latest.transactions == 0 &&
          !latest.went_on && roots_of(older.world.header) == roots_of(newer.header) &&
          count_of(older.world).since_epoch == count_of(newer).since_epoch && then == now;
+}
+
+// A journal that leads past the end of the file is ordinarily empty or finished. That no longer
+// follows once the file is known to have been longer, and no writer leaves a partial page.
+Result<bool> has_cut_off_journal(const SalvageSource& source, const LookedAtWorld& newest) {
+  if (!newest.reaches_past_end && newest.world.file_bytes % k_page_bytes == 0) {
+    return false;
+  }
+  FindingList ignored(0);
+  VARVE_ASSIGN(const Journal journal,
+               read_journal(*source.file, newest.world, source.load, Policy::report(ignored), {}));
+  return journal.stop == StopReason::pointer_past_end || journal.stop == StopReason::next_past_end;
 }
 
 class CorrectedFile final : public io::ForwardingFile {
@@ -207,6 +223,7 @@ Result<SalvageSource> open_salvage_source(io::FileSystem& files, const std::stri
   if (verified && !would_drop && !came_back && source.corrected.empty() &&
       first == Generation::newer && source.governing == verified->header.epoch) {
     source.taken = {*std::move(verified), true, {}};
+    VARVE_ASSIGN(source.is_journal_cut_off, has_cut_off_journal(source, source.taken));
     if (!source.taken.world.bad_pages.empty()) {
       load.generation = Generation::older;
       VARVE_ASSIGN(source.other, look_at_world(*source.file, load));
@@ -214,6 +231,9 @@ Result<SalvageSource> open_salvage_source(io::FileSystem& files, const std::stri
     return source;
   }
   VARVE_ASSIGN(auto newer, look_at_world(*source.file, load));
+  if (newer) {
+    VARVE_ASSIGN(source.is_journal_cut_off, has_cut_off_journal(source, *newer));
+  }
   load.generation = Generation::older;
   std::optional<LookedAtWorld> older;
   if (first == Generation::older || came_back || !newer || !all_holds(*newer)) {

@@ -26,6 +26,7 @@ struct LookedAtWorld {
   bool table_whole = false;
   // Pages that its table was complained about for, and the words.
   std::map<std::uint64_t, std::string> bad_tables;
+  bool reaches_past_end = false;  // its table names a page that the file does not have
 };
 
 struct SalvageSource {
@@ -41,6 +42,8 @@ struct SalvageSource {
   LookedAtWorld taken;
   bool older_is_complete = false;    // it was taken, and its journal leads to the newest state
   std::uint64_t undone_records = 0;  // that it lacks otherwise; 0 if the headers do not say
+  // The file was shortened, and the newest journal may have been in the part that is gone.
+  bool is_journal_cut_off = false;
   // The other header's world, unless the newer one was taken, as it stands, and all of it holds:
   // then nothing is missing. What only this world has goes to lost+found.
   std::optional<LookedAtWorld> other;

@@ -5,6 +5,7 @@
 #include "kladde/document/heap.hpp"
 #include "kladde/document/type_match.hpp"
 #include "kladde/write/store_core.hpp"
+#include "model/repair_advice.hpp"
 
 namespace varve::kladde::detail {
 
@@ -46,8 +47,12 @@ Result<std::optional<Fingerprint>> root_type_in(io::FileSystem& files, const std
 Result<std::unique_ptr<Store>> open_document_store(io::FileSystem& files, const std::string& path,
                                                    const StoreOptions& options) {
   // The heap has every byte in memory, so the store's cache serves only loading and flushing.
-  return StoreCore::open(files, path, options,
-                         {.cache_pages = 512, .stay_pinned = true, .short_pauses = true});
+  auto store = StoreCore::open(files, path, options,
+                               {.cache_pages = 512, .stay_pinned = true, .short_pauses = true});
+  if (!store && store.error().code == ErrorCode::damaged) {
+    store.error().message += "; " + model::repair_advice(path);
+  }
+  return store;
 }
 
 Result<TypeTable> schema_in(Store& store, const StoreOptions& options, const std::string& path) {

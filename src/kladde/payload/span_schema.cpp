@@ -22,7 +22,7 @@ namespace varve::kladde {
 
 namespace {
 
-// Unreferenced structs with this prefix record a document's version (document/migration.cpp).
+// Unreferenced structs with this prefix record a document's version (document/versions.hpp).
 constexpr std::string_view k_history_mark_prefix = "varve.";
 
 std::uint64_t smallest_width(std::uint64_t largest_discriminant) {

@@ -113,6 +113,34 @@ TEST_F(DocumentRepair, TheJournalOfAZeroedHeaderIsFound) {
   }
 }
 
+TEST_F(DocumentRepair, ADocumentThatDoesNotOpenNamesTheRepair) {
+  must(add(0, 60).close());
+  zero(page_with(7));
+  EXPECT_THAT(Stock::open_evolving(files, "/d").error().message,
+              ::testing::HasSubstr("`varve repair /d`"));
+}
+
+TEST_F(DocumentRepair, ACutThatTakesTheJournalIsALoss) {
+  must(add(0, 60).sync());
+  must(add(60, 65).sync());  // folds the first journal, and begins its own after the data
+  const base::Bytes intact = must(files.get("/d"));
+  const std::size_t journal = world().header.journal_pointer * k_page_bytes;
+  ASSERT_EQ(journal + k_page_bytes, intact.size());
+  // Inside the journal, inside the last page of the data, and just before that page.
+  for (const std::size_t size : {journal + 9, journal - 9, journal - k_page_bytes}) {
+    must(files.put("/d", base::ByteSpan(intact).first(size)));
+    for (const model::WayOptions& options : {model::WayOptions(), {{"drop-damaged", "1"}}}) {
+      const SalvageReport report = salvage(options).report;
+      EXPECT_TRUE(counts(report.consequences).contains("changes_undone")) << size;
+      EXPECT_TRUE(report.absent_unknown) << size;
+    }
+  }
+  base::Bytes longer = intact;
+  longer.resize(intact.size() + 9);
+  must(files.put("/d", longer));
+  EXPECT_FALSE(counts(salvage().report.consequences).contains("changes_undone"));
+}
+
 TEST_F(DocumentRepair, AZeroedOlderHeaderIsNoDamage) {
   must(add(0, 300).close());
   must(add(300, 301).sync());

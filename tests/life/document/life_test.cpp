@@ -524,5 +524,13 @@ TEST(RareDocumentLife, ACrashWhileAWipedHeaderIsReplacedIsNoDamage) {
   run_life(document_plan(), 60024, "power failure");
 }
 
+TEST(RareDocumentLife, AnOlderStateDoesNotMakeUpForAJournalThatIsCutOff) {
+  run_life(document_plan(), 14200127, "shortened file", true);
+}
+
+TEST(RareDocumentLife, AFillDoesNotMakeUpForAJournalThatIsCutOff) {
+  run_life(document_plan(), 14200383, "shortened file");
+}
+
 }  // namespace
 }  // namespace varve::test

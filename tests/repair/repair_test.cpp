@@ -45,7 +45,7 @@ class RepairCrashes : public ::testing::TestWithParam<CrashedRepair> {
   void prepare() {
     store.append_segment(6);
     store.append(2);
-    store.back_up();
+    const std::string backup = store.back_up();
     const std::string first = store.segment(0);
     const std::string last = store.segment(SIZE_MAX);
     switch (GetParam().method) {
@@ -54,7 +54,13 @@ class RepairCrashes : public ::testing::TestWithParam<CrashedRepair> {
         done(store.disk.set_size(last, store.content(last).size() - 9));
         break;
       case RepairMethod::restore:
-        done(store.disk.put(first, base::as_bytes(std::string(20000, 'x'))));
+        if (store.kind == "kladde") {
+          done(store.disk.put(first, base::as_bytes(std::string(20000, 'x'))));
+        } else {  // the store is missing, and its backup needs a salvage
+          store.overwrite(backup + first.substr(std::string(FillStore::k_path).size()), 512,
+                          "damaged");
+          done(store.disk.erase(FillStore::k_path));
+        }
         break;
       default:
         store.overwrite(first, store.kind == "kladde" ? store.content(first).find("-text") : 512,
@@ -105,6 +111,7 @@ INSTANTIATE_TEST_SUITE_P(Methods, RepairCrashes,
                                            CrashedRepair{"jss", RepairMethod::fill},
                                            CrashedRepair{"log", RepairMethod::fill},
                                            CrashedRepair{"tay2", RepairMethod::salvage},
+                                           CrashedRepair{"tay2", RepairMethod::restore},
                                            CrashedRepair{"kladde", RepairMethod::restore}),
                          [](const auto& one) {
                            return std::string(one.param.kind) + '_' +

@@ -17,6 +17,7 @@
 #include "engine/fill/fill.hpp"
 #include "engine/fill/overlay.hpp"
 #include "model/descriptor.hpp"
+#include "store/backup/compare_copies.hpp"
 #include "store/backup/placement.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/salvaged_backup.hpp"
@@ -76,17 +77,22 @@ void plan_for_other_files(const RepairSubject& store, RepairPlan& plan) {
   }
 }
 
-// False if damage remains in view, which could pass for a loss.
-bool plan_lacks_records_of(const RepairSubject& store, const RepairPlan& plan,
-                           const StoreBackup& backup) {
+// Nullopt if damage hides the answer.
+std::optional<bool> plan_lacks_records_of(const RepairSubject& store, const RepairPlan& plan,
+                                          const StoreBackup& backup) {
   if (!plan.trial || plan.report.method == RepairMethod::recover) {
     return store.lacks_records_of(backup, store.files);
   }
-  if (!is_comparable(store.format, *plan.trial)) {
-    return false;
-  }
   const auto filled = plan.trial->source->filled_files();
-  return filled && store.lacks_records_of(backup, **filled);
+  if (!filled || !is_comparable(store.format, *plan.trial)) {
+    return std::nullopt;
+  }
+  const auto found =
+      compare_copies(store.format, **filled, backup.path, store.path, store.open, {});
+  if (!found) {
+    return std::nullopt;
+  }
+  return *found == model::Succession::lost;
 }
 
 // Refuses a store that verifies, but that other files with fewer records have replaced: only the
@@ -96,15 +102,21 @@ Result<void> check_for_removals(const RepairSubject& store, RepairPlan& plan) {
   if (newest == nullptr || plan.report.method == RepairMethod::restore) {
     return {};
   }
+  std::optional<bool> lacks = false;
+  if (is_replaced_from_outside(store.format, store.files, store.path, *newest)) {
+    lacks = plan_lacks_records_of(store, plan, *newest);
+  }
+  // A plan that cannot compare must not claim to lose nothing. But a document's own writer replaces
+  // its file, so that is no sign of a loss.
   const bool stays_short =
-      is_replaced_from_outside(store.format, store.files, store.path, *newest) &&
-      plan_lacks_records_of(store, plan, *newest);
+      lacks.value_or(plan.report.harm() < Harm::lost && !store.format.descriptor().entries.empty());
   if (plan.report.harm() >= Harm::lost ||
       (plan.trial && plan.trial->source->outcome().verdict != Verdict::clean)) {
     if (stays_short) {
       plan.add_harm({"backup_has_more", Harm::lost, Bound::at_least, 0,
-                     "the store was created again or replaced, and lacks records of " +
-                         newest->path + "; unless that is intended, restore that backup instead"});
+                     fmt::format("the store was created again or replaced, and {} records of {}; "
+                                 "unless that is intended, restore that backup instead",
+                                 lacks.has_value() ? "lacks" : "may lack", newest->path)});
       if (plan.trial) {  // so that the original shows the consent, even if the repair is killed
         plan.trial->lacks_saved_records = true;
       }

@@ -102,17 +102,6 @@ Result<void> carry_out(RepairSubject& store, RepairPlan& plan) {
   return {};
 }
 
-const StoreBackup* backup_with_more_than_result(const RepairSubject& store) {
-  const StoreBackup* const newest = store.newest_good_backup();
-  if (newest != nullptr &&
-      is_replaced_from_outside(store.format, store.files, store.path, *newest) &&
-      store.lacks_records_of(*newest, store.files) &&
-      has_lost_records(store.format, store.files, store.path, *newest, store.open) == true) {
-    return newest;
-  }
-  return store.backup_with_more_than_store_on(store.files);
-}
-
 // Each method has read back what it wrote. This adds the files around the log, in their place.
 Result<void> check_result(const RepairSubject& store, RepairPlan& plan) {
   auto found = examine_store(store.format, store.files, store.path, store.open, true);
@@ -127,7 +116,7 @@ Result<void> check_result(const RepairSubject& store, RepairPlan& plan) {
   }
   // The damage may have kept the plan from comparing the store with its backups.
   if (plan.report.harm() < Harm::lost) {
-    if (const StoreBackup* const backup = backup_with_more_than_result(store)) {
+    if (const StoreBackup* const backup = store.backup_with_more_than_store_on(store.files)) {
       plan.report.consequences.insert(plan.report.consequences.begin(),
                                       loss_shown_by(backup->path));
     }

@@ -104,6 +104,30 @@ class AnyRepair(database_test.Exporting):
             [(gap["first"], gap["last"]) for gap in gaps], [(2, 4), (6, 8)]
         )
 
+    def test_a_repeated_takedown_replaces_only_an_older_status(self):
+        hidden = "select did from accounts where hidden"
+        self.append(status(0), commit(0, 0))
+        self.export()
+        self.db.run("drop table varve_status_times")  # as release 0.5 left it
+        self.append(status(1), seal=True)
+        self.accept_gap(1)  # it has the takedowns
+        first = {"indexed_at": START + self.seq * 10**9}
+        self.append(*(marker(n, "identity", handle="a.test") for n in range(3)), seal=True)
+        self.back_up()
+        self.append(status(2))
+        self.export()
+        repeats = [status(n, "takendown") | first for n in range(3)]
+        self.append(*repeats)
+        self.export()
+        self.assertCountEqual(self.db.rows(hidden), [(did(0),), (did(1),)])
+        self.restore()
+        self.accept_gap(1)
+        self.append(marker(2, "identity", handle="b.test"), *repeats)
+        self.export(*SAFELY)
+        self.assertEqual(self.db.rows("select handle from accounts where active"), [("b.test",)])
+        self.export("--reconcile", "--trust-archive")
+        self.assertEqual(len(self.db.rows(hidden)), 3)
+
     def test_no_load_undoes_what_only_the_database_has(self):
         for numbered in True, False:
             self.setUp()

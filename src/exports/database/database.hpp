@@ -21,6 +21,9 @@ inline constexpr const char* k_second_exporter = "second-exporter";
 inline constexpr const char* k_database_full = "database-full";
 inline constexpr const char* k_database_replaced = "database-replaced";
 
+// PostgreSQL may refuse to index a longer key. No valid URI or DID has that length.
+inline constexpr std::size_t k_max_indexed_key_bytes = 2600;
+
 enum class Failure : std::uint8_t {
   lasting,      // such as another exporter, a missing privilege or a wrong schema
   unavailable,  // a new connection may succeed later

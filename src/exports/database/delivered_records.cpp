@@ -14,8 +14,6 @@ namespace varve::exports {
 namespace {
 
 constexpr std::string_view k_delivered_table = "varve_delivered";
-// PostgreSQL may refuse to index a longer key. No valid URI has that length.
-constexpr std::size_t k_max_delivered_uri_bytes = 2600;
 
 }  // namespace
 
@@ -40,7 +38,7 @@ Result<void> DeliveredRecords::add(const Table& table, std::span<const SqlRow> r
   }
   std::vector<SqlRow> indexable;
   std::ranges::copy_if(rows, std::back_inserter(indexable), [](const SqlRow& one) {
-    return one.key().size() <= k_max_delivered_uri_bytes;
+    return one.key().size() <= k_max_indexed_key_bytes;
   });
   const SqlTable entries{layout_.own_name(k_delivered_table),
                          {{"uri", SqlType::key, store::k_feed_uri},
@@ -62,7 +60,7 @@ Result<void> DeliveredRecords::add_revisions(
   Batch batch;
   std::vector<SqlRow> rows;
   for (const auto& [did, rev] : revisions) {
-    if (did.size() <= k_max_delivered_uri_bytes) {
+    if (did.size() <= k_max_indexed_key_bytes) {
       builder.add_bytes(0, did);
       builder.add_bytes(1, rev);
       builder.end_row();

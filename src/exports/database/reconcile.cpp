@@ -79,7 +79,10 @@ class Reconcile {
     }
     const auto write = [&](const PendingChanges& changes) -> Result<void> {
       VARVE_TRY(is_guarded ? Result<void>() : doubt(changes));
-      return folds ? writer_.put_accounts(folded, changes) : Result<void>();
+      if (!folds) {
+        return {};
+      }
+      return writer_.put_accounts(folded, changes, run_.options.trust == Trust::archive);
     };
     VARVE_TRY(load_.replay(rows, !is_guarded, write));
     if (folds) {

@@ -54,14 +54,27 @@ class DatabaseSetUp final : private FindingSink {
   using Need = DatabaseLayout::Need;
   using Answer = model::Continuity::Kind;
 
+  // The role that keeps a database of release 0.5 may no longer be allowed to create a table.
+  Result<void> open_status_times() {
+    Result<void> opened = session_.writer.status_times.open();
+    if (opened || failure_of(opened.error()) != Failure::lasting) {
+      return opened;
+    }
+    run_.observer.warn(
+        "the table of status times cannot be created, so after damage to the archive an old "
+        "takedown may replace a newer status: " +
+        opened.error().message);
+    return {};
+  }
+
   Result<std::optional<model::Cursor>> prepare_tables() {
+    VARVE_TRY(open_status_times());
     VARVE_TRY(prepare_existing_tables());
     if (session_.writer.delivered.exists() && !options_.notes_deliveries &&
         run_.counters.transactions == 0) {
       run_.observer.say(
           "only `varve feed --history` asks the accounts for missing records; if you no longer use "
-          "it, "
-          "stop this command and drop the tables " +
+          "it, stop this command and drop the tables " +
           layout_.own(k_revisions_table) + " and " + layout_.own("varve_delivered"));
     }
     const bool loads = lacks_accounts_ || lacks_delivered() || run_.must_reconcile ||

@@ -5,6 +5,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/in_quotes.hpp"
@@ -61,9 +62,19 @@ void PendingChanges::add(const model::Change& change, const store::FeedRow& row)
     cuts[key] = {change.seq};
     ends.push_back(key);
   }
-  Account& account = accounts[key];
+  PendingAccount& account = accounts[key];
   if (change.active.has_value()) {
-    account = {account.handle, change.active, std::string(change.status), change.hidden};
+    PendingAccount next{
+        .handle = account.handle,
+        .active = change.active,
+        .status = std::string(change.status),
+        .hidden = change.hidden,
+        .stated_us = change.indexed_at != 0 ? change.indexed_at : change.witnessed_at,
+        .appended_us = change.witnessed_at};
+    if (account.active.has_value() && next.is_outdated_by(account.stated_us)) {
+      return;
+    }
+    account = std::move(next);
   } else if (!change.handle.empty()) {
     account.handle = change.handle;
   }
@@ -274,16 +285,27 @@ Result<Database::Texts> DatabaseWriter::unconfirmed_accounts() {
   return database_.run("select distinct did from " + layout_.own("varve_unconfirmed"));
 }
 
-Result<void> DatabaseWriter::put_accounts(const SqlTable& table, const PendingChanges& changes) {
+Result<void> DatabaseWriter::put_accounts(const SqlTable& table, const PendingChanges& changes,
+                                          bool trusts_archive) {
+  std::set<std::string> outdated;
+  if (!trusts_archive) {
+    VARVE_ASSIGN(outdated, status_times.outdated(changes.accounts));
+  }
+  VARVE_TRY(status_times.add(changes.accounts));
   BatchBuilder builder(database_account_schema());
   Batch batch;
   std::vector<SqlRow> rows;
   for (const auto& [did, account] : changes.accounts) {
+    const bool is_outdated = outdated.contains(did);
+    if (is_outdated && account.handle.empty()) {
+      continue;
+    }
     builder.add_bytes(k_account_did, did);
     if (!account.handle.empty()) {
       builder.add_bytes(k_account_handle, account.handle);
     }
-    if (account.active.has_value()) {
+    // Without `active`, the stored row keeps its whole status.
+    if (account.active.has_value() && !is_outdated) {
       builder.add_u64(k_account_active, account.active == true ? 1 : 0);
     }
     if (!account.status.empty()) {

@@ -12,6 +12,7 @@
 
 #include "exports/database/delivered_records.hpp"
 #include "exports/database/layout.hpp"
+#include "exports/database/status_times.hpp"
 
 namespace varve::exports {
 
@@ -21,15 +22,6 @@ struct PendingChanges {
     std::unordered_map<std::string, store::FeedRow> puts;
     Database::Texts removals;
   };
-  struct Account {
-    std::string handle;
-    std::optional<bool> active;
-    std::string status;
-    bool hidden = false;
-    std::uint64_t seq = 0;
-    std::int64_t witnessed_at = 0;
-  };
-
   struct Cut {
     std::uint64_t seq = 0;
     std::optional<std::int64_t> reset_us = {};  // absent for the end of an account
@@ -40,7 +32,7 @@ struct PendingChanges {
   bool is_full() const;
 
   std::map<std::size_t, OfTable> tables;
-  std::map<std::string, Account> accounts;
+  PendingAccounts accounts;
   std::map<std::string, Cut, std::less<>> cuts;  // an account's last reset or end
   Database::Texts ends;
   std::map<std::string, std::string, std::less<>> revisions;  // the highest, by DID
@@ -72,6 +64,7 @@ class DatabaseWriter {
 
   DatabaseWriter(Database& database, const DatabaseLayout& layout, Rejections& rejections)
       : delivered(database, layout),
+        status_times(database, layout),
         database_(database),
         layout_(layout),
         rejections_(rejections) {}
@@ -87,8 +80,10 @@ class DatabaseWriter {
   // The CIDs that the table has for the URIs of these rows.
   Result<std::unordered_map<std::string, std::string>> stored_cids(const Table& table,
                                                                    std::span<const SqlRow> rows);
-  // Stores handles and statuses in a table like `accounts`.
-  Result<void> put_accounts(const SqlTable& table, const PendingChanges& changes);
+  // Stores handles and statuses in a table like `accounts`. Unless it `trusts_archive`, it leaves
+  // out a repeated takedown that is older than the status in `accounts`.
+  Result<void> put_accounts(const SqlTable& table, const PendingChanges& changes,
+                            bool trusts_archive = false);
   // Copies the rows of such a table that differ into `accounts`, or only those that it lacks.
   Result<void> merge_accounts(const SqlTable& from, bool only_absent);
   // The statement that adds the rows that meet a condition to a list like varve_unconfirmed.
@@ -98,7 +93,9 @@ class DatabaseWriter {
   Result<void> sweep(std::span<const std::string> dids);
   Result<Database::Texts> unconfirmed_accounts();
 
-  DeliveredRecords delivered;  // the caller opens it
+  // The caller opens these.
+  DeliveredRecords delivered;
+  StatusTimes status_times;
 
   // The caller may reset these.
   std::uint64_t rejected = 0;

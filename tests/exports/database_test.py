@@ -460,6 +460,18 @@ class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
         self.assertIn(f"pass --table {own}", run(*words, "status", code=64).stderr)
         self.assertRegex(run(*words, own).stderr, r"\b1 row\b")
 
+    def test_a_new_dataset_lists_the_gap_of_a_salvage(self):
+        for key in range(3):
+            self.append(commit(0, key), seal=True)
+        (self.feed / "seg_0000000001.jss").unlink()
+        run("salvage", self.feed, "--replace", code=None)
+        words = "export", self.feed, "--table", "posts", "--partition-by", "day", "--allow-gap"
+        for name, more in ("plain", []), ("current", ["--apply-deletes"]):
+            lake = self.home / name
+            if "DuckDB" in run(*words, *more, "-o", lake, code=None).stderr:
+                self.skipTest("DuckDB is not installed")
+            self.assertEqual([gap.name for gap in lake.glob("_varve.gap*")], ["_varve.gap.2-2"])
+
     def test_a_database_that_is_moved_into_place_does_not_get_the_old_log(self):
         self.append(commit(0, 0))
         self.export()

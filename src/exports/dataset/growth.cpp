@@ -19,6 +19,7 @@
 #include "exports/dataset/deletes.hpp"
 #include "exports/dataset/rebuild.hpp"
 #include "exports/export_resume.hpp"
+#include "model/descriptor.hpp"
 #include "model/gap_list.hpp"
 #include "store/continued_scan.hpp"
 
@@ -107,6 +108,26 @@ class DatasetExport final : public BatchSink, public FindingSink {
     return {};
   }
 
+  // The scan of a state only warns of the losses that a salvage has listed. Call this before the
+  // cursor passes them.
+  Result<void> record_salvaged_gaps(const ScanRequest& request) {
+    if (!job_.options.allow_gap || !job_.format.descriptor().log.sparse) {
+      return {};
+    }
+    const model::Cursor had = before_.cursor.value_or(model::Cursor());
+    VARVE_ASSIGN(const auto gaps, model::list_gaps(job_.view));
+    for (const model::LogGap& gap : gaps) {
+      const bool is_passed = gap.last <= had.last ||
+                             std::ranges::count(job_.report.gaps, gap.last, &model::Gap::last) != 0;
+      if (gap.origin == model::GapOrigin::own_loss && !is_passed &&
+          gap.may_hold(request.predicate)) {
+        VARVE_TRY(pass_gap(job_, {model::Continuity::Kind::hole, gap}));
+        VARVE_TRY(directory_.record_gap(gap));
+      }
+    }
+    return {};
+  }
+
   Result<ScanSummary> continue_log(const ScanRequest& request) {
     model::Cursor cursor = before_.cursor.value_or(model::Cursor());
     if (!before_.cursor && before_.rows != 0) {
@@ -167,6 +188,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
           job_.options.output);
     }
     VARVE_ASSIGN(const model::Cursor end, pass_log(request));
+    VARVE_TRY(record_salvaged_gaps(request));
     const std::uint64_t had = before_.cursor ? before_.cursor->last.value_or(0) : 0;
     const std::uint64_t last = end.last.value_or(0);
     ScanSummary summary;
@@ -208,6 +230,7 @@ class DatasetExport final : public BatchSink, public FindingSink {
                           (can_follow ? "; --apply-deletes keeps live records current" : ""));
     }
     VARVE_TRY(summary);
+    VARVE_TRY(record_salvaged_gaps(asked));
     if (is_deletable_ && !met_damage_) {
       state_.cursor = last_row(request).value_or(std::nullopt);  // for a later --apply-deletes
     }

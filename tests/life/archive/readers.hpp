@@ -333,8 +333,6 @@ class LifeDataset : RestartingReader {
                  ? summary->gaps.size()
                  : 0;
     gaps_ += summary->state.has_gaps ? 1U : 0U;
-    // A first run tells of an earlier salvage's gap by a warning alone.
-    gaps_ += seq_ == 0 && done.says("recorded-gap") ? 1U : 0U;
     life_.note("judged dataset");
     judge(values(), last, done.exit_code == 0, done);
   }

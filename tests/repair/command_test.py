@@ -225,10 +225,30 @@ class Repair(StoreTest):
         gaps.write_text('{"first":900,"last":909}\n')
         self.varve("backup", "feed", "--into", "backups")
         gaps.write_text('{"fir\n{"first":950,"last":959}\n')
-        self.repair("feed", "--backups", "backups", expect=0)
+        # The first gap may also have been removed by hand.
+        self.assertIn("list of gaps", self.repair("feed", "--backups", "backups", "--yes",
+                                                  expect=1)[-1])
         self.assertEqual([json.loads(line)["first"] for line in gaps.read_text().splitlines()],
                          [900, None, 950])
         self.assert_left_alone("feed", "--backups", "backups")
+
+    def test_a_gap_whose_rows_are_back_stays_off_the_list(self):
+        closed, kept = '{"first":2,"last":3}\n', '{"first":900,"last":909}\n'
+        for name, copied, own, firsts in (("edited", closed + kept, kept + "{oops\n", [900, None]),
+                                          ("emptied", closed + kept, "", [900]),
+                                          ("deleted", closed, None, [])):
+            with self.subTest(name):
+                gaps = self.work / name / "varve-gaps.jsonl"
+                self.make("jss", gaps.parent, 3)
+                gaps.write_text(copied)
+                self.varve("backup", name, "--into", "backups")
+                gaps.unlink()
+                if own is not None:
+                    gaps.write_text(own)
+                self.repair(name, "--backups", "backups", expect=0)
+                lines = gaps.read_text().splitlines()
+                self.assertEqual([json.loads(line)["first"] for line in lines], firsts)
+                self.assert_left_alone(name, "--backups", "backups")
 
     def test_a_queue_that_was_created_again_is_not_healthy(self):
         store, _ = self.backed_up("tay2")

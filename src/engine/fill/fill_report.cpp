@@ -148,12 +148,16 @@ void FilledStore::describe_fill(SalvageReport& report) const {
   std::set<std::string> notes;
   for (const Offer& offer : taken_) {
     filled.push_back(offer_json(offer));
-    if (offer.may_undo_intent) {
+    const EntryRule* const rule = rule_for(format_.descriptor().entries, offer.file);
+    if (offer.may_undo_intent && rule != nullptr && rule->role == SideRole::evidence) {
+      add_consequence(report,
+                      {"gaps_return", Harm::changed, Bound::at_least, 0,
+                       offer.file + " gets the copy's gaps, even any that you have removed since"});
+    } else if (offer.may_undo_intent) {
       add_consequence(report, {"policy_changes", Harm::changed, Bound::at_least, 0,
                                "any change to " + offer.file + " since the copy is undone"});
     }
-    if (const EntryRule* const rule = rule_for(format_.descriptor().entries, offer.file);
-        rule != nullptr && rule->role == SideRole::progress) {
+    if (rule != nullptr && rule->role == SideRole::progress) {
       add_consequence(report, {"records_repeat", Harm::changed, Bound::at_least, 0, offer.note});
     } else if (!offer.note.empty() && notes.insert(offer.note).second) {
       add_consequence(report, {"follow_up", Harm::none, Bound::exact, 1, offer.note});

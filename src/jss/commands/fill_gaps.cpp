@@ -2,11 +2,12 @@
 #include "jss/commands/fill_gaps.hpp"
 
 #include <algorithm>
-#include <ranges>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/ensure.hpp"
 #include "engine/backup/side_files.hpp"
@@ -14,6 +15,7 @@
 #include "jss/format.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/note_json.hpp"
+#include "model/cursor.hpp"
 
 namespace varve::jss {
 
@@ -47,25 +49,62 @@ bool keeps_its_lines(std::string_view own, std::string_view copied) {
   return true;
 }
 
+// Whether the store has the rows at both ends of a gap. A failover can use the numbers of a
+// source's gap again, so those rows must also be of its time.
+bool is_closed_in(StoreView& store, const model::Gap& gap) {
+  const auto has_row = [&](std::optional<std::uint64_t> seq) {
+    const auto found = model::cursor_of_first({seq, seq, {}, {}, {}}, format(), store);
+    const std::optional<model::Cursor> row = found.value_or(std::nullopt);
+    return row && (is_own_loss(gap) ||
+                   (gap.since_us && gap.since_us < row->time_us && row->time_us < gap.until_us));
+  };
+  return gap.first && gap.last && has_row(gap.first) && has_row(gap.last);
+}
+
+// An operator may have put a gap's rows back, or a recorder may have got them after a restore. A
+// store that cannot be read there keeps the gap.
+std::string without_closed_gaps(const model::FillWork& work, std::string_view copied,
+                                bool only_own_losses) {
+  const auto store = format().open(work.files, work.store,
+                                   {work.request.threads, work.request.max_memory_bytes, {}});
+  std::string open;
+  bool has_closed_gap = false;
+  for (const std::string& line : gap_lines_of(copied)) {
+    const model::Gap gap = parse_gap(line);
+    if (store && (is_own_loss(gap) || !only_own_losses) && is_closed_in(**store, gap)) {
+      has_closed_gap = true;
+    } else {
+      open += line + '\n';
+    }
+  }
+  return has_closed_gap ? open : std::string(copied);
+}
+
+struct MergedGaps {
+  std::string text;
+  bool adds_copied_gap = false;  // which the store's list has lost, or an operator has removed
+};
+
 // The copy's gaps, followed by the store's others. A damaged line may have had newer gaps than the
 // copy's, so it becomes the valid line of what readers take it for: a gap without bounds.
-std::string merged_lists(std::string_view own, std::string_view copied) {
-  std::string merged;
+MergedGaps merged_lists(std::string_view own, std::string_view copied) {
+  MergedGaps merged;
   std::set<std::string> known;
   const auto add = [&](const std::string& line) {
-    if (!line.empty() && known.insert(line).second) {
-      merged += line + '\n';
+    if (known.insert(line).second) {
+      merged.text += line + '\n';
     }
   };
-  for (const auto part : std::views::split(copied, '\n')) {
-    const std::string line(part.begin(), part.end());
+  const std::vector<std::string> own_lines = gap_lines_of(own);
+  const std::set<std::string> listed(own_lines.begin(), own_lines.end());
+  for (const std::string& line : gap_lines_of(copied)) {
     // The recorder may have fetched a lost end since.
     if (const model::Gap gap = parse_gap(line); gap.last || !gap.source.empty()) {
       add(line);
+      merged.adds_copied_gap = merged.adds_copied_gap || !listed.contains(line);
     }
   }
-  for (const auto part : std::views::split(own, '\n')) {
-    const std::string line(part.begin(), part.end());
+  for (const std::string& line : own_lines) {
     add(has_damaged_gap(line) ? parse_gap(line).json().text() : line);
   }
   return merged;
@@ -99,26 +138,32 @@ Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) 
   VARVE_ASSIGN(model::FileWindow copy, work.in_copy(offer.file));
   VARVE_ASSIGN(const base::ByteSpan ours, own.at(0, own.file.size));
   VARVE_ASSIGN(const base::ByteSpan theirs, copy.at(0, copy.file.size));
-  if (!own.file.read) {
-    return {};
-  }
-  if (ours.empty()) {
+  if (own.file.read && ours.empty()) {
     VARVE_ASSIGN(const bool is_lost, is_emptied_by_damage(work));
     if (!is_lost) {
       offer.patch.read = nullptr;
+      return {};
     }
-    return {};
   }
-  if (base::as_text(ours).starts_with(base::as_text(theirs))) {
+  if (!ours.empty() && base::as_text(ours).starts_with(base::as_text(theirs))) {
     offer.patch.read = nullptr;  // the damage is newer than the copy
     return {};
   }
-  if (ours.size() < copy.file.size ||
-      !keeps_its_lines(base::as_text(ours), base::as_text(theirs))) {
-    offer.patch = patch_of_whole_text(merged_lists(base::as_text(ours), base::as_text(theirs)));
-    offer.note = offer.file +
-                 " gets the copy's gaps, even any that you have removed since, and a gap without "
-                 "bounds for each damaged line";
+  // Pruning keeps a backup for as long as an empty list lacks a source's gap.
+  const std::string open = without_closed_gaps(work, base::as_text(theirs), ours.empty());
+  const bool has_closed_gap = open.size() != theirs.size();
+  if (ours.empty()) {
+    if (has_closed_gap) {
+      offer.patch = patch_of_whole_text(open);
+    }
+    return {};
+  }
+  if (has_closed_gap || ours.size() < copy.file.size ||
+      !keeps_its_lines(base::as_text(ours), open)) {
+    MergedGaps merged = merged_lists(base::as_text(ours), open);
+    offer.patch = patch_of_whole_text(std::move(merged.text));
+    offer.may_undo_intent = merged.adds_copied_gap;
+    offer.note = offer.file + " gets a gap without bounds for each damaged line";
     return {};
   }
   offer.patch.replaces_file = false;

@@ -9,6 +9,7 @@ namespace varve::jss {
 // The format's FillRules::fit_side_file. Gaps are added at the end of the list, so the copy's lines
 // replace only the start of a damaged one: later lines stay, even if they are not understood. If
 // the list was cut, or one of its intact lines would be overwritten, it gets the gaps of both.
+// A loss whose rows are back is not listed again.
 Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer);
 
 }  // namespace varve::jss

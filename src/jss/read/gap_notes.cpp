@@ -35,7 +35,14 @@ model::Gap with_times(model::Gap gap, std::span<const model::SegmentBounds> seal
   return gap;
 }
 
-// Without their line feeds.
+Result<std::vector<std::string>> read_gap_lines(const io::Directory& directory) {
+  VARVE_ASSIGN(const std::string text,
+               read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes));
+  return gap_lines_of(text);
+}
+
+}  // namespace
+
 std::vector<std::string> gap_lines_of(std::string_view text) {
   std::vector<std::string> lines;
   // An editor may have added a byte order mark.
@@ -48,14 +55,6 @@ std::vector<std::string> gap_lines_of(std::string_view text) {
   }
   return lines;
 }
-
-Result<std::vector<std::string>> read_gap_lines(const io::Directory& directory) {
-  VARVE_ASSIGN(const std::string text,
-               read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes));
-  return gap_lines_of(text);
-}
-
-}  // namespace
 
 bool has_damaged_gap(std::string_view list) {
   NoteJson reader;

@@ -7,6 +7,7 @@
 #include <functional>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -23,6 +24,8 @@ namespace varve::jss {
 inline constexpr std::string_view k_gaps_note_name = "varve-gaps.jsonl";
 inline constexpr std::string_view k_retention_note_name = "varve-retention.json";
 
+// The lines of a list that are not empty, without their line feeds.
+std::vector<std::string> gap_lines_of(std::string_view text);
 // The reverse of Gap::json(). A line that is not understood is a gap without bounds.
 model::Gap parse_gap(std::string_view line);
 // Whether the text of a list has such a line.

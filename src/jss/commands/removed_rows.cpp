@@ -37,6 +37,8 @@ class LackingRows {
     }
   }
 
+  std::size_t size() const { return rows_.size(); }
+
   bool are_superseded() const {
     return !has_permanent_row_ && std::ranges::all_of(rows_, [](const Row& row) {
       return std::max(*row.of_record, *row.of_account) > row.seq;
@@ -90,6 +92,9 @@ Result<bool> were_compacted(const model::CopyPair& pair, const std::vector<std::
       lacking.add_row(row);
     }
   }));
+  if (lacking.size() < seqs.size()) {
+    return false;  // a row that could not be read again must not count as compacted
+  }
   range.seq_last.reset();
   VARVE_TRY(
       for_each_change(pair, pair.later, range, std::bind_front(&LackingRows::add_event, &lacking)));

@@ -2,6 +2,7 @@
 #include "record/feed_position.hpp"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "base/assert.hpp"
@@ -11,6 +12,22 @@
 #include "jss/read/note_json.hpp"
 
 namespace varve::serve {
+
+namespace {
+
+// A reader may have had the rows that a refetch had added for a gap. Only a further gap tells it
+// that the archive no longer has them.
+bool has_lost_repair_of(std::span<const model::Gap> gaps, const jss::RecordNote& stored,
+                        std::uint64_t last_seq) {
+  // These continue by themselves, and a crash can leave their note ahead of their rows.
+  const bool may_be_unfinished =
+      !stored.refetch.empty() || !stored.incomplete.empty() || !stored.listed.empty();
+  const auto is_lasting = [](const model::Gap& gap) { return gap.last || !gap.source.empty(); };
+  return stored.history_seq > last_seq && !may_be_unfinished &&
+         std::ranges::any_of(gaps, is_lasting);
+}
+
+}  // namespace
 
 Result<void> FeedPosition::load(const std::string& first_host) {
   VARVE_ASSIGN(const std::string text, archive_.read_file(jss::k_record_note_name));
@@ -59,6 +76,14 @@ Result<void> FeedPosition::load(const std::string& first_host) {
     return note_.from_seq || note_.from_time_us ? save_note() : Result<void>();
   }
   VARVE_TRY(load_last_rows());
+  if (const std::int64_t end_us = counters_.last_time_us;
+      end_us != 0 && options_.orders == nullptr &&
+      has_lost_repair_of(gaps, stored_note_, counters_.last_seq)) {
+    VARVE_TRY(archive_.record_gap({.since_us = end_us,
+                                   .until_us = end_us,
+                                   .cause = "the archive has lost rows that a refetch had added",
+                                   .source = first_host}));
+  }
   if (options_.from.seq <= 1U && options_.from.seq && (note_.from_time_us || note_.from_seq > 1U) &&
       !note_.is_unplaced(1)) {
     const bool can_refetch = options_.orders == nullptr;  // a feed has no such option

@@ -325,6 +325,7 @@ class Refetches(Network):
         self.assertNotIn("has lost", self.record(url, *UNSEALED)["log"])
         segments(self.copy)[-1].write_bytes(b"")
         self.assertIn("repeat that with --refetch", self.record(url, *IDLE)["log"])
+        self.assertIn("a refetch had added", (self.copy / "varve-gaps.jsonl").read_text())
         self.assertNotEqual(live(self.copy), live(self.source))
         self.record(url, "--refetch", "gaps", *IDLE)
         self.assertEqual(live(self.copy), live(self.source))

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A recording through outages, damage, repairs, backups and retention, with a database, `follow`
+// and a dataset as readers.
+//
+// What an archive cannot show, and the lives therefore do not ask:
+// - Its oldest segment is missing, which retention also causes.
+// - Its last rows are gone without a trace. The recorder fetches them again, or lists a gap.
+// - Its list of gaps is missing or empty, unless a backup lists a gap that it still has.
+// - That list or a note is still valid JSON after it lost lines or a character changed.
+// - A resync was complete, although a gap follows it. The recorder keeps the account's earlier
+//   records then, and calls it incomplete.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "jss/write/record_note.hpp"
+#include "tests/life/archive/index.hpp"
+#include "tests/life/archive/readers.hpp"
+#include "tests/life/life_backups.hpp"
+
+namespace varve::test {
+
+class ArchiveLife final : public ProductLife {
+ public:
+  ArchiveLife(std::uint64_t seed, const std::string& url, bool has_readers = true)
+      : ProductLife(seed),
+        database_(now_, url),
+        index_(now_, has_readers && seed % 2 == 1),
+        has_readers_(has_readers),
+        has_dataset_(url.empty() && seed % 8 == 0 && LifeDataset::has_duckdb()) {
+    if (one_in(3)) {
+      keep_.age = std::chrono::hours(4 + below(12));
+    }
+    must(disk.add_directory("/data"));
+    change(3);
+    record({});
+  }
+
+  std::vector<Step> steps() override;
+  std::vector<Step> steps_of_readers();
+
+  void check() override;
+
+  // The manual's recovery.
+  void finish() override;
+
+  std::string state() override;
+
+ private:
+  static constexpr const char* k_gap_list = "varve-gaps.jsonl";
+
+  struct LostRow {
+    ArchiveRow row;
+    bool needs_no_gap = false;  // for example because an earlier salvage has listed it
+  };
+
+  static std::string path_of(const std::string& name) {
+    return std::string(k_life_archive) + '/' + name;
+  }
+  Printed::Command sometimes(const char* option, std::uint64_t count);
+  void change(std::uint64_t count);
+  // Returns the rows that have gone.
+  ArchiveRows reread();
+  TableValues live_records() const;
+
+  Result<void> run_recorder(const std::string& refetch, bool switches = false);
+  jss::RecordNote record_note();
+  void record(const std::string& refetch);
+  void outage();
+  void crash_recorder();
+  void maintain(const char* verb);
+  void get();
+
+  // Damage and backups, in life_damage.cpp.
+
+  // The rows of the blocks that the damage touched. A block is its length and a zstd frame.
+  std::set<std::uint64_t> rows_under(const Damage& done, const std::string& bytes,
+                                     const Printed& log);
+
+  void harm();
+
+  void after_damage_to_gaps();
+  // The newest backup has the list as it was, and the archive has none.
+  bool must_regain_gaps();
+
+  std::vector<std::string> backups() const { return nightly_.all(); }
+  // The rows that damage has destroyed, and that only backups still have.
+  std::set<std::string> last_copies();
+  void back_up();
+
+  // Restores and repairs, in life_repairs.cpp.
+
+  void end_damage();
+  void restore();
+  void after_restore();
+
+  void repair();
+  bool has_segment();
+  void start_anew();
+
+  void run_the_command();
+
+  void salvage();
+  // Whether the row is missing between two others, and no earlier repair has accounted for it.
+  bool needs_gap(std::uint64_t seq, const LostRow& lost) const;
+  void check_salvaged(bool must_fill, const Printed& done);
+  bool has_segment_before(const std::string& path);
+  // Whether one segment is damaged, and the newest backup has it unchanged.
+  bool has_whole_copy();
+  // Whether the notes allow for a compaction since that backup, and a gap may hide the deletions
+  // that it applied. The copy is then not proven.
+  bool could_revive();
+  // Whether the archive has no row of that backup from the damaged segment on.
+  bool lacks_witness();
+
+  ArchiveNow now_{*this};
+  LifeNetwork network_{*this, now_.truth};
+  LifeBackups nightly_{*this, "jss", k_life_archive, 2};
+  LifeDatabase database_;
+  LifeIndex index_;
+  LifeFollower follower_{now_};
+  LifeDataset dataset_{now_};
+  bool has_readers_;
+  bool has_dataset_;  // it takes ten times as long as the other readers
+  serve::Retention keep_;
+  std::map<std::string, std::string> damaged_;  // what each file was, until the repair
+  std::map<std::uint64_t, LostRow> destroyed_;
+  std::map<std::uint64_t, LostRow> stranded_;  // intact, but readers cannot get them
+  bool is_loss_visible_ = false;
+  bool has_lost_start_ = false;
+  bool has_lost_note_ = false;
+  bool needs_key_ = false;
+  unsigned backups_made_ = 0;
+};
+
+}  // namespace varve::test

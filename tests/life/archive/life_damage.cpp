@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Damage to the archive, and the backups that must outlast it.
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cstring>
+
+#include "base/bytes.hpp"
+#include "engine/get.hpp"
+#include "tests/life/archive/life.hpp"
+
+namespace varve::test {
+
+std::set<std::uint64_t> ArchiveLife::rows_under(const Damage& done, const std::string& bytes,
+                                                const Printed& log) {
+  std::set<std::uint64_t> blocks;
+  for (std::size_t at = 256, block = 0; at + 8 <= bytes.size(); ++block) {
+    std::uint64_t length = 0;
+    std::memcpy(&length, &bytes[at], sizeof length);
+    length = 8 + std::min<std::uint64_t>(length, bytes.size());
+    if (done.touches(at, length)) {
+      blocks.insert(block);
+    }
+    at += length;
+  }
+  std::set<std::uint64_t> seqs;
+  for (const Json& row : log.json_lines()) {
+    if (done.path.ends_with(text_at(row, "at.segment")) &&
+        blocks.contains(number_at(row, "at.block").value())) {
+      seqs.insert(number_at(row, "seq").value());
+    }
+  }
+  return seqs;
+}
+
+void ArchiveLife::harm() {
+  std::vector<std::string> files = files_below(k_life_archive);
+  std::erase_if(files, [&](const std::string& path) {
+    return damaged_.contains(path) || path.contains("/.") || path.contains("lost+found") ||
+           LifeIndex::owns(path);
+  });
+  if (files.empty()) {
+    return;
+  }
+  const std::string path = one_of(files);
+  const std::string bytes(base::as_text(must(disk.get(path))));
+  const bool is_segment = path.ends_with(".jss");
+  const Printed log = is_segment ? varve({"cat", k_life_archive}) : Printed();
+  const auto done = nightly_.watch(path, [&] { return damage(path); });
+  if (!done) {
+    return;
+  }
+  damaged_[path] = bytes;
+  if (path == path_of(k_gap_list)) {
+    after_damage_to_gaps();
+  }
+  has_lost_note_ = has_lost_note_ || path.ends_with("record.json");
+  now_.is_current = false;
+  const std::set<std::uint64_t> touched =
+      is_segment ? rows_under(*done, bytes, log) : std::set<std::uint64_t>();
+  stranded_.clear();  // `cat` does not say whether it touched those
+  const ArchiveRows gone = reread();
+  for (const auto& [seq, row] : gone) {
+    // The stream does not repeat a refetched row, and a later row may or may not take its seq.
+    const bool is_refetched_end =
+        now_.rows.upper_bound(seq) == now_.rows.end() && record_note().is_unplaced(seq);
+    (touched.contains(seq) ? destroyed_ : stranded_)[seq] = {row, is_refetched_end};
+  }
+  if (!gone.empty() && now_.rows.upper_bound(gone.rbegin()->first) == now_.rows.end()) {
+    nightly_.note_loss();  // the recorder may fetch the end again, under other seqs
+  }
+  const bool took_start =
+      done->kind == DamageKind::missing_file && is_segment &&
+      (files_below(k_life_archive).empty() || path < files_below(k_life_archive).front() ||
+       now_.rows.empty() || (!gone.empty() && gone.begin()->first < now_.rows.begin()->first));
+  has_lost_start_ = has_lost_start_ || took_start;
+  if (!gone.empty() && !took_start &&
+      now_.rows.upper_bound(gone.begin()->first) != now_.rows.end()) {
+    for (const char* const verb : {"verify", "cat"}) {
+      const Printed told = varve({verb, k_life_archive});
+      VARVE_RULE(loss_is_told, told.exit_code != 0, told.text());
+    }
+    is_loss_visible_ = true;
+  }
+}
+
+void ArchiveLife::after_damage_to_gaps() {
+  note("damage to the list of gaps");
+  const auto bytes = disk.get(path_of(k_gap_list)).value_or(std::vector<std::byte>());
+  const auto is_valid = [](const std::string& line) {
+    return model::parse_line(line, model::JsonNumbers::verbatim).as_object() != nullptr;
+  };
+  const auto file = disk.open_file(path_of(k_gap_list), io::OpenMode::read);
+  std::vector<std::byte> read(bytes.size());
+  const bool is_garbled =
+      file && (!(*file)->read_at(read, 0) ||
+               !std::ranges::all_of(lines_of(std::string(base::as_text(bytes))), is_valid));
+  if (is_garbled) {
+    const Printed verified = varve({"verify", k_life_archive});
+    VARVE_RULE(loss_is_told, verified.says(k_gap_list), verified.text());
+  } else {
+    now_.truth.unlisted_until_us = environment.now_us();
+  }
+}
+
+bool ArchiveLife::must_regain_gaps() {
+  const std::string path = path_of(k_gap_list);
+  if (damaged_.size() != 1 || !damaged_.contains(path) || keep_.age ||
+      nightly_.verified().empty() || nightly_.precedes_loss(nightly_.verified().back())) {
+    return false;
+  }
+  const auto copy = disk.get(nightly_.store_in(nightly_.verified().back()) + '/' + k_gap_list);
+  const auto own = disk.identity_of(path);
+  // A recorder empties a list that has only a lost end, but never one with a gap of its server.
+  return copy && base::as_text(*copy) == damaged_.at(path) &&
+         (!own || (own->size_bytes == 0 && damaged_.at(path).contains("http://host")));
+}
+
+std::set<std::string> ArchiveLife::last_copies() {
+  std::set<std::string> wanted;
+  for (const auto& [seq, lost] : destroyed_) {
+    if (!now_.rows.empty() && seq > now_.rows.begin()->first && !now_.rows.contains(seq)) {
+      wanted.insert(lost.row.identity());
+    }
+  }
+  std::set<std::string> found;
+  for (const std::string& backup : wanted.empty() ? std::vector<std::string>() : backups()) {
+    for (const auto& [seq, row] : read_archive(disk, backup + "/feed")) {
+      if (wanted.contains(row.identity())) {
+        found.insert(row.identity());
+      }
+    }
+  }
+  return found;
+}
+
+void ArchiveLife::back_up() {
+  environment.advance_ns(2'000'000'000);
+  const std::set<std::string> before = last_copies();
+  const Printed done = nightly_.back_up(
+      !during("damage"), {"--reuse-compacted", ++backups_made_ % 4 == 0 ? "0" : "7d"});
+  tell(fmt::format("-> {}", done.exit_code));
+  if (done.says("  reuse ") && !during("damage")) {
+    note("reused copy");
+    VARVE_RULE(copy_is_honest,
+               varve({"state", backups().back()}).out == varve({"state", k_life_archive}).out,
+               "the backup has other live records\n" + done.text());
+  }
+  VARVE_RULE(model, done.exit_code <= 1 || during("damage"),
+             done.text() + varve({"verify", backups().back()}).text());
+  if (done.exit_code == 0 && is_loss_visible_ && !keep_.age) {
+    // It may have linked an earlier copy of the segment.
+    const Printed copied = varve({"cat", backups().back() + "/feed"});
+    VARVE_RULE(copy_is_honest,
+               copied.exit_code == 0 &&
+                   read_archive(disk, backups().back() + "/feed").size() > now_.rows.size(),
+               done.text());
+  }
+  VARVE_RULE(copy_is_honest, std::ranges::includes(last_copies(), before),
+             fmt::format("pruning left {} of {} in {}\n{}", last_copies(), before, backups(),
+                         done.text()));
+  if (!before.empty()) {
+    note("spared last copy");
+  }
+}
+
+}  // namespace varve::test

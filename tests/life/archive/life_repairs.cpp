@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The operator's restores and repairs, and what each must bring back.
+#include <algorithm>
+
+#include "base/bytes.hpp"
+#include "engine/fill/fill_rules.hpp"
+#include "jss/read/gap_notes.hpp"
+#include "tests/life/archive/life.hpp"
+#include "tests/life/life_repair.hpp"
+
+namespace varve::test {
+
+void ArchiveLife::end_damage() {
+  for (const std::string& name : disk.paths("/data")) {
+    if (name.starts_with("feed.") && name.find('/') + 1 == name.size()) {
+      must(disk.erase("/data/" + name));  // the replaced archive
+    }
+  }
+  std::ignore = disk.erase(path_of("lost+found"));
+  for (auto& [seq, lost] : destroyed_) {
+    if (!std::exchange(lost.needs_no_gap, true)) {
+      nightly_.note_loss();
+    }
+  }
+  nightly_.end_damage();
+  needs_key_ = needs_key_ || !record_note().refetch.empty();  // the note may be a backup's
+  damaged_.clear();
+  stranded_.clear();
+  is_loss_visible_ = now_.is_current = false;
+  set_situation("damage", false);
+  const Printed verified = varve({"verify", k_life_archive});
+  VARVE_RULE(repair_works, verified.exit_code <= 1, verified.text());
+}
+
+void ArchiveLife::restore() {
+  const Printed done =
+      varve({"restore", "/backups", "--latest", "-o", k_life_archive, "--replace"});
+  tell(fmt::format("-> {}", done.exit_code));
+  if (done.exit_code <= 1) {
+    reread();
+    after_restore();
+  }
+}
+
+void ArchiveLife::after_restore() {
+  destroyed_.clear();
+  nightly_.note_loss();
+  end_damage();
+  needs_key_ = true;
+  set_situation("a restored archive", true);
+}
+
+void ArchiveLife::repair() {
+  if (during("damage")) {
+    uses_repair ? run_the_command() : salvage();
+  }
+}
+
+bool ArchiveLife::has_segment() {
+  return std::ranges::any_of(files_below(k_life_archive),
+                             [](const auto& path) { return path.ends_with(".jss"); });
+}
+
+void ArchiveLife::start_anew() {
+  must(disk.erase(k_life_archive));
+  must(jss::Writer::create(disk, k_life_archive));
+  has_lost_start_ = true;
+  nightly_.note_loss();
+  end_damage();
+}
+
+void ArchiveLife::run_the_command() {
+  const bool fills = !nightly_.verified().empty() && !one_in(3);
+  const bool must_fill = fills && has_whole_copy() && !could_revive() && !lacks_witness();
+  const auto directory = disk.open_directory(k_life_archive);
+  const auto listed = directory ? jss::read_gaps(**directory).value_or(std::vector<model::Gap>())
+                                : std::vector<model::Gap>();
+  const bool regains_gaps = fills && must_regain_gaps();
+  RepairRun run = run_repair(*this, {k_life_archive, fills ? LifeBackups::k_directory : ""});
+  if (run.printed.says("the store verifies, but")) {
+    // An earlier loss went unnoticed, and the archive has been written to since.
+    VARVE_RULE(loss_is_told,
+               !destroyed_.empty() || nightly_.precedes_loss(nightly_.verified().back()),
+               run.printed.text());
+    run = run_repair(*this, {k_life_archive});
+  }
+  const Printed& done = run.printed;
+  if (run.end == RepairRun::End::refused) {
+    VARVE_RULE(repair_works, !has_segment(), done.text());
+    return start_anew();
+  }
+  const ArchiveRows before = now_.rows;
+  reread();
+  for (const auto& [seq, row] : before) {
+    VARVE_RULE(told_beforehand,
+               run.discards_newer() ||
+                   (now_.rows.contains(seq) && now_.rows.at(seq).identity() == row.identity()),
+               "the repair has lost " + row.identity() + '\n' + done.text());
+  }
+  if (run.is_by("restore")) {
+    return after_restore();
+  }
+  if (regains_gaps) {
+    VARVE_RULE(repair_works,
+               disk.identity_of(path_of(k_gap_list)).value_or(io::FileIdentity()).size_bytes != 0,
+               "a backup has the list of gaps\n" + done.text());
+    note("list of gaps regained");
+  }
+  for (const auto& [seq, lost] : destroyed_) {
+    // The recorder may have listed it already.
+    const auto covers = [seq](const model::Gap& gap) { return gap.overlaps(seq, seq); };
+    VARVE_RULE(loss_is_told,
+               !run.claims_no_harm() || !needs_gap(seq, lost) ||
+                   std::ranges::any_of(listed, covers) || now_.truth.unlisted_until_us != 0,
+               fmt::format("row {} is lost, although the exit code was 0\n{}", seq, done.text()));
+  }
+  if (run.end == RepairRun::End::repaired) {
+    check_salvaged(must_fill, done);
+  }
+  end_damage();
+}
+
+void ArchiveLife::salvage() {
+  const Printed verified = varve({"verify", k_life_archive});
+  if (verified.exit_code <= 1) {
+    return end_damage();
+  }
+  if (!has_segment()) {
+    return start_anew();
+  }
+  Printed::Command salvage{"salvage", k_life_archive, "--json", "--skip-unreadable"};
+  const bool fills = !backups().empty() && one_in(2);
+  if (fills) {
+    salvage.insert(salvage.end(), {"--fill-from", "/backups"});
+  }
+  Json foretold = varve(salvage).json();
+  // Nothing is left of the segment, and the backup has no later row, so only the operator knows
+  // that it is of this history.
+  const auto is_doubted = [](const Json& offer) {
+    return text_at(offer, "doubt") == model::doubt_text(model::Proof::no_witness) &&
+           number_at(offer, "offset") == 0U;
+  };
+  const Json::Array* const unfilled = json_at(foretold, "detail.fill.unfilled").as_array();
+  if (unfilled != nullptr && has_whole_copy() && std::ranges::any_of(*unfilled, is_doubted) &&
+      lacks_witness()) {
+    salvage.emplace_back("--fill-unproven");
+    foretold = varve(salvage).json();
+    note("unproven fill");
+  }
+  const bool must_fill = fills && has_whole_copy() && !could_revive();
+  salvage.emplace_back("--replace");
+  const Printed done = varve(salvage);
+  tell(fmt::format("{}-> {}", fills ? "filling " : "", done.exit_code));
+  note(fills ? "salvage with a backup" : "salvage");
+  VARVE_RULE(repair_works, done.exit_code <= 2, done.text());
+  VARVE_RULE(told_beforehand,
+             json_at(foretold, "detail.consequences").text() ==
+                 json_at(done.json(), "detail.consequences").text(),
+             foretold.text() + '\n' + done.text());
+  const ArchiveRows gone = reread();
+  VARVE_RULE(repair_works, gone.empty(),
+             "salvage lost " + gone.begin()->second.identity() + '\n' + done.text());
+  check_salvaged(must_fill, done);
+  end_damage();
+}
+
+bool ArchiveLife::needs_gap(std::uint64_t seq, const LostRow& lost) const {
+  return !lost.needs_no_gap && !now_.rows.empty() && !now_.rows.contains(seq) &&
+         seq > now_.rows.begin()->first && seq < now_.rows.rbegin()->first;
+}
+
+void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {
+  nightly_.note_doubt(done.out);
+  for (const auto& [seq, lost] : stranded_) {
+    VARVE_RULE(repair_works, now_.rows.contains(seq) || keep_.age,
+               fmt::format("salvage lost the intact row {}\n{}", seq, done.text()));
+  }
+  const Json gaps = json_at(varve({"info", k_life_archive, "--json"}).json(), "detail.gaps");
+  for (const auto& [seq, lost] : destroyed_) {
+    if (now_.rows.contains(seq)) {
+      note("filled row");
+    } else if (needs_gap(seq, lost)) {
+      const auto covers = [seq](const Json& gap) {
+        return number_at(gap, "first") <= seq && seq <= number_at(gap, "last").value_or(UINT64_MAX);
+      };
+      VARVE_RULE(loss_is_told,
+                 gaps.as_array() != nullptr && std::ranges::any_of(*gaps.as_array(), covers),
+                 fmt::format("no gap has row {}\n{}", seq, done.text()));
+    }
+  }
+  std::erase_if(destroyed_, [&](const auto& lost) { return now_.rows.contains(lost.first); });
+  if (must_fill) {
+    const auto& [path, bytes] = *damaged_.begin();
+    const auto filled = disk.get(path);
+    const bool has_expired = !filled && keep_.age && !has_segment_before(path);
+    VARVE_RULE(repair_works, has_expired || (filled && base::as_text(*filled) == bytes),
+               "the backup had " + path + '\n' + json_at(done.json(), "detail.fill").text() + '\n' +
+                   done.text());
+  }
+}
+
+bool ArchiveLife::has_segment_before(const std::string& path) {
+  return std::ranges::any_of(files_below(k_life_archive), [&](const std::string& other) {
+    return other.starts_with(path_of("seg_")) && other.ends_with(".jss") && other < path;
+  });
+}
+
+bool ArchiveLife::has_whole_copy() {
+  if (damaged_.size() != 1 || !is_loss_visible_ || backups().back().ends_with("unverified")) {
+    return false;
+  }
+  const auto copy = disk.get(backups().back() + damaged_.begin()->first.substr(5));
+  return copy && base::as_text(*copy) == damaged_.begin()->second;
+}
+
+bool ArchiveLife::could_revive() {
+  const std::string backup = backups().back();
+  const ArchiveRows copy = read_archive(disk, backup + damaged_.begin()->first.substr(5));
+  const auto note_in = [&](const std::string& archive) {
+    return disk.get(archive + "/varve-compaction.json").value_or(std::vector<std::byte>());
+  };
+  const auto is_later = [&](const model::Gap& gap) {
+    return !copy.empty() && gap.overlaps(copy.begin()->first, UINT64_MAX);
+  };
+  const auto directory = must(disk.open_directory(k_life_archive));
+  return note_in(k_life_archive) != note_in(backup + "/feed") &&
+         std::ranges::any_of(must(jss::read_gaps(*directory)), is_later);
+}
+
+bool ArchiveLife::lacks_witness() {
+  const ArchiveRows copy = read_archive(disk, backups().back() + damaged_.begin()->first.substr(5));
+  const ArchiveRows all = read_archive(disk, backups().back() + "/feed");
+  return !copy.empty() &&
+         now_.rows.lower_bound(copy.begin()->first) == now_.rows.upper_bound(all.rbegin()->first);
+}
+
+}  // namespace varve::test

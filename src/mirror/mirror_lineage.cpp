@@ -192,7 +192,12 @@ Result<std::optional<MirrorBreak>> first_break(jss::Archive& copy, MirrorDirecto
                                                const MirrorOptions& options,
                                                std::vector<model::Gap>& recorded) {
   VARVE_TRY(check_same_archive(copy, segments));
-  VARVE_ASSIGN(auto breaks, find_breaks(directory.place(), copy.members(), segments));
+  // The copy's own version fills such a segment's gap. The last one shows where the server ends.
+  std::vector<RemoteSegment> supplied = segments;
+  std::erase_if(supplied, [&](const RemoteSegment& one) {
+    return one.index != segments.back().index && is_emptied_segment(copy, one);
+  });
+  VARVE_ASSIGN(auto breaks, find_breaks(directory.place(), copy.members(), supplied));
   const bool is_new = directory.own_names().empty();
   for (MirrorBreak& one : breaks) {
     if (one.next_segment + (one.is_listed ? 1 : 0) <= options.first_segment ||
@@ -230,6 +235,14 @@ bool predates_loss(std::span<const model::Gap> recorded, const RemoteSegment& se
     return jss::is_own_loss(gap) && gap.overlaps(segment.bounds.min_seq, segment.bounds.max_seq) &&
            std::ranges::count(recorded, gap) == 0;
   });
+}
+
+bool is_emptied_segment(const jss::Archive& copy, const RemoteSegment& segment) {
+  const auto is_own_version = [&](const jss::Member& one) {
+    return one.number == segment.index && has_sealed_rows(one);
+  };
+  return segment.rows == 0 && segment.bounds.max_seq == 0 &&
+         std::ranges::any_of(copy.members(), is_own_version);
 }
 
 bool is_earlier_generation(const io::Directory& directory, const RemoteSegment& segment) {

@@ -35,6 +35,10 @@ Result<std::optional<MirrorBreak>> first_break(jss::Archive& copy, MirrorDirecto
 // the server, and so still has rows that the listed one has lost.
 bool predates_loss(std::span<const model::Gap> recorded, const RemoteSegment& segment);
 
+// Whether a salvage on the server has left nothing of a segment, while the copy has a version with
+// bounds. A compaction keeps those, even if it drops every row.
+bool is_emptied_segment(const jss::Archive& copy, const RemoteSegment& segment);
+
 // Whether a file of the directory has every row of the listed segment because it is an earlier
 // generation of it. Believed only where header and footer are whole.
 bool is_earlier_generation(const io::Directory& directory, const RemoteSegment& segment);

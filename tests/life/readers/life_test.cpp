@@ -194,6 +194,13 @@ TEST(RareLife, ASecondSalvageDoesNotNameRowsThatAMirrorHas) {
              {"mirror: gap after a second salvage"});
 }
 
+TEST(RareLife, AMirrorKeepsASegmentThatASalvageHasEmptied) {
+  tell_story("jss", 2,
+             "append, seal, mark the next record, append, seal, mirror, append, "
+             "empty the marked segment, repair, mirror, seal, mirror",
+             {"emptied file"});
+}
+
 TEST(RareLife, AMirrorReportsARestoreBeforeTheGapsAroundIt) {
   for (const char* const kind : {"jss", "feed"}) {
     tell_story(

@@ -210,7 +210,8 @@ class PausedMirror final : public CopyingReader {
     if (last_seq_ == 0) {
       first_seq_ = model::read_extent(*store_.format.open(store_.files, path_, {}).value())->first;
     }
-    last_seq_ = store_.log.records[end - 1].number;
+    // The copy keeps a last segment that the server has lost.
+    last_seq_ = std::max(last_seq_, store_.log.records[end - 1].number);
     replacements_ = store_.done("restore salvage");
     return true;
   }

@@ -106,6 +106,7 @@ class LifeStore {
         {"mark the last record", 0, mark(1)},
         {"mark the next record", 0, mark(0)},
         {"delete the marked segment", 0, [this] { harm(marked(), {DamageKind::missing_file}); }},
+        {"empty the marked segment", 0, [this] { harm(marked(), {DamageKind::emptied_file}); }},
         {"repair", 0, [this] { repair(); }}};
   }
   // How many operations so far have had one of these names.

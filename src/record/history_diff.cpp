@@ -4,8 +4,11 @@
 #include <algorithm>
 
 #include "base/checksum.hpp"
+#include "base/reasons.hpp"
 #include "jss/state/fold_scan.hpp"
 #include "jss/state/tombstones.hpp"
+#include "model/cursor.hpp"
+#include "model/snapshot.hpp"
 #include "record/download_signs.hpp"
 
 namespace varve::serve {
@@ -336,6 +339,12 @@ Result<void> HistoryDiff::compare_fetched(const jss::Event& row) {
   return changes.add(record);
 }
 
+Result<std::optional<std::uint64_t>> first_segment_of(RecordedArchive& archive) {
+  VARVE_ASSIGN(const auto view, archive.open_view());
+  VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*view));
+  return extent.first_segment;
+}
+
 Result<void> HistoryDiff::fold_recorded(const std::function<bool()>& stop) {
   if (has_folded_) {
     return {};
@@ -347,6 +356,16 @@ Result<void> HistoryDiff::fold_recorded(const std::function<bool()>& stop) {
   FindingList ignored(0);
   jss::FoldWatch watch(ignored);
   VARVE_ASSIGN(const auto view, archive_.open_view());
+  model::Snapshot held;
+  if (terms.is_partial && terms.first_segment) {
+    VARVE_ASSIGN(held, model::hold_snapshot(*view));
+    VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*view));
+    is_plan_outdated = extent.first_segment > terms.first_segment;
+  }
+  if (is_plan_outdated) {
+    return fail(ErrorCode::locked, reasons::k_changed_while_reading,
+                "retention has removed rows since the fetch was planned");
+  }
   VARVE_TRY(
       jss::scan_events(*view, request, watch, each_row_until(stop, [&](const jss::Event& row) {
         return recorded_.add(row, jss::ranges_include(terms.listed, row.seq));

@@ -69,6 +69,9 @@ class FoldedLog {
   Account last_account_;
 };
 
+// The number of the archive's oldest segment, if it has one.
+Result<std::optional<std::uint64_t>> first_segment_of(RecordedArchive& archive);
+
 // Not thread-safe.
 class HistoryDiff {
  public:
@@ -86,6 +89,8 @@ class HistoryDiff {
     std::vector<jss::SeqRange> listed = {};    // likewise
     // The rows are listings from servers that are known not to lag. `reader` is asked if it is set.
     bool is_listing = false;
+    // From first_segment_of(), before the spans were planned. They rely on the rows from there on.
+    std::optional<std::uint64_t> first_segment = {};
   };
 
   // `archive` outlives the object.
@@ -107,6 +112,7 @@ class HistoryDiff {
 
   const Terms terms;
   RowSpool changes;
+  bool is_plan_outdated = false;  // the fold has failed, because Terms::first_segment has expired
   std::uint64_t fetched = 0;
   std::uint64_t unknown_records = 0;  // recorded ones of which the server says nothing
   std::vector<jss::IncompleteAccount> repaired;

@@ -204,6 +204,10 @@ std::int64_t HistoryKeeper::retry_pause_us(const RecordHost& host, unsigned fail
 
 Flow<> HistoryKeeper::retry(const RecordHost& host, Error error) {
   const bool has_fetched = job_ && job_->state == Job::State::compared;
+  if (has_fetched && job_->diff.is_plan_outdated) {
+    cancel();  // the next call plans it again
+    return {};
+  }
   const bool has_appended = has_fetched && job_->outcome;
   if (has_fetched && error.system_errno == EACCES && error.reason.starts_with("http-") &&
       !job_->diff.terms.is_partial && options_.orders == nullptr) {

@@ -246,6 +246,7 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
   const SpanRequest request{work.times,
                             !work.widens_coverage && work.refetched.contains(k_recorded_gaps),
                             covered_after(work.scope), host.name};
+  VARVE_ASSIGN(const auto first_segment, first_segment_of(archive_));
   VARVE_ASSIGN(auto spans, plan_spans(archive_, position_.note(), options_, request));
   if (request.only_gaps) {
     std::erase_if(spans,
@@ -258,6 +259,7 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
   HistoryDiff::Terms terms{work.scope, counters_.last_seq, position_.note().incomplete, is_partial,
                            may_lack_read_rows && !work.adds};
   terms.listed = position_.note().listed;
+  terms.first_segment = first_segment;
   job_ = std::make_unique<Job>(archive_, std::move(work), std::move(terms));
   Job& job = *job_;
   job.host = host.name;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The core of the simulations that take one product through damage, repair and a full disk. A
 // product derives from ProductLife, offers its steps, and checks the six rules after each of them
-// (docs/internals/testing.md). archive/life_test.cpp is an example.
+// (docs/internals/testing.md). archive/life.hpp is an example.
 //
 //   VARVE_LIFE_FIRST    the first seed
 //   VARVE_LIFE_SEEDS    how many lives; or VARVE_LIFE_STEPS: how many steps in all

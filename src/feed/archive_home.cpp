@@ -219,6 +219,22 @@ Result<void> ArchiveHome::check_change(const Settings& stored, CombinedSettings&
   return {};
 }
 
+// The database needs only the time since the loss, but a later table or column needs all records.
+void ArchiveHome::choose_start_after_loss(const Settings& settings) {
+  if (!settings.keep.empty() || settings.has_listings) {
+    return;  // they would have expired, or the accounts' servers supply them
+  }
+  // Any other seq than the first is valid only on one server, whose name is lost too.
+  if (settings.from.time_us || settings.from.seq.value_or(UINT64_MAX) <= 1) {
+    from = settings.from;
+    messages.emplace_back("the new archive begins at the --from of the lost one");
+    return;
+  }
+  messages.emplace_back(
+      "warning: the new archive lacks the records of the lost one, and so will a table or column "
+      "that you add; restore the archive's backup, or pass --history");
+}
+
 Result<void> ArchiveHome::settle() {
   VARVE_ASSIGN(const std::string text,
                jss::read_note_file(*directory_, k_feed_note_name, k_max_note_bytes));
@@ -259,6 +275,14 @@ Result<void> ArchiveHome::settle() {
   }
   note.settings = std::move(combined.settings);
   messages = std::move(combined.messages);
+  from = options_.record.from;
+  // A crash can follow the first segment, and precede the recorder's note of its start.
+  const bool lacks_start = last == 0 && recorded.source.empty() && !note.settings.from.empty();
+  if (last == 0 && !from.empty()) {
+    note.settings.from = from;
+  } else if (stored && (segments.empty() || lacks_start)) {
+    choose_start_after_loss(note.settings);
+  }
   return change_note([&](Note& to) {
     mutex_.assume_held();
     stored_text_ = text;

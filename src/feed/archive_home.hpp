@@ -52,6 +52,7 @@ class ArchiveHome {
   bool has_lost_all_rows = false;
   // It has rows, but no account's server was asked, or nothing shows that any more.
   bool lacks_history = false;
+  serve::RecordStart from;  // for the recorder
 
  private:
   ArchiveHome(serve::RecordWorld& world, const FeedOptions& options)
@@ -59,6 +60,7 @@ class ArchiveHome {
 
   Result<void> open_directory();
   Result<void> settle();
+  void choose_start_after_loss(const Settings& settings);
   Result<void> check_change(const Settings& stored, CombinedSettings& combined) const;
   Result<ArchiveOrigin> find_origin(bool has_note, bool has_segments) const;
   Result<Settings> read_signs() const;

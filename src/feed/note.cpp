@@ -47,6 +47,7 @@ Settings read_settings(const jss::NoteValue& json) {
   settings.has_history = json["has_history"].as<bool>().value_or(false);
   settings.has_listings = json["has_listings"].as<bool>().value_or(false);
   settings.has_switched = json["has_switched"].as<bool>().value_or(false);
+  settings.from = {json["from_seq"].number(), json["from_time_us"].as<std::int64_t>()};
   return settings;
 }
 
@@ -72,6 +73,8 @@ std::string note_text(const Note& note) {
       .set("has_history", settings.has_history)
       .set("has_listings", settings.has_listings)
       .set("has_switched", settings.has_switched)
+      .set("from_seq", settings.from.seq ? Json(*settings.from.seq) : Json())
+      .set("from_time_us", settings.from.time_us ? Json(*settings.from.time_us) : Json())
       .set("inherited_seq", note.inherited_seq)
       .set("fetched_gaps", std::move(fetched))
       .set("checked_us", note.checked_us)

@@ -59,6 +59,7 @@ Round::Round(const Parts& parts)
     record_.did_file.clear();
   }
   std::ranges::copy(filter_terms(settings.collections), std::back_inserter(record_.filters));
+  record_.from = home_.from;
   record_.keep = settings.keep;
   record_.compact_every =
       settings.compact_every.count() != 0 ? std::optional(settings.compact_every) : std::nullopt;

@@ -37,6 +37,7 @@ struct Settings {
   bool has_listings = false;
   // Its rows have come from several servers, whose times of one event differ.
   bool has_switched = false;
+  serve::RecordStart from = {};  // the --from with which it began
 };
 
 // The command line. An absent member was not given.

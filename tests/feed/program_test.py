@@ -139,6 +139,21 @@ class Feed(RecordTest):
             self.assertEqual(list(self.directory.glob("*.before-*")), [])
             self.assertEqual(self.note()["keep_us"], 30 * 86400 * 10**6)
 
+    def test_a_lost_archive_begins_at_its_first_start_or_warns(self):
+        self.pass_posts(5)
+        self.catch_up("--table", "likes", "--from", 1)
+        self.sql("delete from likes")
+        shutil.rmtree(self.archive)
+        self.catch_up("--table", "likes")
+        first = json.loads(varve("cat", self.archive, "--limit", 1).stdout)
+        self.assertEqual((first["kind"], first["rkey"]), ("create", "k0"))
+        self.assertEqual(self.sql("select uri from likes where uri like '%/k0'"), [])
+
+        self.database = self.directory / "other.db"
+        self.assertNotIn("lost one", self.catch_up("--table", "likes", "--keep", "all"))
+        shutil.rmtree(self.directory / "other.db.archive")
+        self.assertIn("warning: the new archive lacks", self.catch_up("--table", "likes"))
+
     def test_it_spares_the_original_of_a_persons_repair(self):
         self.pass_posts(5)
         self.catch_up("--table", "posts", "--from", 1)

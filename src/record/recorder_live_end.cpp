@@ -57,17 +57,25 @@ Flow<> Recorder::watch_live_end(const RowMark& event) {
 Flow<bool> Recorder::skips_only_filtered_events() {
   const std::uint64_t seq = position_.seq().value_or(0);
   const std::uint64_t live_seq = connection_.live_event ? connection_.live_event->seq : UINT64_MAX;
-  if (seq == 0 || live_seq == 0) {
+  // Until the first wanted event, the cursor is a time, which no event need follow.
+  const bool is_by_time = seq == 0 && !position_.has_rows() && position_.overlap() == nullptr &&
+                          connection_.cursor >= k_min_time_cursor;
+  if ((seq == 0 && !is_by_time) || live_seq == 0) {
     return false;
   }
-  bool is_at_end = false;
+  bool is_at_end = is_by_time;
+  std::uint64_t first_seq = seq;
+  const auto is_skipped = [&](const jss::Event& event) {
+    first_seq = first_seq == 0 ? event.seq : first_seq;
+    const bool is_recorded = !is_by_time && event.seq <= seq;
+    is_at_end = is_recorded || event.seq >= live_seq ||
+                (event.seq != 0 && event.seq < first_seq + k_max_skipped_seqs &&
+                 !filter_.rows().wants(event.kind, event.did, event.collection));
+    return is_at_end && event.seq < live_seq;
+  };
+  const std::optional<std::uint64_t> cursor = is_by_time ? connection_.cursor : std::optional(seq);
   VARVE_ASSIGN(const bool has_stopped,
-               host().subscriber.sample(seq, k_anchor_wait_us, [&](const jss::Event& event) {
-                 is_at_end = event.seq <= seq || event.seq >= live_seq ||
-                             (event.seq < seq + k_max_skipped_seqs &&
-                              !filter_.rows().wants(event.kind, event.did, event.collection));
-                 return is_at_end && event.seq < live_seq;
-               }));
+               host().subscriber.sample(cursor, k_anchor_wait_us, is_skipped));
   return is_at_end && (has_stopped || !connection_.live_event);
 }
 

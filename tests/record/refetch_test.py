@@ -448,6 +448,12 @@ class Refetches(Network):
         self.record(self.host("source", [row(0, 10)], [row(1, 20)]).url, "--from", 1, "--catch-up")
         self.check()
 
+    def test_catching_up_ends_before_the_first_wanted_event(self) -> None:
+        url = self.host("source", [row(0, 10)], [row(1, 20)]).url
+        for _ in range(2):  # the second run has only a time for its cursor
+            report = self.record(url, "--did", did(2), "--catch-up", "--timeout", "1h")
+            self.assertEqual(report["recorded"], 0)
+
     def test_a_takedown_outlasts_the_records_that_follow_it(self) -> None:
         def status(account: int, second: int, name: str) -> Row:
             return marker(account, second, "account", active=name == "active", status=name)

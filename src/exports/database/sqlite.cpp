@@ -202,6 +202,9 @@ class SqliteDatabase final : public Database {
     if (const int cause = code == SQLITE_IOERR ? sqlite3_system_errno(connection_.get()) : 0) {
       failure.error().message += " (" + std::generic_category().message(cause) + ')';
     }
+    if (code == SQLITE_CORRUPT) {
+      failure.error().message += "; restore the database from its backup, and it will catch up";
+    }
     if (failure.error().message.starts_with("foreign key mismatch")) {
       failure.error().message += "; name the key's column, as in `references posts (uri)`";
     }

@@ -150,7 +150,8 @@ class History(RecordTest):
         self.assertNotIn("asking the servers", feed.output())
         self.bob.server.hook = lambda _: None
         self.history()
-        self.assertEqual((self.posts(), self.sql("select count(*) from varve_gaps")), ("bcdex", [0]))
+        self.assertEqual(self.posts(), "bcdex")
+        self.assertEqual(self.sql("select count(*) from varve_gaps"), [0])
         self.assertEqual(sum("cursor" in one.query for one in self.ada.server.requests), 1)
 
     def test_a_new_column_revives_no_row(self):

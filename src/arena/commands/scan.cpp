@@ -157,6 +157,7 @@ Result<ScanSummary> ArenaView::scan_log(const ScanRequest& request, BatchSink& s
   RowMaker maker(payloads_, wanted, options.threads);
   ForwardScan scan(maker, request, sink, summary, findings);
   VARVE_TRY(scan.apply_durable_option(map_, options_, request));
+  VARVE_TRY(scan.check_start(map_));
   VARVE_ASSIGN(const auto resumed, walk_from_bookmark(map_, options, scan.follower(), scan));
   if (start != nullptr) {
     VARVE_TRY(walk_from(map_, *start, map_.segments.size(), options, scan));

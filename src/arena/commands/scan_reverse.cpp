@@ -58,6 +58,13 @@ class Surveyor final : public LogWalkBase, public ScratchHandler {
   const LogRequest& wanted_;
 };
 
+// For a frame that was valid in the first pass, and is missing or corrupt in the second.
+Error changed_between_passes(const SegmentContext& segment) {
+  return fail(ErrorCode::locked, reasons::k_changing, "the log changed while it was read",
+              segment.path())
+      .error();
+}
+
 // The second pass. Returns the number of payloads that the id filter could not inspect, and sets
 // `stopped` if no more rows are wanted.
 Result<std::uint64_t> deliver_backwards(const StoreMap& map, const std::vector<Stretch>& stretches,
@@ -107,10 +114,8 @@ Result<std::uint64_t> deliver_backwards(const StoreMap& map, const std::vector<S
         item.error = std::move(more).error();
         return;
       }
-      if (!*more) {  // the frames were there in the first pass
-        item.error = fail(ErrorCode::locked, reasons::k_changing,
-                          "the log changed while it was read", segment.path())
-                         .error();
+      if (!*more) {
+        item.error = changed_between_passes(segment);
         return;
       }
       for (const PlannedFrame& frame : chunk.frames) {
@@ -121,8 +126,12 @@ Result<std::uint64_t> deliver_backwards(const StoreMap& map, const std::vector<S
         const auto fault = check_planned(
             frame.header, chunk.data_of(frame),
             [&] { return maker.room(*item.rows, frame, worker); }, payload);
-        if (!fault && !maker.add(*item.rows, item.stretch->first_number + done,
-                                 item.stretch->numbered, segment, frame, payload, worker)) {
+        if (fault) {
+          item.error = changed_between_passes(segment);
+          return;
+        }
+        if (!maker.add(*item.rows, item.stretch->first_number + done, item.stretch->numbered,
+                       segment, frame, payload, worker)) {
           ++item.unfiltered;
         }
         ++done;
@@ -171,6 +180,7 @@ Result<ScanSummary> ArenaView::scan_log_reverse(const ScanRequest& request, Batc
   VARVE_ASSIGN(const LogRequest wanted, log_request(request, options_, map_));
   Surveyor surveyor(options.threads, request.strict, wanted, summary, findings);
   VARVE_TRY(surveyor.apply_durable_option(map_, options_, request));
+  VARVE_TRY(surveyor.check_start(map_));
   RowMaker maker(payloads_, wanted, options.threads);
   model::ScanDelivery delivery(request, sink, findings, summary);
   const std::uint64_t origin = first_record_number(map_.live_name);

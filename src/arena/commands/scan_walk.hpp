@@ -42,6 +42,13 @@ class LogWalkBase {
         map.standalone || opened.options.contains("durable") || request.options.contains("durable");
     return durable_ ? make_generation_durable(map) : Result<void>();
   }
+  Result<void> check_start(const StoreMap& map) {
+    VARVE_ASSIGN(auto lost, start_past_end_finding(map));
+    if (lost) {
+      early_end(*std::move(lost));
+    }
+    return {};
+  }
   // The walk begins after so many frames of the log, and of its segment.
   void skip(std::uint64_t in_log, std::uint64_t in_segment) {
     number_ = in_log;

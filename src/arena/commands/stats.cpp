@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `stats`: distributions over the frames and their transactions.
 #include "arena/commands/view.hpp"
+#include "arena/log/scan_start.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/log_walk.hpp"
 #include "engine/tally.hpp"
@@ -118,6 +119,10 @@ Result<StatsReport> ArenaView::stats(FindingSink& findings) {
   const WalkOptions options = walk_options(Policy::report, 0);
   Counter counter(payloads_, options.threads, findings);
   VARVE_TRY(walk_log(map_, options, counter));
+  VARVE_ASSIGN(auto lost_start, start_past_end_finding(map_));
+  if (lost_start) {
+    counter.early_end(*std::move(lost_start));
+  }
   return counter.report();
 }
 

@@ -82,6 +82,12 @@ bool seqs_have_gap(const SeqRun& before, const SeqRun& next) {
 // An end that a writer could have made, although the next segment does not continue the seqs.
 Loss judge_orderly_end(const SegmentFacts& facts, const RunEnd& end, const SeqRun& before) {
   const SeqRun& next = facts.next;
+  // A writer begins with this seq if damage hides the last one (seq_to_continue()). The damage may
+  // since have been dropped or filled, so the jump proves nothing against an intact end marker.
+  const bool was_unknown = next.first == k_backwards_seqs || next.second == k_backwards_seqs + 1;
+  if (end.offset != 0 && end.kind == UnitKind::marker && was_unknown) {
+    return {};
+  }
   if (end.offset != 0 && (before.frames == 0 || next.frames == 0 || seqs_restart(next) ||
                           is_one_bit_apart(before, next))) {
     return {};

@@ -3,6 +3,10 @@
 
 #include <algorithm>
 
+#include "arena/read/findings.hpp"
+#include "arena/read/header_walk.hpp"
+#include "arena/read/log_walk.hpp"
+
 namespace varve::arena {
 
 ScanStarts::ScanStarts(const StoreMap& map) : map_(map) {
@@ -60,6 +64,16 @@ ScanStart ScanStarts::record(std::uint64_t ordinal, const RecordMark& known) {
   const std::uint64_t counted_from =
       std::clamp(segment.ordinal, std::min(map_.start.ordinal, mark.ordinal), mark.ordinal);
   return start_at(mark, mark.place.offset == 0 ? 0 : mark.ordinal - counted_from);
+}
+
+Result<std::optional<Finding>> start_past_end_finding(const StoreMap& map) {
+  if (map.segments.empty() || map.start.place.segment <= map.segments.back().number) {
+    return std::nullopt;
+  }
+  const std::size_t last = map.segments.size() - 1;
+  VARVE_ASSIGN(const auto image, map.open_segment(last));
+  VARVE_ASSIGN(const HeaderSummary headers, walk_headers(*image));
+  return committed_end_finding({map, last, *image}, headers.end.offset);
 }
 
 }  // namespace varve::arena

@@ -43,4 +43,8 @@ class ScanStarts {
   std::optional<RecordIndex> index_;  // of a bare log that has segments
 };
 
+// If the first record lies in a lost last segment, a walk reads nothing, and so never meets the end
+// that shows the loss. Returns the finding of that end.
+Result<std::optional<Finding>> start_past_end_finding(const StoreMap& map);
+
 }  // namespace varve::arena

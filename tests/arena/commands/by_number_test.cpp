@@ -182,6 +182,26 @@ TEST(ArenaByNumber, DamageBeforeARecordNeverYieldsAnother) {
   }
 }
 
+TEST(ArenaByNumber, ABackwardScanReportsARecordThatRotsWhileItRuns) {
+  for (int reads_before = 0; reads_before < 12; ++reads_before) {
+    io::SimulatedFileSystem disk;
+    ASSERT_TRUE(extend_log(*open_standalone(disk).value(), 5));
+    varve::test::CountingFileSystem files(disk);
+    const auto view = open_view(files, "/log");
+    int reads = 0;
+    files.after_read = [&](std::size_t) {
+      if (reads++ == reads_before) {
+        EXPECT_TRUE(disk.rot("/log/seg_0.bin", k_header_bytes, base::as_bytes("rot")));
+      }
+    };
+    ScanRequest request = request_for_numbers({}, true);
+    request.threads = 1;
+    const Scanned got = scan(*view, request);
+    EXPECT_TRUE(got.lines.size() == 5 || got.error || got.verdict != Verdict::clean)
+        << reads_before;
+  }
+}
+
 TEST(ArenaByNumber, ALookupReadsNoMoreOfALongerLog) {
   const auto costs = [](std::uint64_t records) {
     io::SimulatedFileSystem disk(

@@ -82,6 +82,8 @@ TEST(LossRules, JudgeTheEndOfAClosedSegment) {
       {"continued", marker, k_no_header, consecutive_seqs(5, 2), 0, {}, 0, true},
       {"a gap", marker, k_no_header, consecutive_seqs(9, 2), 0, {}, 1, false},
       {"a restart", marker, k_no_header, consecutive_seqs(0, 2), 0, {}, 0, true},
+      {"a hidden seq", marker, {}, consecutive_seqs(k_backwards_seqs, 2), 0, {}, 0, true},
+      {"a hidden end", zero_header, {}, consecutive_seqs(k_backwards_seqs, 2), 0, {}, 1, false},
       {"a flipped bit", marker, k_no_header, consecutive_seqs(5 ^ 64, 1), 0, {}, 0, true},
       {"a corrupt marker", invalid, k_no_header, consecutive_seqs(5, 2), 0, {}, 0, true},
       {"the next frame", invalid, k_sixth_header, consecutive_seqs(5, 2), 0, {}, 1, false},

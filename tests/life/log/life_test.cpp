@@ -164,6 +164,14 @@ TEST(RareLogLife, ARepairFinishesTheTornBackupThatItRestores) {
   run_life(log_life_plan(), 920080, "repair by restore", true);
 }
 
+TEST(RareLogLife, AScanReportsTheLostSegmentOfItsFirstRecord) {
+  run_life(log_life_plan(), 11200072, "missing file", true);
+}
+
+TEST(RareLogLife, ASeqThatDamageOnceHidIsNoLossInABackup) {
+  run_life(log_life_plan(), 11200120, "copy of damage", true);
+}
+
 TEST(RareLogLife, AnEmptyLogHasAReserve) {
   run_life(log_life_plan(), 298, "truncate during full disk");
 }

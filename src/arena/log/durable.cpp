@@ -8,11 +8,17 @@ namespace varve::arena {
 
 namespace {
 
-// A medium that cannot be written has nothing to sync, and neither has a remote store. The explorer
-// forbids itself every sync: it only displays records, and must not slow their writer down.
+// A medium without syncs has nothing to sync, and neither has a remote store, which refuses the
+// call as a write. The explorer forbids itself every sync: it only displays records, and must not
+// slow their writer down. But EROFS from the sync itself means that a disk error has made the file
+// system read-only, so its cached records will never be stored.
 Result<void> unless_unsyncable(Result<void> synced) {
-  if (!synced && (synced.error().system_errno == EINVAL || synced.error().system_errno == EROFS ||
-                  synced.error().reason == "read_only")) {
+  if (synced) {
+    return {};
+  }
+  const Error& error = synced.error();
+  const bool is_remote = error.system_errno == EROFS && error.reason == "write";
+  if (error.system_errno == EINVAL || is_remote || error.reason == "read_only") {
     return {};
   }
   return synced;

@@ -2,6 +2,9 @@
 // Which records a consumer's batch has, and what it costs.
 #include "arena/log/consumer_batch.hpp"
 
+#include <cerrno>
+
+#include "arena/log/durable.hpp"
 #include "tests/arena/outbox_support.hpp"
 #include "tests/damage/counting_files.hpp"
 
@@ -120,6 +123,16 @@ TEST_F(ArenaBatch, OfLargeMessagesCostsOneSync) {
 TEST_F(ArenaBatch, SyncsTheWritersRecordsOnce) {
   ASSERT_TRUE(append(1, "first") && take(*mailer_, 1).end == 1 && append(100, message_, false));
   EXPECT_EQ(calls_of(disk_, k_sync_calls, [&] { return read(100).end == 101; }), 1U);
+}
+
+TEST_F(ArenaBatch, IsNotDurableOnAFileSystemThatAnErrorHasMadeReadOnly) {
+  struct Aborted final : io::ForwardingDirectory {
+    using ForwardingDirectory::ForwardingDirectory;
+    Result<void> sync() override { return fail_errno(EROFS, "fsync", path()); }
+  };
+  StoreMap map = map_store(files_, "/log").value();
+  map.arena = std::make_unique<Aborted>(files_.open_directory("/log").value());
+  EXPECT_FALSE(make_generation_durable(map));
 }
 
 TEST_F(ArenaBatch, TakesBoundedMemoryWhateverTheBacklog) {

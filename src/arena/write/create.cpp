@@ -8,6 +8,7 @@
 #include "arena/codec/entries.hpp"
 #include "arena/write/journal.hpp"
 #include "base/text_coding.hpp"
+#include "engine/replace/inner_swap.hpp"
 #include "io/create_or_undo.hpp"
 #include "io/publish.hpp"
 #include "io/sync_ancestors.hpp"
@@ -94,6 +95,7 @@ Result<void> create_if_absent(io::FileSystem& files, const std::string& path,
     return {};
   }
   if (std::ranges::any_of(entries, is_data)) {
+    VARVE_TRY(model::refuse_inner_swap(files, path));
     return fail(ErrorCode::not_a_store, "not-empty",
                 "the directory has other files and no log; name a new or empty directory", path);
   }

@@ -147,6 +147,8 @@ Result<std::unique_ptr<JobStore>> JobStore::open(io::FileSystem& files, const st
   VARVE_TRY(check_store_options(options));
   if (options.salvage_torn_tail) {
     VARVE_TRY(model::finish_inner_swap(files, path));
+  } else {
+    VARVE_TRY(model::refuse_inner_swap(files, path));
   }
   auto candidate = recover(files, path, recovery_options(options));
   std::string original_path;

@@ -2,6 +2,7 @@
 // What `restore --replace` does to the consumers and policies that have changed since its backup.
 #include <gmock/gmock.h>
 
+#include "tay/commands/restore_impact.hpp"
 #include "tay/queue/policy_file.hpp"
 #include "tests/backup/backed_up_store.hpp"
 #include "varve/arena_consumer.hpp"
@@ -46,6 +47,27 @@ TEST(RestoredConsumers, OneThatWasRemovedIsNamed) {
   EXPECT_THAT(log.replace_by(backup), Not(Contains(StartsWith("consumer"))));
   done(log.disk.erase(log.path_of("consumers")));
   EXPECT_THAT(log.replace_by(backup), Contains(StartsWith("consumer_returns: consumer mail ")));
+}
+
+TEST(RestoredConsumers, OneThatWillRepeatRecordsIsNamed) {
+  BackedUpStore log("log");
+  take_all(log, "mail");
+  log.append(5);
+  const std::string backup = log.night();
+  EXPECT_THAT(log.replace_by(backup, true), Not(Contains(StartsWith("records_repeat"))));
+  EXPECT_EQ(take_all(log, "mail"), 5U);
+  EXPECT_THAT(log.replace_by(backup), Contains(StartsWith("records_repeat: consumer mail ")));
+  EXPECT_EQ(take_all(log, "mail"), 5U);
+}
+
+TEST(RestoredJobs, AreNotLeftWithoutHoldsAfterAReadError) {
+  BackedUpStore queue("tay2");
+  for (const std::string& name : queue.disk.paths(queue.k_path)) {
+    if (name.ends_with(".tay")) {
+      done(queue.disk.make_unreadable(queue.path_of(name), 0));
+    }
+  }
+  EXPECT_FALSE(tay::carry_over(queue.disk, queue.k_path, "/missing", {}));
 }
 
 TEST(RestoredPolicies, EachPauseAndLimitThatChangesIsNamed) {

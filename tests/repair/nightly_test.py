@@ -76,6 +76,36 @@ class Routine(unittest.TestCase):
         self.assertEqual((report["outcome"], report["consequences"]), ("healthy", []))
         varve.Consumer("wal", "mailer").close()
 
+    def test_a_repair_registers_the_consumers_of_a_deleted_directory_again(self):
+        varve.Consumer("wal", "mailer").close()
+        self.night()
+        self.log.close()
+        for method in ("recover", "fill"):
+            subprocess.run(["rm", "-r", "wal/consumers"], check=True)
+            if method == "fill":
+                rot(Path("wal/seg_1.bin"))
+            self.assertEqual(varve.repair("wal", "b")["outcome"], "needs_consent")
+            self.assertEqual(varve.repair("wal", "b", yes=True)["method"], method)
+            self.assertEqual(json.loads(self.varve("info", "wal", "--json"))["detail"]["consumers"],
+                             {"mailer": {"place": 0, "lag": 55}})
+            self.assertEqual(varve.repair("wal", "b")["consequences"], [])
+
+    def test_a_repair_does_not_bring_back_a_consumer_that_was_removed(self):
+        varve.Consumer("wal", "mailer").close()
+        self.night()
+        self.log.close()
+        self.varve("recover", "--remove-consumer=mailer", "wal")
+        rot(Path("wal/seg_1.bin"))
+        self.varve("repair", "wal", "--backups", "b")
+        self.assertEqual(varve.repair("wal", "b")["outcome"], "healthy")
+
+    def test_a_writer_names_an_interrupted_replacement(self):
+        Path("volume/varve-repair").mkdir(parents=True)
+        Path("volume/varve-repair/plan").touch()
+        for writer in (varve.Log, varve.JobStore):
+            with self.assertRaisesRegex(varve.Error, "has not finished"):
+                writer.open_or_create("volume")
+
     def test_a_repair_offers_the_backups_note_of_a_drop(self):
         self.log.drop_before_number(3)
         self.night()

@@ -181,6 +181,18 @@ class LostEnd(QueueTest):
             shutil.rmtree("jobs")
             shutil.rmtree("b")
 
+    def test_an_end_that_was_given_up_before_the_last_backup_is_taken_only_on_request(self):
+        with self.open() as queue:
+            self.insert(queue, [1, 2])
+        self.back_up()
+        (first,) = Path("b").glob("jobs-*")
+        segments()[0].unlink()
+        self.varve("repair", "jobs", "--yes", code=1)
+        self.back_up()
+        self.assertIn(first.name, self.varve("repair", "jobs", "--backups", "b"))
+        self.varve("repair", "jobs", "--backups", first, "--yes", "--accept-unproven", code=1)
+        self.assertEqual(set(self.states("--held")), {1, 2})
+
     def test_a_queue_that_was_restored_on_purpose_is_left_alone(self):
         with self.open() as queue:
             self.insert(queue, [1])
@@ -190,6 +202,30 @@ class LostEnd(QueueTest):
         self.back_up()
         self.varve("restore", first, "-o", "jobs", "--replace")
         self.assertNotIn("# recommended", self.varve("salvage", "jobs", "--fill-from", "b"))
+
+
+class RestoredQueue(QueueTest):
+    def repair(self):
+        report = json.loads(self.varve("repair", "jobs", "--backups", "b", "--json", "--yes",
+                                       "--discard-newer", "--accept-unproven", code=1))
+        self.assertEqual(report["method"], "restore")
+        return {one["code"] for one in report["consequences"]}
+
+    def test_a_torn_backup_is_restored_although_the_retention_has_changed(self):
+        with self.open(retention=datetime.timedelta(days=7)) as queue:
+            self.insert(queue, [1, 2, 3])
+        intact = segments()[0].read_bytes()
+        segments()[0].write_bytes(intact[:-9])
+        self.back_up()
+        segments()[0].write_bytes(intact)
+        with self.open() as queue:
+            for number in (1, 2, 3):
+                self.run_job(queue, number)
+        self.varve("compact", "jobs", "--retention", "30d")
+        shutil.rmtree(segments()[0].parent)
+        self.assertIn("retention_lost", self.repair())
+        self.varve("verify", "jobs")
+        self.assertEqual(set(self.states("--held")), {1, 2})
 
 
 class RunningQueue(QueueTest):

@@ -39,7 +39,7 @@ TEST(RepairOfACleanStore, NamesAConsumerThatOnlyTheBackupHas) {
   BackedUpStore log("log");
   done(arena::Consumer::open(log.disk, FillStore::k_path, "audit"));
   log.night();
-  done(log.disk.erase(log.path_of("consumers")));
+  done(done(arena::Consumer::open(log.disk, FillStore::k_path, "audit"))->remove());
   EXPECT_THAT(answer_of_repair(log), ::testing::HasSubstr("lost the consumer audit"));
 }
 

@@ -33,6 +33,18 @@ std::vector<IntentChange> compare_consumers(const io::Directory& backup,
   };
   add_only_in(*now, *saved, IntentChange::Kind::consumer_kept);
   add_only_in(*saved, *now, IntentChange::Kind::consumer_returns);
+  // A removal leaves the directory.
+  if (now->empty() && !store.identity_of(k_consumers_directory)) {
+    for (IntentChange& change : changes) {
+      change.is_lost = true;
+    }
+  }
+  for (const PlaceFile& place : *now) {
+    const auto older = std::ranges::find(*saved, place.name, &PlaceFile::name);
+    if (older != saved->end() && (!place.is_intact || older->saved != place.saved)) {
+      changes.push_back({IntentChange::Kind::consumer_repeats, place.name});
+    }
+  }
   std::ranges::sort(changes, {}, &IntentChange::name);
   return changes;
 }

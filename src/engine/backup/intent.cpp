@@ -45,6 +45,11 @@ Consequence consequence_of_intent(const IntentChange& change) {
     case IntentChange::Kind::consumer_returns:
       return {"consumer_returns", Harm::none, Bound::exact, 1,
               fmt::format("consumer {} is registered again, so records wait for it", change.name)};
+    case IntentChange::Kind::consumer_repeats:
+      return {"records_repeat", Harm::changed, Bound::at_least, 0,
+              fmt::format("consumer {} goes back to its place in the backup, so it may repeat "
+                          "records",
+                          change.name)};
     case IntentChange::Kind::consumers_unknown:
       return {"consumers_unknown", Harm::lost, Bound::at_least, 0,
               "the log's consumers cannot be listed; open any that is newer than the backup before "

@@ -18,6 +18,7 @@ struct IntentChange {
   enum class Kind : std::uint8_t {
     consumer_kept,     // only the store has it; the restore registers it at the first record
     consumer_returns,  // only the backup has it
+    consumer_repeats,  // the backup has another place for it
     consumers_unknown,
     policy,
     policies_unknown,
@@ -28,6 +29,7 @@ struct IntentChange {
   std::string setting = {};
   Json now = {};
   Json restored = {};
+  bool is_lost = false;  // of a consumer that returns: no removal explains its absence
 };
 
 // A registered consumer whose saved place is missing or corrupt, so that it cannot continue.

@@ -30,6 +30,23 @@ namespace {
 using model::Bound;
 using model::Harm;
 
+// Until they are registered again, the writer may drop records that they have not taken.
+void plan_lost_consumers(const RepairSubject& store, RepairPlan& plan) {
+  const StoreBackup* const newest = store.newest_good_backup();
+  if (newest == nullptr || newest->replaced_since) {
+    return;
+  }
+  for (const model::IntentChange& change :
+       model::intent_changes(store.format, store.files, newest->path, store.path)) {
+    if (change.is_lost) {
+      plan.lost_consumers.push_back({model::IntentChange::Kind::consumer_kept, change.name});
+      plan.add_harm({"consumer_rewound", Harm::changed, Bound::at_least, 0,
+                     "consumer " + change.name +
+                         " has lost its files, so it is registered again at the first record"});
+    }
+  }
+}
+
 // A restore brings the backup's places instead.
 void plan_rewinds(const RepairSubject& store, RepairPlan& plan) {
   const model::IntentRules* const rules = store.format.descriptor().intent;
@@ -52,7 +69,9 @@ void plan_rewinds(const RepairSubject& store, RepairPlan& plan) {
                    "consumer " + place.consumer +
                        " has lost its place, so it continues at the first record"});
   }
-  if (!plan.rewinds.empty() && plan.report.method == RepairMethod::none) {
+  plan_lost_consumers(store, plan);
+  if ((!plan.rewinds.empty() || !plan.lost_consumers.empty()) &&
+      plan.report.method == RepairMethod::none) {
     plan.report.method = RepairMethod::recover;
     plan.report.verdict = Verdict::damaged;
     plan.only_rewinds = true;
@@ -125,6 +144,9 @@ Result<void> check_for_removals(const RepairSubject& store, RepairPlan& plan) {
   }
   for (Consequence& one :
        warn_of_removals(store.format, store.files, store.path, store.backups, store.open)) {
+    if (one.code == "follow_up" && !plan.lost_consumers.empty()) {
+      continue;  // the plan registers that consumer
+    }
     if (one.code != "store_replaced") {
       plan.report.consequences.push_back(std::move(one));
     } else if (stays_short) {

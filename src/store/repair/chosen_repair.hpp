@@ -17,6 +17,7 @@ struct RepairPlan {
   std::optional<model::SalvageTrial> backup_trial;  // if a damaged backup is restored
   std::vector<Consequence> passed_over;             // notes on backups, which end the report
   std::vector<model::LostPlace> rewinds;
+  std::vector<model::IntentChange> lost_consumers;  // for IntentRules::keep
   bool only_rewinds = false;
 
   void add_harm(Consequence consequence);

@@ -7,6 +7,7 @@
 
 #include "base/words.hpp"
 #include "engine/backup/replacement_marks.hpp"
+#include "model/descriptor.hpp"
 #include "store/backup/placement.hpp"
 #include "store/repair/chosen_repair.hpp"
 #include "store/repair/repair_backups.hpp"
@@ -89,6 +90,10 @@ Result<void> carry_out(RepairSubject& store, RepairPlan& plan) {
   store.held.reset();
   if (plan.report.method == RepairMethod::restore) {
     finish_restored_store(store);
+  }
+  if (!plan.lost_consumers.empty()) {
+    VARVE_ASSIGN(const auto root, store.files.open_directory(store.path));
+    VARVE_TRY(store.format.descriptor().intent->keep(*root, plan.lost_consumers));
   }
   for (const model::LostPlace& place : plan.rewinds) {
     WriteRequest rewind = store.write_request(false);

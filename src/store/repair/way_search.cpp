@@ -240,6 +240,22 @@ class WaySearch {
            !store_.lacks_records_of(*newest, store_.files);
   }
 
+  // The backup from which the way takes a log's or a queue's end, if a repair or a restore has
+  // given up that end and a later backup has accepted this. Null otherwise.
+  const StoreBackup* backup_with_abandoned_end(const RepairWay& way) const {
+    const model::FormatDescriptor& rules = store_.format.descriptor();
+    const StoreBackup* const newest = store_.newest_good_backup();
+    if (rules.entries.empty() || rules.log.sparse || !way.trial || newest == nullptr ||
+        newest->replaced_since) {
+      return nullptr;
+    }
+    const auto used = std::ranges::find_first_of(
+        store_.backups, way.trial->source->outcome().used_copies, {}, &StoreBackup::path);
+    const bool is_abandoned = used != store_.backups.end() && used->replaced_since &&
+                              !store_.lacks_records_of(*newest, store_.files);
+    return is_abandoned ? &*used : nullptr;
+  }
+
   // A store that has lost its last segment is clean, and only a backup shows the loss.
   Result<void> compare_with_backups(RepairWays& ways) {
     if (store_.are_backups_doubtful) {
@@ -252,9 +268,14 @@ class WaySearch {
     const RepairWay& best = ways.all()[ways.choice_of_salvage().index];
     if (best.kind == RepairWay::Kind::unproven && best.facts.is_counted &&
         !undoes_accepted_replacement(best)) {
-      if (!is_restored_on_purpose(store_.format, store_.files, store_.path, store_.backups,
-                                  store_.open) &&
-          !offers_abandoned_rows(best, ways.all().front())) {
+      if (const StoreBackup* const older = backup_with_abandoned_end(best)) {
+        plan_.passed_over.push_back(
+            {"backup_has_more", Harm::none, Bound::at_least, 0,
+             older->path + " has records that an earlier repair or restore gave up; to take them, "
+                           "pass that backup alone as --backups"});
+      } else if (!is_restored_on_purpose(store_.format, store_.files, store_.path, store_.backups,
+                                         store_.open) &&
+                 !offers_abandoned_rows(best, ways.all().front())) {
         adopt_salvage(store_, plan_, ways, best);
       }
       return {};

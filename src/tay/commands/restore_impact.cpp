@@ -25,6 +25,7 @@ namespace {
 struct ComparedQueue {
   Examination found;
   bool is_read = false;
+  Result<void> reading = {};  // why the jobs or the holds could not be read
   std::optional<Holds> holds = {};
   std::optional<std::chrono::minutes> retention = {};
 };
@@ -36,14 +37,19 @@ ComparedQueue read_compared_queue(io::FileSystem& files, const std::string& path
   }
   const auto snapshot = take_snapshot(files, path, k_entry_limit);
   if (!snapshot) {
+    out.reading = std::unexpected(snapshot.error());
     return out;
   }
   if (auto found = examine(*snapshot, {.threads = 0})) {
     out.found = *std::move(found);
     out.is_read = true;
+  } else {
+    out.reading = std::unexpected(found.error());
   }
   if (auto holds = read_holds(*snapshot->root)) {
     out.holds = *std::move(holds);
+  } else if (holds.error().code != ErrorCode::damaged) {
+    out.reading = std::unexpected(holds.error());
   }
   if (const auto& root = snapshot->v2; root && root->manifest) {
     out.retention = retention_of(*root->manifest);
@@ -67,12 +73,15 @@ class RestoreComparison {
   }
 
   bool is_backup_torn() const { return saved_.is_read && saved_.found.verdict() == Verdict::torn; }
+  const Result<void>& reading_of_backup() const { return saved_.reading; }
   // The old store's, if the restored one has another.
   std::optional<std::chrono::minutes> other_retention() const {
-    return saved_.retention && saved_.retention != old_.retention ? old_.retention : std::nullopt;
+    return saved_.retention != old_.retention ? old_.retention : std::nullopt;
   }
-  // A backup of a Store v1 has no place for it.
-  bool loses_retention() const { return old_.retention && !saved_.retention; }
+  // A backup of a Store v1 has no place for it, and a torn one cannot be compacted.
+  bool loses_retention() const {
+    return other_retention() && (!saved_.retention || is_backup_torn());
+  }
   // The backup's, if the old store shows none.
   std::optional<std::chrono::minutes> returning_retention() const {
     return old_.retention ? std::nullopt : saved_.retention;
@@ -172,7 +181,9 @@ std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string
 Result<void> carry_over(io::FileSystem& files, const std::string& restored,
                         const std::string& replaced, const WriteRequest& request) {
   const RestoreComparison comparison(files, restored, replaced);
-  if (const auto retention = comparison.other_retention()) {
+  VARVE_TRY(comparison.reading_of_backup());  // else jobs would run again without a hold
+  if (const auto retention = comparison.other_retention();
+      retention && !comparison.loses_retention()) {
     // Only a manifest stores it, and only a compaction writes one.
     WriteRequest compaction = request;
     compaction.options["retention"] = retention_text(*retention);

@@ -538,6 +538,10 @@ TEST(RareQueueLife, ALossThatOnlyABackupShowsIsInThePlan) {
   run_life(queue_plan(), 950074, "repair by fill", true);
 }
 
+TEST(RareQueueLife, NoSecondRepairOffersAnEndThatWasGivenUp) {
+  run_life(queue_plan(), 11100263, "repair by fill", true);
+}
+
 TEST(RareQueueLife, AFillComparesTheLogAfterItHasPutBackASideFile) {
   run_life(queue_plan(), 960116, "consent to unproven data", true);
 }

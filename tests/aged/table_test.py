@@ -116,10 +116,12 @@ def main():
     places.enter_mount_namespace()
     table = Table()
     table.attempt("the table", lambda: same(missing_ways(), [], "the list of missing ways"))
+    chosen = 0
     for kind, place in itertools.product(LIVES, places.PLACES):
         ways = [way for name, way in WAYS.items()
                 if (arguments.all or kind in stores_for(name, place))
                 and any(fnmatch.fnmatch(f"{name}/{kind}/{place}", one) for one in arguments.cells)]
+        chosen += len(ways)
         if not arguments.list:
             table.run(kind, place, ways)
             continue
@@ -127,6 +129,8 @@ def main():
             refusal = refusal_of(way.name, kind, place)
             outcome = f"is refused: {refusal.why}" if refusal else "works"
             print(f"{way.name}/{kind}/{place} {outcome}")
+    if not chosen:
+        parser.error("no cell matches; --all --list prints them")
     for reason in table.skipped:
         print(f"skipped: {reason}")
     print(f"{table.passed} passed, {len(table.failed)} failed, {table.skipped.total()} skipped")

@@ -119,12 +119,19 @@ def after_upkeep(model, verb):
         model.apply_upkeep(max(model.day_of.values()))
 
 
+def flushed(model):
+    """`info` and `stats` describe a document's pages, and so leave out its journal."""
+    if model.kind == "document" and model.journal:
+        return aged_stores.original("document").model
+    return model
+
+
 def check_info(model, info):
     same(info["format"], model.format, "the format")
     if model.kind != "document":
         same(int(info["records"]), len(expected_lines(model, "log")), "the number of records")
     else:
-        same(int(info["detail"]["allocations"]) > 0, True, "the allocations")
+        same(int(info["detail"]["allocations"]), len(flushed(model).allocations), "the allocations")
 
 
 def check_verdict(model, document):
@@ -137,8 +144,6 @@ def check_verdict(model, document):
 
 
 def check_stats(model, document):
-    """Those of a document describe its pages, and so leave out the changes in its journal."""
     face = "state" if model.kind == "document" else "log"
-    if model.kind == "document" and model.journal:
-        model = aged_stores.original("document").model
-    same(int(document["distributions"][0]["count"]), len(expected_lines(model, face)), "the count")
+    same(int(document["distributions"][0]["count"]), len(expected_lines(flushed(model), face)),
+         "the count")

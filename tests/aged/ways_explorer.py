@@ -55,7 +55,8 @@ def records(at):
     for face in faces(at.model):
         printed = [whole(at, row) for row in pages(at, face=face)]
         if at.kind == "queue" and face == "state":  # the page gets integers as strings
-            printed = [row | {"args": at.model.jobs[row["job_id"]]["args"]} for row in printed]
+            for args in (row["args"] for row in printed if "order" in row["args"]):
+                args["order"] = int(args["order"])
         same_lines(at.model, face, printed)
 
 

@@ -35,7 +35,7 @@ from ways_reading import select
 
 try:
     import varve
-except ImportError:
+except ModuleNotFoundError:  # a module that is there but does not load is a failure
     varve = None
 
 STATES = ("scheduled", "available", "executing", "retryable", "completed", "discarded", "cancelled")

@@ -2,12 +2,14 @@
 // The life of a document: a writer, a reader that refreshes, nightly backups, and an operator who
 // knows only what the commands print.
 //
-// The format cannot keep three of the rules everywhere (docs/safety/verify.md):
+// The format cannot keep the rules everywhere (docs/safety/verify.md):
 // - Damage to the journal can look like its end, so the changes after it may go without a word.
 // - If the writer then overtakes the last backup before the next one is made, pruning cannot know.
 //   Nor can it if a repair's original is deleted and the document is purged before that backup.
-// - A salvage counts epochs from the start. If a purge follows before the next backup, the file
-//   looks like an older copy that was put in its place, so pruning keeps the backup before them.
+// - A salvage counts epochs from the start. If a purge follows while a backup has a later epoch,
+//   the file looks like an older copy that was put in its place, so pruning keeps that backup.
+// - A writer repeats the flush of a lost header. If that comes out with other pages, it looks like
+//   another history, so pruning keeps the backup that has the first one.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -530,6 +532,10 @@ TEST(RareDocumentLife, AnOlderStateDoesNotMakeUpForAJournalThatIsCutOff) {
 
 TEST(RareDocumentLife, AFillDoesNotMakeUpForAJournalThatIsCutOff) {
   run_life(document_plan(), 14200383, "shortened file");
+}
+
+TEST(RareDocumentLife, AWriterRepeatsTheFlushOfALostHeaderWithOtherPages) {
+  run_life(document_plan(), 14300051, "repeated a flush", true);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <array>
 
 #include "io/disk_reserve.hpp"
+#include "kladde/codec/codec.hpp"
 #include "tests/life/life_backups.hpp"
 #include "varve/kladde_document.hpp"
 
@@ -69,6 +70,10 @@ class DocumentUsers : public ProductLife {
     }
     const bool existed = disk.identity_of(k_shop).has_value();
     auto opened = ShopDocument::open_or_create(disk, k_shop, {}, options_);
+    if (is_damaged() && !is_replaced_ && has_repeated_a_flush()) {
+      note("repeated a flush");
+      nightly_->note_loss();
+    }
     if (!existed && disk.identity_of(k_shop)) {
       note("created");
       nightly_->note_loss();  // no file shows what its predecessor had, even if that was nothing
@@ -156,10 +161,41 @@ class DocumentUsers : public ProductLife {
     unless_overtaken_.clear();
   }
 
+  // The epoch and checksum of the newest valid header; zeros without one.
+  std::pair<std::uint64_t, std::uint32_t> header_at(const std::string& path) {
+    base::Bytes bytes = disk.get(path).value_or(base::Bytes());
+    bytes.resize(kladde::k_slot_count * k_page);
+    std::pair<std::uint64_t, std::uint32_t> newest;
+    for (unsigned number = 0; number < kladde::k_slot_count; ++number) {
+      const kladde::Slot slot =
+          kladde::decode_slot(number, std::span(bytes).subspan(number * k_page, k_page));
+      if (slot.valid() && slot.header.epoch >= newest.first) {
+        newest = {slot.header.epoch, slot.stored_crc};
+      }
+    }
+    return newest;
+  }
+  std::uint64_t epoch_at(const std::string& path) { return header_at(path).first; }
+  // Whether the last backup has another header of the file's epoch.
+  bool has_repeated_a_flush() {
+    const std::vector<std::string> all = nightly_->verified();
+    return !all.empty() && epoch_at(all.back() + k_shop) == epoch_at(k_shop) &&
+           header_at(all.back() + k_shop) != header_at(k_shop);
+  }
+  // Whether a repair has left the file at an earlier epoch than a backup has.
+  bool looks_like_an_older_copy() {
+    return is_replaced_ && std::ranges::any_of(nightly_->all(), [&](const std::string& backup) {
+             return epoch_at(backup + k_shop) > epoch_at(k_shop);
+           });
+  }
+
   void upkeep(Result<void> (ShopDocument::*call)()) {
     open_writer();
     if (!writer_) {
       return;
+    }
+    if (call == &ShopDocument::purge && looks_like_an_older_copy()) {
+      nightly_->note_loss();
     }
     if (const auto done = (*writer_.*call)(); !done) {
       expect_reason_for(done.error());
@@ -170,9 +206,6 @@ class DocumentUsers : public ProductLife {
     unless_overtaken_.clear();
     if (call == &ShopDocument::purge) {
       unless_purged_.clear();
-      if (is_replaced_) {
-        nightly_->note_loss();
-      }
     }
   }
 

@@ -458,6 +458,13 @@ class Repair(StoreTest):
         self.assertIn("900", (store / "varve-gaps.jsonl").read_text())
         self.assert_left_alone(store, "--backups", "backups")
 
+    def test_a_queue_that_is_cut_in_its_first_job_is_not_noted_as_lossless(self):
+        store = self.work / "jobs"
+        first = self.make("tay2", store, 1)[0]
+        os.truncate(store / first.file, first.end - 20)
+        self.repair(store, "--yes", expect=1)
+        self.assertFalse((self.work / ".jobs.varve-history").exists())
+
     def test_a_plain_copy_is_named_because_it_has_no_time(self):
         store = self.work / "archive"
         extents = self.make("jss", store, 3)

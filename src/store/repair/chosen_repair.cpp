@@ -136,9 +136,6 @@ Result<void> check_for_removals(const RepairSubject& store, RepairPlan& plan) {
                      fmt::format("the store was created again or replaced, and {} records of {}; "
                                  "unless that is intended, restore that backup instead",
                                  lacks.has_value() ? "lacks" : "may lack", newest->path)});
-      if (plan.trial) {  // so that the original shows the consent, even if the repair is killed
-        plan.trial->lacks_saved_records = true;
-      }
     }
     return {};
   }
@@ -307,6 +304,10 @@ Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan) {
 void finish_plan(const RepairSubject& store, RepairPlan& plan) {
   std::ranges::stable_sort(plan.report.consequences, std::greater(), &Consequence::harm);
   plan.report.needs.harm = plan.report.needs.harm || plan.report.harm() != Harm::none;
+  // The plan may know of a loss that the salvage does not, which must not be noted as lossless.
+  if (plan.trial && plan.report.harm() >= Harm::lost) {
+    plan.trial->lacks_saved_records = true;
+  }
   std::string& command = plan.report.command;
   command = "varve repair " + base::shell_word(plan.report.path);
   if (!store.request.backups.empty()) {

@@ -5,7 +5,7 @@
 option(VARVE_UNITY "Compile the sources of a component several at a time" ON)
 
 # Larger batches save a fifth of a full build, but cost memory and time after a change to one file.
-set(VARVE_BATCH_FILES 30 CACHE STRING "The most sources of the library that are compiled together")
+set(VARVE_BATCH_FILES 42 CACHE STRING "The most sources of the library that are compiled together")
 set(VARVE_LARGE_BATCH_FACTOR 3 CACHE STRING "How many times as many for the tests and the program")
 
 # Puts the sources of a target into batches of even size, component by component. LARGE multiplies
@@ -21,6 +21,10 @@ function(varve_batch target)
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   # g++ takes an included source for a header, in which private types would be a mistake.
   target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+  if(NOT "LARGE" IN_LIST ARGN)
+    # g++ collects no garbage below this many KiB, which a batch of the library needs anyway.
+    target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=524288>)
+  endif()
   get_target_property(sources ${target} SOURCES)
   set(folders)
   foreach(source ${sources})

@@ -124,7 +124,8 @@ class PostgresDatabase final : public Database {
     VARVE_TRY(send(lock_call("pg_advisory_unlock"), {prefix_}));
     VARVE_TRY(send("commit", {}));
     VARVE_TRY(take_session());
-    return await_lock("lock");  // the other exporter may yet give way or end
+    VARVE_TRY(await_lock("lock"));  // the other exporter may yet give way or end
+    return release_snapshot();
   }
 
   Result<Texts> run(const std::string& text, const Texts& parameters) override {
@@ -138,6 +139,7 @@ class PostgresDatabase final : public Database {
     }
     VARVE_TRY(send(text + " and chain", {}));
     VARVE_TRY(apply_settings());
+    VARVE_TRY(release_snapshot());
     return Texts();
   }
 
@@ -204,6 +206,13 @@ class PostgresDatabase final : public Database {
   // Behind a pooler they end with the transaction, so they reach no other client.
   Result<void> apply_settings() {
     VARVE_TRY(send(fmt::format(k_apply_settings, is_pooled_), {}));
+    return {};
+  }
+
+  // In an open transaction, the last query keeps its snapshot until the next statement, and so
+  // holds back a vacuum. A `set` takes none.
+  Result<void> release_snapshot() {
+    VARVE_TRY(send("set local client_min_messages = error", {}));
     return {};
   }
 

@@ -135,7 +135,7 @@ struct Hiding {
   enum Kind : std::uint8_t {
     nothing,
     perhaps,
-    by_count,   // see counts_more_records()
+    probably,   // the file shows that records are hidden, and a crash hardly explains it
     certainly,  // no crash explains the slot, and the file has what only a later state can leave
   };
   Kind kind = nothing;
@@ -163,8 +163,9 @@ Result<Hiding> find_hiding(const io::File& file, const World& world, const Journ
   PageReader pages(file, world.page_count);
   VARVE_ASSIGN(const PageNumber behind, find_lost_journal(lost, pages, world, journal));
   VARVE_ASSIGN(const bool counts_more, counts_more_records(lost, pages, world));
-  if (counts_more) {
-    return Hiding{Hiding::by_count, behind};
+  // A torn write leaves whole sectors of the old header, which seldom differ in just one byte.
+  if (counts_more || (lost.mended && behind != 0)) {
+    return Hiding{Hiding::probably, behind};
   }
   const bool is_fold_gone = journal.transactions == 0 || journal.went_on;
   if (lost.is_wiped() && !is_first) {

@@ -534,6 +534,10 @@ TEST(RareDocumentLife, AFillDoesNotMakeUpForAJournalThatIsCutOff) {
   run_life(document_plan(), 14200383, "shortened file");
 }
 
+TEST(RareDocumentLife, ABackupWhoseHeaderHidesAJournalDoesNotVerify) {
+  run_life(document_plan(), 17000030, "pruning after a repair without a loss", true);
+}
+
 TEST(RareDocumentLife, AWriterRepeatsTheFlushOfALostHeaderWithOtherPages) {
   run_life(document_plan(), 14300051, "repeated a flush", true);
 }

@@ -210,6 +210,12 @@ void LifeBackups::check_surplus(const Printed& night) {
     if (precedes_loss(backup)) {
       continue;
     }
+    // back_up() looks for the intact copy of a damaged part only among the verified backups.
+    const auto has_intact = [&](const std::string& part) { return is_intact_in(backup, part); };
+    if (night.says(io::split_path(backup).name + " is kept: it has the last intact") &&
+        std::ranges::any_of(warned_of(store_), has_intact)) {
+      continue;
+    }
     const bool is_due = good.size() >= keep_last_ && backup < good[good.size() - keep_last_];
     VARVE_RULE(trouble_ends, !is_due && !night.says(io::split_path(backup).name + " is kept"),
                backup + " is kept, although the store has lost nothing since\n" + night.text());

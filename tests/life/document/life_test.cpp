@@ -486,6 +486,10 @@ TEST(RareDocumentLife, ASalvageRecoversALostHeaderAfterAWriterHasReusedItsPages)
   run_life(document_plan(), 1829, "salvaged what the writer had passed over");
 }
 
+TEST(RareDocumentLife, AnErasureThatASalvageRecoversIsNoLoss) {
+  run_life(document_plan(), 25200184, "salvaged what the writer had passed over", true);
+}
+
 TEST(RareDocumentLife, ASalvageRecommendsTheOlderState) {
   run_life(document_plan(), 44, "advised --world");
 }

@@ -259,6 +259,12 @@ class DocumentUsers : public ProductLife {
     for (const Shop& other : possible_) {
       std::erase_if(lost, [has = other.payloads()](const auto& one) { return !has.contains(one); });
     }
+    // A salvage has recovered what the writer had passed over, and with it the erasures.
+    if (is_replaced && is_among(value, hidden_)) {
+      for (const std::string& one : shown_instead_.payloads()) {
+        lost.erase(one);
+      }
+    }
     for (const std::string& one : lost) {
       // One that only older backups have was erased, and has returned by a power failure.
       if (!backups_.empty() && backups_.rbegin()->second.contains(one)) {

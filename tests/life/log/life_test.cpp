@@ -172,6 +172,10 @@ TEST(RareLogLife, ASeqThatDamageOnceHidIsNoLossInABackup) {
   run_life(log_life_plan(), 11200120, "copy of damage", true);
 }
 
+TEST(RareLogLife, AnUnverifiedBackupHasTheLastIntactPlace) {
+  run_life(log_life_plan(), 25000110, "spared part");
+}
+
 TEST(RareLogLife, AnEmptyLogHasAReserve) {
   run_life(log_life_plan(), 298, "truncate during full disk");
 }

@@ -4,6 +4,7 @@
 import itertools
 import json
 import os
+import re
 import shutil
 import struct
 import subprocess
@@ -279,6 +280,48 @@ class Repair(StoreTest):
         self.varve("verify", "data")
         os.truncate(live / "seg_0000000000.jss", 300)
         self.varve("verify", "data", expect=1)
+
+
+@unittest.skipUnless(PRIVILEGED, "needs root")
+class RepairByRoot(StoreTest):
+    def make_damaged(self, kind: str, store: Path) -> None:
+        record = self.make(kind, store, 4)[1]
+        self.varve("backup", store, "--into", "b")
+        with open(store / record.file if store.is_dir() else store, "r+b") as file:
+            os.pwrite(file.fileno(), b"damaged!", record.begin + 100)
+
+    def test_the_space_that_it_names_is_enough_for_it_and_for_the_writer(self) -> None:
+        volume = self.work / "volume"
+        volume.mkdir()
+        for kind in INIT:
+            with self.subTest(kind), self.mounted(volume, "-t", "tmpfs", "-o", "size=16m", "tmpfs"):
+                store, filler = volume / kind, volume / "filler"
+                self.make_damaged(kind, store)
+                reserve = bytes(256 << 10)  # as a queue's server makes it
+                if kind.startswith("tay"):
+                    (store / ".varve-reserve").write_bytes(reserve)
+                filler.write_bytes(bytes(shutil.disk_usage(volume).free))
+                said = self.varve("repair", store, "--backups", "b", expect=74).stderr
+                (needed,) = re.findall(r"free at least (\d+) bytes", said)
+                os.truncate(filler, filler.stat().st_size - int(needed))
+                self.varve("repair", store, "--backups", "b")
+                if kind.startswith("tay"):
+                    self.assertGreaterEqual(shutil.disk_usage(volume).free, len(reserve))
+                self.add(kind, store, 4)
+                self.assertEqual(self.records_in(kind, store), set(range(5)))
+
+    def test_all_that_it_leaves_belongs_to_the_owner_of_the_store(self) -> None:
+        for kind in INIT:
+            with self.subTest(kind):
+                home = self.work / kind
+                home.mkdir()
+                self.make_damaged(kind, home / kind)
+                give(home, SERVICE)
+                report = json.loads(self.varve("repair", home / kind, "--backups", "b",
+                                               "--json").stdout)
+                self.assertTrue(Path(report["lost_and_found"]).is_relative_to(home))
+                self.assertEqual([name for name, (user, _, _) in access(home).items()
+                                  if user != SERVICE], [])
 
 
 if __name__ == "__main__":

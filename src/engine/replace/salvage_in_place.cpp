@@ -130,7 +130,12 @@ class InPlaceSalvage {
     if (!of_store || !of_bytes || of_store->user == of_bytes->user) {
       return {};
     }
-    return guard.share_access(staged + suffix, log_files());
+    VARVE_TRY(guard.share_access(staged + suffix, log_files()));
+    if (format_.descriptor().entries.empty()) {  // a document has no directory to take after
+      VARVE_ASSIGN(const auto folder, work->open_directory(place.name + suffix));
+      io::set_access(*folder, {of_store->user, of_store->group, of_bytes->mode});
+    }
+    return {};
   }
 
   // The original's reserve has no data, and on a full disk the next writer needs its space. If this

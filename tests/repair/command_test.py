@@ -459,11 +459,27 @@ class Repair(StoreTest):
         self.assert_left_alone(store, "--backups", "backups")
 
     def test_a_queue_that_is_cut_in_its_first_job_is_not_noted_as_lossless(self):
-        store = self.work / "jobs"
-        first = self.make("tay2", store, 1)[0]
-        os.truncate(store / first.file, first.end - 20)
-        self.repair(store, "--yes", expect=1)
-        self.assertFalse((self.work / ".jobs.varve-history").exists())
+        commands = ["repair", "--yes"], ["salvage", "--replace"], ["salvage", "--replace", "--hold"]
+        for kind, words in itertools.product(("tay1", "tay2"), commands):
+            with self.subTest(kind, words=words):
+                store = self.work / (kind + words[-1])
+                first = self.make(kind, store, 1)[0]
+                os.truncate(store / first.file, first.end - 20)
+                self.varve(*words, store, expect=1)
+                self.assertFalse((self.work / f".{store.name}.varve-history").exists())
+
+    def test_a_failed_restore_advises_no_command_that_refuses_its_operand(self):
+        _, extents = self.backed_up("jss")
+        (backup,) = self.work.glob("backups/jss-*")
+        self.damage(backup / "jss", extents[1])
+        for words in [backup], ["backups", "--latest"]:
+            said = self.varve("restore", *words, "-o", "new", expect=2).stderr
+            self.assertNotRegex(said, "varve repair|varve verify backups`")
+
+    def test_a_standalone_log_is_not_called_a_trimmed_copy(self):
+        self.varve("init", "--as", "log", "outbox")
+        self.varve("append", "outbox", feed='{"payload": "invoice"}')
+        self.assertNotIn("trimmed-copy", self.varve("verify", "outbox", "--json").stdout)
 
     def test_a_plain_copy_is_named_because_it_has_no_time(self):
         store = self.work / "archive"

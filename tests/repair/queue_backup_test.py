@@ -147,6 +147,9 @@ class CompactedQueue(QueueTest):
             self.back_up()
             queue.compact()
         zero_snapshots(77, 77)
+        plan = varve.repair("jobs", "b", dry_run=True)
+        self.assertEqual((plan["method"], plan["backups_used"]),
+                         ("fill", [str(one) for one in Path("b").glob("*/jobs")]))
         self.repair_as_recommended()
         with self.open() as queue:
             self.assertEqual(queue.result(job_id(1)), "<77>")
@@ -166,6 +169,20 @@ class CompactedQueue(QueueTest):
         zero_snapshots(3, 5)
         self.repair_as_recommended()
         self.assertEqual(set(self.states()), {1, 3, 5, 7})
+
+
+class LostInsertion(QueueTest):
+    def test_a_job_that_is_listed_is_not_also_counted_as_unlisted(self):
+        for version in (1, 2):
+            with self.open(format_version=version) as queue:
+                self.insert(queue, range(1, 6))
+                self.run_job(queue, 2)
+            zero_snapshots(2, 2)
+            self.assertIn("loses 1 ended job.", varve.repair("jobs")["summary"])
+            zero_snapshots(4, 4)
+            self.assertIn("1 ended job; up to 1 unlisted job.", varve.repair("jobs")["summary"])
+            self.assertEqual(self.consequences()["jobs_may_vanish"], 1)
+            shutil.rmtree("jobs")
 
 
 class LostEnd(QueueTest):

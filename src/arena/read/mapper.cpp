@@ -396,7 +396,8 @@ class Mapper {
         map_.lacks_segments = map_.lacks_segments || !map_.store_is_arena || map_.is_final(i);
         damaged("segment-empty", map_.segment_path(segment),
                 "the segment is an empty file; only a backup has its records");
-      } else if (!map_.geometry.is_full_length(segment.file_bytes, map_.is_final(i)) &&
+      } else if (!map_.standalone &&  // whose writer makes short segments
+                 !map_.geometry.is_full_length(segment.file_bytes, map_.is_final(i)) &&
                  !std::exchange(noted_trimmed, map_.store_is_arena)) {
         note("trimmed-copy", map_.segment_path(segment),
              "the segment was trimmed; it is read as if zeros followed");

@@ -78,6 +78,9 @@ void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, 
           ", which undoes any later change to them; a deleted one may return in place of a newer "
           "one",
       Json::Array(damage.from_backup.begin(), damage.from_backup.end()));
+  if (!damage.from_backup.empty()) {
+    report.detail.set("taken_from", damage.backup);
+  }
   const std::uint64_t more = other - std::min(other, damage.entries);
   add("entries_of_other_state", Harm::lost, Bound::at_most, more,
       "the document lacks " + entries_text(more) + " that the file's other state shows");

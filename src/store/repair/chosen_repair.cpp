@@ -12,7 +12,6 @@
 
 #include "base/assert.hpp"
 #include "base/shell_word.hpp"
-#include "base/words.hpp"
 #include "engine/backup/replacement_marks.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/overlay.hpp"
@@ -208,14 +207,11 @@ void adopt_salvage(RepairSubject& store, RepairPlan& plan, const RepairWays& way
   }
   plan.report.backups_used.clear();
   plan.report.backup_time_us.reset();
+  // The copy from which a format has taken jobs or entries, instead of bytes.
+  const Json* const taken_from = plan.trial->report.detail.find("taken_from");
   for (const StoreBackup& backup : store.backups) {
-    // A format that takes jobs or entries instead of bytes names their backup only to people.
-    const auto names_it = [&backup](const Consequence& one) {
-      return base::lists_word("jobs_recovered results_recovered entries_from_backup", one.code) &&
-             one.message.contains(backup.path);
-    };
     if (std::ranges::count(fill.used_copies, backup.path) != 0 ||
-        std::ranges::any_of(way.consequences, names_it)) {
+        (taken_from != nullptr && *taken_from->as_text() == backup.path)) {
       plan.report.method = RepairMethod::fill;
       plan.use_backup(backup);
     }

@@ -214,7 +214,7 @@ Result<RepairReport> repair(std::span<const Format* const> formats, const std::s
   auto report = repair_store(formats, *found, files, path, request);
   if (!report && report.error().reason == k_tenants_reason) {
     if (const auto tenants = tenants_in(*found, files, path, request); !tenants.empty()) {
-      return repair_next_tenant(formats, *found, files, path, tenants, request);
+      report = repair_next_tenant(formats, *found, files, path, tenants, request);
     }
   }
   if (report && was_interrupted && !request.dry_run) {

@@ -104,10 +104,12 @@ void AffectedJobs::add_lost(std::vector<Consequence>& out) {
   if (!lost_records) {
     out.push_back({"jobs_may_vanish", model::Harm::lost, model::Bound::at_least, 0,
                    "an unknown number of accepted jobs may vanish unlisted"});
-  } else if (*lost_records != 0) {
-    out.push_back({"jobs_may_vanish", model::Harm::lost, model::Bound::at_most, *lost_records,
-                   fmt::format("up to {} may vanish unlisted, one for each lost record",
-                               model::count_of(*lost_records, "accepted job"))});
+  } else if (*lost_records > lost_insertions) {
+    const std::uint64_t most = *lost_records - lost_insertions;
+    out.push_back(
+        {"jobs_may_vanish", model::Harm::lost, model::Bound::at_most, most,
+         fmt::format("up to {} may vanish unlisted, one for each {}lost record",
+                     model::count_of(most, "accepted job"), lost_insertions != 0 ? "other " : "")});
   }
 }
 

@@ -28,6 +28,7 @@ class AffectedJobs {
   std::vector<Consequence> consequences(bool holds) &&;
 
   std::optional<std::uint64_t> lost_records = 0;  // unset if their number is unknown
+  std::uint64_t lost_insertions = 0;              // those among them that began a listed job
   std::uint64_t schedules = 0;                    // that may go back
 
  private:

@@ -41,6 +41,9 @@ void tell_backup_jobs(const BackupJobs& backup, bool are_taken, AffectedJobs& af
   if (affected.lost_records) {
     *affected.lost_records -= std::min(*affected.lost_records, backup.lost_records);
   }
+  if (are_taken) {
+    report.detail.set("taken_from", backup.from);
+  }
   if (const std::uint64_t count = recovered.size(); count != 0) {
     model::add_consequence(
         report,
@@ -229,9 +232,15 @@ AffectedJobs SalvageImpact::find_affected(const JobTable& jobs, bool doubts_all,
       holds[job.id] = job.inserted_at;
     }
   }
+  // With a lost snapshot, a backup may already account for a job's first record.
+  const bool counts_insertions =
+      (!snapshot_.v2 || snapshot_.v2->manifest) && (backup_ == nullptr || backup_->jobs.empty());
   for (const auto& [id, trace] : traces_) {
     if (trace.left_out && jobs.find(id) == nullptr && !is_from_backup(id)) {
       affected.add(JobFate::vanishes, id, *trace.left_out, trace.worker);
+      if (counts_insertions && trace.worker.empty()) {  // only its first record names the worker
+        ++affected.lost_insertions;
+      }
     }
   }
   affected.lost_records = is_end_lost_ ? std::nullopt : std::optional(lost_records_);
@@ -276,7 +285,9 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
   for (Consequence& one : std::move(affected).consequences(holds_jobs_)) {
     model::add_consequence(report, std::move(one));
   }
-  if (is_end_doubtful_ && !doubts_all) {
+  // Unless held jobs show the doubt, a cut queue would pass for one that has lost nothing.
+  const bool hides_cut = !is_end_lost_ && report.missing_bytes() != 0 && !(holds_jobs_ && may_hold);
+  if (is_end_doubtful_ && (!doubts_all || hides_cut)) {
     model::add_consequence(
         report,
         {"end_unfinished", Harm::none, Bound::at_least, 0,

@@ -111,7 +111,8 @@ std::string next_step(const Session& session, const Error& error, const std::str
       !session.has("url") && !session.has("follow") && error.reason != model::k_hole_reason) {
     return "--partial folds what is intact";
   }
-  if (lists_word(k_with_own_remedy, error.reason)) {
+  if (lists_word(k_with_own_remedy, error.reason) ||
+      (verb.name == "restore" && error.reason == "backup-unverified")) {
     return {};
   }
   if (error.code == ErrorCode::torn && verb.name == "job" &&
@@ -124,9 +125,10 @@ std::string next_step(const Session& session, const Error& error, const std::str
     if (std::string other = other_reading_remedy(session, store); !other.empty()) {
       return other;
     }
-    return fmt::format("{} lists the faults, and {} shows what can be recovered; {}",
+    // The operand of a restore is a backup, which `repair` refuses.
+    return fmt::format("{} lists the faults, and {} shows what can be recovered{}",
                        command_on(session, "verify", store), command_on(session, "salvage", store),
-                       advice_to_repair(session, store));
+                       verb.name == "restore" ? "" : "; " + advice_to_repair(session, store));
   }
   if (verb.name == "job" && lacks_pointer(session, error, store)) {
     return command_on(session, "verify", store) + " names the repair";

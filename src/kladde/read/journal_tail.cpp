@@ -35,6 +35,17 @@ Result<bool> JournalTail::advance(const io::File& file, LoadRequest request,
   if (!governing) {
     return false;
   }
+  // A writer that damage has set back can reach our count again, with other records.
+  const auto lacks_records = [&](unsigned index) {
+    if (!slots[index].valid() || slots[index].header.epoch <= slot_.header.epoch) {
+      return false;
+    }
+    const RecordCount folded = decode_record_count(slots[index], page(index));
+    return folded.since_epoch == count_.since_epoch && folded.records < count_.records;
+  };
+  if (lacks_records(1 - *governing)) {
+    return false;
+  }
   const auto enter = [&](unsigned index) {
     const Header& next = slots[index].header;
     if (!slots[index].valid() || next.epoch <= slot_.header.epoch ||

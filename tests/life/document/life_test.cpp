@@ -4,6 +4,7 @@
 //
 // The format cannot keep the rules everywhere (docs/safety/verify.md):
 // - Damage to the journal can look like its end, so the changes after it may go without a word.
+//   A reader that has them does not read them again, and may keep its value until the next flush.
 // - If the writer then overtakes the last backup before the next one is made, pruning cannot know.
 //   Nor can it if a repair's original is deleted and the document is purged before that backup.
 // - A salvage counts epochs from the start. If a purge follows while a backup has a later epoch,
@@ -484,6 +485,14 @@ TEST(LifeOfADocument, KeepsTheRules) { run_lives(document_plan()); }
 
 TEST(RareDocumentLife, ASalvageRecoversALostHeaderAfterAWriterHasReusedItsPages) {
   run_life(document_plan(), 1829, "salvaged what the writer had passed over");
+}
+
+TEST(RareDocumentLife, AReaderNoticesAWriterThatWentBackAndReachedItsCountAgain) {
+  run_life(document_plan(), 25400000, "went back", true);
+}
+
+TEST(RareDocumentLife, AReaderKeepsLostChangesOnlyUntilAFlush) {
+  run_life(document_plan(), 25400127, "reader keeps what the journal has lost");
 }
 
 TEST(RareDocumentLife, AnErasureThatASalvageRecoversIsNoLoss) {

@@ -279,6 +279,11 @@ class DocumentUsers : public ProductLife {
     if (possible_ != std::vector{value}) {
       nightly_->note_loss();
     }
+    if (is_replaced) {
+      overread_.reset();
+    } else if (reader_ && journal_hit_ && !is_among(value, possible_)) {
+      overread_ = {epoch_at(k_shop), must(reader_->root().get())};
+    }
     is_replaced_ = is_replaced_ || is_replaced;
     is_quiet_ = is_quiet_ && !is_replaced && is_among(value, possible_);
     possible_ = undurable_ = {value};
@@ -313,6 +318,9 @@ class DocumentUsers : public ProductLife {
                "the reader failed: " + done.error().text());
     if (reader_) {
       const Shop value = must(reader_->root().get());
+      if (overread_ && overread_->second == value && overread_->first == epoch_at(k_shop)) {
+        return note("reader keeps what the journal has lost");
+      }
       VARVE_RULE(one_meaning, is_among(value, done && !is_damaged() ? possible_ : past_),
                  "the reader has another value than the writer");
     }
@@ -334,6 +342,9 @@ class DocumentUsers : public ProductLife {
   // unless a later change is durable.
   std::vector<Shop> hidden_;
   Shop shown_instead_;
+
+  // The epoch whose journal has lost changes, and the value that the reader had by then.
+  std::optional<std::pair<std::uint64_t, Shop>> overread_;
 
   bool journal_hit_ = false;
   bool is_replaced_ = false;  // since the last verified backup

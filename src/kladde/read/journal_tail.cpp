@@ -69,6 +69,22 @@ Result<bool> JournalTail::advance(const io::File& file, LoadRequest request,
   world.file_bytes = identity.size_bytes;
   world.page_count = std::min(identity.size_bytes / k_page_bytes, k_max_pages);
   request.threads = 1;
+  // The same can happen within our epoch. Its journal then has our count, but not our last
+  // transaction. A journal that a flush has merely reused has neither.
+  if (const unsigned older = 1 - *governing;
+      slots[older].valid() && slots[older].header.epoch == slot_.header.epoch) {
+    VARVE_ASSIGN(const bool is_kept, is_in(file));
+    if (!is_kept) {
+      world.header = slot_.header;
+      FindingList ignored(0);
+      VARVE_ASSIGN(const Journal folded,
+                   read_journal(file, world, request, Policy::report(ignored), {}));
+      if (decode_record_count(slots[older], page(older)).records + folded.records >=
+          count_.records) {
+        return false;
+      }
+    }
+  }
   enter(*governing);
   do {
     world.header = slot_.header;

@@ -489,6 +489,7 @@ TEST(RareDocumentLife, ASalvageRecoversALostHeaderAfterAWriterHasReusedItsPages)
 
 TEST(RareDocumentLife, AReaderNoticesAWriterThatWentBackAndReachedItsCountAgain) {
   run_life(document_plan(), 25400000, "went back", true);
+  run_life(document_plan(), 25500095, "went back", true);
 }
 
 TEST(RareDocumentLife, AReaderKeepsLostChangesOnlyUntilAFlush) {

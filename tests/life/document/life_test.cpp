@@ -9,6 +9,8 @@
 //   Nor can it if a repair's original is deleted and the document is purged before that backup.
 // - A salvage counts epochs from the start. If a purge follows while a backup has a later epoch,
 //   the file looks like an older copy that was put in its place, so pruning keeps that backup.
+//   So it does if the purge comes first and the salvage corrects a header, because a writer that
+//   missed this header may have reused its journal without a trace.
 // - A writer repeats the flush of a lost header. If that comes out with other pages, it looks like
 //   another history, so pruning keeps the backup that has the first one.
 #include <gtest/gtest.h>
@@ -158,7 +160,7 @@ class DocumentLife final : public DocumentUsers {
     if (!listed.empty() && listed.front().verified && !backups_.contains(listed.front().name)) {
       const std::string copy = k_nightly + ('/' + listed.front().name) + k_shop;
       inspect(copy);
-      is_replaced_ = false;
+      is_replaced_ = is_purged_ = false;
       backups_[listed.front().name] = must(value_at(copy)).payloads();
     }
     VARVE_RULE(
@@ -302,6 +304,13 @@ class DocumentLife final : public DocumentUsers {
   }
 
   void end_damage() {
+    const auto is_in_header = [](const Damage& one) {
+      return one.kind == DamageKind::flipped_bit && one.begin < kladde::k_slot_count * k_page;
+    };
+    if (is_purged_ && is_replaced_ && std::ranges::any_of(damages_, is_in_header)) {
+      note("corrected a header after a purge");
+      nightly_->note_loss();
+    }
     for (const std::string& name : disk.paths("/")) {
       if (name.starts_with("shop.") &&
           std::ranges::count(name, '/') == (name.ends_with('/') ? 1 : 0)) {
@@ -494,6 +503,10 @@ TEST(RareDocumentLife, AReaderNoticesAWriterThatWentBackAndReachedItsCountAgain)
 
 TEST(RareDocumentLife, AReaderKeepsLostChangesOnlyUntilAFlush) {
   run_life(document_plan(), 25400127, "reader keeps what the journal has lost");
+}
+
+TEST(RareDocumentLife, ACorrectedHeaderAfterAPurgeLeavesADoubt) {
+  run_life(document_plan(), 25500105, "corrected a header after a purge");
 }
 
 TEST(RareDocumentLife, AnErasureThatASalvageRecoversIsNoLoss) {

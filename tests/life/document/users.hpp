@@ -206,6 +206,7 @@ class DocumentUsers : public ProductLife {
     unless_overtaken_.clear();
     if (call == &ShopDocument::purge) {
       unless_purged_.clear();
+      is_purged_ = true;
     }
   }
 
@@ -348,6 +349,7 @@ class DocumentUsers : public ProductLife {
 
   bool journal_hit_ = false;
   bool is_replaced_ = false;  // since the last verified backup
+  bool is_purged_ = false;    // likewise
 
   std::map<std::string, std::set<std::string>> backups_;  // the payloads of the verified ones
   std::set<std::string> owed_;              // lost by the store, and so never to be pruned

@@ -116,6 +116,15 @@ TEST_F(PruningAfterAFill, ACompactionIsNoLoss) {
   EXPECT_FALSE(feed.exists(before));
 }
 
+TEST_F(PruningAfterAFill, NorIsOneWithinAnOutdatedGap) {
+  feed.delete_post(2);
+  compact();
+  feed.put("varve-gaps.jsonl",
+           model::Gap{1, 4, 0, INT64_MAX / 2, "too old", "http://host"}.json().text() + '\n');
+  feed.night();
+  EXPECT_FALSE(feed.exists(before));
+}
+
 TEST_F(PruningAfterAFill, ARowThatNothingSupersedesIsNotExplained) {
   feed.delete_post(2);
   compact();

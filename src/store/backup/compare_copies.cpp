@@ -140,6 +140,7 @@ class CopyComparison {
   Result<bool> has_new_gap(std::uint64_t last) const {
     VARVE_ASSIGN(const auto known, model::list_gaps(before_));
     VARVE_ASSIGN(const auto gaps, model::list_gaps(after_));
+    bool has_outdated_gap = false;
     for (const model::LogGap& gap : gaps) {
       // A recorder lists what it could not fetch again, but under its source's numbers.
       const model::Gap range =
@@ -149,11 +150,34 @@ class CopyComparison {
               : model::Gap{gap.first, std::min(gap.last.value_or(last), last)};
       const bool is_new = range.first <= last && std::ranges::count(known, gap) == 0 &&
                           (!range.since_us || range.since_us < range.until_us);
-      if (const Result<bool> fewer = is_new ? has_fewer(range) : false; fewer.value_or(true)) {
-        return fewer;
+      if (!is_new) {
+        continue;
       }
+      VARVE_ASSIGN(const bool fewer, has_fewer(range));
+      if (!fewer) {
+        continue;
+      }
+      VARVE_ASSIGN(const bool is_outdated, has_records_of_its_time(range));
+      if (!is_outdated) {
+        return true;
+      }
+      has_outdated_gap = true;
     }
-    return false;
+    // Only a proof that a compaction or retention has removed the others overrules the list.
+    return has_outdated_gap &&
+           by_every_record(last).value_or(Succession::lost) != Succession::contained;
+  }
+
+  // A recorder's gap can be listed although a later run got its events, as after a restore.
+  Result<bool> has_records_of_its_time(const model::Gap& range) const {
+    if (!range.since_us) {
+      return false;
+    }
+    ScanRequest request;
+    request.predicate = {range.first, range.last, range.since_us, range.until_us, {}};
+    request.limit = 1;
+    VARVE_ASSIGN(const ScanSummary found, count(after_, request));
+    return found.rows != 0;
   }
 
   // Such a gap is a damaged line of the list, which may have named the earlier copy's end.

@@ -110,6 +110,22 @@ bool has_closed_segment(const Cursor& cursor, const LogExtent& extent) {
                                 (!cursor.segment_complete || closed->last <= cursor.last)));
 }
 
+// Whether the cursor's record now has a lower number, as in a recording that was restored and has
+// caught up. A higher one proves nothing, since a compaction keeps the last of two equal records.
+Result<bool> has_moved_back(const Cursor& cursor, const LogExtent& extent, const CursorMaker& maker,
+                            StoreView& view, ScanRequest request) {
+  if (!cursor.fingerprint || !cursor.time_us || cursor.time_us == INT64_MAX) {
+    return false;
+  }
+  request.predicate = {{}, cursor.last, cursor.time_us, *cursor.time_us + 1, {}};
+  request.reverse = true;
+  request.limit = 1;
+  RowFinder finder(maker, extent, [](std::uint64_t) { return true; });
+  FindingList ignored(0);  // the reader has passed these records
+  VARVE_TRY(view.scan(request, finder, ignored));
+  return finder.found && finder.found->fingerprint == cursor.fingerprint;
+}
+
 // The answer for a cursor whose record is absent, or is another one.
 Result<Continuity> without_record(Answer kind, std::uint64_t last, std::string_view how,
                                   const LogExtent& extent, StoreView& view) {
@@ -311,6 +327,12 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
     found.last = format.descriptor().log.sparse
                      ? witness_of_absent(last, cursor.time_us, extent, cursor.segment)
                      : Witness::differs;
+    if (found.last == Witness::gone) {
+      VARVE_ASSIGN(const bool has_moved, has_moved_back(cursor, extent, maker, view, request));
+      if (has_moved) {
+        return without_record(Answer::went_back, last, "has another number", extent, view);
+      }
+    }
   }
   if (!is_there && found.last == Witness::differs) {
     VARVE_ASSIGN(const auto newest, cursor_up_to(UINT64_MAX, extent, format, view));

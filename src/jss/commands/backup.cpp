@@ -72,13 +72,25 @@ bool is_segment_path(const std::string& path) {
          model::kind_of(k_entries, path) == model::EntryKind::log;
 }
 
+// Whether the file is the next version of a segment or a note, which was never published.
+bool is_unpublished_file(const model::TreeEntry& entry) {
+  if (!entry.is_file() || !entry.path.ends_with(k_temporary_suffix)) {
+    return false;
+  }
+  if (is_temporary_name(entry.name)) {
+    return model::kind_of(k_entries, entry.path) == model::EntryKind::temporary;
+  }
+  const model::EntryRule* const note = model::rule_for(
+      k_entries, entry.path.substr(0, entry.path.size() - k_temporary_suffix.size()));
+  return note != nullptr && model::is_worth_keeping(note->role);
+}
+
 model::Treatment backup_treatment(const model::TreeEntry& entry) {
   using model::Treatment;
   if (model::kind_of(k_entries, entry.path) == model::EntryKind::cache) {
     return {Treatment::leave, "cache"};
   }
-  if (entry.is_file() && is_temporary_name(entry.name) &&
-      model::kind_of(k_entries, entry.path) == model::EntryKind::temporary) {
+  if (is_unpublished_file(entry)) {
     return {Treatment::leave, "temporary"};
   }
   return {entry.is_file() && is_segment_path(entry.path) ? Treatment::handled : Treatment::foreign};

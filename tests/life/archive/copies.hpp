@@ -82,6 +82,9 @@ class KeptTable {
     reached_.clear();
     passed_.clear();
   }
+  // What such a command has left of the later changes is undone when the reader meets their
+  // predecessors again. INT64_MAX once it has caught up.
+  void allow_return_after(std::int64_t time_us) { settled_us_ = time_us; }
   void pass(const ArchiveRows& rows, std::uint64_t after, std::uint64_t last) {
     for (auto row = rows.upper_bound(after); row != rows.end() && row->first <= last; ++row) {
       passed_.push_back(row->second);
@@ -124,7 +127,9 @@ class KeptTable {
       VARVE_RULE(told_beforehand, from(had) < versions.size(), what("although it had", had));
       std::size_t& reached = reached_[subject];
       VARVE_RULE(model, from(reached) < versions.size(), what("although it has passed", reached));
-      reached = from(reached);
+      if (versions[from(reached)].time_us <= settled_us_) {
+        reached = from(reached);
+      }
       const Repositories::Version& latest = versions.back();
       VARVE_RULE(loss_is_told,
                  !is_current || !has_finished || value == latest.value ||
@@ -154,6 +159,7 @@ class KeptTable {
   std::vector<ArchiveRow> passed_;
   std::vector<std::size_t> gaps_before_;  // by event
   std::size_t gaps_ = 0;
+  std::int64_t settled_us_ = INT64_MAX;
   std::int64_t start_us_ = 0;  // retention had removed the earlier rows
 };
 

@@ -148,7 +148,13 @@ void ArchiveLife::back_up() {
   }
   VARVE_RULE(model, done.exit_code <= 1 || during("damage"),
              done.text() + varve({"verify", backups().back()}).text());
-  if (done.exit_code == 0 && is_loss_visible_ && !keep_.age) {
+  // Further damage can turn a loss into a lost end, which the recorder fetches again.
+  const auto is_recorded_again = [this] {
+    const auto is_open = [this](const auto& lost) { return needs_gap(lost.first, lost.second); };
+    return damaged_.size() > 1 && std::ranges::none_of(destroyed_, is_open) &&
+           varve({"verify", k_life_archive}).exit_code == 0;
+  };
+  if (done.exit_code == 0 && is_loss_visible_ && !keep_.age && !is_recorded_again()) {
     // It may have linked an earlier copy of the segment.
     const Printed copied = varve({"cat", backups().back() + "/feed"});
     VARVE_RULE(copy_is_honest,

@@ -126,6 +126,18 @@ TEST(RareArchiveLife, RetentionOutdatesThePlanOfARefetch) {
   run_life(archive_plan({}), 13000166, "retention", true);
 }
 
+TEST(RareArchiveLife, ACompactionHidesNoRenumberingFromAFollower) {
+  run_life(archive_plan({}), 21000088, "follow starts again", true);
+}
+
+TEST(RareArchiveLife, ALossThatBecameTheEndIsRecordedAgain) {
+  run_life(archive_plan({}), 21000097, "missing file", true);
+}
+
+TEST(RareArchiveLife, AnUnreadableStagedNoteStopsNoBackup) {
+  run_life(archive_plan({}), 21000152, "unreadable sector", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

@@ -72,6 +72,11 @@ class LifeDatabase {
       }
       life_.note("guarded reconcile");
     }
+    if (undoes) {
+      undone_until_us_ = std::max(undone_until_us_, time_us_);
+    }
+    seq_ = last;
+    time_us_ = cursor.time_us.value_or(0);
     const std::size_t gaps = run("select 1 from varve_gaps").size();
     for (Table& table : tables_) {
       const bool existed = std::exchange(table.exists, !columns_of(table.name).empty());
@@ -83,11 +88,10 @@ class LifeDatabase {
       } else if (undoes) {
         table.kept.allow_return();
       }
+      table.kept.allow_return_after(time_us_ < undone_until_us_ ? time_us_ : INT64_MAX);
       table.kept.pass(now_.rows, existed ? after : 0, last);
       table.kept.judge(values(table), gaps, has_finished, now_.is_current, done);
     }
-    seq_ = last;
-    time_us_ = cursor.time_us.value_or(0);
     return done;
   }
 
@@ -216,6 +220,7 @@ class LifeDatabase {
   bool has_table_ = false;
   std::uint64_t seq_ = 0;  // of the cursor
   std::int64_t time_us_ = 0;
+  std::int64_t undone_until_us_ = 0;  // a reconcile has announced that
 };
 
 // A reader that cannot repair its table, and so starts again when the archive has gone back.

@@ -49,6 +49,7 @@ class ExportingReader : public LifeReader, protected exports::ExportObserver {
                done.error().error.text());
     return false;
   }
+  bool has_reported_damage() const { return errors_ != 0; }
 
   bool has_finished_ = false;  // the run that met damage did not end in an error
 
@@ -200,7 +201,7 @@ class ClickHouseLoad final : public ExportingReader {
     VARVE_RULE(model, table.needless_query.empty(),
                "a load that has a cursor asks " + table.needless_query);
     if (!outcome) {
-      return oracle.wait_for_repair(got, has_finished_);
+      return oracle.wait_for_repair(got, has_finished_ || has_read_past_damage(table));
     }
     const Outcome& done = *outcome;
     if (!done) {
@@ -226,6 +227,16 @@ class ClickHouseLoad final : public ExportingReader {
   }
 
  private:
+  // A load reports the damage and continues, also if a later gap then stops it.
+  bool has_read_past_damage(const FakeTable& table) const {
+    if (!has_reported_damage() || table.loads.empty()) {
+      return false;
+    }
+    const auto cursor = model::Cursor::parse(table.loads.back().at(2));
+    return cursor && std::ranges::none_of(store_.log.records, [&](const LifeRecord& record) {
+             return store_.hurt().contains(record.id) && record.number >= cursor->last;
+           });
+  }
   std::ptrdiff_t removed() const {
     return store_.format.has_seq()
                ? 0

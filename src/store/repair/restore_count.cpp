@@ -71,8 +71,10 @@ RestoreCount count_dense_records(const SavedNumbers& saved, const SalvageReport&
 }
 
 // An archive's numbers have holes, so this reads the backup between the rows that are kept.
+// Where neither damage nor one of `holes` lies between them, a compaction has dropped the others.
 Result<RestoreCount> count_sparse_records(const SavedNumbers& saved, StoreView& backup,
-                                          const model::SalvageTrial& salvage) {
+                                          const model::SalvageTrial& salvage,
+                                          const std::vector<model::Gap>& holes) {
   const auto add_rows = [&](std::uint64_t first, std::uint64_t end,
                             std::uint64_t& sum) -> Result<void> {
     if (first >= std::min(end, saved.end)) {
@@ -93,11 +95,18 @@ Result<RestoreCount> count_sparse_records(const SavedNumbers& saved, StoreView& 
   RestoreCount count;
   VARVE_TRY(add_rows(saved.first, saved.store_first, count.revived));
   std::uint64_t next = saved.store_first;
+  bool follows_damage = false;
   for (const SalvageRange& range : salvage.report.ranges) {
+    follows_damage = follows_damage || range.fate == Fate::lost || range.fate == Fate::set_aside;
     if (range.fate != Fate::kept || range.records == 0 || !range.first_seq || !range.last_seq) {
       continue;
     }
-    VARVE_TRY(add_rows(next, *range.first_seq, count.regained));
+    const auto lies_between = [next, end = *range.first_seq](const model::Gap& hole) {
+      return hole.overlaps(next, end);
+    };
+    if (std::exchange(follows_damage, false) || std::ranges::any_of(holes, lies_between)) {
+      VARVE_TRY(add_rows(next, *range.first_seq, count.regained));
+    }
     next = std::max(next, *range.last_seq + 1);
     count.undone += std::min(range.records, next - std::min(next, saved.end));
   }
@@ -148,7 +157,7 @@ Result<std::optional<RestoreCount>> count_restored_records(const Format& format,
                            end_of_numbers(format, *store, now).value_or(0)};
   RestoreCount count;
   if (format.descriptor().log.sparse) {
-    VARVE_ASSIGN(count, count_sparse_records(saved, *copy, salvage));
+    VARVE_ASSIGN(count, count_sparse_records(saved, *copy, salvage, now.holes));
   } else {
     count = count_dense_records(saved, salvage.report);
   }

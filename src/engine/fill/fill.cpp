@@ -16,6 +16,7 @@
 #include "model/beyond_salvage.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
+#include "model/gap_list.hpp"
 #include "model/table_options.hpp"
 
 namespace varve::model {
@@ -134,6 +135,11 @@ Result<void> FilledStore::fill_from_all(Accept accept) {
   for (const FillCopy& copy : outcome_.copies) {
     if (taken_.empty() || !survey_.damaged.empty() || !loses_nothing(survey_)) {
       VARVE_TRY(fill_from(copy.store, Accept::proven));
+    } else if (std::ranges::count(survey_.faults, k_recorded_gap, &Finding::code) != 0) {
+      // An older copy may have what an earlier repair lost. What it cannot prove stays given up.
+      std::vector<Offer> declined = std::exchange(declined_, {});
+      VARVE_TRY(fill_from(copy.store, Accept::proven));
+      declined_ = std::move(declined);
     }
   }
   // Only now, so that no guess takes the place of what an older copy proves.

@@ -287,7 +287,11 @@ Result<std::vector<Finding>> missing_ends(Archive& log) {
   if (const std::uint64_t number = members.front().number.value_or(0);
       removed && number > expected && is_recording(log)) {
     VARVE_ASSIGN(const model::LogExtent extent, outer_extent(log));
-    if (!lists_seq(log, extent.first - 1)) {
+    // What a source has skipped accounts for no segment.
+    const auto lists_start = [seq = extent.first - 1](const model::Gap& gap) {
+      return gap.source.empty() && gap.first && gap.overlaps(seq, seq);
+    };
+    if (std::ranges::none_of(log.gaps(), lists_start)) {
       out.push_back(strict_finding(
           Severity::warning, k_missing_start, members.front().name, 0, 0, "segment",
           "earlier segments are missing, and the recorder's --keep has not removed them; unless "

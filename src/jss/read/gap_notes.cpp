@@ -147,7 +147,11 @@ Result<void> record_gap(io::Directory& directory, const model::Gap& gap, std::st
 Result<void> copy_gaps(const io::Directory& from, io::Directory& to, std::string_view segment) {
   VARVE_ASSIGN(const std::string text,
                read_note_file(from, k_gaps_note_name, k_max_gaps_note_bytes));
-  return text.empty() ? Result<void>() : write_note_file(to, k_gaps_note_name, text, segment);
+  // An empty list shows that its gaps were closed, while a missing one counts as lost.
+  if (text.empty() && !from.identity_of(k_gaps_note_name)) {
+    return {};
+  }
+  return write_note_file(to, k_gaps_note_name, text, segment);
 }
 
 void warn_of_gaps(std::span<const model::Gap> recorded,

@@ -138,6 +138,22 @@ TEST(RareArchiveLife, AnUnreadableStagedNoteStopsNoBackup) {
   run_life(archive_plan({}), 21000152, "unreadable sector", true);
 }
 
+TEST(RareArchiveLife, CompactedRowsAreNoReasonForARestore) {
+  run_life(archive_plan({}), 22000123, "repair by fill", true);
+}
+
+TEST(RareArchiveLife, OneFillAlsoClosesAnEarlierGap) {
+  run_life(archive_plan({}), 22000166, "filled row", true);
+}
+
+TEST(RareArchiveLife, ASalvageKeepsAnEmptyListOfGaps) {
+  run_life(archive_plan({}), 22000168, "repair by salvage", true);
+}
+
+TEST(RareArchiveLife, ASourcesGapHidesNoLostStart) {
+  run_life(plan_without_readers(), 23000086, "missing file", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

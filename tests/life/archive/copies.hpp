@@ -86,6 +86,12 @@ class KeptTable {
   // predecessors again. INT64_MAX once it has caught up.
   void allow_return_after(std::int64_t time_us) { settled_us_ = time_us; }
   void pass(const ArchiveRows& rows, std::uint64_t after, std::uint64_t last) {
+    if (last > after && last_row_.seq == after) {
+      excuse_unnoticed_restore(rows);
+    }
+    if (last != after) {
+      last_row_ = rows.contains(last) ? rows.at(last) : ArchiveRow();
+    }
     for (auto row = rows.upper_bound(after); row != rows.end() && row->first <= last; ++row) {
       passed_.push_back(row->second);
     }
@@ -140,6 +146,19 @@ class KeptTable {
   }
 
  private:
+  // Newer events have taken the seqs that the reader had passed, and neither its last row nor the
+  // one that took its seq is left. Times need not ascend, so they are no evidence for the reader.
+  void excuse_unnoticed_restore(const ArchiveRows& rows) {
+    const auto is_witness = [this](const auto& row) {
+      return row.first == last_row_.seq || row.second.identity() == last_row_.identity();
+    };
+    const auto next = rows.upper_bound(last_row_.seq);
+    if (next != rows.begin() && std::prev(next)->second.time_us > last_row_.time_us &&
+        std::ranges::none_of(rows, is_witness)) {
+      start_us_ = std::max(start_us_, std::prev(next)->second.time_us);
+    }
+  }
+
   // To the last version with this value that the row can state.
   void raise(const std::string& subject, const std::string& value, std::int64_t time_us) {
     if (!has(subject)) {
@@ -157,6 +176,7 @@ class KeptTable {
   std::string part_;
   std::map<std::string, std::size_t> reached_;  // the index of a version
   std::vector<ArchiveRow> passed_;
+  ArchiveRow last_row_;
   std::vector<std::size_t> gaps_before_;  // by event
   std::size_t gaps_ = 0;
   std::int64_t settled_us_ = INT64_MAX;

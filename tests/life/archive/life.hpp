@@ -7,6 +7,8 @@
 // - Its last rows are gone without a trace. The recorder fetches them again, or lists a gap.
 // - Its list of gaps is missing or empty, unless a backup lists a gap that it still has.
 // - That list or a note is still valid JSON after it lost lines or a character changed.
+// - A restore has renumbered its rows, and a compaction has dropped both a reader's last row and
+//   the one that took its seq.
 // - A resync was complete, although a gap follows it. The recorder keeps the account's earlier
 //   records then, and calls it incomplete.
 #pragma once

@@ -268,6 +268,17 @@ class SegmentOffers {
     return out;
   }
 
+  // Whether the store's version ends as the copy's does, and starts later only by a listed loss.
+  bool has_salvaged_start(const SegmentVersions& versions) const {
+    const std::uint64_t first = versions.copied.header.min_seq;
+    const std::uint64_t kept = versions.own.header.min_seq;
+    const auto explains_it = [first, kept](const model::Gap& gap) {
+      return is_own_loss(gap) && gap.first <= first && gap.last == kept - 1;
+    };
+    return versions.own_is_intact && versions.copy_is_intact && versions.shares_its_end &&
+           first < kept && std::ranges::any_of(own_.gaps, explains_it);
+  }
+
   // What the copy's own compaction has dropped must have been superseded in the store too, so the
   // history must be shared up to its watermark.
   Result<History> history_of(std::size_t at, const SegmentVersions& versions) const {
@@ -285,7 +296,7 @@ class SegmentOffers {
       }
       const bool overlaps = next.own.state == SegmentState::sealed &&
                             next.own.header.event_count != 0 && next.own.header.min_seq <= reached;
-      if (!next.rows_agree || (i == at + 1 && overlaps)) {
+      if ((!next.rows_agree && !has_salvaged_start(next)) || (i == at + 1 && overlaps)) {
         return History::other;
       }
       if (next.bounds_agree() || next.shares_a_row) {

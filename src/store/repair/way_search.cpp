@@ -38,10 +38,10 @@ std::unexpected<Error> refuse_unknown_verdict(const std::string& path) {
 }
 
 // An archive's damaged note is ignored, and its writer begins a new one. That is safer than the
-// note of what may be another history.
+// note of what may be another history. A missing segment is worth one only for its rows.
 std::ptrdiff_t faults_worth_a_doubt(const model::SalvageSource& source) {
   return std::ranges::count_if(source.faults(), [](const Finding& fault) {
-    return !base::lists_word("damaged-note recorded-gap", fault.code);
+    return !base::lists_word("damaged-note recorded-gap segment-gap", fault.code);
   });
 }
 

@@ -154,6 +154,14 @@ TEST(RareArchiveLife, ASourcesGapHidesNoLostStart) {
   run_life(plan_without_readers(), 23000086, "missing file", true);
 }
 
+TEST(RareArchiveLife, ASalvagedNeighbourIsNoOtherHistory) {
+  run_life(plan_without_readers(), 23, "repair by fill", true);
+}
+
+TEST(RareArchiveLife, NoDoubtfulEmptySegmentIsOffered) {
+  run_life(plan_without_readers(), 47, "repair by salvage", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

@@ -494,12 +494,22 @@ class LifeStore {
       VARVE_RULE(repair_works, salvaged.exit_code <= 2, salvaged.text());
     }
   }
+  // The log's epoch and first number, unless damage hides them.
+  std::optional<std::pair<std::uint64_t, std::uint64_t>> stated_numbering() const {
+    const auto view = format.open(files, path, {});
+    const auto extent = view ? model::read_extent(**view) : std::unexpected(view.error());
+    if (!extent) {
+      return std::nullopt;
+    }
+    return std::pair(extent->epoch, extent->first);
+  }
   void repair() {
     if (!is_damaged()) {
       return;
     }
     close();
     const std::size_t count = present().size();
+    const auto numbering = kind == "kladde" ? stated_numbering() : std::nullopt;
     life.tell("repaired");
     run_a_repair();
     end_damage();
@@ -511,6 +521,10 @@ class LifeStore {
                "the records before the corrupt one are intact");
     if (is_jss()) {
       observe_absent(Fate::lost, damaged_place_);
+    } else if (numbering && numbering == stated_numbering() && left == count) {
+      // The salvage has corrected the byte, so each record keeps its number.
+      epoch_ = epoch();
+      observe_no_more();
     } else if (std::exchange(epoch_, epoch()) != epoch() || kind == "arena" ||
                count != log.records.size()) {
       rewritten(false);  // a new kladde file forgets the folded records, even in an equal epoch

@@ -207,6 +207,13 @@ Result<std::optional<std::set<std::uint64_t>>> add_later_blocks(const model::Fil
   return all;
 }
 
+// Whether a header that cannot be verified shows the copy's start, and a later end in both seq and
+// time. Damage does not do that, but a restore does, if the segment then grows further.
+bool is_sealed_later(const Header& own, const Header& copied) {
+  return own.min_seq == copied.min_seq && own.min_witnessed_at == copied.min_witnessed_at &&
+         own.max_seq > copied.max_seq && own.max_witnessed_at > copied.max_witnessed_at;
+}
+
 }  // namespace
 
 Result<SegmentHead> head_in(FileWindow& file) {
@@ -276,6 +283,9 @@ Result<SegmentVersions> compare_versions(const model::FillWork& work, const mode
       std::ranges::none_of(work.survey.report->ranges, [&](const SalvageRange& range) {
         return range.file == log.file && range.fate == Fate::lost;
       });
+  if (sealed && is_sealed_later(out.own.header, out.copied.header)) {
+    out.rows_agree = false;
+  }
   out.rows_agree =
       out.rows_agree &&
       (!own_bounds_hold || !sealed ||

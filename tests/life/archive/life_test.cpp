@@ -162,6 +162,10 @@ TEST(RareArchiveLife, NoDoubtfulEmptySegmentIsOffered) {
   run_life(plan_without_readers(), 47, "repair by salvage", true);
 }
 
+TEST(RareArchiveLife, AShorterSegmentOfAnotherHistoryFillsNoCutOne) {
+  run_life(archive_plan({}), 24000127, "shortened file", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

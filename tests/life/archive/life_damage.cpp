@@ -97,7 +97,11 @@ void ArchiveLife::after_damage_to_gaps() {
                !std::ranges::all_of(lines_of(std::string(base::as_text(bytes))), is_valid));
   if (is_garbled) {
     const Printed verified = varve({"verify", k_life_archive});
-    VARVE_RULE(loss_is_told, verified.says(k_gap_list), verified.text());
+    // Without any segment, the directory is no archive, and `verify` must fail on that.
+    const auto is_segment = [](const std::string& name) { return name.starts_with("seg_"); };
+    const bool has_segment = std::ranges::any_of(disk.paths(k_life_archive), is_segment);
+    VARVE_RULE(loss_is_told, has_segment ? verified.says(k_gap_list) : verified.exit_code != 0,
+               verified.text());
   } else {
     now_.truth.unlisted_until_us = environment.now_us();
   }

@@ -261,18 +261,15 @@ std::string next_steps(const Session& session, const Format& format, const Verif
   if (steps.empty() && advice.empty()) {
     return repair;
   }
-  std::string out;
+  std::string out = repair + session.style().bold("next") + '\n';
   if (has_finding(findings, model::k_unreadable_code)) {
     steps.clear();
     suggest("salvage --skip-unreadable", "", "dry run: treat the unreadable sectors as lost");
     advice.clear();
-    out = terminal::wrap_words(
-              "Check the disk first (dmesg, smartctl). If it is failing, copy it with "
-              "ddrescue, and repair the copy.",
-              session.width(), 0) +
-          '\n';
+    out += advice_lines(session,
+                        "Check the disk first (dmesg, smartctl). If it is failing, copy it with "
+                        "ddrescue, and repair the copy.");
   }
-  out += repair + session.style().bold(repair.empty() ? "next" : "or, by hand") + '\n';
   if (report.verdict == Verdict::damaged && may_salvage_help(findings) &&
       !serve::is_remote(report.path)) {
     out += fill_advice(session);

@@ -36,7 +36,7 @@ TEST(CommandTable, EveryVerbHasASummaryAnExampleAndHelpThatBeginsWithIt) {
 
 TEST(CommandTable, HelpFollowsTheUsersTasks) {
   EXPECT_THAT(run_fake({"--help"}).out,
-              testing::ContainsRegex("Bluesky feed\n  record .*job queue\n  job .*document\n  init "
+              testing::ContainsRegex("Bluesky feed\n  feed .*job queue\n  job .*document\n  init "
                                      ".*About varve\n  help [^\n]*\n[^\n]*\n[^\n]*\n\n"));
   for (const std::string& action : cli::split_words(cli::find_command("job")->actions)) {
     const std::string help = run_fake({"job", action, "--help"}).out;

@@ -50,8 +50,10 @@ void HistoryKeeper::Job::fetch() {
       folded = diff.fold_recorded(stop);
     }
     outcome = folded ? download->run() : std::unexpected(folded.error());
-    if (const auto compared = outcome ? diff.compare(*outcome, stop) : Result<void>(); !compared) {
-      outcome = std::unexpected(compared.error());
+    if (outcome) {
+      if (const auto compared = diff.compare(*outcome, stop); !compared) {
+        outcome = std::unexpected(compared.error());
+      }
     }
   } catch (const std::bad_alloc&) {
     outcome = fail_errno(ENOMEM, "record", host);

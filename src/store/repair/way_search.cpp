@@ -376,7 +376,10 @@ class WaySearch {
         has_code(plan_.report.consequences, "jobs_may_run_again")) {
       return fail(ErrorCode::damaged, "repair", "the jobs that could run again cannot be held");
     }
-    return store_.held && plan_.trial ? store_.held->check(*plan_.trial) : Result<void>();
+    if (store_.held && plan_.trial) {
+      return store_.held->check(*plan_.trial);
+    }
+    return {};
   }
 
   // The last resort, since a restore or a document's salvage parts a store from its own backups.

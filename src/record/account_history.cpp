@@ -181,12 +181,17 @@ Result<bool> AccountHistory::has_taken(const RepairOrder& order) const {
   return !keys.empty() && std::ranges::includes(missing_.order, keys);
 }
 
-Result<bool> AccountHistory::close_order() {
+Result<bool> AccountHistory::close_order(const RepairOrder& order) {
   if (std::ranges::any_of(missing_.accounts,
                           [](const auto& one) { return one.second.keeps_gap_open; })) {
     return false;
   }
-  missing_.order.clear();
+  VARVE_ASSIGN(const auto keys, keys_of(order));
+  // After a start, the reader may have yet to order the rest of what these listings were for.
+  const bool awaits_reader = order.unread.empty() && keys.size() < missing_.order.size();
+  if (!awaits_reader) {
+    missing_.order.clear();
+  }
   is_unsaved_ = true;
   VARVE_TRY(save());
   return true;

@@ -53,7 +53,7 @@ class AccountHistory {
   // Whether add() has had this order, also in an earlier run, and nothing was lost since.
   Result<bool> has_taken(const RepairOrder& order) const;
   // Returns whether the order needs no more accounts, and then forgets it.
-  Result<bool> close_order();
+  Result<bool> close_order(const RepairOrder& order);
   // The reader of the orders, if it may have records that the archive lacks; otherwise null.
   Result<RepairOrders*> reader_to_compare(bool has_missed_rows) const;
 

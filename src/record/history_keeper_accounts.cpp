@@ -112,7 +112,7 @@ Flow<> HistoryKeeper::retry_search(const RecordHost& host, Error error) {
 }
 
 Result<void> HistoryKeeper::finish_listed_order() {
-  VARVE_ASSIGN(const bool is_complete, accounts_->close_order());
+  VARVE_ASSIGN(const bool is_complete, accounts_->close_order(order_));
   RepairResult result = *unfilled_;
   if (is_complete) {
     result.complete_since_us = INT64_MIN;

@@ -149,6 +149,7 @@ class History(RecordTest):
         feed.stop()
         self.assertNotIn("asking the servers", feed.output())
         self.bob.server.hook = lambda _: None
+        start_before_the_database("(?s)(?=.*cannot supply).*fetched the history").stop()
         self.history()
         self.assertEqual(self.posts(), "bcdex")
         self.assertEqual(self.sql("select count(*) from varve_gaps"), [0])

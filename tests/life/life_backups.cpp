@@ -95,6 +95,12 @@ std::optional<Damage> LifeBackups::watch(const std::string& path,
   return done;
 }
 
+void LifeBackups::note_rewrite() {
+  if (std::exchange(seen_damaged_, std::nullopt)) {
+    note_loss();
+  }
+}
+
 void LifeBackups::end_damage() {
   const auto now = life_.disk.identity_of(store_);
   if (const auto then = std::exchange(seen_damaged_, std::nullopt);

@@ -49,6 +49,8 @@ class LifeBackups {
   // Runs `harm`, which damages the file at `path` unless it returns nullopt.
   std::optional<Damage> watch(const std::string& path,
                               const std::function<std::optional<Damage>()>& harm);
+  // The store's writer has replaced its file, which ends any damage without a repair.
+  void note_rewrite();
   // The operator has finished. It is a loss if a damaged side file is not as it was.
   void end_damage();
 

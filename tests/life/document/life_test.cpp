@@ -13,6 +13,8 @@
 //   missed this header may have reused its journal without a trace.
 // - A writer repeats the flush of a lost header. If that comes out with other pages, it looks like
 //   another history, so pruning keeps the backup that has the first one.
+// - A damaged header can look like a torn write, so its backup verifies and shows an older value.
+//   Pruning then keeps the backup before it, also after a salvage has recovered the newer value.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -159,7 +161,10 @@ class DocumentLife final : public DocumentUsers {
     const auto listed = list_backups();
     if (!listed.empty() && listed.front().verified && !backups_.contains(listed.front().name)) {
       const std::string copy = k_nightly + ('/' + listed.front().name) + k_shop;
-      inspect(copy);
+      if (!inspect(copy) && !is_among(must(value_at(copy)), possible_)) {
+        note("backup shows an older value");
+        nightly_->note_loss();
+      }
       is_replaced_ = is_purged_ = false;
       backups_[listed.front().name] = must(value_at(copy)).payloads();
     }
@@ -507,6 +512,14 @@ TEST(RareDocumentLife, AReaderKeepsLostChangesOnlyUntilAFlush) {
 
 TEST(RareDocumentLife, ACorrectedHeaderAfterAPurgeLeavesADoubt) {
   run_life(document_plan(), 25500105, "corrected a header after a purge");
+}
+
+TEST(RareDocumentLife, ABackupThatShowsAnOlderValueLeavesADoubt) {
+  run_life(document_plan(), 31000084, "backup shows an older value", true);
+}
+
+TEST(RareDocumentLife, APurgeThatEndsDamageLeavesADoubt) {
+  run_life(document_plan(), 31000104, "purge during damage");
 }
 
 TEST(RareDocumentLife, AnErasureThatASalvageRecoversIsNoLoss) {

@@ -197,6 +197,7 @@ class DocumentUsers : public ProductLife {
     if (call == &ShopDocument::purge && looks_like_an_older_copy()) {
       nightly_->note_loss();
     }
+    const std::uint64_t inode = disk.identity_of(k_shop).value_or(io::FileIdentity()).inode;
     if (const auto done = (*writer_.*call)(); !done) {
       expect_reason_for(done.error());
       writer_.reset();
@@ -207,6 +208,9 @@ class DocumentUsers : public ProductLife {
     if (call == &ShopDocument::purge) {
       unless_purged_.clear();
       is_purged_ = true;
+      if (disk.identity_of(k_shop).value_or(io::FileIdentity()).inode != inode) {
+        nightly_->note_rewrite();
+      }
     }
   }
 

@@ -203,6 +203,20 @@ TEST(LosslessRepairOfAQueue, ACutEndIsNone) {
   EXPECT_FALSE(queue.exists(queue.k_note));
 }
 
+TEST(LosslessRepairOfALog, CountsAsALossOnceItsNoteIsWithdrawn) {
+  BackedUpStore store("log");
+  const auto marks = [&] {
+    return done(model::read_marks(store.format.descriptor().entries, store.disk, store.k_path));
+  };
+  const model::ReplacementMarks before = marks();
+  const std::string kept = std::string(store.k_path) + ".before-salvage-20240101T000000Z";
+  done(store.disk.add_directory(kept));
+  done(model::note_lossless_repair(store.disk, store.k_path, kept, before));
+  EXPECT_FALSE(model::replacements_between(before, marks()).may_have_lost_records());
+  done(model::withdraw_lossless_note(store.disk, store.k_path));
+  EXPECT_TRUE(model::replacements_between(before, marks()).may_have_lost_records());
+}
+
 // A mount point keeps its creation time, so only the originals inside it show a repair.
 TEST(LosslessRepairInAMountPoint, IsNotedInsideAndExcusesNoLaterOne) {
   for (const char* const kind : {"log", "tay2", "jss"}) {

@@ -242,6 +242,19 @@ Result<void> note_lossless_repair(io::FileSystem& files, const std::string& stor
       note_of_repair(birth_at(files, store), original, before));
 }
 
+Result<void> withdraw_lossless_note(io::FileSystem& files, const std::string& store) {
+  for (const std::string& path :
+       {history_pending(store), history_beside(store), history_inside(store)}) {
+    if (read_history_note(files, path)) {
+      const io::SplitPath place = io::split_path(path);
+      VARVE_ASSIGN(const auto home, files.open_directory(place.parent));
+      VARVE_TRY(home->remove_file(place.name));
+      VARVE_TRY(home->sync());
+    }
+  }
+  return {};
+}
+
 std::vector<std::string> read_checked_note(io::FileSystem& files, const std::string& path) {
   const auto identity = files.identity_of(path);
   if (!identity || identity->type != io::FileType::regular) {

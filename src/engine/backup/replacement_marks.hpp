@@ -69,6 +69,9 @@ Result<bool> settle_pending_note(io::FileSystem& files, const std::string& store
 Result<void> note_lossless_repair(io::FileSystem& files, const std::string& store,
                                   const std::string& kept, const ReplacementMarks& before);
 
+// Takes step 2 back, if the repair turns out to have lost records. Durable on success.
+Result<void> withdraw_lossless_note(io::FileSystem& files, const std::string& store);
+
 // A note about a store is one line of words and their CRC-32. Reading gives the words, or none if
 // the note is missing or damaged. Writing is durable, and gives the note the store's owner.
 std::vector<std::string> read_checked_note(io::FileSystem& files, const std::string& path);

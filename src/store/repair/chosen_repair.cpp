@@ -13,8 +13,10 @@
 #include "base/assert.hpp"
 #include "base/shell_word.hpp"
 #include "engine/backup/replacement_marks.hpp"
+#include "engine/backup/side_files.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/overlay.hpp"
+#include "io/join.hpp"
 #include "model/descriptor.hpp"
 #include "store/backup/compare_copies.hpp"
 #include "store/backup/placement.hpp"
@@ -92,6 +94,33 @@ void plan_for_other_files(const RepairSubject& store, RepairPlan& plan) {
                    "the disk cannot read a part of " + model::count_of(found.size(), "file") +
                        " outside the log, such as " + found.front(),
                    {found.begin(), found.end()}});
+  }
+}
+
+// A backup that cannot be restored may be the only one with the settings that the store has lost.
+void plan_settings_after_restore(const RepairSubject& store, RepairPlan& plan) {
+  if (plan.report.method != RepairMethod::restore) {
+    return;
+  }
+  const auto is_lost = [&](const std::string& file) {
+    return !store.files.identity_of(io::join(store.path, file)) &&
+           !store.files.identity_of(io::join(plan.report.backups_used.front(), file));
+  };
+  for (const StoreBackup& backup : store.backups) {
+    const auto saved = model::list_side_files(store.format, store.files, backup.path);
+    if (!saved) {
+      continue;
+    }
+    for (const auto& [file, found] : *saved) {
+      if (found.rule->role == model::SideRole::intent && found.must_remain() && found.bytes != 0 &&
+          is_lost(file)) {
+        plan.add_harm({"policy_changes", Harm::changed, Bound::at_least, 0,
+                       fmt::format("{} may be taken from {}; {}", file, backup.path,
+                                   model::effect_of_older_copy(*found.rule, file))});
+        plan.fills_settings = true;
+        return;
+      }
+    }
   }
 }
 
@@ -292,6 +321,7 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
 Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan) {
   plan_rewinds(store, plan);
   plan_for_other_files(store, plan);
+  plan_settings_after_restore(store, plan);
   VARVE_TRY(check_for_removals(store, plan));
   std::ranges::move(plan.passed_over, std::back_inserter(plan.report.consequences));
   return {};

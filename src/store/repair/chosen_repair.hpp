@@ -18,6 +18,7 @@ struct RepairPlan {
   std::vector<Consequence> passed_over;             // notes on backups, which end the report
   std::vector<model::LostPlace> rewinds;
   std::vector<model::IntentChange> lost_consumers;  // for IntentRules::keep
+  bool fills_settings = false;                      // after the restore, from another backup
   bool only_rewinds = false;
 
   void add_harm(Consequence consequence);

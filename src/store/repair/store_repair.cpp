@@ -35,9 +35,9 @@ bool has_consent(const RepairSubject& store, RepairPlan& plan) {
 // A backup verifies although it ends as after a crash, or has a document's invalid header. The
 // restore has already given up whatever may have followed that end, so no new consent is needed.
 // If this fails, check_result() reports the fault.
-void finish_restored_store(const RepairSubject& store) {
+void finish_restored_store(const RepairSubject& store, bool fills_settings) {
   const auto found = examine_store(store.format, store.files, store.path, store.open, true);
-  if (!found || (found->verdict == Verdict::clean && found->warnings.empty())) {
+  if (!found || (found->verdict == Verdict::clean && found->warnings.empty() && !fills_settings)) {
     return;
   }
   RepairRequest rest = store.request;
@@ -55,9 +55,15 @@ void finish_restored_store(const RepairSubject& store) {
   };
   std::ignore = repair_store(store.formats, store.format, store.files, store.path, rest);
   // The backup may also have a damaged side file, which an older one can supply without harm.
-  if (!found->warnings.empty()) {
+  if (!found->warnings.empty() || fills_settings) {
     rest.backups = store.request.backups;
-    rest.confirm = nullptr;
+    rest.confirm = [fills_settings](const RepairReport& plan) {
+      const auto is_announced = [](const Consequence& one) {
+        return one.harm == Harm::none || one.code == "policy_changes";
+      };
+      return fills_settings && !plan.needs.discard_newer && !plan.needs.unproven &&
+             std::ranges::all_of(plan.consequences, is_announced);
+    };
     std::ignore = repair_store(store.formats, store.format, store.files, store.path, rest);
   }
 }
@@ -89,7 +95,7 @@ Result<void> carry_out(RepairSubject& store, RepairPlan& plan) {
   }
   store.held.reset();
   if (plan.report.method == RepairMethod::restore) {
-    finish_restored_store(store);
+    finish_restored_store(store, plan.fills_settings);
   }
   if (!plan.lost_consumers.empty()) {
     VARVE_ASSIGN(const auto root, store.files.open_directory(store.path));
@@ -124,6 +130,11 @@ Result<void> check_result(const RepairSubject& store, RepairPlan& plan) {
     if (const StoreBackup* const backup = store.backup_with_more_than_store_on(store.files)) {
       plan.report.consequences.insert(plan.report.consequences.begin(),
                                       loss_shown_by(backup->path));
+      // Pruning must keep that backup even after a drop has hidden the loss.
+      if (!plan.report.original.empty() &&
+          !model::withdraw_lossless_note(store.files, store.path)) {
+        plan.report.consequences.front().message += "; rename that backup to keep it";
+      }
     }
   }
   return {};

@@ -87,6 +87,9 @@ class WaySearch {
         return {};
       }
     }
+    if (first && !looks_clean && completes_restored_store(*first)) {
+      salvage_.options.erase(model::k_fill_from_option);  // so that no way takes more
+    }
     RepairWays ways(store_.format, store_.files, store_.path, salvage_, std::move(first),
                     UnfinishedEnd::is_unknown);
     if (looks_clean) {
@@ -152,6 +155,18 @@ class WaySearch {
     return (was_emptied ||
             is_replaced_from_outside(store_.format, store_.files, store_.path, *newest)) &&
            store_.lacks_records_of(*newest, store_.files);
+  }
+
+  // Whether the proven fill repairs everything, and the further records that a backup offers are
+  // those that a restore has given up. A clean store would not get them either.
+  bool completes_restored_store(const model::SalvageTrial& trial) const {
+    if (!trial.source->is_copied_exactly() || !trial.source->faults().empty() ||
+        trial.source->outcome().untaken_records == 0) {
+      return false;
+    }
+    const auto filled = trial.source->filled_files();
+    return filled && is_restored_on_purpose(store_.format, **filled, store_.path, store_.backups,
+                                            store_.open);
   }
 
   // False if every backup is damaged.
@@ -315,8 +330,14 @@ class WaySearch {
       }
       const model::RepairChoice choice = ways.choice();
       const RepairWay& way = ways.all()[choice.index];
+      if (!choice.is_recommended || way.facts.keeps_nothing) {
+        VARVE_ASSIGN(const bool works, restore_other_history());
+        if (works) {
+          return {};
+        }
+      }
       if (!choice.is_recommended) {
-        return restore_other_history(way);
+        return refuse_hopeless(way);
       }
       if (way.kind == RepairWay::Kind::restore) {
         VARVE_ASSIGN(const bool works, adopt_restore(way, *backup++));
@@ -383,18 +404,19 @@ class WaySearch {
   }
 
   // The last resort, since a restore or a document's salvage parts a store from its own backups.
-  Result<void> restore_other_history(const RepairWay& best) {
+  // False if none of those can be restored.
+  Result<bool> restore_other_history() {
     const RepairWay way{.kind = RepairWay::Kind::restore,
                         .facts = {.discards_newer = true, .is_unproven = true}};
-    for (const StoreBackup* const backup : parted_) {
+    for (const StoreBackup* const backup : std::exchange(parted_, {})) {
       VARVE_ASSIGN(const bool works, adopt_backup(store_, plan_, way, *backup));
       if (works) {
         std::erase_if(plan_.passed_over,
                       [](const Consequence& one) { return one.code == "backup_unrelated"; });
-        return {};
+        return true;
       }
     }
-    return refuse_hopeless(best);
+    return false;
   }
 
   std::unexpected<Error> refuse_hopeless(const RepairWay& way) const {

@@ -219,8 +219,12 @@ class QueueLife final : public FaultyQueue {
     told.is_of_repair = true;
     told.claims_no_harm = run.claims_no_harm();
     told.keeps_untouched = !run.discards_newer() && !run.takes_unproven();
-    VARVE_RULE(repair_works, !is_covered_by_copy || !told.harms_jobs,
+    const bool regains_end = has_salvaged_blindly_ && run.takes_unproven();
+    VARVE_RULE(repair_works, !is_covered_by_copy || !told.harms_jobs || regains_end,
                "a backup has the bytes: " + run.printed.text());
+    if (told.harms_jobs) {
+      has_salvaged_blindly_ = !run.had_backups;
+    }
     if (run.is_by("restore")) {
       after_restore(run.backup(), told);
     }
@@ -409,10 +413,12 @@ class QueueLife final : public FaultyQueue {
       const auto why = [&](const char* what) {
         return fmt::format("job {} {} ({}); the repair said {}", id, what, how, told.text);
       };
-      // A backup brings back jobs that were lost earlier, or have expired (faults.hpp).
-      const bool returns_harmlessly = is_regained &&
-                                      (is_restored || told.count.contains("jobs_recovered")) &&
-                                      (is_held || tay::is_terminal(stored->state));
+      // A backup brings back jobs and results that were lost earlier, or have expired (faults.hpp).
+      const bool returns_harmlessly =
+          is_regained &&
+          (is_restored || told.count.contains("jobs_recovered") ||
+           (!job.is_gone && told.count.contains("results_recovered"))) &&
+          (is_held || tay::is_terminal(stored->state));
       VARVE_RULE(repair_works,
                  !told.keeps_untouched || job.is_touched || returns_harmlessly ||
                      (how.empty() && !runs_again),
@@ -451,15 +457,20 @@ class QueueLife final : public FaultyQueue {
                  code != "jobs_run_again" || runs_again || !how.empty() || job.executions != 0 ||
                      job.is_unsure || has_unseen_starts_ || is_restored,
                  why("is as it was"));
-      job.may_work = job.may_work || runs_again || (job.is_unsure && !code.empty());
+      job.may_work = job.may_work || runs_again || code.ends_with("run_again") ||
+                     (job.is_unsure && !code.empty());
       // A job that is named may also have lost a RetryLater, after which it had not started again.
       if (!code.empty() || !how.empty() || runs_again || job.is_unsure || is_restored) {
         take_over(job, stored);
+      } else if (job.is_touched && !told.claims_no_harm && stored != nullptr && !job.is_live()) {
+        job.ended_at_ms = stored->terminal_at;  // a lost retry may have ended as the first run did
       }
     }
   }
 
   bool has_lost_retention_ = false;  // with its manifest, as a repair has said
+  bool has_salvaged_blindly_ =
+      false;  // the last harmful repair had no backups, which may have more
 };
 
 LifePlan queue_plan() {
@@ -540,6 +551,22 @@ TEST(RareQueueLife, ALossThatOnlyABackupShowsIsInThePlan) {
 
 TEST(RareQueueLife, NoSecondRepairOffersAnEndThatWasGivenUp) {
   run_life(queue_plan(), 11100263, "repair by fill", true);
+}
+
+TEST(RareQueueLife, ARestoreTakesThePoliciesThatOnlyADamagedBackupHas) {
+  run_life(queue_plan(), 32000414, "repair by restore", true);
+}
+
+TEST(RareQueueLife, ABackupOfAnotherHistoryIsBetterThanAnEmptyStore) {
+  run_life(queue_plan(), 32000422, "repair by restore", true);
+}
+
+TEST(RareQueueLife, AProvenFillDoesNotUndoARestore) {
+  run_life(queue_plan(), 32000273, "repair by fill", true);
+}
+
+TEST(RareQueueLife, ABackupWhoseDamageHidesAnotherHistoryGivesNothing) {
+  run_life(queue_plan(), 31000040, "restore", true);
 }
 
 TEST(RareQueueLife, AFillComparesTheLogAfterItHasPutBackASideFile) {

@@ -106,14 +106,43 @@ class CopyComparison {
     if (!is_sparse) {
       return Succession::contained;
     }
+    if (before_removal_) {
+      VARVE_ASSIGN(const Succession found, by_last_segments(last));
+      if (found >= Succession::unexplained) {
+        return found;
+      }
+    }
     VARVE_ASSIGN(const bool fewer, has_fewer({last, last}));
     return fewer ? Succession::undecided : Succession::contained;
   }
 
-  Result<Succession> by_every_record(std::uint64_t last) const {
+  // A recorder fetches a lost end again under the same numbers, but without the records that a
+  // refetch had added. The comparison begins at the last closed segment that has kept its bounds,
+  // which supplies a witness.
+  Result<Succession> by_last_segments(std::uint64_t last) const {
+    model::SegmentBounds kept;
+    for (const model::SegmentBounds& then : pair_.then.segments) {
+      const auto now =
+          std::ranges::lower_bound(pair_.now.segments, then.id, {}, &model::SegmentBounds::id);
+      if (now != pair_.now.segments.end() && now->first == then.first && now->last == then.last) {
+        kept = then;
+      }
+    }
+    if (kept.last >= last) {
+      return Succession::undecided;
+    }
+    VARVE_ASSIGN(const bool fewer, has_fewer({std::max(kept.last + 1, pair_.now.first), last}));
+    if (!fewer) {
+      return Succession::undecided;
+    }
+    return by_every_record(last, std::max(kept.first, pair_.now.first));
+  }
+
+  Result<Succession> by_every_record(std::uint64_t last, std::uint64_t first = 0) const {
     VARVE_ASSIGN(const auto shared,
                  model::shared_history(format_, before_, after_,
-                                       {.last = last,
+                                       {.first = first,
+                                        .last = last,
                                         .threads = pair_.options.threads,
                                         .max_memory_bytes = pair_.options.max_memory_bytes}));
     if (!shared ||

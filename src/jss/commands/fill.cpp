@@ -188,6 +188,12 @@ class SegmentOffers {
         // The store may have lost its note of what has expired.
         .start_is_missed = has_missing_start(work_) && copied_.removed_to <= own_.removed_to};
     VARVE_ASSIGN(facts.history, history_of(i, versions));
+    if (facts.history == History::unknown && versions.copy_is_intact && !versions.bounds_agree()) {
+      VARVE_ASSIGN(const bool is_short, ends_before_next(i, header));
+      if (is_short) {
+        versions.copy = unsealed_copy(versions);
+      }
+    }
     model::Offer offer{log.file, model::path_in(work_.copy, log.from),
                        model::Patch{0, versions.copy.size, versions.copy.read, 0, true},
                        header.event_count, prove_segment(facts)};
@@ -221,6 +227,18 @@ class SegmentOffers {
       VARVE_ASSIGN(versions.shares_its_end, is_known_by_notes(i, versions));
     }
     return completion;
+  }
+
+  // Whether seqs that no gap accounts for lie between the copy's segment and the store's next one.
+  // The lost segment may have had them, as it does if it grew further after a restore.
+  Result<bool> ends_before_next(std::size_t i, const Header& copied) const {
+    VARVE_ASSIGN(const std::uint64_t next_seq, first_seq_after(i));
+    if (next_seq == 0 || next_seq - 1 <= copied.max_seq) {
+      return false;
+    }
+    const model::Gap between{copied.max_seq + 1, next_seq - 1};
+    return std::ranges::none_of(own_.gaps,
+                                [&between](const model::Gap& gap) { return gap.covers(between); });
   }
 
   // Where the store's next segment begins, or 0.

@@ -340,4 +340,19 @@ Result<Completion> complete_unsealed_copy(const model::FillWork& work, const mod
   return Completion::complete;
 }
 
+model::FileBytes unsealed_copy(const SegmentVersions& versions) {
+  VARVE_ASSERT(versions.copy_is_intact);
+  auto read = [sealed = versions.copy.read](std::span<std::byte> out,
+                                            std::uint64_t offset) -> Result<void> {
+    VARVE_TRY(sealed(out, offset));
+    if (offset < k_header_bytes) {
+      const HeaderBytes header = active_header();
+      base::copy_bytes(out.data(), header.data() + offset,
+                       std::min<std::size_t>(out.size(), header.size() - offset));
+    }
+    return {};
+  };
+  return {versions.copied.header.footer_offset, std::move(read)};
+}
+
 }  // namespace varve::jss

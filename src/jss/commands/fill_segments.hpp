@@ -43,4 +43,8 @@ enum class Completion : std::uint8_t {
 Result<Completion> complete_unsealed_copy(const model::FillWork& work, const model::LogFile& log,
                                           std::uint64_t next_seq, SegmentVersions& versions);
 
+// The copy's intact segment without its seal. A salvage then lists the seqs between its last row
+// and the next segment as a gap.
+model::FileBytes unsealed_copy(const SegmentVersions& versions);
+
 }  // namespace varve::jss

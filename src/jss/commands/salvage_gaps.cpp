@@ -109,7 +109,12 @@ class GapFinder {
   Result<std::vector<model::Gap>> run(std::optional<std::uint64_t> absent_bytes) {
     VARVE_ASSIGN(const model::LogExtent extent, log_extent(log_));
     std::ranges::for_each(extent.holes, [this](const model::Gap& hole) { add_hole(hole); });
-    VARVE_TRY(add_lost_ranges(extent.first));
+    // Readers take the first segment that they can read for the start, but a salvage may find rows
+    // before it.
+    const auto kept = std::ranges::find_if(ranges_, has_kept_rows);
+    const std::uint64_t first_kept =
+        kept != ranges_.end() ? kept->first_seq.value_or(0) : UINT64_MAX;
+    VARVE_TRY(add_lost_ranges(std::min(extent.first, first_kept)));
     VARVE_TRY(add_segment_ends(absent_bytes));
     return std::move(found_);
   }

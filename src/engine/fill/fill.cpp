@@ -60,6 +60,17 @@ bool selects_another_state(const Format& format, const SalvageRequest& request) 
   });
 }
 
+// False if the store lists only what its source has skipped, which no copy has either.
+bool may_list_own_loss(const Format& format, io::FileSystem& files, const std::string& path,
+                       const SalvageRequest& request) {
+  const auto view = format.open(files, path, {request.threads, request.max_memory_bytes, {}});
+  if (!view) {
+    return true;
+  }
+  const auto gaps = list_gaps(**view);
+  return !gaps || std::ranges::any_of(*gaps, [](const LogGap& gap) { return gap.source.empty(); });
+}
+
 }  // namespace
 
 Result<std::shared_ptr<SalvageSource>> SalvageSource::open(const Format& format,
@@ -135,12 +146,16 @@ Result<void> FilledStore::fill_from_all(Accept accept) {
   for (const FillCopy& copy : outcome_.copies) {
     if (taken_.empty() || !survey_.damaged.empty() || !loses_nothing(survey_)) {
       VARVE_TRY(fill_from(copy.store, Accept::proven));
-    } else if (std::ranges::count(survey_.faults, k_recorded_gap, &Finding::code) != 0) {
+    } else if (std::ranges::count(survey_.faults, k_recorded_gap, &Finding::code) != 0 &&
+               may_list_own_loss(format_, store_, path_, surveying_)) {
       // An older copy may have what an earlier repair lost. What it cannot prove stays given up.
       std::vector<Offer> declined = std::exchange(declined_, {});
       VARVE_TRY(fill_from(copy.store, Accept::proven));
       declined_ = std::move(declined);
     }
+  }
+  for (Offer& offer : declined_) {
+    adopt_refutation(offer, offer.copy);
   }
   // Only now, so that no guess takes the place of what an older copy proves.
   for (const FillCopy& copy : outcome_.copies) {
@@ -156,6 +171,9 @@ Result<void> FilledStore::fill_from_all(Accept accept) {
     if (wants_unproven()) {
       VARVE_TRY(fill_by_role(copy.store, Accept::unproven));
     }
+  }
+  for (const FillCopy& copy : outcome_.copies) {
+    VARVE_TRY(fill_by_role(copy.store, Accept::damaged_list));
   }
   return {};
 }
@@ -191,6 +209,7 @@ Result<bool> FilledStore::fill_log(FillWork& work, Accept accept) {
   VARVE_TRY(rules_.make_offers(work));
   std::vector<Offer> wanted;
   for (Offer& offer : work.offers) {
+    adopt_refutation(offer, work.copy);
     if (is_untaken(offer) && (offer.is_proven() || accept == Accept::unproven)) {
       wanted.push_back(std::move(offer));
       continue;
@@ -243,6 +262,28 @@ Result<bool> FilledStore::try_offers(std::vector<Offer> offers, Part part,
     });
   }
   return false;
+}
+
+void FilledStore::adopt_refutation(Offer& offer, const std::string& copy) {
+  const auto source = std::ranges::find(outcome_.copies, copy, &FillCopy::store);
+  if (offer.proof != Proof::no_witness || !offer.patch.read || source == outcome_.copies.end() ||
+      !source->is_unverified) {
+    return;
+  }
+  const auto has_same_bytes = [&](const Offer& known) {
+    if (known.proof != Proof::other_records || known.file != offer.file ||
+        known.patch.offset != offer.patch.offset || known.patch.length < offer.patch.length) {
+      return false;
+    }
+    Offer theirs = offer;
+    theirs.patch.read = FileBytes::open(copies_, known.from).value_or(FileBytes()).read;
+    const auto digest = digest_of({&offer, 1});
+    return theirs.patch.read && digest && digest_of({&theirs, 1}) == *digest;
+  };
+  if (std::ranges::any_of(declined_, has_same_bytes)) {
+    offer.proof = Proof::other_records;
+    offer.patch.read = nullptr;
+  }
 }
 
 // The overlay already has its patch.

@@ -143,8 +143,13 @@ Result<std::map<std::string, FoundSideFile>> FilledStore::wanted_side_files(cons
   return copied;
 }
 
-Result<std::vector<Offer>> FilledStore::offer_side_files(const FillWork& work) {
+Result<std::vector<Offer>> FilledStore::offer_side_files(const FillWork& work, Accept accept) {
   VARVE_ASSIGN(auto wanted, wanted_side_files(work));
+  if (accept == Accept::damaged_list) {
+    std::erase_if(wanted, [this](const auto& entry) {
+      return !entry.first.ends_with(".jsonl") || condition_of(entry.first) != SideCondition::absent;
+    });
+  }
   std::vector<Offer> offers;
   if (wanted.empty()) {
     return offers;
@@ -153,7 +158,9 @@ Result<std::vector<Offer>> FilledStore::offer_side_files(const FillWork& work) {
                format_.open(copies_, work.copy,
                             {surveying_.threads, surveying_.max_memory_bytes, surveying_.options}));
   VARVE_ASSIGN(const auto damaged, damaged_side_files(format_, *copy));
-  std::erase_if(wanted, [&](const auto& entry) { return damaged.contains(entry.first); });
+  std::erase_if(wanted, [&](const auto& entry) {
+    return damaged.contains(entry.first) != (accept == Accept::damaged_list);
+  });
   if (wanted.empty()) {
     return offers;
   }
@@ -185,7 +192,7 @@ Result<std::vector<Offer>> FilledStore::offer_side_files(const FillWork& work) {
 }
 
 Result<void> FilledStore::fill_by_role(const std::string& copy, Accept accept) {
-  auto offers = offer_side_files({store_, path_, copies_, copy, surveying_, survey_});
+  auto offers = offer_side_files({store_, path_, copies_, copy, surveying_, survey_}, accept);
   if (!offers) {
     // The fill of the log has already said why such a copy is of no use.
     return stops_the_fill(offers.error()) ? std::unexpected(offers.error()) : Result<void>();
@@ -195,7 +202,7 @@ Result<void> FilledStore::fill_by_role(const std::string& copy, Accept accept) {
     if (offer.is_proven() || accept == Accept::unproven) {
       VARVE_TRY(store_.add(io::join(path_, offer.file), offer.patch));
       take(std::move(offer), copy);
-    } else {
+    } else if (accept == Accept::proven) {
       decline(std::move(offer), copy);
     }
   }

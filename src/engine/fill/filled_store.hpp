@@ -33,7 +33,11 @@ class FilledStore final : public SalvageSource {
   const std::vector<Finding>& faults() const override { return survey_.faults; }
 
  private:
-  enum class Accept : std::uint8_t { proven, unproven };
+  enum class Accept : std::uint8_t {
+    proven,
+    unproven,
+    damaged_list,  // as `proven`, and also a list with damaged lines if the store has none
+  };
   enum class Part : std::uint8_t { log, side_file };
 
   Result<void> find_requested_copies(const SalvageRequest& request);
@@ -42,6 +46,8 @@ class FilledStore final : public SalvageSource {
   Result<bool> fill_log(FillWork& work, Accept accept);
   // Takes the offers unless the store's checks speak against them. Returns whether it took any.
   Result<bool> try_offers(std::vector<Offer> offers, Part part, const std::string& copy);
+  // Damage to a copy can hide the conflict that another copy with the same bytes has shown.
+  void adopt_refutation(Offer& offer, const std::string& copy);
   void take(Offer offer, const std::string& copy);
   void decline(Offer offer, const std::string& copy);
   void judge_end();
@@ -57,7 +63,7 @@ class FilledStore final : public SalvageSource {
   Result<void> fill_by_role(const std::string& copy, Accept accept);
   SideCondition condition_of(const std::string& file) const;
   Result<std::map<std::string, FoundSideFile>> wanted_side_files(const FillWork& work);
-  Result<std::vector<Offer>> offer_side_files(const FillWork& work);
+  Result<std::vector<Offer>> offer_side_files(const FillWork& work, Accept accept);
 
   bool is_in_store(const std::string& file) const;
   bool takes_from_copy(const std::string& file) const;

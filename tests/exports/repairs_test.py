@@ -184,6 +184,17 @@ class AnyRepair(database_test.Exporting):
         self.db.run("delete from behind_varve_gaps")
         self.assertNotIn("ignores", self.export("--prefix", "behind_", "--reconcile"))
 
+    def test_a_new_column_respects_a_gap_that_the_archive_no_longer_lists(self):
+        for key in range(3):
+            self.append(commit(0, key), commit(0, key - 1, kind="delete"), seal=True)
+        self.export()
+        (self.feed / "seg_0000000001.jss").write_bytes(b"")
+        run("salvage", self.feed, "--replace", code=None)
+        self.export()
+        (self.feed / "varve-gaps.jsonl").unlink()
+        self.export("--columns", "*,posts.record")
+        self.expect_model()
+
     def test_an_earlier_deletion_or_resync_removes_no_later_row(self):
         self.append(commit(0, 0, kind="delete"), marker(1, "sync"))
         self.append(*(commit(who, 0, text="old") for who in range(3)), seal=True)

@@ -276,7 +276,8 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     }
     const bool is_ahead = (gap.first || gap.since_us) && place.after >= reached_.last &&
                           place.since_us >= session_.gaps.ahead_until_us();
-    session_.gaps.note(gap, is_ahead ? GapState::missed : GapState::kept);
+    VARVE_ASSIGN(const bool is_recorded, has_events_of(gap, run_.format, view));
+    session_.gaps.note(gap, is_ahead && !is_recorded ? GapState::missed : GapState::kept);
     session_.warn_of_gap(model::recorded_gap_finding(gap, "").message,
                          "; `varve record --refetch gaps` can repair them");
     return {};

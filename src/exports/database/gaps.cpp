@@ -109,6 +109,18 @@ void GapLedger::note(const model::LogGap& gap, GapState state) {
   changed_.insert(key);
 }
 
+std::vector<model::Gap> GapLedger::possibly_read() const {
+  std::vector<model::Gap> gaps;
+  for (const auto& [key, entry] : entries_) {
+    const model::Gap& gap = entry.bounds;
+    const bool marks_time_ahead = gap.until_us && !gap.first && !gap.since_us;
+    if (entry.state != GapState::missed && !marks_time_ahead) {
+      gaps.push_back(gap);
+    }
+  }
+  return gaps;
+}
+
 std::optional<std::int64_t> GapLedger::ahead_until_us() const {
   std::optional<std::int64_t> until_us;
   for (const auto& [key, entry] : entries_) {

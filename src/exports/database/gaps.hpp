@@ -8,6 +8,7 @@
 
 #include <map>
 #include <set>
+#include <vector>
 
 #include "exports/database/layout.hpp"
 #include "model/gap_list.hpp"
@@ -39,6 +40,8 @@ class GapLedger {
   Result<void> read();
   GapState state_of(const model::LogGap& gap) const;
   void note(const model::LogGap& gap, GapState state);
+  // The bounds of the noted gaps whose changes the database may have, listed or not.
+  std::vector<model::Gap> possibly_read() const;
   // A reconcile can move the cursor back and still keep later changes, or rows of an abandoned
   // history. This is the time up to which the database has read those.
   std::optional<std::int64_t> ahead_until_us() const;

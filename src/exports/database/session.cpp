@@ -49,6 +49,16 @@ Result<void> DatabaseSession::pass_with_keeper(const model::Continuity& how, std
   return fail(ErrorCode::locked, model::k_went_back_reason, how.text(), run.options.source.path);
 }
 
+Result<bool> has_events_of(const model::LogGap& gap, const Format& format, StoreView& log) {
+  if (gap.source.empty() || !gap.since_us || !gap.until_us || *gap.since_us >= *gap.until_us) {
+    return false;
+  }
+  // Times need not ascend, so the numbers must fit too.
+  const Predicate within{gap.first, gap.last, *gap.since_us + 1, gap.until_us, {}};
+  VARVE_ASSIGN(const auto row, model::cursor_of_first(within, format, log));
+  return row.has_value();
+}
+
 std::string refetch_advice(const model::Continuity& how, std::int64_t last_time_us) {
   std::string advice;
   if (how.kind == model::Continuity::Kind::missing && last_time_us != 0) {

@@ -82,6 +82,8 @@ class DatabaseSetUp final : private FindingSink {
     if (loads) {
       run_.counters.loading = 1;
       VARVE_TRY(plan_load());
+    } else if (!session_.missed) {
+      remember_losses();
     }
     if (options_.dry_run) {
       VARVE_TRY(database_.run("rollback"));
@@ -202,7 +204,11 @@ class DatabaseSetUp final : private FindingSink {
     std::vector<std::pair<model::LogGap, GapState>> passed;
     for (const model::LogGap& gap : gaps) {
       VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, run_.format, *log));
-      VARVE_ASSIGN(const GapState state, judge(gap, at, how.kind));
+      VARVE_ASSIGN(GapState state, judge(gap, at, how.kind));
+      if (state == GapState::missed && !session_.missed) {
+        VARVE_ASSIGN(const bool is_recorded, has_events_of(gap, run_.format, *log));
+        state = is_recorded ? GapState::kept : state;
+      }
       // A gap stays listed when the rows before it are cut off, and does not account for those.
       const bool follows_place = place_ && gap.since_us && gap.since_us >= place_->time_us;
       if (!follows_place && at.until_us > end_us.value_or(INT64_MIN)) {
@@ -221,6 +227,10 @@ class DatabaseSetUp final : private FindingSink {
       VARVE_TRY(meet_earlier_end(how, place_->time_us.value_or(0)));
     }
     const auto ahead_us = guard_later_changes(is_restored, undoes);
+    if (!takes_all && !session_.missed && options_.trust != Trust::archive &&
+        std::ranges::count(needs_, Need::new_columns) != 0) {
+      VARVE_TRY(guard_remembered_gaps(*log));
+    }
     VARVE_TRY(note_gaps(passed, *log));
     if (ahead_us) {
       session_.gaps.note_ahead_until(*ahead_us);
@@ -230,6 +240,41 @@ class DatabaseSetUp final : private FindingSink {
       session_.warn_of_gap(how.text(), advice.empty() ? "" : advice + ", unless you have done so");
     } else if (how.kind != Answer::continues) {
       return session_.pass(how);
+    }
+    return {};
+  }
+
+  // The feed never meets a loss behind the cursor, and the archive may lose its list before a load
+  // needs it. The feed reports an archive that cannot be read.
+  void remember_losses() {
+    model::Snapshot snapshot = nullptr;
+    const auto log = run_.feed.view(snapshot);
+    if (!log) {
+      return;
+    }
+    const auto gaps = model::list_gaps(**log).value_or(std::vector<model::LogGap>());
+    for (const model::LogGap& gap : gaps) {
+      if (gap.origin == model::GapOrigin::own_loss && gap.first <= reached_.last &&
+          session_.gaps.state_of(gap) == GapState::unknown) {
+        session_.gaps.note(gap, GapState::unknown);
+      }
+    }
+  }
+
+  // A gap that has left the archive's list is closed only if its rows are back.
+  Result<void> guard_remembered_gaps(StoreView& log) {
+    for (const model::Gap& gap : session_.gaps.possibly_read()) {
+      // The numbers of a gap with times are those of its source.
+      const model::Gap bounds = gap.since_us ? model::Gap{.since_us = gap.since_us} : gap;
+      if (bounds.first && bounds.last) {
+        VARVE_ASSIGN(const auto row, model::cursor_of_first({bounds.first, bounds.last, {}, {}, {}},
+                                                            run_.format, log));
+        if (row) {
+          continue;
+        }
+      }
+      VARVE_ASSIGN(const model::GapPlace at, model::place_gap(bounds, run_.format, log));
+      load_.guarded_seq = std::max(load_.guarded_seq.value_or(0), std::min(at.after, read_seq_));
     }
     return {};
   }

@@ -192,8 +192,15 @@ Printed LifeBackups::back_up(bool is_healthy, const Printed::Command& more) {
         return model::parse_line(line, model::JsonNumbers::verbatim).as_object() != nullptr;
       });
     };
+    // A list that the recorder itself has emptied is intact, and outdates the earlier ones.
+    const auto has_closed_gaps = [&](const std::string& backup) {
+      return part == "varve-gaps.jsonl" && content_of(store_in(backup) + '/' + part) == "" &&
+             (!spoiled_.contains(part) || !spoiled_.at(part).contains("")) &&
+             life_.disk.identity_of(store_ + '/' + part).has_value();
+    };
     VARVE_RULE(copy_is_honest,
-               has_intact_copy(part) || std::ranges::any_of(verified(), seems_intact),
+               has_intact_copy(part) || std::ranges::any_of(verified(), has_closed_gaps) ||
+                   std::ranges::any_of(verified(), seems_intact),
                "the last intact " + part + " was pruned\n" + night.text());
   }
   if (night.says("has the last intact")) {

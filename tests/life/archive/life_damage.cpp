@@ -104,6 +104,7 @@ void ArchiveLife::after_damage_to_gaps() {
                verified.text());
   } else {
     now_.truth.unlisted_until_us = environment.now_us();
+    database_.after_silent_loss_of(damaged_.at(path_of(k_gap_list)));
   }
 }
 

@@ -166,6 +166,30 @@ TEST(RareArchiveLife, AShorterSegmentOfAnotherHistoryFillsNoCutOne) {
   run_life(archive_plan({}), 24000127, "shortened file", true);
 }
 
+TEST(RareArchiveLife, AShorterUnprovenSegmentLeavesAGap) {
+  run_life(archive_plan({}), 22000256, "consent to unproven data", true);
+}
+
+TEST(RareArchiveLife, AnEndThatWasRecordedAgainVouchesForNoRefetch) {
+  run_life(plan_without_readers(), 23000275, "spared last copy", true);
+}
+
+TEST(RareArchiveLife, ADatabaseRemembersTheGapsOfALostList) {
+  run_life(archive_plan({}), 31000222, "filled column", true);
+}
+
+TEST(RareArchiveLife, AListWithADamagedLineIsBetterThanNone) {
+  run_life(archive_plan({}), 41000122, "list of gaps regained", true);
+}
+
+TEST(RareArchiveLife, ADatabaseHasNotMissedAGapThatWasRecordedAfterAll) {
+  run_life(archive_plan({}), 41000193, "guarded reconcile");
+}
+
+TEST(RareArchiveLife, ALostStartHidesNoGapAfterSalvagedRows) {
+  run_life(archive_plan({}), 41000475, "salvage");
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

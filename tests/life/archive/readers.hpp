@@ -60,9 +60,14 @@ class LifeDatabase {
     const bool has_reconciled = reconciles && has_finished;
     // A reconcile is committed before the run follows the archive, where a gap may stop it.
     const bool has_announced = has_reconciled || done.says("--reconcile will remove");
-    const bool undoes = has_announced && (done.says("undoes the later changes") ||
-                                          now_.truth.unlisted_until_us != 0 ||
-                                          std::ranges::count(more, "--trust-archive") != 0);
+    const bool undoes = (fills_column_ && has_unseen_gap_) ||
+                        (has_announced && (done.says("undoes the later changes") ||
+                                           now_.truth.unlisted_until_us != 0 ||
+                                           std::ranges::count(more, "--trust-archive") != 0));
+    if (has_finished) {
+      seen_gaps_ = base::as_text(life_.disk.get(std::string(k_life_archive) + "/varve-gaps.jsonl")
+                                     .value_or(std::vector<std::byte>()));
+    }
     // A reconcile takes all rows again, except those that it names and the database had read.
     std::uint64_t after = has_reconciled ? 0 : seq_;
     if (const std::size_t at = done.err.find("lacks after seq "); at != std::string::npos) {
@@ -128,8 +133,9 @@ class LifeDatabase {
       run("drop view active_posts");
       run("alter table posts drop column record");
     }
-    has_column_ = true;
+    has_column_ = fills_column_ = true;
     const Printed done = follow(more);
+    fills_column_ = false;
     has_column_ = std::ranges::count(columns_of("posts"), "record") != 0 &&
                   run("select 1 from varve_columns where definition like ' %'").empty();
     if (!has_column_) {
@@ -151,6 +157,12 @@ class LifeDatabase {
     has_table_ = true;
     follow(more);
     has_table_ = tables_[1].exists;
+  }
+
+  // If the exporter has never run with that list, nothing on disk shows its gaps. A deletion in one
+  // then looks like the application's own, which a new column undoes.
+  void after_silent_loss_of(const std::string& gaps) {
+    has_unseen_gap_ = has_unseen_gap_ || gaps != seen_gaps_;
   }
 
   bool is_true() {
@@ -217,7 +229,10 @@ class LifeDatabase {
             "did || ' ' || coalesce(status, 'active')",
             {"accounts", now_.truth, "did:"}}};
   bool has_column_ = false;
+  bool fills_column_ = false;
   bool has_table_ = false;
+  bool has_unseen_gap_ = false;
+  std::string seen_gaps_;  // the archive's list during the last finished run
   std::uint64_t seq_ = 0;  // of the cursor
   std::int64_t time_us_ = 0;
   std::int64_t undone_until_us_ = 0;  // a reconcile has announced that

@@ -101,7 +101,18 @@ bool has_seen(const CompactionNote& note, const model::LogFile& log, const Heade
 }
 
 // Whether a copy's segment is older than the copy's own note, as after `--reuse-compacted`.
-bool predates(const CompactionNote& note, const model::LogFile& log, const Header& header) {
+// A salvage changes the bounds too, but leaves a gap next to them.
+bool predates(const ArchiveNotes& copied, const model::LogFile& log, const Header& header) {
+  const CompactionNote& note = copied.compaction;
+  const auto is_cut_off = [&header](const model::Gap& gap) {
+    return is_own_loss(gap) && (gap.first == header.max_seq + 1 || gap.last == header.min_seq - 1);
+  };
+  // One row stands for any number, so this asks only for the bounds.
+  Header bounds = header;
+  bounds.event_count = 1;
+  if (!has_seen(note, log, bounds) && std::ranges::any_of(copied.gaps, is_cut_off)) {
+    return false;
+  }
   return !note.rows.empty() && header.event_count != 0 && header.max_seq <= note.watermark &&
          !has_seen(note, log, header);
 }
@@ -181,7 +192,7 @@ class SegmentOffers {
       return gap.overlaps(header.min_seq, UINT64_MAX);
     };
     SegmentFacts facts{
-        .may_be_older = may_be_compacted_ || predates(copied_.compaction, log, header),
+        .may_be_older = may_be_compacted_ || predates(copied_, log, header),
         .loses_later_rows = loses_later_rows || completion == Completion::partial ||
                             std::ranges::any_of(own_.gaps, is_later),
         .precedes_store = std::ranges::count(exists_ | std::views::take(i + 1), true) == 0,

@@ -68,6 +68,27 @@ void finish_restored_store(const RepairSubject& store, bool fills_settings) {
   }
 }
 
+// A newer backup that cannot be restored may provably continue the restored archive. The restore
+// has given up those rows and all later ones, so taking them needs no new consent.
+void extend_restored_archive(const RepairSubject& store, const RepairReport& restored) {
+  if (restored.method != RepairMethod::restore || !store.format.descriptor().log.sparse ||
+      restored.backups_used.front() == store.backups.front().path) {
+    return;
+  }
+  RepairRequest rest = store.request;
+  rest.consent = {};
+  rest.announce = nullptr;
+  rest.confirm = [](const RepairReport& plan) {
+    const auto is_of_the_end = [](const Consequence& one) {
+      return one.harm == Harm::none || (one.code == "records_lost" && one.count == 0) ||
+             one.code == "end_lost";
+    };
+    return plan.method == RepairMethod::fill && !plan.needs.discard_newer && !plan.needs.unproven &&
+           std::ranges::all_of(plan.consequences, is_of_the_end);
+  };
+  std::ignore = repair_store(store.formats, store.format, store.files, store.path, rest);
+}
+
 Result<void> carry_out(RepairSubject& store, RepairPlan& plan) {
   if (plan.report.method == RepairMethod::recover) {
     // A recovery takes the writer's lock, and refuses a store that is more than torn by then.
@@ -97,6 +118,7 @@ Result<void> carry_out(RepairSubject& store, RepairPlan& plan) {
   if (plan.report.method == RepairMethod::restore) {
     finish_restored_store(store, plan.fills_settings);
   }
+  extend_restored_archive(store, plan.report);
   if (!plan.lost_consumers.empty()) {
     VARVE_ASSIGN(const auto root, store.files.open_directory(store.path));
     VARVE_TRY(store.format.descriptor().intent->keep(*root, plan.lost_consumers));

@@ -190,6 +190,14 @@ TEST(RareArchiveLife, ALostStartHidesNoGapAfterSalvagedRows) {
   run_life(archive_plan({}), 41000475, "salvage");
 }
 
+TEST(RareArchiveLife, ARestoreAlsoTakesTheEndOfADamagedBackup) {
+  run_life(plan_without_readers(), 42000170, "repair by restore", true);
+}
+
+TEST(RareArchiveLife, ASalvagedSegmentIsNotOlderThanItsCompaction) {
+  run_life(plan_without_readers(), 42000299, "repair by fill", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

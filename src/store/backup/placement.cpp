@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The note is one line, with "-" if no original was kept:
 //
-//   varve-placed-1 BIRTH REPAIR CRC-32
+//   varve-placed-1 BIRTH REPAIR [REVIEW] CRC-32
+//
+// REVIEW is a hash of the directory of backups that a repair had, and of the log's end after it.
 #include "store/backup/placement.hpp"
 
 #include <fmt/format.h>
@@ -12,11 +14,13 @@
 #include <tuple>
 #include <vector>
 
+#include "base/checksum.hpp"
 #include "base/whole_number.hpp"
 #include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/replacement_marks.hpp"
 #include "io/join.hpp"
+#include "model/cursor.hpp"
 #include "model/descriptor.hpp"
 
 namespace varve::store {
@@ -34,29 +38,50 @@ std::string placement_path(const std::string& origin) {
 std::optional<model::ReplacementMarks> read_placement(io::FileSystem& files,
                                                       const std::string& origin) {
   const std::vector<std::string> words = model::read_checked_note(files, placement_path(origin));
-  if (words.size() != 3 || words[0] != k_placement_tag) {
+  if (words.size() < 3 || words[0] != k_placement_tag) {
     return std::nullopt;
   }
   return model::ReplacementMarks{base::whole_number<std::uint64_t>(words[1]).value_or(0),
                                  words[2] == "-" ? "" : words[2]};
 }
 
-Result<void> write_placement(const Format& format, io::FileSystem& files,
-                             const std::string& origin) {
+Result<std::string> review_mark(const Format& format, io::FileSystem& files,
+                                const std::string& origin, const BackupReview& review) {
+  VARVE_ASSIGN(const auto view, format.open(files, origin, review.options));
+  VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*view));
+  VARVE_ASSIGN(const auto end, model::cursor_up_to(UINT64_MAX, extent, format, *view));
+  const std::string text = fmt::format("{} {}", end && end->last ? *end->last + 1 : 0,
+                                       model::absolute_origin(files, review.directory));
+  return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
+}
+
+Result<void> write_placement(const Format& format, io::FileSystem& files, const std::string& origin,
+                             const BackupReview* review) {
   VARVE_ASSIGN(const auto marks, model::read_marks(format.descriptor().entries, files, origin));
   if (marks.birth == 0) {
     return {};
   }
-  return model::write_checked_note(
-      files, origin, placement_path(origin),
-      fmt::format("{} {} {}", k_placement_tag, marks.birth,
-                  marks.last_repair.empty() ? "-" : marks.last_repair));
+  std::string line = fmt::format("{} {} {}", k_placement_tag, marks.birth,
+                                 marks.last_repair.empty() ? "-" : marks.last_repair);
+  if (review != nullptr) {
+    line += ' ' + review_mark(format, files, origin, *review).value_or("-");
+  }
+  return model::write_checked_note(files, origin, placement_path(origin), line);
 }
 
 }  // namespace
 
-void note_placement(const Format& format, io::FileSystem& files, const std::string& store) {
-  std::ignore = write_placement(format, files, model::absolute_origin(files, store));
+void note_placement(const Format& format, io::FileSystem& files, const std::string& store,
+                    const BackupReview* review) {
+  std::ignore = write_placement(format, files, model::absolute_origin(files, store), review);
+}
+
+bool is_review_noted(const Format& format, io::FileSystem& files, const std::string& store,
+                     const BackupReview& review) {
+  const std::string origin = model::absolute_origin(files, store);
+  const std::vector<std::string> words = model::read_checked_note(files, placement_path(origin));
+  return words.size() == 4 && is_placement_noted(format, files, store) &&
+         review_mark(format, files, origin, review) == words[3];
 }
 
 bool is_placement_noted(const Format& format, io::FileSystem& files, const std::string& store) {

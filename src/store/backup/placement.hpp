@@ -14,9 +14,21 @@
 
 namespace varve::store {
 
+// That a repair has weighed the backups in a directory. It may have cut off the very records that
+// showed one of them to be of another history, so the store's contents cannot repeat that verdict.
+struct BackupReview {
+  std::string directory;
+  OpenOptions options;
+};
+
 // Notes that the files now at `store` are intended. A failure is ignored: without the note, a
 // repair at worst asks whether they are.
-void note_placement(const Format& format, io::FileSystem& files, const std::string& store);
+void note_placement(const Format& format, io::FileSystem& files, const std::string& store,
+                    const BackupReview* review = nullptr);
+
+// Whether the note has this review, and the log still ends where that repair left it.
+bool is_review_noted(const Format& format, io::FileSystem& files, const std::string& store,
+                     const BackupReview& review);
 
 // Whether the note is of the files that are now at `store`.
 bool is_placement_noted(const Format& format, io::FileSystem& files, const std::string& store);

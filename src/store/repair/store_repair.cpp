@@ -164,11 +164,17 @@ Result<void> check_result(const RepairSubject& store, RepairPlan& plan) {
 
 // So that the store stays healthy after its original is deleted.
 void note_accepted_loss(const RepairSubject& store, const RepairPlan& plan) {
+  const model::FormatDescriptor& rules = store.format.descriptor();
+  // To name one backup is the way to overrule a review.
+  const bool has_reviewed = !store.backups.empty() && !rules.entries.empty() && !rules.log.sparse &&
+                            !is_backup_or_its_store(store.files, store.request.backups);
+  const BackupReview review{store.request.backups, store.open};
   if (plan.report.method == RepairMethod::restore ||
+      (has_reviewed && is_placement_noted(store.format, store.files, store.path)) ||
       has_code(plan.report.consequences, "backup_has_more") ||
       (!plan.report.original.empty() &&
        !model::is_made_by_lossless_repair(store.files, store.path))) {
-    note_placement(store.format, store.files, store.path);
+    note_placement(store.format, store.files, store.path, has_reviewed ? &review : nullptr);
   }
 }
 

@@ -256,18 +256,22 @@ class WaySearch {
   }
 
   // The backup from which the way takes a log's or a queue's end, if a repair or a restore has
-  // given up that end and a later backup has accepted this. Null otherwise.
+  // given up that end, and had these backups or a later one has accepted this. Null otherwise.
   const StoreBackup* backup_with_abandoned_end(const RepairWay& way) const {
     const model::FormatDescriptor& rules = store_.format.descriptor();
     const StoreBackup* const newest = store_.newest_good_backup();
-    if (rules.entries.empty() || rules.log.sparse || !way.trial || newest == nullptr ||
-        newest->replaced_since) {
+    if (rules.entries.empty() || rules.log.sparse || !way.trial) {
       return nullptr;
     }
     const auto used = std::ranges::find_first_of(
         store_.backups, way.trial->source->outcome().used_copies, {}, &StoreBackup::path);
-    const bool is_abandoned = used != store_.backups.end() && used->replaced_since &&
-                              !store_.lacks_records_of(*newest, store_.files);
+    if (used == store_.backups.end() || !used->replaced_since) {
+      return nullptr;
+    }
+    const bool is_abandoned = newest != nullptr && !newest->replaced_since
+                                  ? !store_.lacks_records_of(*newest, store_.files)
+                                  : is_review_noted(store_.format, store_.files, store_.path,
+                                                    {store_.request.backups, store_.open});
     return is_abandoned ? &*used : nullptr;
   }
 

@@ -48,8 +48,9 @@ class FaultyQueue : public WorkingQueue {
     for (auto& [id, job] : jobs_) {
       const tay::Job* const stored = server_->engine.jobs().find(job.id);
       // Only a request or a missing file can end a hold.
-      if (has_unsure_holds_ && job.is_held && job.is_live() && stored != nullptr) {
-        job.is_held = is_on_hold(server_->engine.holds(), *stored);
+      if (has_unsure_holds_ && job.is_held && stored != nullptr) {
+        job.is_held = job.is_live() ? is_on_hold(server_->engine.holds(), *stored)
+                                    : server_->engine.holds().contains(job.id);
       }
     }
     has_unsure_holds_ = false;

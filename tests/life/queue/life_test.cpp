@@ -462,8 +462,10 @@ class QueueLife final : public FaultyQueue {
       // A job that is named may also have lost a RetryLater, after which it had not started again.
       if (!code.empty() || !how.empty() || runs_again || job.is_unsure || is_restored) {
         take_over(job, stored);
-      } else if (job.is_touched && !told.claims_no_harm && stored != nullptr && !job.is_live()) {
-        job.ended_at_ms = stored->terminal_at;  // a lost retry may have ended as the first run did
+      } else if (job.is_touched && stored != nullptr && !job.is_live()) {
+        // A lost retry may have ended as the first run did, and an ended job needs no hold.
+        job.ended_at_ms = told.claims_no_harm ? job.ended_at_ms : stored->terminal_at;
+        job.is_held = server_->engine.holds().contains(job.id);
       }
     }
   }
@@ -551,6 +553,8 @@ TEST(RareQueueLife, ALossThatOnlyABackupShowsIsInThePlan) {
 
 TEST(RareQueueLife, NoSecondRepairOffersAnEndThatWasGivenUp) {
   run_life(queue_plan(), 11100263, "repair by fill", true);
+  run_life(queue_plan(), 33000098, "repair by fill", true);
+  run_life(queue_plan(), 33000121, "repair by salvage", true);
 }
 
 TEST(RareQueueLife, ARestoreTakesThePoliciesThatOnlyADamagedBackupHas) {

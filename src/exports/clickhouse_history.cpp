@@ -149,7 +149,7 @@ Result<void> LoadHistory::pass(const model::Continuity& how) {
   return insert(how.gap.text());
 }
 
-Result<bool> LoadHistory::is_last_unreadable() const {
+Result<bool> LoadHistory::is_last_unreadable(FindingList& findings) const {
   if (!last() || !job_.format.has_seq()) {
     return false;
   }
@@ -162,7 +162,6 @@ Result<bool> LoadHistory::is_last_unreadable() const {
     is_there = batch.rows != 0;
     return !is_there;
   });
-  FindingList findings(0);
   VARVE_TRY(job_.view.scan(request, sink, findings));
   return !is_there && findings.verdict() > Verdict::torn;
 }

@@ -22,8 +22,8 @@ class LoadHistory {
   // Fails if rows were removed since the last load, or if this one would replace other records.
   Result<void> check();
   // Whether damage hides the record at which the last load ended. check() then cannot show that the
-  // earlier records are still those that the table has.
-  Result<bool> is_last_unreadable() const;
+  // earlier records are still those that the table has. `findings` gets that damage.
+  Result<bool> is_last_unreadable(FindingList& findings) const;
   // The number of the last record that earlier loads reached, if that is known.
   std::optional<std::uint64_t> last() const { return cursor_ ? cursor_->last : std::nullopt; }
   // Whether an earlier load came past the gap.

@@ -81,7 +81,8 @@ Result<ScanSummary> send_log(const ExportJob& job, const ScanRequest& request,
   scan.repeat_up_to(history.last().value_or(job.options.allow_gap ? 0 : UINT64_MAX));
   CountingSink counted(table, job.observer);
   ScanRequest sent = request;
-  VARVE_ASSIGN(const bool is_hidden, history.is_last_unreadable());
+  FindingList damage;
+  VARVE_ASSIGN(const bool is_hidden, history.is_last_unreadable(damage));
   const bool is_unchecked = is_hidden && !job.options.force;
   if (is_unchecked) {
     // If the log was restored meanwhile, its earlier rows would replace other records. The scan
@@ -92,6 +93,15 @@ Result<ScanSummary> send_log(const ExportJob& job, const ScanRequest& request,
         "again; repair the store, or pass --force");
   }
   auto summary = scan.run(job.view, sent, counted, job.observer);
+  if (is_unchecked && summary && summary->verdict <= Verdict::torn) {
+    // A filter has skipped the damage, but this load too must be repeated after the repair.
+    summary->verdict = damage.verdict();
+    for (const Finding& finding : damage.findings()) {
+      if (finding.severity == Severity::error) {
+        job.observer.add(finding);
+      }
+    }
+  }
   if (summary || stopped_at_gap) {
     VARVE_TRY(table.finish());
     // The next load has to check the same record, once a repair may have brought it back.

@@ -169,8 +169,8 @@ Result<std::vector<Fetch>> Mirror::Impl::compare() {
     } else if (local && !local->own) {
       has_all = is_earlier_generation(directory->place(), segment);
       tell({segment.name, SegmentFate::foreign, segment.size_bytes});
-    } else if (local &&
-               (predates_loss(recorded, segment) || is_emptied_segment(*snapshot, segment))) {
+    } else if (local && (predates_loss(*snapshot, recorded, segment) ||
+                         is_emptied_segment(*snapshot, segment))) {
       tell({.name = segment.name,
             .fate = SegmentFate::kept,
             .bytes = local->mark.size_bytes,

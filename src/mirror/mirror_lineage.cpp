@@ -185,6 +185,25 @@ Result<void> check_same_archive(jss::Archive& copy, const std::vector<RemoteSegm
   return {};
 }
 
+// Whether a segment of the copy has rows of a gap that the copy records. A restore or a fill on the
+// server brings rows back, and the gap stays listed. A failed read must not permit a replacement.
+bool may_have_regained(jss::Archive& copy, std::uint64_t number, const model::Gap& gap) {
+  const std::vector<jss::Member>& members = copy.members();
+  const auto member = std::ranges::find(members, std::optional(number), &jss::Member::number);
+  if (member == members.end()) {
+    return false;
+  }
+  const auto own = copy.open_segment(static_cast<std::size_t>(member - members.begin()), {});
+  if (!own) {
+    return true;
+  }
+  const auto lies_in_gap = [&](const jss::IndexEntry& block) {
+    return block.event_count != 0 && (gap.overlaps(block.min_seq, block.min_seq) ||
+                                      gap.overlaps(block.max_seq, block.max_seq));
+  };
+  return (*own)->trusted() && std::ranges::any_of(*(*own)->footer->index, lies_in_gap);
+}
+
 }  // namespace
 
 Result<std::optional<MirrorBreak>> first_break(jss::Archive& copy, MirrorDirectory& directory,
@@ -230,10 +249,11 @@ bool is_lost_segment(std::uint64_t number, std::span<const RemoteSegment> listed
          });
 }
 
-bool predates_loss(std::span<const model::Gap> recorded, const RemoteSegment& segment) {
+bool predates_loss(jss::Archive& copy, std::span<const model::Gap> recorded,
+                   const RemoteSegment& segment) {
   return std::ranges::any_of(segment.gaps, [&](const model::Gap& gap) {
     return jss::is_own_loss(gap) && gap.overlaps(segment.bounds.min_seq, segment.bounds.max_seq) &&
-           std::ranges::count(recorded, gap) == 0;
+           (std::ranges::count(recorded, gap) == 0 || may_have_regained(copy, segment.index, gap));
   });
 }
 

@@ -33,7 +33,8 @@ Result<std::optional<MirrorBreak>> first_break(jss::Archive& copy, MirrorDirecto
 
 // Whether the version of the segment in a copy with the `recorded` gaps is from before a salvage on
 // the server, and so still has rows that the listed one has lost.
-bool predates_loss(std::span<const model::Gap> recorded, const RemoteSegment& segment);
+bool predates_loss(jss::Archive& copy, std::span<const model::Gap> recorded,
+                   const RemoteSegment& segment);
 
 // Whether a salvage on the server has left nothing of a segment, while the copy has a version with
 // bounds. A compaction keeps those, even if it drops every row.

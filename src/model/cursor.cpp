@@ -73,6 +73,22 @@ const SegmentBounds* segment_from(std::uint64_t number, const LogExtent& extent)
   return after == extent.segments.begin() ? nullptr : &*std::prev(after);
 }
 
+// Nullptr if the number lies in no hole.
+const Gap* hole_at(std::uint64_t number, const LogExtent& extent) {
+  const auto hole = std::ranges::find_if(
+      extent.holes, [&](const Gap& one) { return one.overlaps(number, number); });
+  return hole == extent.holes.end() ? nullptr : &*hole;
+}
+
+// Damage hides the cursor's record. The reader continues, and the gap names that record, if the
+// cursor had anything to compare with it.
+Continuity unchecked(Continuity continues) {
+  if (continues.next.fingerprint) {
+    continues.gap.first = continues.gap.last = continues.next.last;
+  }
+  return continues;
+}
+
 Continuity answer(Answer kind, const LogExtent& extent, Gap gap) {
   return {kind, std::move(gap), cursor_before(0, extent)};
 }
@@ -251,7 +267,9 @@ Continuity check_cursor(const Cursor& cursor, const LogExtent& extent) {
   }
   bool removed = from < extent.first;
   if (cursor.segment && extent.first_segment) {
-    if (removed && *cursor.segment >= *extent.first_segment && cursor.fingerprint) {
+    // A segment that has lost its first records also starts later than it did.
+    if (removed && *cursor.segment >= *extent.first_segment && cursor.fingerprint &&
+        hole_at(from - 1, extent) == nullptr) {
       return answer(Answer::another_store, extent,
                     {.cause = fmt::format("its segment {} starts after record {}",
                                           *extent.first_segment, from - 1)});
@@ -292,10 +310,11 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
                                 StoreView& view, const ScanRequest& reading) {
   const Continuity by_extent = check_cursor(cursor, extent);
   const std::uint64_t last = cursor.last.value_or(0);
-  const auto holds_last = [&](const Gap& hole) { return hole.overlaps(last, last); };
-  if (by_extent.kind != Answer::continues || !cursor.last || last < extent.first ||
-      std::ranges::any_of(extent.holes, holds_last)) {
+  if (by_extent.kind != Answer::continues || !cursor.last || last < extent.first) {
     return by_extent;
+  }
+  if (const Gap* const hole = hole_at(last, extent)) {
+    return hole->recorded ? by_extent : unchecked(by_extent);
   }
   const CursorMaker maker(format, view.schema(Face::log));
   if (!cursor.fingerprint && (!cursor.time_us || cursor.segment)) {
@@ -318,12 +337,15 @@ Result<Continuity> check_cursor(const Cursor& cursor, const LogExtent& extent, c
   FindingList findings(0);
   VARVE_TRY(view.scan(request, finder, findings));
   const bool is_there = finder.found && finder.found->last == last;
+  if (!is_there && findings.verdict() > Verdict::torn) {
+    return unchecked(by_extent);
+  }
   Witnesses found;
   if (is_there) {
     const bool same = (!cursor.fingerprint || cursor.fingerprint == finder.found->fingerprint) &&
                       (!cursor.time_us || cursor.time_us == finder.found->time_us);
     found.last = same ? Witness::same : Witness::differs;
-  } else if (findings.verdict() <= Verdict::torn) {  // the reader's own scan reports damage
+  } else {
     found.last = format.descriptor().log.sparse
                      ? witness_of_absent(last, cursor.time_us, extent, cursor.segment)
                      : Witness::differs;

@@ -286,10 +286,14 @@ Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, Bat
 
   VARVE_ASSIGN(const auto held, model::hold_snapshot(view));  // the check and the scan must agree
   VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(view));
+  std::optional<std::uint64_t> unchecked;  // the cursor's record, if damage hides it
   if (cursor_ == model::Cursor()) {
     VARVE_TRY(start(view, request, extent, findings));
   } else {
     VARVE_ASSIGN(Continuity answer, model::check_cursor(cursor_, extent, format_, view, request));
+    if (answer.kind == Continuity::Kind::continues) {
+      unchecked = answer.gap.first;
+    }
     answer = beyond_filter(std::move(answer), extent);
     if (answer.kind != Continuity::Kind::continues) {
       VARVE_TRY(on_break_(answer));
@@ -312,6 +316,14 @@ Result<ScanSummary> ContinuedScan::run(StoreView& view, ScanRequest request, Bat
   if (!pass.applies()) {
     return fail(ErrorCode::locked, reasons::k_changed_while_reading,
                 "the log was rewritten while it was read; try again");
+  }
+  // The scan begins after the cursor's record, so it need not have met that damage.
+  if (unchecked && summary.verdict <= Verdict::torn) {
+    findings.add(model::warning_finding(
+        "cursor-unchecked", "",
+        fmt::format("the last record that was read ({}) is now damaged or missing, so a restore "
+                    "since then would go unnoticed; run `varve verify`",
+                    *unchecked)));
   }
   VARVE_TRY(pass.finish(summary, end));
   return summary;

@@ -42,10 +42,11 @@ class NewFindings final : public FindingSink {
         !model::shows_lost_records(finding)) {
       return;
     }
-    // All listed gaps have one place, the start of their list.
-    const bool is_listed = finding.code == model::k_recorded_gap;
+    // All listed gaps have one place, the start of their list, and a cursor's warning has none.
+    const bool by_message =
+        finding.code == model::k_recorded_gap || finding.code == "cursor-unchecked";
     if (told_.size() < k_most &&
-        told_.emplace(is_listed ? finding.message : finding.file, finding.offset, finding.code)
+        told_.emplace(by_message ? finding.message : finding.file, finding.offset, finding.code)
             .second) {
       next_.add(std::move(finding));
     }

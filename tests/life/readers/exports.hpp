@@ -20,8 +20,9 @@ class ExportingReader : public LifeReader, protected exports::ExportObserver {
   // Adds what the export said to `got`. Returns nullopt if it has met damage.
   std::optional<Outcome> run(exports::ExportOptions options, CaughtUp& got) {
     errors_ = 0;
+    has_warned_ = false;
     Outcome done = run_once(options);
-    if (has_met_damage(!done || done->verdict != Verdict::clean)) {
+    if (has_met_damage(!done || done->verdict != Verdict::clean || has_warned_)) {
       has_finished_ = done.has_value();
       return std::nullopt;
     }
@@ -62,10 +63,14 @@ class ExportingReader : public LifeReader, protected exports::ExportObserver {
     return exports::run_export({store_.format, **view, store_.path}, request_, options, nullptr,
                                *this, store_.files, store_.life.environment);
   }
-  void add(Finding finding) override { errors_ += finding.severity == Severity::error ? 1 : 0; }
+  void add(Finding finding) override {
+    errors_ += finding.severity == Severity::error ? 1 : 0;
+    has_warned_ = warns_of_restore(finding) || has_warned_;
+  }
   void warn(const std::string&) override {}
 
-  int errors_ = 0;  // among the findings of this run
+  int errors_ = 0;           // among the findings of this run
+  bool has_warned_ = false;  // of a restore, in this run
 };
 
 class GrowingDataset final : public ExportingReader {

@@ -218,5 +218,43 @@ TEST(RareLife, AFollowerNoticesThatAnEarlierSegmentGrewPastItsRecord) {
              {"follow: went back and grew"});
 }
 
+void keep_life(const std::string& kind, std::uint64_t seed, std::uint64_t steps,
+               const std::string& must_occur) {
+  const auto make = [&](std::uint64_t own) {
+    return std::make_unique<ReadersLife>(own, kind, false);
+  };
+  run_life({.make = make, .steps = steps}, seed, must_occur, /*uses_repair=*/seed % 3 != 0);
+}
+
+TEST(RareLife, AReaderWarnsIfDamageHidesItsLastRecord) {
+  tell_story("jss", 1,
+             "append, backup, append, cursor, follow, mark the last record, restore, append, "
+             "append, append, append, append, seal, harm the mark, cursor, follow",
+             {"cursor: warned of a hidden restore", "follow: warned of a hidden restore"});
+}
+
+TEST(RareLife, AnEmptiedFirstSegmentIsAGapAndNotAnotherStore) {
+  keep_life("jss", 32000016, 21, "emptied file");
+}
+
+TEST(RareLife, AFilteredLoadReportsTheDamageThatKeepsItsCursorBack) {
+  keep_life("jss", 32000066, 28, "missing file");
+}
+
+TEST(RareLife, AMirrorKeepsRowsThatTheServerLosesASecondTime) {
+  tell_story(
+      "jss", 1,
+      "append, seal, mirror, append, mark the next record, append, append, seal, backup, restore, "
+      "harm the mark, repair, mirror, restore, mirror, harm the mark, repair, mirror",
+      {"mirror: gap"});
+}
+
+TEST(RareLife, AMirrorNamesALostLastSegmentOnceAnotherIsSealed) {
+  tell_story("jss", 1,
+             "append, seal, mirror, mark the next record, append, seal, append, delete the marked "
+             "segment, mirror, repair, seal, mirror",
+             {"mirror: gap"});
+}
+
 }  // namespace
 }  // namespace varve::test

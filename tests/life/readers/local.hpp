@@ -38,6 +38,11 @@ class KilledReader final : public LifeReader {
       VARVE_RULE(model, is_clean || store_.is_damaged(),
                  summary ? "the cursor meets damage" : summary.error().text());
       told = told || !is_clean;
+      for (const Finding& finding : findings.findings()) {
+        VARVE_RULE(model, finding.code != "cursor-unchecked" || store_.is_damaged(),
+                   finding.message);
+        told = warns_of_restore(finding) || told;
+      }
       got.lines.insert(got.lines.end(), rows.lines.begin(), rows.lines.end());
       cursor_ = scan.cursor().text();
     }
@@ -67,7 +72,10 @@ class PausedFollower final : public LifeReader, private store::FollowOutput {
       thread_ = std::jthread([this] { run(); });
     }
     polled_.acquire();
-    const bool told = std::exchange(errors_, findings_.errors()) != findings_.errors() || ended_;
+    bool told = std::exchange(errors_, findings_.errors()) != findings_.errors() || ended_;
+    for (const Finding& finding : std::exchange(findings_.findings(), {})) {
+      told = warns_of_restore(finding) || told;
+    }
     if (has_met_damage(told || !got_.breaks.empty())) {
       return oracle.wait_for_repair(std::exchange(got_, {}), true) && !ended_;
     }

@@ -342,6 +342,15 @@ class LifeReader {
   bool has_met_damage(bool told) const {
     return store_.is_damaged() && (told || oracle.is_waiting());
   }
+  // Whether the finding warns of a restore that has happened. No reader can be sure of it while
+  // damage hides the record that it would compare.
+  bool warns_of_restore(const Finding& finding) {
+    if (finding.code != "cursor-unchecked" || oracle.continues()) {
+      return false;
+    }
+    oracle.note("warned of a hidden restore");
+    return true;
+  }
 
   LifeStore& store_;
   LifeServer& server_;

@@ -456,6 +456,10 @@ class LifeStore {
                          !records.back()->line.contains(name);
     if (is_wide) {
       life.damage(file, kinds);
+      // A server lists only sealed segments, so its list cannot show that the last one is gone.
+      if (!files.identity_of(file)) {
+        sealed_end_at_damage_ = sealed_end();
+      }
     } else {
       std::byte byte{};
       must(must(files.open_file(file, io::OpenMode::read))->read_at({&byte, 1}, offset));

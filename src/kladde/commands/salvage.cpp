@@ -75,7 +75,20 @@ class Salvage {
     return file->write_at(slot, 0);
   }
 
+  // The records that copy the state are counted too, so the journal gets other numbers. They lie
+  // far beyond the old ones, or a reader's cursor could fit them by chance.
+  void skip_used_numbers() {
+    constexpr std::uint64_t k_jump_records = std::uint64_t{1} << 36;
+    const Slots& slots = world_.slots;
+    const RecordCount folded =
+        decode_record_count(slots.slot[world_.slot], slots.bytes[world_.slot]);
+    if (folded.records != 0) {
+      StoreCore::of(*store_).count.records = folded.records + k_jump_records;
+    }
+  }
+
   Result<void> copy_flushed_state() {
+    skip_used_numbers();
     store_->set_roots(roots_of(world_.header));
     const State state(world_.allocations);
     for (const auto& [id, allocation] : world_.allocations) {

@@ -233,6 +233,10 @@ TEST(RareLife, AReaderWarnsIfDamageHidesItsLastRecord) {
              {"cursor: warned of a hidden restore", "follow: warned of a hidden restore"});
 }
 
+TEST(RareLife, ASalvagedDocumentDoesNotReuseTheNumberOfACursor) {
+  keep_life("kladde", 32000032, 23, "cursor: rewritten");
+}
+
 TEST(RareLife, AnEmptiedFirstSegmentIsAGapAndNotAnotherStore) {
   keep_life("jss", 32000016, 21, "emptied file");
 }

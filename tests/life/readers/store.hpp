@@ -530,8 +530,10 @@ class LifeStore {
       epoch_ = epoch();
       observe_no_more();
     } else if (std::exchange(epoch_, epoch()) != epoch() || kind == "arena" ||
-               count != log.records.size()) {
-      rewritten(false);  // a new kladde file forgets the folded records, even in an equal epoch
+               count != log.records.size() || (numbering && numbering != stated_numbering())) {
+      // A new kladde file forgets the folded records and skips their numbers, even in an equal
+      // epoch.
+      rewritten(false);
     } else {
       // The log was cut before the corrupt record, as a restore would cut it.
       log.records.resize(std::min(log.records.size(), left));

@@ -148,6 +148,20 @@ class GapFinder {
     return gap;
   }
 
+  // The same for the losses in which a gap ends. Not for a hole, which one gap must cover.
+  model::Gap before_earlier_losses(model::Gap gap) const {
+    const auto ends_it = [&gap](const model::Gap& one) {
+      return is_own_loss(one) && gap.first < one.first && one.first <= gap.last &&
+             gap.last <= one.last;
+    };
+    const auto& listed = log_.gaps();
+    for (auto one = std::ranges::find_if(listed, ends_it); one != listed.end();
+         one = std::ranges::find_if(listed, ends_it)) {
+      gap.last = one->first.value_or(1) - 1;
+    }
+    return gap;
+  }
+
   // Readers suspect a hole after any segment whose header is damaged. The salvage may have found
   // rows in it, or the footer that shows where it ends.
   void add_hole(const model::Gap& hole) {
@@ -180,7 +194,7 @@ class GapFinder {
       }
       VARVE_ASSIGN(const bool had_rows, narrow_by_index(log_, *range, gap));
       if (had_rows && gap.last) {
-        add(without_earlier_losses(std::move(gap)));
+        add(before_earlier_losses(without_earlier_losses(std::move(gap))));
       }
     }
     return {};
@@ -236,6 +250,7 @@ class GapFinder {
         // The segment will be sealed, so nothing else would show that it ends too early.
         gap.first = last_seq + 1;
         gap.last = next_seq - 1;
+        gap = before_earlier_losses(std::move(gap));
         if (std::ranges::none_of(found_,
                                  [&](const model::Gap& one) { return one.last == gap.last; })) {
           add(std::move(gap));

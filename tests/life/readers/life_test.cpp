@@ -237,6 +237,10 @@ TEST(RareLife, ASalvagedDocumentDoesNotReuseTheNumberOfACursor) {
   keep_life("kladde", 32000032, 23, "cursor: rewritten");
 }
 
+TEST(RareLife, ASalvageEndsItsGapBeforeAnEarlierLoss) {
+  keep_life("jss", 50001024, 53, "mirror: gap after a second salvage");
+}
+
 TEST(RareLife, AnEmptiedFirstSegmentIsAGapAndNotAnotherStore) {
   keep_life("jss", 32000016, 21, "emptied file");
 }

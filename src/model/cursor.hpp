@@ -45,7 +45,7 @@ struct Continuity {
     another_store,
   };
   Kind kind = Kind::continues;
-  Gap gap = {};  // its cause also explains `went_back` and `another_store`
+  Gap gap = {};  // explains a break; with `continues`, the cursor's record if damage hides it
   // Where a reader that accepts the answer continues.
   Cursor next = {};
 

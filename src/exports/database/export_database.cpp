@@ -249,6 +249,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     }
     if (now - filter_checked_at_ >= k_filter_check_interval) {
       warn_of_unrecorded_tables();
+      remember_losses(session_, reached_);
     }
     sleep_interruptibly(time);
     polled_at_ = DatabaseClock::now();

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/json_writer.hpp"
 
@@ -47,6 +48,24 @@ Result<void> DatabaseSession::pass_with_keeper(const model::Continuity& how, std
   }
   // The next connection finds its place by time.
   return fail(ErrorCode::locked, model::k_went_back_reason, how.text(), run.options.source.path);
+}
+
+void remember_losses(DatabaseSession& session, const model::Cursor& cursor) {
+  if (session.missed) {
+    return;  // with a keeper, a new column brings back no row
+  }
+  model::Snapshot snapshot = nullptr;
+  const auto log = session.run.feed.view(snapshot);
+  if (!log) {
+    return;  // the feed reports an archive that cannot be read
+  }
+  const auto gaps = model::list_gaps(**log).value_or(std::vector<model::LogGap>());
+  for (const model::LogGap& gap : gaps) {
+    if (gap.origin == model::GapOrigin::own_loss && gap.first <= cursor.last &&
+        session.gaps.state_of(gap) == GapState::unknown) {
+      session.gaps.note(gap, GapState::unknown);
+    }
+  }
 }
 
 Result<bool> has_events_of(const model::LogGap& gap, const Format& format, StoreView& log) {

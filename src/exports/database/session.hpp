@@ -59,6 +59,10 @@ Result<bool> resume_with_keeper(DatabaseSession& session, std::optional<model::C
 // For a cursor that has moved without the feed.
 Result<void> recall_last_events(DatabaseSession& session, const model::Cursor& cursor);
 
+// Notes the archive's losses behind the cursor. The feed never meets them, and the archive may lose
+// its list before a load needs it.
+void remember_losses(DatabaseSession& session, const model::Cursor& cursor);
+
 // Whether the log has events from within a source's gap. It stays listed when a recorder gets them
 // after a lost end or a restore, so a database that passes it has not missed them.
 Result<bool> has_events_of(const model::LogGap& gap, const Format& format, StoreView& log);

@@ -82,8 +82,8 @@ class DatabaseSetUp final : private FindingSink {
     if (loads) {
       run_.counters.loading = 1;
       VARVE_TRY(plan_load());
-    } else if (!session_.missed) {
-      remember_losses();
+    } else {
+      remember_losses(session_, reached_);
     }
     if (options_.dry_run) {
       VARVE_TRY(database_.run("rollback"));
@@ -242,23 +242,6 @@ class DatabaseSetUp final : private FindingSink {
       return session_.pass(how);
     }
     return {};
-  }
-
-  // The feed never meets a loss behind the cursor, and the archive may lose its list before a load
-  // needs it. The feed reports an archive that cannot be read.
-  void remember_losses() {
-    model::Snapshot snapshot = nullptr;
-    const auto log = run_.feed.view(snapshot);
-    if (!log) {
-      return;
-    }
-    const auto gaps = model::list_gaps(**log).value_or(std::vector<model::LogGap>());
-    for (const model::LogGap& gap : gaps) {
-      if (gap.origin == model::GapOrigin::own_loss && gap.first <= reached_.last &&
-          session_.gaps.state_of(gap) == GapState::unknown) {
-        session_.gaps.note(gap, GapState::unknown);
-      }
-    }
   }
 
   // A gap that has left the archive's list is closed only if its rows are back.

@@ -54,6 +54,36 @@ class Salvaged(RecordTest):
             varve("recover", self.copy, code=code)
         self.assertEqual(last.read_bytes(), active)
 
+    def test_a_copy_that_was_sealed_elsewhere_hides_no_lost_row(self) -> None:
+        self.make(0)[1].unlink()
+        cases = (11, 20, [], 30), (15, 20, [(11, 20)], 20), (11, 16, [(17, 20)], 26)
+        for first, last, lost, kept in cases:
+            other = self.directory / f"{first}-{last}"
+            for bounds in (1, first - 1), (first, last):
+                append(other, *bounds)
+                varve("seal", other)
+            append(other, last + 1, 30)
+            for consent in [], ["--fill-unproven"]:
+                out = other.with_suffix(f".{len(consent)}")
+                varve("salvage", self.copy, "--fill-from", other, "-o", out, *consent, code=2)
+                self.assertEqual((gaps(out), len(rows(out))), (lost, kept))
+
+    def test_an_outdated_note_lets_no_second_fill_revive_a_record(self) -> None:
+        self.make(0)
+        backups = self.directory / "backups"
+        varve("compact", self.copy)
+        varve("backup", self.copy, "--into", backups)
+        for first in 31, 51:  # row 42 deletes the record of row 12
+            append(self.copy, first, first + 19)
+            varve("seal", self.copy)
+        varve("compact", self.copy)
+        for lost in segments(self.copy)[1:4:2]:
+            lost.unlink()
+        (self.copy / "varve-compaction.json").write_text("{")
+        for code in 2, 0:
+            varve("salvage", self.copy, "--fill-from", backups, "--replace", code=code)
+            self.assertFalse((self.copy / "seg_0000000001.jss").exists())
+
     def test_pruning_spares_the_rows_that_a_recorder_could_not_fetch_again(self) -> None:
         self.make(0)
         backups = self.directory / "backups"

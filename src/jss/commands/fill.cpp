@@ -192,18 +192,18 @@ class SegmentOffers {
       return gap.overlaps(header.min_seq, UINT64_MAX);
     };
     SegmentFacts facts{
-        .may_be_older = may_be_compacted_ || predates(copied_, log, header),
+        .may_be_older =
+            (may_be_compacted_ && header.event_count != 0) || predates(copied_, log, header),
         .loses_later_rows = loses_later_rows || completion == Completion::partial ||
                             std::ranges::any_of(own_.gaps, is_later),
         .precedes_store = std::ranges::count(exists_ | std::views::take(i + 1), true) == 0,
         // The store may have lost its note of what has expired.
         .start_is_missed = has_missing_start(work_) && copied_.removed_to <= own_.removed_to};
     VARVE_ASSIGN(facts.history, history_of(i, versions));
-    if (facts.history == History::unknown && versions.copy_is_intact && !versions.bounds_agree()) {
-      VARVE_ASSIGN(const bool is_short, ends_before_next(i, header));
-      if (is_short) {
-        versions.copy = unsealed_copy(versions);
-      }
+    VARVE_ASSIGN(const bool is_short, ends_before_next(i, versions, facts.history));
+    if (is_short) {
+      versions.copy = unsealed_copy(versions);
+      facts.loses_later_rows = true;
     }
     model::Offer offer{log.file, model::path_in(work_.copy, log.from),
                        model::Patch{0, versions.copy.size, versions.copy.read, 0, true},
@@ -216,7 +216,7 @@ class SegmentOffers {
     }
     std::erase_if(work_.offers, [&](const model::Offer& one) { return one.file == log.file; });
     work_.offers.push_back(std::move(offer));
-    return work_.offers.back().is_proven() && completion == Completion::complete;
+    return work_.offers.back().is_proven() && completion == Completion::complete && !is_short;
   }
 
   // Whether the copy's segment, or one that is made from it, can replace the store's.
@@ -242,14 +242,31 @@ class SegmentOffers {
 
   // Whether seqs that no gap accounts for lie between the copy's segment and the store's next one.
   // The lost segment may have had them, as it does if it grew further after a restore.
-  Result<bool> ends_before_next(std::size_t i, const Header& copied) const {
-    VARVE_ASSIGN(const std::uint64_t next_seq, first_seq_after(i));
-    if (next_seq == 0 || next_seq - 1 <= copied.max_seq) {
+  Result<bool> ends_before_next(std::size_t i, const SegmentVersions& versions,
+                                History history) const {
+    if (history == History::other || !versions.copy_is_intact || versions.bounds_agree()) {
       return false;
     }
-    const model::Gap between{copied.max_seq + 1, next_seq - 1};
-    return std::ranges::none_of(own_.gaps,
-                                [&between](const model::Gap& gap) { return gap.covers(between); });
+    const std::uint64_t last_seq = versions.copied.header.max_seq;
+    VARVE_ASSIGN(const std::uint64_t next_seq, first_seq_after(i));
+    if (next_seq == 0 || next_seq - 1 <= last_seq) {
+      return false;
+    }
+    const model::Gap between{last_seq + 1, next_seq - 1};
+    if (std::ranges::any_of(own_.gaps,
+                            [&between](const model::Gap& gap) { return gap.covers(between); })) {
+      return false;
+    }
+    if (history == History::unknown) {
+      return true;
+    }
+    // In a shared history, those seqs were skipped unless the copy's next segment has one of them.
+    if (is_faulty(i + 1) || logs_[i + 1].from.empty()) {
+      return false;
+    }
+    VARVE_ASSIGN(const SegmentVersions next, compare_versions(work_, logs_[i + 1]));
+    const std::uint64_t seq = next.first_copied_seq;
+    return between.overlaps(seq, seq) && !lists_seq_as_missing(seq);
   }
 
   // Where the store's next segment begins, or 0.
@@ -308,10 +325,33 @@ class SegmentOffers {
            first < kept && std::ranges::any_of(own_.gaps, explains_it);
   }
 
+  bool lists_seq_as_missing(std::uint64_t seq) const {
+    return std::ranges::any_of(own_.gaps, [seq](const model::Gap& gap) {
+      return gap.source.empty() && gap.overlaps(seq, seq);
+    });
+  }
+
+  // After a restore, a recorder gets the same rows again, but seals them at other places. Rows of
+  // the lost segment are then in the copy's previous one, and no gap would show that they are gone.
+  Result<bool> has_rows_in_previous(std::size_t i, const SegmentVersions& versions) const {
+    if (i == 0 || is_faulty(i - 1) ||
+        versions.own.header.min_seq == versions.copied.header.min_seq) {
+      return false;
+    }
+    VARVE_ASSIGN(const SegmentVersions heads, compare_heads(logs_[i - 1]));
+    const std::uint64_t seq = heads.copied.header.max_seq;
+    if (seq <= heads.own.header.max_seq || lists_seq_as_missing(seq)) {
+      return false;
+    }
+    VARVE_ASSIGN(const SegmentVersions previous, compare_versions(work_, logs_[i - 1]));
+    return previous.own_is_intact && previous.copy_is_intact;
+  }
+
   // What the copy's own compaction has dropped must have been superseded in the store too, so the
   // history must be shared up to its watermark.
   Result<History> history_of(std::size_t at, const SegmentVersions& versions) const {
-    if (!versions.rows_agree) {
+    VARVE_ASSIGN(const bool starts_later, has_rows_in_previous(at, versions));
+    if (!versions.rows_agree || starts_later) {
       return History::other;
     }
     bool is_shared = versions.bounds_agree() || versions.shares_its_end;
@@ -417,6 +457,22 @@ Result<void> take_lost_end(const model::LogFillRules& rules, model::FillWork& wo
   return {};
 }
 
+// With the copy's note, a later fill would see no compaction since the copy, and would take a
+// segment that this one has declined because it could revive records.
+Result<void> fit_compaction_note(const model::FillWork& work, model::Offer& offer) {
+  VARVE_ASSIGN(const auto logs, archive_files(work));
+  const auto ends_hole = [&work](const model::LogFile& log, const model::LogFile& next) {
+    return !is_in_store(work, log) && is_in_store(work, next);
+  };
+  const auto first = std::ranges::find_if(logs, [&work](const model::LogFile& log) {
+    return has_missing_start(work) || is_in_store(work, log);
+  });
+  if (std::adjacent_find(first, logs.end(), ends_hole) != logs.end()) {
+    offer.patch.read = nullptr;
+  }
+  return {};
+}
+
 struct ArchiveFillRules final : model::LogFillRules {
   Result<std::vector<model::LogFile>> log_files(const model::FillWork& work) const override {
     return archive_files(work);
@@ -448,6 +504,9 @@ struct ArchiveFillRules final : model::LogFillRules {
   }
 
   Result<void> fit_side_file(const model::FillWork& work, model::Offer& offer) const override {
+    if (io::split_path(offer.file).name == k_compaction_note_name) {
+      return fit_compaction_note(work, offer);
+    }
     return fit_list_of_gaps(work, offer);
   }
   Result<void> check_quickly(const Format&, io::FileSystem& files, const std::string& path,

@@ -262,6 +262,7 @@ Result<SegmentVersions> compare_versions(const model::FillWork& work, const mode
                hash_rows(copy, k_first_frame_offset,
                          sealed ? out.copied.header.footer_offset : copy.file.size, theirs));
   out.copy_is_intact = sealed && decodes;
+  out.first_copied_seq = theirs.empty() ? 0 : theirs.front().first;
   RowHashes ours;
   for (const SalvageRange& range : work.survey.report->ranges) {
     if (has_rows_of(log, range)) {

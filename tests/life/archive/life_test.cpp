@@ -198,6 +198,10 @@ TEST(RareArchiveLife, ASalvagedSegmentIsNotOlderThanItsCompaction) {
   run_life(plan_without_readers(), 42000299, "repair by fill", true);
 }
 
+TEST(RareArchiveLife, AnEmptySegmentRevivesNothing) {
+  run_life(archive_plan({}), 43000217, "repair by fill", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

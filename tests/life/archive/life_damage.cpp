@@ -7,9 +7,23 @@
 
 #include "base/bytes.hpp"
 #include "engine/get.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "tests/life/archive/life.hpp"
 
 namespace varve::test {
+
+namespace {
+
+// Whether a later row replaces or deletes this version of a record.
+bool is_superseded(const ArchiveRow& row, const ArchiveRows& rows) {
+  return row.subject.starts_with("at://") && !row.value.empty() &&
+         std::any_of(rows.upper_bound(row.seq), rows.end(), [&row](const auto& later) {
+           return later.second.subject == row.subject ||
+                  row.subject.starts_with("at://" + later.second.ended_did + '/');
+         });
+}
+
+}  // namespace
 
 std::set<std::uint64_t> ArchiveLife::rows_under(const Damage& done, const std::string& bytes,
                                                 const Printed& log) {
@@ -122,9 +136,24 @@ bool ArchiveLife::must_regain_gaps() {
 }
 
 std::set<std::string> ArchiveLife::last_copies() {
+  const auto directory = disk.open_directory(k_life_archive);
+  const auto gaps = directory ? jss::read_gaps(**directory).value_or(std::vector<model::Gap>())
+                              : std::vector<model::Gap>();
+  const auto is_illegible = [](const model::Gap& gap) { return !gap.first && gap.source.empty(); };
+  const bool has_lost_gaps =
+      now_.truth.unlisted_until_us != 0 || std::ranges::any_of(gaps, is_illegible);
+  // Once damage has also taken its gap, a superseded row looks like one that a compaction has
+  // dropped, which is no loss (docs/spec/backup.md).
+  const auto looks_compacted = [&](const ArchiveRow& row) {
+    const auto lists_it = [&row](const model::Gap& gap) {
+      return gap.first && gap.source.empty() && gap.overlaps(row.seq, row.seq);
+    };
+    return has_lost_gaps && std::ranges::none_of(gaps, lists_it) && is_superseded(row, now_.rows);
+  };
   std::set<std::string> wanted;
   for (const auto& [seq, lost] : destroyed_) {
-    if (!now_.rows.empty() && seq > now_.rows.begin()->first && !now_.rows.contains(seq)) {
+    if (!now_.rows.empty() && seq > now_.rows.begin()->first && !now_.rows.contains(seq) &&
+        !(lost.needs_no_gap && looks_compacted(lost.row))) {
       wanted.insert(lost.row.identity());
     }
   }

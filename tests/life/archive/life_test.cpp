@@ -202,6 +202,10 @@ TEST(RareArchiveLife, AnEmptySegmentRevivesNothing) {
   run_life(archive_plan({}), 43000217, "repair by fill", true);
 }
 
+TEST(RareArchiveLife, ASupersededRowWithoutItsGapKeepsNoBackup) {
+  run_life(archive_plan({}), 44000176, "spared last copy", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

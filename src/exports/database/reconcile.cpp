@@ -53,6 +53,12 @@ class Reconcile {
       VARVE_TRY(database_.for_keys(doubting(table, within + " and did " + is_key_), excluded));
       VARVE_TRY(settle(at));
     }
+    // A dry run names its rows last, since damage in a later table would prevent every removal.
+    if (run_.options.dry_run) {
+      for (const std::size_t at : tables_) {
+        VARVE_TRY(remove_doubted(layout_.tables[at]));
+      }
+    }
     VARVE_TRY(database_.run("drop table varve_doubted"));
     return {};
   }
@@ -231,6 +237,7 @@ class Reconcile {
     VARVE_TRY(Result<void>(load_.damage));
     if (!load_.removes_absent_rows && !load_.has_other_filters) {
       VARVE_TRY(spare_later_rows(at));
+      VARVE_TRY(Result<void>(load_.damage));  // it also reads the blocks of other collections
     }
     // A recent resync may continue, so its rows wait as they do in the feed.
     const std::string open = doubted(table) + " and did " + is_key_;
@@ -247,7 +254,7 @@ class Reconcile {
       run_.observer.say(fmt::format(
           "the number rises to {} unless a recent resync sends the other rows again", all.front()));
     }
-    return remove_doubted(table);
+    return run_.options.dry_run ? Result<void>() : remove_doubted(table);
   }
 
   void announce(const Table& table, const std::string& removed,

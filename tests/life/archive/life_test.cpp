@@ -206,6 +206,10 @@ TEST(RareArchiveLife, ASupersededRowWithoutItsGapKeepsNoBackup) {
   run_life(archive_plan({}), 44000176, "spared last copy", true);
 }
 
+TEST(RareArchiveLife, ADryRunNamesNoRemovalThatDamagePrevents) {
+  run_life(archive_plan({}), 45000033, "reconcile during damage");
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

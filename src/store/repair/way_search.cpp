@@ -66,6 +66,13 @@ std::uint64_t last_kept_seq(const SalvageReport& report) {
   return last;
 }
 
+Consequence abandoned_records_in(const StoreBackup& backup) {
+  return {"backup_has_more", Harm::none, Bound::at_least, 0,
+          backup.path +
+              " has records that an earlier repair or restore gave up; to take them, "
+              "pass that backup alone as --backups"};
+}
+
 class WaySearch {
  public:
   WaySearch(RepairSubject& store, RepairPlan& plan)
@@ -106,6 +113,32 @@ class WaySearch {
     return model::try_salvage(store_.format, std::move(source), salvage_, nullptr);
   }
 
+  // Whether a clean archive seems to have lost its end only because a repair or a restore has given
+  // that end up, which a later backup has accepted.
+  bool reopens_abandoned_end(const model::SalvageTrial& trial) const {
+    const StoreBackup* const newest = store_.newest_good_backup();
+    return store_.format.descriptor().log.sparse && newest != nullptr && !newest->replaced_since &&
+           trial.source->outcome().verdict == Verdict::clean &&
+           has_code(trial.report.consequences, "end_lost") &&
+           std::ranges::any_of(store_.backups, &StoreBackup::replaced_since) &&
+           !store_.lacks_records_of(*newest, store_.files);
+  }
+
+  Result<model::SalvageTrial> try_without_replaced_backups(const model::SalvageTrial& with_all) {
+    std::vector<StoreBackup> current = store_.backups;
+    std::erase_if(current, [](const StoreBackup& backup) { return backup.replaced_since; });
+    salvage_ = store_.salvage_request(current);
+    VARVE_ASSIGN(model::SalvageTrial trial, try_salvage());
+    const auto& used = with_all.source->outcome().used_copies;
+    for (const StoreBackup& backup : store_.backups) {
+      if (backup.replaced_since && std::ranges::count(used, backup.path) != 0 &&
+          with_all.report.kept.records > trial.report.kept.records) {
+        plan_.passed_over.push_back(abandoned_records_in(backup));
+      }
+    }
+    return trial;
+  }
+
   // Unset if the store is too broken for a salvage.
   Result<std::optional<model::SalvageTrial>> first_trial() {
     if (!store_.held) {
@@ -113,6 +146,9 @@ class WaySearch {
     }
     salvage_ = store_.salvage_request(store_.backups);
     auto trial = try_salvage();
+    if (trial && reopens_abandoned_end(*trial)) {
+      trial = try_without_replaced_backups(*trial);
+    }
     const auto is_to_blame = [&](const StoreBackup& backup) {
       return trial.error().path.starts_with(backup.path);
     };
@@ -288,10 +324,7 @@ class WaySearch {
     if (best.kind == RepairWay::Kind::unproven && best.facts.is_counted &&
         !undoes_accepted_replacement(best)) {
       if (const StoreBackup* const older = backup_with_abandoned_end(best)) {
-        plan_.passed_over.push_back(
-            {"backup_has_more", Harm::none, Bound::at_least, 0,
-             older->path + " has records that an earlier repair or restore gave up; to take them, "
-                           "pass that backup alone as --backups"});
+        plan_.passed_over.push_back(abandoned_records_in(*older));
       } else if (!is_restored_on_purpose(store_.format, store_.files, store_.path, store_.backups,
                                          store_.open) &&
                  !offers_abandoned_rows(best, ways.all().front())) {

@@ -193,7 +193,17 @@ void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {
     const auto& [path, bytes] = *damaged_.begin();
     const auto filled = disk.get(path);
     const bool has_expired = !filled && keep_.age && !has_segment_before(path);
-    VARVE_RULE(repair_works, has_expired || (filled && base::as_text(*filled) == bytes),
+    // An earlier loss of the start can make a salvage follow the fill. That builds the footer
+    // anew, and so narrows the bounds of compacted blocks.
+    const auto is_back = [this](const auto& row) {
+      return now_.rows.contains(row.first) &&
+             now_.rows.at(row.first).identity() == row.second.identity();
+    };
+    const bool is_rebuilt =
+        filled && has_lost_start_ && done.says("\"records_lost\"") &&
+        std::ranges::all_of(read_archive(disk, backups().back() + path.substr(5)), is_back);
+    VARVE_RULE(repair_works,
+               has_expired || is_rebuilt || (filled && base::as_text(*filled) == bytes),
                "the backup had " + path + '\n' + json_at(done.json(), "detail.fill").text() + '\n' +
                    done.text());
   }

@@ -210,6 +210,14 @@ TEST(RareArchiveLife, ADryRunNamesNoRemovalThatDamagePrevents) {
   run_life(archive_plan({}), 45000033, "reconcile during damage");
 }
 
+TEST(RareArchiveLife, ASalvageOfALostStartKeepsTheFilledRows) {
+  run_life(archive_plan({}), 45000121, "filled row", true);
+}
+
+TEST(RareArchiveLife, AnAbandonedEndIsNoDamage) {
+  run_life(archive_plan({}), 45000140, "repair by fill", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

@@ -55,14 +55,16 @@ void finish_restored_store(const RepairSubject& store, bool fills_settings) {
   };
   std::ignore = repair_store(store.formats, store.format, store.files, store.path, rest);
   // The backup may also have a damaged side file, which an older one can supply without harm.
+  // Its gaps may return, because the restore has given up the store's own list anyway.
   if (!found->warnings.empty() || fills_settings) {
     rest.backups = store.request.backups;
     rest.confirm = [fills_settings](const RepairReport& plan) {
-      const auto is_announced = [](const Consequence& one) {
-        return one.harm == Harm::none || one.code == "policy_changes";
+      const auto is_accepted = [](const Consequence& one) {
+        return one.harm == Harm::none || one.code == "policy_changes" || one.code == "gaps_return";
       };
-      return fills_settings && !plan.needs.discard_newer && !plan.needs.unproven &&
-             std::ranges::all_of(plan.consequences, is_announced);
+      return (fills_settings || has_code(plan.consequences, "gaps_return")) &&
+             !plan.needs.discard_newer && !plan.needs.unproven &&
+             std::ranges::all_of(plan.consequences, is_accepted);
     };
     std::ignore = repair_store(store.formats, store.format, store.files, store.path, rest);
   }

@@ -218,6 +218,10 @@ TEST(RareArchiveLife, AnAbandonedEndIsNoDamage) {
   run_life(archive_plan({}), 45000140, "repair by fill", true);
 }
 
+TEST(RareArchiveLife, ARestoreAlsoMendsTheBackupsListOfGaps) {
+  run_life(archive_plan({}), 45000182, "repair by restore", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

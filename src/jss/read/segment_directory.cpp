@@ -32,6 +32,10 @@ Result<bool> is_only_copy(const io::Directory& directory, const std::string& nam
     VARVE_TRY(original);
     return false;
   }
+  VARVE_ASSIGN(const io::FileIdentity identity, directory.identity_of(name));
+  if (identity.size_bytes <= k_header_bytes) {
+    return false;  // a new segment has no row yet, whether or not the disk can read it
+  }
   VARVE_ASSIGN(auto file, directory.open_file(name, io::OpenMode::read));
   VARVE_ASSIGN(const auto segment, SegmentFile::adopt(std::move(file), name));
   VARVE_ASSIGN(const SegmentHead head, read_head(*segment));

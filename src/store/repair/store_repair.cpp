@@ -59,11 +59,11 @@ void finish_restored_store(const RepairSubject& store, bool fills_settings) {
   if (!found->warnings.empty() || fills_settings) {
     rest.backups = store.request.backups;
     rest.confirm = [fills_settings](const RepairReport& plan) {
-      const auto is_accepted = [](const Consequence& one) {
-        return one.harm == Harm::none || one.code == "policy_changes" || one.code == "gaps_return";
+      const auto is_accepted = [fills_settings](const Consequence& one) {
+        return one.harm == Harm::none || one.code == "gaps_return" ||
+               (fills_settings && one.code == "policy_changes");
       };
-      return (fills_settings || has_code(plan.consequences, "gaps_return")) &&
-             !plan.needs.discard_newer && !plan.needs.unproven &&
+      return !plan.needs.discard_newer && !plan.needs.unproven &&
              std::ranges::all_of(plan.consequences, is_accepted);
     };
     std::ignore = repair_store(store.formats, store.format, store.files, store.path, rest);

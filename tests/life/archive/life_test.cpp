@@ -198,6 +198,14 @@ TEST(RareArchiveLife, ASalvagedSegmentIsNotOlderThanItsCompaction) {
   run_life(plan_without_readers(), 42000299, "repair by fill", true);
 }
 
+TEST(RareArchiveLife, AnUnreadableNewSegmentDoesNotStopTheRecorder) {
+  run_life(archive_plan({}), 46000211, "unreadable sector", true);
+}
+
+TEST(RareArchiveLife, AnOlderBackupMendsAFlawOfTheNewerOne) {
+  run_life(archive_plan({}), 46000189, "repair by fill", true);
+}
+
 TEST(RareArchiveLife, AnEmptySegmentRevivesNothing) {
   run_life(archive_plan({}), 43000217, "repair by fill", true);
 }

@@ -275,7 +275,9 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       session_.gaps.note(gap, session_.miss(gap, place, read_us.value_or(INT64_MIN)));
       return {};
     }
-    const bool is_ahead = (gap.first || gap.since_us) && place.after >= reached_.last &&
+    // A gap of no duration stands for the lost rows of a refetch, which the database may have had.
+    const bool has_extent = gap.first || (gap.since_us && gap.since_us != gap.until_us);
+    const bool is_ahead = has_extent && place.after >= reached_.last &&
                           place.since_us >= session_.gaps.ahead_until_us();
     VARVE_ASSIGN(const bool is_recorded, has_events_of(gap, run_.format, view));
     session_.gaps.note(gap, is_ahead && !is_recorded ? GapState::missed : GapState::kept);

@@ -59,27 +59,54 @@ Result<std::optional<FillUnit>> block_unit_at(FileWindow& file, std::uint64_t of
 using RowHash = std::pair<std::uint64_t, std::uint64_t>;  // with its seq first
 using RowHashes = std::vector<RowHash>;
 
+void add_row_hashes(const BlockColumns& in, RowHashes& out) {
+  std::string row;
+  for (std::uint32_t i = 0; i < in.rows; ++i) {
+    row = std::to_string(in.witnessed_at[i]) + ' ' + std::to_string(in.indexed_at[i]) + ' ' +
+          std::to_string(in.kind[i]);
+    for (const StringColumn& column : {in.collection, in.did, in.rkey, in.rev, in.payload}) {
+      row.append(1, '\0').append(column.at(i));
+    }
+    out.emplace_back(in.seq[i], base::xxh3_64(base::as_bytes(row)));
+  }
+}
+
 // Adds the rows of the blocks in [at, end). False if one of them is damaged.
 Result<bool> hash_rows(FileWindow& file, std::uint64_t at, std::uint64_t end, RowHashes& out) {
   Block block;
-  std::string row;
   while (at < end) {
     VARVE_ASSIGN(const auto unit, block_unit_at(file, at, block));
     if (!unit) {
       return false;
     }
-    const BlockColumns& in = block.columns;
-    for (std::uint32_t i = 0; i < in.rows; ++i) {
-      row = std::to_string(in.witnessed_at[i]) + ' ' + std::to_string(in.indexed_at[i]) + ' ' +
-            std::to_string(in.kind[i]);
-      for (const StringColumn& column : {in.collection, in.did, in.rkey, in.rev, in.payload}) {
-        row.append(1, '\0').append(column.at(i));
-      }
-      out.emplace_back(in.seq[i], base::xxh3_64(base::as_bytes(row)));
-    }
+    add_row_hashes(block.columns, out);
     at += unit->length;
   }
   return true;
+}
+
+// The same for a sealed segment whose footer is intact. Readers go by its index, so a wrong length
+// prefix costs no row.
+Result<bool> hash_indexed_rows(FileWindow& file, const Header& header, RowHashes& out) {
+  Block block;
+  std::uint64_t at = k_first_frame_offset;
+  for (std::uint64_t i = 0; i < header.block_count; ++i) {
+    VARVE_ASSIGN(const base::ByteSpan listed,
+                 file.at(header.footer_offset + i * k_index_entry_bytes, k_index_entry_bytes));
+    if (listed.size() != k_index_entry_bytes) {
+      return false;
+    }
+    const IndexEntry entry = load_index_entry(listed.data());
+    VARVE_ASSIGN(const base::ByteSpan frame,
+                 file.at(at + k_length_prefix_bytes, entry.compressed_size));
+    if (entry.offset != at || frame.empty() ||
+        FrameDecoder().decode(frame, std::min(file.max_bytes, k_max_body_bytes), block)) {
+      return false;
+    }
+    add_row_hashes(block.columns, out);
+    at += k_length_prefix_bytes + entry.compressed_size;
+  }
+  return at == header.footer_offset;
 }
 
 bool has_rows_of(const model::LogFile& log, const SalvageRange& range) {
@@ -262,6 +289,13 @@ Result<SegmentVersions> compare_versions(const model::FillWork& work, const mode
                hash_rows(copy, k_first_frame_offset,
                          sealed ? out.copied.header.footer_offset : copy.file.size, theirs));
   out.copy_is_intact = sealed && decodes;
+  if (sealed && !decodes) {
+    RowHashes indexed;
+    VARVE_ASSIGN(out.copy_is_intact, hash_indexed_rows(copy, out.copied.header, indexed));
+    if (out.copy_is_intact) {
+      theirs = std::move(indexed);
+    }
+  }
   out.first_copied_seq = theirs.empty() ? 0 : theirs.front().first;
   RowHashes ours;
   for (const SalvageRange& range : work.survey.report->ranges) {

@@ -179,6 +179,10 @@ void ArchiveLife::record(const std::string& refetch) {
   // Only its note relates the archive's seqs to the server's.
   if (!done && has_lost_note_ && done.error().message.contains("pass --switch-source")) {
     done = run_recorder(refetch, true);
+    if (!done && done.error().message.contains("give an API key")) {
+      needs_key_ = true;
+      done = run_recorder(refetch, true);
+    }
   }
   VARVE_RULE(repair_works, done || during("damage"), "the recorder fails: " + done.error().text());
   tell(done ? "" : done.error().text());

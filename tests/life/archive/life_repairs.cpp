@@ -4,6 +4,7 @@
 
 #include "base/bytes.hpp"
 #include "engine/fill/fill_rules.hpp"
+#include "jss/codec/encode.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "tests/life/archive/life.hpp"
 #include "tests/life/life_repair.hpp"
@@ -202,10 +203,16 @@ void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {
     const bool is_rebuilt =
         filled && has_lost_start_ && done.says("\"records_lost\"") &&
         std::ranges::all_of(read_archive(disk, backups().back() + path.substr(5)), is_back);
-    VARVE_RULE(repair_works,
-               has_expired || is_rebuilt || (filled && base::as_text(*filled) == bytes),
-               "the backup had " + path + '\n' + json_at(done.json(), "detail.fill").text() + '\n' +
-                   done.text());
+    // An older backup may also have undone earlier damage to the zeros of an active header.
+    const jss::HeaderBytes active = jss::active_header();
+    const bool is_mended =
+        filled && bytes.size() >= active.size() &&
+        base::as_text(*filled) == std::string(base::as_text(active)) + bytes.substr(active.size());
+    VARVE_RULE(
+        repair_works,
+        has_expired || is_rebuilt || is_mended || (filled && base::as_text(*filled) == bytes),
+        "the backup had " + path + '\n' + json_at(done.json(), "detail.fill").text() + '\n' +
+            done.text());
   }
 }
 

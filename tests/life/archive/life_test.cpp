@@ -206,6 +206,14 @@ TEST(RareArchiveLife, AnOlderBackupMendsAFlawOfTheNewerOne) {
   run_life(archive_plan({}), 46000189, "repair by fill", true);
 }
 
+TEST(RareArchiveLife, AReconcileKeepsTheLostRowsOfARefetch) {
+  run_life(archive_plan({}), 60000041, "guarded reconcile", true);
+}
+
+TEST(RareArchiveLife, AWrongLengthPrefixDoesNotSpoilABackup) {
+  run_life(archive_plan({}), 60000057, "filled row");
+}
+
 TEST(RareArchiveLife, AnEmptySegmentRevivesNothing) {
   run_life(archive_plan({}), 43000217, "repair by fill", true);
 }

@@ -100,6 +100,17 @@ std::vector<std::string> candidates(const StoreMap& map) {
   return names;
 }
 
+// A crash can interrupt the removal of a log's first generation. Without CURRENT, what is left of
+// it passes for the log, although a later generation has been published.
+bool shows_only_leftovers(const StoreMap& map) {
+  if (!map.store_is_arena || map.pointer_present ||
+      std::ranges::count(map.findings, "segment-gap", &Finding::code) == 0) {
+    return false;
+  }
+  const auto later = later_generations(*map.arena, k_arena_directory);
+  return later && !later->empty();
+}
+
 // Says which generation was taken in place of the one that CURRENT should name, and what else is
 // there.
 Finding choice_finding(const StoreMap& map, const std::vector<std::string>& names,
@@ -144,7 +155,7 @@ Result<StoreMap> map_for_salvage(io::FileSystem& files, const std::string& path,
   const auto holds_a_log = [](const StoreMap& looked_at) {
     return !looked_at.segments.empty() || looked_at.document_checkpoint;
   };
-  if (holds_a_log(map) || !options.generation.empty()) {
+  if ((holds_a_log(map) && !shows_only_leftovers(map)) || !options.generation.empty()) {
     return map;
   }
   const std::vector<std::string> names = candidates(map);
@@ -157,7 +168,8 @@ Result<StoreMap> map_for_salvage(io::FileSystem& files, const std::string& path,
     if (holds_a_log(other) || is_all_that_is_left) {
       std::ranges::copy_if(
           map.findings, std::back_inserter(other.findings), [](const Finding& finding) {
-            return finding.code == k_bad_pointer || finding.code == "segments-missing";
+            return finding.code == k_bad_pointer || finding.code == "segments-missing" ||
+                   finding.code == "segment-gap";
           });
       other.findings.push_back(choice_finding(map, names, candidate));
       return other;

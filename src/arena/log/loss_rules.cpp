@@ -67,8 +67,12 @@ void count_hole(const SegmentFacts& facts, const SeqRun& before, std::uint64_t b
   const auto between = count_by_seqs(facts, before, hole, bytes);
   hole.by_seqs = between.has_value();
   hole.loss.records = between.value_or(hole.loss.records);
+  const FrameHeader& bad = hole.at.header;
+  // One flipped bit can give a zeroed header a seq that it never had.
+  const bool has_stray_seq =
+      bad.raw_len == 0 && bad.frame_bytes() == k_header_bytes && std::has_single_bit(bad.seq);
   hole.loss.exact =
-      between || (hole.after.frames != 0 && hole.after.first == hole.at.header.seq + 1);
+      between || (hole.after.frames != 0 && hole.after.first == bad.seq + 1 && !has_stray_seq);
 }
 
 // As in an empty last segment.

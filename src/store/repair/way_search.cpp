@@ -252,7 +252,7 @@ class WaySearch {
       }
       return plan_for_damage(ways);
     }
-    VARVE_TRY(compare_with_backups(ways));
+    VARVE_TRY(compare_with_backups(ways, !found.warnings.empty()));
     if (plan_.report.method == RepairMethod::none) {
       std::ranges::move(found.warnings, std::back_inserter(plan_.report.consequences));
     } else {
@@ -311,8 +311,16 @@ class WaySearch {
     return is_abandoned ? &*used : nullptr;
   }
 
+  // A queue that loses its last segment may be left with just the records of a backup. Unlike a
+  // restored one, it then draws a warning.
+  bool is_as_restored(bool has_warnings) const {
+    return !(has_warnings && store_.format.descriptor().job_queue != nullptr) &&
+           is_restored_on_purpose(store_.format, store_.files, store_.path, store_.backups,
+                                  store_.open);
+  }
+
   // A store that has lost its last segment is clean, and only a backup shows the loss.
-  Result<void> compare_with_backups(RepairWays& ways) {
+  Result<void> compare_with_backups(RepairWays& ways, bool has_warnings) {
     if (store_.are_backups_doubtful) {
       plan_.report.consequences.push_back(
           {"backups_unused", Harm::none, Bound::exact, store_.backups.size(),
@@ -325,8 +333,7 @@ class WaySearch {
         !undoes_accepted_replacement(best)) {
       if (const StoreBackup* const older = backup_with_abandoned_end(best)) {
         plan_.passed_over.push_back(abandoned_records_in(*older));
-      } else if (!is_restored_on_purpose(store_.format, store_.files, store_.path, store_.backups,
-                                         store_.open) &&
+      } else if (!is_as_restored(has_warnings) &&
                  !offers_abandoned_rows(best, ways.all().front())) {
         adopt_salvage(store_, plan_, ways, best);
       }

@@ -176,6 +176,14 @@ TEST(RareLogLife, AnUnverifiedBackupHasTheLastIntactPlace) {
   run_life(log_life_plan(), 25000110, "spared part");
 }
 
+TEST(RareLogLife, AFlippedBitInAZeroedHeaderNumbersNoRecord) {
+  run_life(log_life_plan(), 60000015, "zeroed sector");
+}
+
+TEST(RareLogLife, ARepairPrefersAPublishedGenerationToLeftovers) {
+  run_life(log_life_plan(), 60000022, "record of a replaced generation", true);
+}
+
 TEST(RareLogLife, AnEmptyLogHasAReserve) {
   run_life(log_life_plan(), 298, "truncate during full disk");
 }

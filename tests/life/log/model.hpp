@@ -4,6 +4,8 @@
 // The format cannot keep the rules in these cases, which docs/safety/verify.md lists too:
 //   - The loss of the last records shows only if committed_end is intact and covers them.
 //   - A corrupt first_record lets dropped records reappear, under their own numbers.
+//   - So does a missing CURRENT, with a warning, if a crash has left a part of the first
+//   generation.
 //   - A corrupt format.json may name a later version. That is refused, and the file is restored.
 //   - A lost end marker next to a wrong seq looks like a loss in a backup, which has no counts.
 //   - The same holds in the log itself if its counts are damaged too. Nothing then shows where the
@@ -41,6 +43,7 @@ struct LogModel {
   bool precedes_salvage = false;  // of a backup
   bool may_lack_counts = false;   // .varve-counts was damaged, or was not copied
   bool crashed = false;           // no writer has looked at the end since it was cut off
+  std::set<std::pair<std::uint64_t, std::string>> cut_records;  // that cut_at() has removed
 
   bool healthy() const { return damages == 0 && !crashed; }
   bool is_due(std::uint64_t number) const { return number >= first && number < durable_end; }
@@ -61,6 +64,7 @@ struct LogModel {
     return lost;
   }
   void cut_at(std::uint64_t number) {
+    cut_records.insert(records.lower_bound(number), records.end());
     records.erase(records.lower_bound(number), records.end());
     hurt.erase(hurt.lower_bound(number), hurt.end());
     end = number;
@@ -119,6 +123,11 @@ class LogInspection {
   }
 
   void check_meaning(const char* reader, std::uint64_t number, std::string_view payload) const {
+    if (model_.damages != 0 && !life_.disk.identity_of(path_ + "/CURRENT") &&
+        model_.cut_records.contains({number, std::string(payload)}) &&
+        life_.varve({"cat", path_}).err.contains("CURRENT")) {
+      return life_.note("record of a replaced generation");
+    }
     const auto record = model_.records.find(number);
     VARVE_RULE(one_meaning, record != model_.records.end() && record->second == payload,
                fmt::format("{} of {} gives the number {} to {}", reader, path_, number,

@@ -565,6 +565,10 @@ TEST(RareQueueLife, ABackupOfAnotherHistoryIsBetterThanAnEmptyStore) {
   run_life(queue_plan(), 32000422, "repair by restore", true);
 }
 
+TEST(RareQueueLife, ALostLastSegmentDoesNotPassForARestore) {
+  run_life(queue_plan(), 60000136, "lost end found by a backup", true);
+}
+
 TEST(RareQueueLife, AProvenFillDoesNotUndoARestore) {
   run_life(queue_plan(), 32000273, "repair by fill", true);
 }

@@ -122,6 +122,54 @@ class Repair(StoreTest):
         self.varve("restore", older, "-o", store, "--replace")
         self.assert_left_alone(store, "--backups", "backups")
 
+    def test_damage_does_not_undo_a_restore(self):
+        for kind in LOGS:
+            with self.subTest(kind):
+                store, extents = self.backed_up(kind)
+                older = next((self.work / "backups").glob(kind + "-*"))
+                self.add(kind, store, RECORDS)
+                self.varve("backup", store, "--into", "backups")
+                self.varve("restore", older, "-o", store, "--replace")
+                self.damage(store, extents[1])
+                self.repair(store, "--backups", "backups", expect=0)
+                self.assertEqual(self.records_in(kind, store), ALL)
+                self.assert_left_alone(store, "--backups", "backups")
+
+    def sealed_and_backed_up(self, kind):
+        store = self.work / kind
+        self.make(kind, store)
+        self.varve("seal", store)
+        self.varve("backup", store, "--into", "backups")
+        return store
+
+    def test_a_segment_that_was_empty_in_the_backup_is_missed(self):
+        for kind in ("tay1", "tay2"):
+            with self.subTest(kind):
+                store = self.sealed_and_backed_up(kind)
+                self.add(kind, store, RECORDS)
+                max(store.rglob("*.tay")).unlink()
+                lines = self.consent(self.repair(store, "--backups", "backups", expect=2))
+                self.assertIn("Lost: an unknown number", lines[-1])
+                self.assertEqual(self.held(store), RECORDS)
+                self.assert_left_alone(store, "--backups", "backups")
+
+    def test_a_backup_that_has_parted_gives_no_later_segment(self):
+        def add_segment(*numbers):
+            for number in numbers:
+                self.add("tay2", store, RECORDS + number)
+            self.varve("seal", store)
+
+        store = self.sealed_and_backed_up("tay2")
+        older = next((self.work / "backups").iterdir())
+        add_segment(0, 1)
+        add_segment(2, 3, 4)
+        self.varve("backup", store, "--into", "backups")
+        self.varve("restore", older, "-o", store, "--replace")
+        add_segment(5, 6)
+        self.damage(store, Extent(sorted(store.rglob("*.tay"))[-2], 0, 0))
+        self.repair(store, "--backups", "backups", "--yes", expect=1)
+        self.assertEqual(self.records_in("tay2", store), ALL | {RECORDS + 6})
+
     def test_a_cut_end_proves_nothing(self):
         for kind, method in (("jss", "recover"), ("tay2", "salvage")):
             with self.subTest(kind):

@@ -86,7 +86,8 @@ void FilledStore::sum_up() {
   outcome_.is_filled = !taken_.empty();
   outcome_.has_unreadable = !store_.unreadable().empty();
   for (const Offer& offer : taken_) {
-    if (offer.proof == Proof::other_records_later || offer.proof == Proof::other_checksum) {
+    if (offer.proof == Proof::other_records || offer.proof == Proof::other_records_later ||
+        offer.proof == Proof::other_checksum) {
       outcome_.has_contradicted_bytes = true;
     }
     outcome_.filled_bytes += offer.patch.length;

@@ -149,6 +149,7 @@ class LogComparison {
         offer.proof = Proof::other_records_later;
       }
       settle(Proof::other_records, false);
+      has_parted_ = !rules_.rewrites_closed_files();
     } else if (outcome == Outcome::parted || rules_.rewrites_closed_files() || is_contradicted_) {
       settle(Proof::no_witness);
     }
@@ -160,6 +161,9 @@ class LogComparison {
   // Turns the pending units into offers.
   void settle(Proof proof, bool can_be_taken = true) {
     witnesses_.forget_pending();
+    if (has_parted_ && proof == Proof::no_witness) {
+      proof = Proof::other_records;
+    }
     for (Offer& offer : std::exchange(pending_, {})) {
       offer.proof = is_contradicted_ && can_be_taken ? Proof::other_checksum : proof;
       offer.patch.read = can_be_taken ? offer.patch.read : nullptr;
@@ -318,6 +322,7 @@ class LogComparison {
   std::optional<Offer> seal_;
   WitnessJudge witnesses_;
   bool is_counted_ = false;       // whether `witnesses_` knows the records of this file
+  bool has_parted_ = false;       // an earlier file has shown another history
   bool is_contradicted_ = false;  // a damaged record of this file has another checksum
   std::map<std::uint64_t, std::uint64_t> intact_;  // the store's records: ends by beginnings
 };

@@ -284,14 +284,18 @@ const Format* format_of_backups(std::span<const Format* const> formats, io::File
   return found != formats.end() ? *found : nullptr;
 }
 
-bool is_restored_on_purpose(const Format& format, io::FileSystem& files, const std::string& store,
-                            std::span<const StoreBackup> backups, const OpenOptions& options) {
+const StoreBackup* restored_backup(const Format& format, io::FileSystem& files,
+                                   const std::string& store, std::span<const StoreBackup> backups,
+                                   const OpenOptions& options) {
   const auto equals_store = [&](const StoreBackup& backup) {
     return !has_lost_records(format, files, store, backup, options).value_or(true) &&
            !has_lost_records(format, files, backup.path, {store}, options).value_or(true);
   };
-  return !backups.empty() && backups.front().replaced_since &&
-         std::ranges::any_of(backups, equals_store);
+  if (backups.empty() || !backups.front().replaced_since) {
+    return nullptr;
+  }
+  const auto found = std::ranges::find_if(backups, equals_store);
+  return found != backups.end() ? &*found : nullptr;
 }
 
 }  // namespace varve::store

@@ -54,9 +54,10 @@ std::vector<Consequence> warn_of_removals(const Format& format, io::FileSystem& 
 const Format* format_of_backups(std::span<const Format* const> formats, io::FileSystem& files,
                                 const std::string& store, const std::string& directory);
 
-// Whether the store was put back to an older one of `backups`, and has not changed since. What the
-// newer ones have beyond that was then given up on purpose.
-bool is_restored_on_purpose(const Format& format, io::FileSystem& files, const std::string& store,
-                            std::span<const StoreBackup> backups, const OpenOptions& options);
+// The backup that has the same records as a store which was replaced since the newest one, as by a
+// deliberate restore. Null if there is none.
+const StoreBackup* restored_backup(const Format& format, io::FileSystem& files,
+                                   const std::string& store, std::span<const StoreBackup> backups,
+                                   const OpenOptions& options);
 
 }  // namespace varve::store

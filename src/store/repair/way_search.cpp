@@ -94,9 +94,6 @@ class WaySearch {
         return {};
       }
     }
-    if (first && !looks_clean && completes_restored_store(*first)) {
-      salvage_.options.erase(model::k_fill_from_option);  // so that no way takes more
-    }
     RepairWays ways(store_.format, store_.files, store_.path, salvage_, std::move(first),
                     UnfinishedEnd::is_unknown);
     if (looks_clean) {
@@ -139,6 +136,29 @@ class WaySearch {
     return trial;
   }
 
+  // If the filled store is a backup that was restored on purpose, it must not get the further
+  // records of the newer backups. A clean store would not get them either.
+  void prefer_restored_backup(model::SalvageTrial& trial) {
+    const model::FillOutcome& fill = trial.source->outcome();
+    if (!fill.is_filled || fill.untaken_records == 0) {
+      return;
+    }
+    const auto filled = trial.source->filled_files();
+    const StoreBackup* const restored =
+        filled ? restored_backup(store_.format, **filled, store_.path, store_.backups, store_.open)
+               : nullptr;
+    if (restored == nullptr) {
+      return;
+    }
+    SalvageRequest with_all = std::exchange(salvage_, store_.salvage_request({restored, 1}));
+    if (auto alone = try_salvage(); alone && alone->source->outcome().is_complete &&
+                                    alone->source->outcome().filled_bytes >= fill.filled_bytes) {
+      trial = *std::move(alone);
+    } else {
+      salvage_ = std::move(with_all);
+    }
+  }
+
   // Unset if the store is too broken for a salvage.
   Result<std::optional<model::SalvageTrial>> first_trial() {
     if (!store_.held) {
@@ -148,6 +168,8 @@ class WaySearch {
     auto trial = try_salvage();
     if (trial && reopens_abandoned_end(*trial)) {
       trial = try_without_replaced_backups(*trial);
+    } else if (trial) {
+      prefer_restored_backup(*trial);
     }
     const auto is_to_blame = [&](const StoreBackup& backup) {
       return trial.error().path.starts_with(backup.path);
@@ -191,18 +213,6 @@ class WaySearch {
     return (was_emptied ||
             is_replaced_from_outside(store_.format, store_.files, store_.path, *newest)) &&
            store_.lacks_records_of(*newest, store_.files);
-  }
-
-  // Whether the proven fill repairs everything, and the further records that a backup offers are
-  // those that a restore has given up. A clean store would not get them either.
-  bool completes_restored_store(const model::SalvageTrial& trial) const {
-    if (!trial.source->is_copied_exactly() || !trial.source->faults().empty() ||
-        trial.source->outcome().untaken_records == 0) {
-      return false;
-    }
-    const auto filled = trial.source->filled_files();
-    return filled && is_restored_on_purpose(store_.format, **filled, store_.path, store_.backups,
-                                            store_.open);
   }
 
   // False if every backup is damaged.
@@ -315,8 +325,18 @@ class WaySearch {
   // restored one, it then draws a warning.
   bool is_as_restored(bool has_warnings) const {
     return !(has_warnings && store_.format.descriptor().job_queue != nullptr) &&
-           is_restored_on_purpose(store_.format, store_.files, store_.path, store_.backups,
-                                  store_.open);
+           restored_backup(store_.format, store_.files, store_.path, store_.backups, store_.open) !=
+               nullptr;
+  }
+
+  // A backup's segment that had no record yet still proves that a queue has lost that file.
+  bool lacks_segment_of_backup(const RepairWay& way) const {
+    if (!way.trial || !has_code(way.consequences, "jobs_may_vanish")) {
+      return false;
+    }
+    const auto backup = std::ranges::find(store_.backups, way.trial->source->outcome().untaken_from,
+                                          &StoreBackup::path);
+    return backup != store_.backups.end() && !backup->replaced_since;
   }
 
   // A store that has lost its last segment is clean, and only a backup shows the loss.
@@ -343,7 +363,9 @@ class WaySearch {
                  backup_with_lost_records(store_.format, store_.files, store_.path, store_.backups,
                                           store_.open, plan_.passed_over));
     if (newest == nullptr) {
-      if (const RepairWay& last = ways.all().back(); puts_back_side_file(last, best)) {
+      if (has_warnings && lacks_segment_of_backup(best)) {
+        adopt_salvage(store_, plan_, ways, best);
+      } else if (const RepairWay& last = ways.all().back(); puts_back_side_file(last, best)) {
         adopt_salvage(store_, plan_, ways, last);
       }
       return {};

@@ -140,7 +140,8 @@ class WaySearch {
   // records of the newer backups. A clean store would not get them either.
   void prefer_restored_backup(model::SalvageTrial& trial) {
     const model::FillOutcome& fill = trial.source->outcome();
-    if (!fill.is_filled || fill.untaken_records == 0) {
+    // A mended note of a clean recording may prove those records, so that is no such case.
+    if (!fill.is_filled || fill.untaken_records == 0 || fill.verdict == Verdict::clean) {
       return;
     }
     const auto filled = trial.source->filled_files();

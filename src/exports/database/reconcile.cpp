@@ -254,7 +254,10 @@ class Reconcile {
       run_.observer.say(fmt::format(
           "the number rises to {} unless a recent resync sends the other rows again", all.front()));
     }
-    return run_.options.dry_run ? Result<void>() : remove_doubted(table);
+    if (run_.options.dry_run) {
+      return {};
+    }
+    return remove_doubted(table);
   }
 
   void announce(const Table& table, const std::string& removed,

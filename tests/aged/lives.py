@@ -266,7 +266,8 @@ class Recording:
                 recorder.until(reached, f"{name} {value}")
 
             await_metric("healthy", 1)
-            if 0 < day <= TODAY:
+            # A new recording is compacted at once too, which would seal part of the first day.
+            if day <= TODAY:
                 await_metric("compactions_total", 1)
                 self.apply_upkeep(day)
             self.publish(upstream, day, hours_ago)

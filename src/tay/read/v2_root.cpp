@@ -10,6 +10,7 @@
 #include "base/text_coding.hpp"
 #include "model/job_queue_format.hpp"
 #include "tay/read/refusal.hpp"
+#include "tay/read/unnamed_epochs.hpp"
 
 namespace varve::tay {
 
@@ -285,51 +286,6 @@ Result<void> list_epoch(Snapshot& snapshot, const io::Directory& epoch, V2State&
   VARVE_TRY(refresh_earlier(*snapshot.segments_directory, snapshot.segments));
   check_base_segments(snapshot, state);
   return {};
-}
-
-// Whether the epoch is a compaction of another of the `entries`, and has no record of its own yet.
-bool is_unused_compaction(const io::Directory& epoch, ByteSpan manifest_bytes,
-                          const std::vector<io::DirectoryEntry>& entries) {
-  Manifest manifest;
-  const auto segments = epoch.open_directory(k_segments_name);
-  if (!segments || decode_manifest(manifest_bytes, manifest) || !manifest.source_epoch_id) {
-    return false;
-  }
-  const auto tail = (*segments)->identity_of(segment_name(manifest.tail_segment_id));
-  return tail && tail->size_bytes == k_header_bytes &&
-         !(*segments)->identity_of(segment_name(manifest.tail_segment_id + 1)) &&
-         std::ranges::count(entries, manifest.source_epoch_id, epoch_id_of) != 0;
-}
-
-// Without a valid CURRENT: the epoch whose id or manifest digest is still legible in it, or else
-// the only epoch besides those of interrupted compactions. All zeros if there is neither.
-Id identify_epoch(const Snapshot& snapshot, const io::Directory& epochs,
-                  const std::vector<io::DirectoryEntry>& entries) {
-  const Snapshot::Marker* const current = snapshot.marker(k_current_name);
-  const auto mentions = [current](ByteSpan part) {
-    return current != nullptr && !std::ranges::search(current->bytes, part).empty();
-  };
-  std::vector<Id> ids;
-  std::vector<Id> used;
-  for (const io::DirectoryEntry& entry : entries) {
-    const std::optional<Id> id = epoch_id_of(entry);
-    if (!id) {
-      continue;
-    }
-    Snapshot other;
-    const auto epoch = epochs.open_directory(entry.name);
-    const bool has_manifest =
-        epoch && read_marker(**epoch, k_manifest_name, {}, k_max_manifest_bytes, other);
-    if (has_manifest && mentions(base::sha256(other.markers.front().bytes))) {
-      return *id;
-    }
-    ids.push_back(*id);
-    if (!has_manifest || !is_unused_compaction(**epoch, other.markers.front().bytes, entries)) {
-      used.push_back(*id);
-    }
-  }
-  const auto named = std::ranges::find_if(ids, mentions);
-  return named != ids.end() ? *named : used.size() == 1 ? used.front() : Id{};
 }
 
 Result<void> read_epochs(Snapshot& snapshot, V2State& state) {

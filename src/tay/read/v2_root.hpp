@@ -94,8 +94,8 @@ Refusal epoch_refusal(const char* word, std::string file, std::string message,
 Result<base::Sha256> sha256_of(const io::File& file, std::uint64_t bytes);
 
 // Turns the snapshot of a v2 root into that of its current epoch. Without a valid CURRENT that is
-// the epoch that its remains identify, or the only one. ErrorCode::locked, reason "changed", if a
-// compaction replaced CURRENT meanwhile.
+// the one that identify_epoch() finds. ErrorCode::locked, reason "changed", if a compaction
+// replaced CURRENT meanwhile.
 Result<void> open_epoch(Snapshot& snapshot);
 
 // ErrorCode::locked, reason "changed", if CURRENT is no longer that of the snapshot.

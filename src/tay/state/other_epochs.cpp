@@ -3,9 +3,8 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <utility>
 
-#include "tay/read/window.hpp"
+#include "tay/read/unnamed_epochs.hpp"
 #include "tay/state/replay.hpp"
 #include "tay/state/v2_judge.hpp"
 
@@ -39,16 +38,6 @@ Result<bool> base_is_covered(const io::Directory& directory, const std::vector<S
   return refusals.empty();
 }
 
-std::optional<Manifest> manifest_of(const io::Directory& epoch) {
-  Snapshot read;
-  Manifest manifest;
-  if (!read_marker(epoch, k_manifest_name, {}, k_max_manifest_bytes, read) ||
-      decode_manifest(read.markers.front().bytes, manifest)) {
-    return std::nullopt;
-  }
-  return manifest;
-}
-
 // The engine removes the manifest of an older epoch that it keeps for an index.
 bool may_be_later(const io::Directory& epochs, const std::string& name, const Manifest& current) {
   const auto epoch = epochs.open_directory(name);
@@ -58,62 +47,6 @@ bool may_be_later(const io::Directory& epochs, const std::string& name, const Ma
           manifest->captured_at > current.captured_at);
 }
 
-struct WalkedEpoch {
-  std::unique_ptr<io::Directory> epoch;
-  std::unique_ptr<io::Directory> directory;  // of its segments
-  std::vector<Segment> segments;             // empty if none has more than a header
-  bool intact = true;
-};
-
-Result<WalkedEpoch> walk_epoch(const io::Directory& epochs, const std::string& name,
-                               const Id& store_id) {
-  WalkedEpoch out;
-  VARVE_ASSIGN(out.epoch, epochs.open_directory(name));
-  VARVE_ASSIGN(out.directory, out.epoch->open_directory(k_segments_name));
-  VARVE_ASSIGN(auto entries, out.directory->list());
-  Listing listing;
-  judge_segments(std::move(entries), k_no_limit, listing);
-  out.segments = segments_of(listing);
-  if (std::ranges::all_of(out.segments,
-                          [](const Segment& s) { return s.bytes() <= k_header_bytes; })) {
-    out.segments.clear();
-    return out;
-  }
-  LogPassOptions pass;
-  pass.policy = Policy::report;
-  pass.live = true;
-  pass.store_id = store_id;
-  VARVE_ASSIGN(const LogPassResult walked, run_log_pass(*out.directory, out.segments, pass));
-  out.intact = walked.refusals.empty();
-  return out;
-}
-
-// Of the `count` records up to the sequence `last`, without what differs between epochs.
-Result<base::Sha256> digest_of_records(const WalkedEpoch& epoch, std::uint64_t last,
-                                       std::uint64_t count, const EventBudget& budget) {
-  base::Sha256Stream digest;
-  const auto add = [&](const RecordHeader& header, std::uint64_t, ByteSpan payload) {
-    if (header.sequence <= last && last - header.sequence < count) {
-      Bytes copy(payload.begin(), payload.end());
-      if (is_schedule_record(header) && !check_value(copy, budget)) {
-        set_schedule_revision(copy, 0);
-      }
-      copy.push_back(std::byte{header.type});
-      digest.update(copy);
-    }
-    return true;
-  };
-  Bytes bytes;
-  for (const Segment& segment : epoch.segments) {
-    VARVE_ASSIGN(const auto file, open_listed(*epoch.directory, segment.name));
-    for (const LogRun& run : segment.runs) {
-      VARVE_TRY(read_run(*file, run, bytes));
-      for_each_record(bytes, run.begin, add);
-    }
-  }
-  return digest.digest();
-}
-
 Result<bool> is_obsolete_epoch(const io::Directory& epochs, const std::string& name, const Id& id,
                                const CurrentEpoch& current, const Budgets& budgets) {
   const Id& store_id = current.manifest.store_id;
@@ -121,8 +54,7 @@ Result<bool> is_obsolete_epoch(const io::Directory& epochs, const std::string& n
   if (other.segments.empty()) {
     return true;
   }
-  const std::uint64_t last =
-      std::ranges::max(other.segments, {}, &Segment::last_sequence).last_sequence;
+  const std::uint64_t last = other.last_sequence();
   if (id == current.manifest.source_epoch_id) {
     return last <= current.manifest.source_frontier;
   }
@@ -132,11 +64,12 @@ Result<bool> is_obsolete_epoch(const io::Directory& epochs, const std::string& n
     return false;
   }
   if (last >= manifest->tail_first_sequence) {
-    const std::uint64_t count = last - manifest->tail_first_sequence + 1;
     const auto source = walk_epoch(epochs, epoch_name(current.manifest.epoch_id), store_id);
-    VARVE_ASSIGN(const base::Sha256 tail, digest_of_records(other, last, count, budgets.event));
-    if (!source ||
-        digest_of_records(*source, manifest->source_frontier, count, budgets.event) != tail) {
+    if (!source) {
+      return false;
+    }
+    VARVE_ASSIGN(const bool is_copied, is_tail_copied(other, *manifest, *source, budgets.event));
+    if (!is_copied) {
       return false;
     }
   }

@@ -581,5 +581,9 @@ TEST(RareQueueLife, AFillComparesTheLogAfterItHasPutBackASideFile) {
   run_life(queue_plan(), 960116, "consent to unproven data", true);
 }
 
+TEST(RareQueueLife, CurrentIsLostBesideTheEpochThatACompactionHasLeft) {
+  run_life(queue_plan(), 33000299, "compaction", true);
+}
+
 }  // namespace
 }  // namespace varve::test

@@ -301,6 +301,12 @@ struct WorkDuringCompaction {
     EXPECT_TRUE(!done || steps != 0);
     add();
   }
+  static std::size_t jobs_without_current(io::SimulatedFileSystem& files) {
+    io::SimulatedFileSystem copy(files.image(), {});
+    EXPECT_TRUE(copy.open_directory(k_root).value()->remove_file(k_current_name));
+    const Snapshot snapshot = take_snapshot(copy, k_root, k_no_limit).value();
+    return examine(snapshot, {}).value().jobs.size();
+  }
   static std::string check(io::SimulatedFileSystem& files, const Claim& claim) {
     const Snapshot snapshot = take_snapshot(files, k_root, k_no_limit).value();
     const Examination found = examine(snapshot, {}).value();
@@ -308,6 +314,9 @@ struct WorkDuringCompaction {
       if (found.jobs.find(numbered(number)) == nullptr) {
         return "job " + std::to_string(number) + " is missing";
       }
+    }
+    if (jobs_without_current(files) < found.jobs.size()) {
+      return "without CURRENT, the jobs are not found";
     }
     if (found.first) {  // an interrupted append may tear the tail, and nothing else
       const bool in_tail = found.first->file.ends_with(snapshot.segments.back().name) &&

@@ -135,6 +135,17 @@ class Repair(StoreTest):
                 self.assertEqual(self.records_in(kind, store), ALL)
                 self.assert_left_alone(store, "--backups", "backups")
 
+    def test_a_warning_does_not_undo_a_restore(self):
+        store, _ = self.backed_up("tay2")
+        older = next((self.work / "backups").iterdir())
+        self.add("tay2", store, RECORDS)
+        self.varve("backup", store, "--into", "backups")
+        self.varve("restore", older, "-o", store, "--replace")
+        self.make("tay2", self.work / "other")
+        shutil.copytree(self.work / "other/epochs", store / "epochs", dirs_exist_ok=True)
+        self.assertIn("orphan-epoch", self.varve("verify", store).stdout)
+        self.assertEqual(self.plan(store, "--backups", "backups")["method"], "none")
+
     def sealed_and_backed_up(self, kind):
         store = self.work / kind
         self.make(kind, store)
@@ -169,6 +180,30 @@ class Repair(StoreTest):
         self.damage(store, Extent(sorted(store.rglob("*.tay"))[-2], 0, 0))
         self.repair(store, "--backups", "backups", "--yes", expect=1)
         self.assertEqual(self.records_in("tay2", store), ALL | {RECORDS + 6})
+
+    def without_current_beside_old_epoch(self, continues_old):
+        """A queue whose compaction has left its source behind, and that has a newer job."""
+        store, old = self.work / "queue", self.work / "old"
+        self.make("tay2", store)
+        copy(store, old)
+        self.varve("compact", store)
+        self.add("tay2", store, RECORDS)
+        if continues_old:
+            self.add("tay2", old, RECORDS + 1)
+        shutil.copytree(old / "epochs", store / "epochs", dirs_exist_ok=True)
+        (store / "CURRENT").unlink()
+        return store
+
+    def test_the_source_of_a_compaction_is_not_taken_for_the_queue(self):
+        store = self.without_current_beside_old_epoch(continues_old=False)
+        self.repair(store, expect=0)
+        self.assertEqual(self.records_in("tay2", store), ALL | {RECORDS})
+
+    def test_neither_of_two_epochs_with_their_own_jobs_is_chosen(self):
+        store = self.without_current_beside_old_epoch(continues_old=True)
+        before = contents(self.work)
+        self.repair(store, "--yes", expect=2)
+        self.assertEqual(contents(self.work), before)
 
     def test_a_cut_end_proves_nothing(self):
         for kind, method in (("jss", "recover"), ("tay2", "salvage")):

@@ -13,6 +13,12 @@
 
 namespace varve::store {
 
+bool StoreCondition::warns_of(const std::string& code) const {
+  return std::ranges::any_of(warnings, [&code](const Consequence& warning) {
+    return warning.items.front().text() == Json(code).text();
+  });
+}
+
 Result<StoreCondition> examine_store(const Format& format, io::FileSystem& files,
                                      const std::string& path, const OpenOptions& options,
                                      bool is_quick) {
@@ -20,10 +26,7 @@ Result<StoreCondition> examine_store(const Format& format, io::FileSystem& files
   model::FindingTap findings(nullptr, [&out](const Finding& finding) {
     if (finding.severity == Severity::error && !out.first_error) {
       out.first_error = finding;
-    } else if (finding.severity == Severity::warning &&
-               std::ranges::none_of(out.warnings, [&](const Consequence& known) {
-                 return known.items.front().text() == Json(finding.code).text();
-               })) {
+    } else if (finding.severity == Severity::warning && !out.warns_of(finding.code)) {
       out.warnings.push_back({"warning",
                               Consequence::Harm::none,
                               Consequence::Bound::exact,

@@ -17,6 +17,8 @@ struct StoreCondition {
   Verdict verdict = Verdict::clean;
   std::optional<Finding> first_error = {};
   std::vector<Consequence> warnings = {};  // one for each code
+
+  bool warns_of(const std::string& code) const;
 };
 
 Result<StoreCondition> examine_store(const Format& format, io::FileSystem& files,

@@ -2,6 +2,8 @@
 #include "store/repair/store_repair.hpp"
 
 #include <algorithm>
+#include <functional>
+#include <string_view>
 #include <tuple>
 #include <utility>
 
@@ -32,41 +34,46 @@ bool has_consent(const RepairSubject& store, RepairPlan& plan) {
   return true;
 }
 
+// A further repair after a restore, which asks nobody. If it fails, check_result() reports the
+// fault.
+void repair_again_if(const RepairSubject& store, const std::string& backups,
+                     const std::function<bool(const RepairReport&)>& is_accepted) {
+  RepairRequest rest = store.request;
+  rest.backups = backups;
+  rest.consent = {};
+  rest.announce = nullptr;
+  rest.confirm = [&is_accepted](const RepairReport& plan) {
+    return !plan.needs.discard_newer && !plan.needs.unproven && is_accepted(plan);
+  };
+  std::ignore = repair_store(store.formats, store.format, store.files, store.path, rest);
+}
+
+// Whether each harm of the plan has one of these codes, and none is a counted loss of records.
+bool harms_only_by(const RepairReport& plan, std::string_view codes) {
+  return std::ranges::all_of(plan.consequences, [codes](const Consequence& one) {
+    return one.harm == Harm::none ||
+           (base::lists_word(codes, one.code) && (one.code != "records_lost" || one.count == 0));
+  });
+}
+
 // A backup verifies although it ends as after a crash, or has a document's invalid header. The
 // restore has already given up whatever may have followed that end, so no new consent is needed.
-// If this fails, check_result() reports the fault.
 void finish_restored_store(const RepairSubject& store, bool fills_settings) {
   const auto found = examine_store(store.format, store.files, store.path, store.open, true);
   if (!found || (found->verdict == Verdict::clean && found->warnings.empty() && !fills_settings)) {
     return;
   }
-  RepairRequest rest = store.request;
-  rest.backups.clear();
-  rest.consent = {};
-  rest.announce = nullptr;
-  rest.confirm = [](const RepairReport& plan) {
-    const auto is_of_an_end = [](const Consequence& one) {
-      return one.harm == Harm::none || (one.code == "records_lost" && one.count == 0) ||
-             base::lists_word("end_unproven end_lost start_lost nothing_kept changes_undone",
-                              one.code);
-    };
-    return !plan.needs.discard_newer && !plan.needs.unproven &&
-           (plan.verdict == Verdict::torn || std::ranges::all_of(plan.consequences, is_of_an_end));
-  };
-  std::ignore = repair_store(store.formats, store.format, store.files, store.path, rest);
+  repair_again_if(store, {}, [](const RepairReport& plan) {
+    return plan.verdict == Verdict::torn ||
+           harms_only_by(
+               plan, "records_lost end_unproven end_lost start_lost nothing_kept changes_undone");
+  });
   // The backup may also have a damaged side file, which an older one can supply without harm.
   // Its gaps may return, because the restore has given up the store's own list anyway.
   if (!found->warnings.empty() || fills_settings) {
-    rest.backups = store.request.backups;
-    rest.confirm = [fills_settings](const RepairReport& plan) {
-      const auto is_accepted = [fills_settings](const Consequence& one) {
-        return one.harm == Harm::none || one.code == "gaps_return" ||
-               (fills_settings && one.code == "policy_changes");
-      };
-      return !plan.needs.discard_newer && !plan.needs.unproven &&
-             std::ranges::all_of(plan.consequences, is_accepted);
-    };
-    std::ignore = repair_store(store.formats, store.format, store.files, store.path, rest);
+    repair_again_if(store, store.request.backups, [fills_settings](const RepairReport& plan) {
+      return harms_only_by(plan, fills_settings ? "gaps_return policy_changes" : "gaps_return");
+    });
   }
 }
 
@@ -77,18 +84,9 @@ void extend_restored_archive(const RepairSubject& store, const RepairReport& res
       restored.backups_used.front() == store.backups.front().path) {
     return;
   }
-  RepairRequest rest = store.request;
-  rest.consent = {};
-  rest.announce = nullptr;
-  rest.confirm = [](const RepairReport& plan) {
-    const auto is_of_the_end = [](const Consequence& one) {
-      return one.harm == Harm::none || (one.code == "records_lost" && one.count == 0) ||
-             one.code == "end_lost";
-    };
-    return plan.method == RepairMethod::fill && !plan.needs.discard_newer && !plan.needs.unproven &&
-           std::ranges::all_of(plan.consequences, is_of_the_end);
-  };
-  std::ignore = repair_store(store.formats, store.format, store.files, store.path, rest);
+  repair_again_if(store, store.request.backups, [](const RepairReport& plan) {
+    return plan.method == RepairMethod::fill && harms_only_by(plan, "records_lost end_lost");
+  });
 }
 
 Result<void> carry_out(RepairSubject& store, RepairPlan& plan) {

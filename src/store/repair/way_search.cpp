@@ -19,6 +19,7 @@
 #include "engine/other_reading.hpp"
 #include "model/descriptor.hpp"
 #include "store/backup/placement.hpp"
+#include "store/repair/abandoned_records.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/repair_ways.hpp"
 #include "store/repair/store_condition.hpp"
@@ -56,23 +57,6 @@ bool puts_back_side_file(const RepairWay& way, const RepairWay& proven) {
          faults_worth_a_doubt(source) < faults_worth_a_doubt(*proven.trial->source);
 }
 
-std::uint64_t last_kept_seq(const SalvageReport& report) {
-  std::uint64_t last = 0;
-  for (const SalvageRange& range : report.ranges) {
-    if (range.fate == Fate::kept) {
-      last = std::max(last, range.last_seq.value_or(0));
-    }
-  }
-  return last;
-}
-
-Consequence abandoned_records_in(const StoreBackup& backup) {
-  return {"backup_has_more", Harm::none, Bound::at_least, 0,
-          backup.path +
-              " has records that an earlier repair or restore gave up; to take them, "
-              "pass that backup alone as --backups"};
-}
-
 class WaySearch {
  public:
   WaySearch(RepairSubject& store, RepairPlan& plan)
@@ -108,17 +92,6 @@ class WaySearch {
     VARVE_ASSIGN(auto source,
                  model::SalvageSource::open(store_.format, store_.files, store_.path, salvage_));
     return model::try_salvage(store_.format, std::move(source), salvage_, nullptr);
-  }
-
-  // Whether a clean archive seems to have lost its end only because a repair or a restore has given
-  // that end up, which a later backup has accepted.
-  bool reopens_abandoned_end(const model::SalvageTrial& trial) const {
-    const StoreBackup* const newest = store_.newest_good_backup();
-    return store_.format.descriptor().log.sparse && newest != nullptr && !newest->replaced_since &&
-           trial.source->outcome().verdict == Verdict::clean &&
-           has_code(trial.report.consequences, "end_lost") &&
-           std::ranges::any_of(store_.backups, &StoreBackup::replaced_since) &&
-           !store_.lacks_records_of(*newest, store_.files);
   }
 
   Result<model::SalvageTrial> try_without_replaced_backups(const model::SalvageTrial& with_all) {
@@ -167,7 +140,7 @@ class WaySearch {
     }
     salvage_ = store_.salvage_request(store_.backups);
     auto trial = try_salvage();
-    if (trial && reopens_abandoned_end(*trial)) {
+    if (trial && reopens_abandoned_end(store_, *trial)) {
       trial = try_without_replaced_backups(*trial);
     } else if (trial) {
       prefer_restored_backup(*trial);
@@ -263,7 +236,7 @@ class WaySearch {
       }
       return plan_for_damage(ways);
     }
-    VARVE_TRY(compare_with_backups(ways, !found.warnings.empty()));
+    VARVE_TRY(compare_with_backups(ways, found.warns_of("no_active_segment")));
     if (plan_.report.method == RepairMethod::none) {
       std::ranges::move(found.warnings, std::back_inserter(plan_.report.consequences));
     } else {
@@ -272,62 +245,11 @@ class WaySearch {
     return {};
   }
 
-  // Whether a clean archive would only get unproven rows that an earlier repair or restore has
-  // given up. It may still have lost its end since, which the newest backup would then show.
-  bool offers_abandoned_rows(const RepairWay& way, const RepairWay& proven) const {
-    if (!store_.format.descriptor().log.sparse || !way.trial || !proven.trial ||
-        has_code(proven.consequences, "start_lost")) {
-      return false;
-    }
-    const bool extends_end = last_kept_seq(way.trial->report) > last_kept_seq(proven.trial->report);
-    return std::ranges::none_of(store_.backups, [&](const StoreBackup& backup) {
-      return std::ranges::count(way.trial->source->outcome().used_copies, backup.path) != 0 &&
-             (!backup.replaced_since || (extends_end && &backup == &store_.backups.front()));
-    });
-  }
-
-  // Whether the way only takes records from before a replacement that a later backup has accepted.
-  bool undoes_accepted_replacement(const RepairWay& way) const {
-    const StoreBackup* const newest = store_.newest_good_backup();
-    if (!way.trial || newest == nullptr || newest->replaced_since) {
-      return false;
-    }
-    const auto& used = way.trial->source->outcome().used_copies;
-    return std::ranges::all_of(store_.backups,
-                               [&](const StoreBackup& backup) {
-                                 return std::ranges::count(used, backup.path) == 0 ||
-                                        is_replaced_from_outside(store_.format, store_.files,
-                                                                 store_.path, backup);
-                               }) &&
-           !store_.lacks_records_of(*newest, store_.files);
-  }
-
-  // The backup from which the way takes a log's or a queue's end, if a repair or a restore has
-  // given up that end, and had these backups or a later one has accepted this. Null otherwise.
-  const StoreBackup* backup_with_abandoned_end(const RepairWay& way) const {
-    const model::FormatDescriptor& rules = store_.format.descriptor();
-    const StoreBackup* const newest = store_.newest_good_backup();
-    if (rules.entries.empty() || rules.log.sparse || !way.trial) {
-      return nullptr;
-    }
-    const auto used = std::ranges::find_first_of(
-        store_.backups, way.trial->source->outcome().used_copies, {}, &StoreBackup::path);
-    if (used == store_.backups.end() || !used->replaced_since) {
-      return nullptr;
-    }
-    const bool is_abandoned = newest != nullptr && !newest->replaced_since
-                                  ? !store_.lacks_records_of(*newest, store_.files)
-                                  : is_review_noted(store_.format, store_.files, store_.path,
-                                                    {store_.request.backups, store_.open});
-    return is_abandoned ? &*used : nullptr;
-  }
-
   // A queue that loses its last segment may be left with just the records of a backup. Unlike a
-  // restored one, it then draws a warning.
-  bool is_as_restored(bool has_warnings) const {
-    return !(has_warnings && store_.format.descriptor().job_queue != nullptr) &&
-           restored_backup(store_.format, store_.files, store_.path, store_.backups, store_.open) !=
-               nullptr;
+  // restored one, it then ends in a sealed segment.
+  bool is_as_restored(bool may_lack_segment) const {
+    return !may_lack_segment && restored_backup(store_.format, store_.files, store_.path,
+                                                store_.backups, store_.open) != nullptr;
   }
 
   // A backup's segment that had no record yet still proves that a queue has lost that file.
@@ -341,7 +263,7 @@ class WaySearch {
   }
 
   // A store that has lost its last segment is clean, and only a backup shows the loss.
-  Result<void> compare_with_backups(RepairWays& ways, bool has_warnings) {
+  Result<void> compare_with_backups(RepairWays& ways, bool may_lack_segment) {
     if (store_.are_backups_doubtful) {
       plan_.report.consequences.push_back(
           {"backups_unused", Harm::none, Bound::exact, store_.backups.size(),
@@ -351,11 +273,11 @@ class WaySearch {
     }
     const RepairWay& best = ways.all()[ways.choice_of_salvage().index];
     if (best.kind == RepairWay::Kind::unproven && best.facts.is_counted &&
-        !undoes_accepted_replacement(best)) {
-      if (const StoreBackup* const older = backup_with_abandoned_end(best)) {
+        !undoes_accepted_replacement(store_, best)) {
+      if (const StoreBackup* const older = backup_with_abandoned_end(store_, best)) {
         plan_.passed_over.push_back(abandoned_records_in(*older));
-      } else if (!is_as_restored(has_warnings) &&
-                 !offers_abandoned_rows(best, ways.all().front())) {
+      } else if (!is_as_restored(may_lack_segment) &&
+                 !offers_abandoned_rows(store_, best, ways.all().front())) {
         adopt_salvage(store_, plan_, ways, best);
       }
       return {};
@@ -364,7 +286,7 @@ class WaySearch {
                  backup_with_lost_records(store_.format, store_.files, store_.path, store_.backups,
                                           store_.open, plan_.passed_over));
     if (newest == nullptr) {
-      if (has_warnings && lacks_segment_of_backup(best)) {
+      if (may_lack_segment && lacks_segment_of_backup(best)) {
         adopt_salvage(store_, plan_, ways, best);
       } else if (const RepairWay& last = ways.all().back(); puts_back_side_file(last, best)) {
         adopt_salvage(store_, plan_, ways, last);

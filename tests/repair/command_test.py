@@ -205,6 +205,12 @@ class Repair(StoreTest):
         self.repair(store, "--yes", expect=2)
         self.assertEqual(contents(self.work), before)
 
+    def test_a_plan_says_how_to_list_what_it_affects(self):
+        store = self.work / "queue"
+        self.damage(store, self.make("tay2", store)[4])
+        self.assertIn("--list", "".join(self.repair(store, expect=2)))
+        self.assertNotIn("--list", "".join(self.repair(store, "--list", expect=2)[:-1]))
+
     def test_a_cut_end_proves_nothing(self):
         for kind, method in (("jss", "recover"), ("tay2", "salvage")):
             with self.subTest(kind):

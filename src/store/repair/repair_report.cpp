@@ -85,7 +85,7 @@ constexpr Phrase k_next_steps[] = {
     {"schedules_go_back", "check `varve job schedules STORE`"},
     {"retention_lost", "run `varve compact STORE --retention TIME`"},
     {"gaps_return", "check the gaps in `varve info STORE`"},
-    {"gaps", "let a recorder refetch the gaps, or pass --allow-gap to readers"},
+    {"gaps", "let its feed or recorder refetch the gaps, or pass --allow-gap to readers"},
     {"records_repeat consumer_kept consumer_rewound", "expect consumers to repeat records"},
     {"follow_up", "read the notes above"},
 };

@@ -369,13 +369,19 @@ class WaySearch {
   }
 
   // Where the format cannot count what a restore discards, this is the most that it can be.
+  // A document's records say nothing about its entries, so the user is sent to its salvage.
   void state_intact_records(const RepairWay& best) {
     const auto lost =
         std::ranges::find(plan_.report.consequences, "newer_changes_lost", &Consequence::code);
+    if (lost == plan_.report.consequences.end() || !plan_.report.needs.discard_newer ||
+        !best.trial) {
+      return;
+    }
     const std::uint64_t count =
-        best.trial ? best.trial->report.kept.records + best.trial->report.set_aside.records : 0;
-    if (lost != plan_.report.consequences.end() && count != 0 && plan_.report.needs.discard_newer &&
-        !store_.format.descriptor().entries.empty()) {
+        best.trial->report.kept.records + best.trial->report.set_aside.records;
+    if (store_.format.descriptor().entries.empty()) {
+      lost->message += "; `varve salvage` shows what a copy can save of it, and at what risk";
+    } else if (count != 0) {
       lost->message += "; that is up to " + model::count_of(count, "intact record");
     }
   }

@@ -153,7 +153,7 @@ std::string next_step(const Session& session, const Error& error, const std::str
   }
   if (error.code == ErrorCode::locked && verb.name == "repair" &&
       error.reason != reasons::k_changed) {
-    return "stop the store's server or writer first";
+    return "stop the store's server or writer first, and any application that has it open";
   }
   if (io::is_out_of_space(error) && !io::names_space_to_free(error) &&
       lists_word("backup compact convert salvage repair", verb.name)) {

@@ -146,6 +146,13 @@ std::string plan_text(const Session& session, const RepairReport& plan) {
       }
     }
   }
+  const bool has_items = std::ranges::any_of(plan.consequences, [](const Consequence& one) {
+    return one.harm != Consequence::Harm::none && !one.items.empty();
+  });
+  if (has_items && !lists && !session.has("yes") && !out.contains("--list") &&
+      lines_in(out) + end_lines < k_max_output_lines) {
+    out += "  --list names what is affected\n";
+  }
   return out;
 }
 

@@ -199,6 +199,18 @@ class Repair(StoreTest):
         self.repair(store, expect=0)
         self.assertEqual(self.records_in("tay2", store), ALL | {RECORDS})
 
+    def test_the_remains_of_a_compacted_epoch_are_not_taken_for_the_queue(self):
+        store = self.work / "queue"
+        self.make("tay2", store)
+        first = min(store.rglob("*.tay"))
+        content = first.read_bytes()
+        self.varve("compact", store)
+        first.parent.mkdir(parents=True)
+        first.write_bytes(content)
+        (store / "CURRENT").unlink()
+        self.repair(store, expect=0)
+        self.assertEqual(self.records_in("tay2", store), ALL)
+
     def test_neither_of_two_epochs_with_their_own_jobs_is_chosen(self):
         store = self.without_current_beside_old_epoch(continues_old=True)
         before = contents(self.work)

@@ -2,6 +2,7 @@
 #include "tay/read/unnamed_epochs.hpp"
 
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
 #include "tay/payload/schema2.hpp"
@@ -50,6 +51,16 @@ bool has_empty_tail(const io::Directory& epoch, const Manifest& manifest) {
          !(*segments)->identity_of(segment_name(manifest.tail_segment_id + 1));
 }
 
+// A compaction removes its source's manifest, and then its segments. Either step can fail.
+bool is_partly_removed(const Result<WalkedEpoch>& source, std::uint64_t frontier) {
+  if (!source) {
+    return source.error().system_errno == ENOENT;
+  }
+  const auto manifest = source->epoch->identity_of(k_manifest_name);
+  return !manifest && manifest.error().system_errno == ENOENT &&
+         source->last_sequence() <= frontier;
+}
+
 // If the epoch `id` was compacted from another of the `ids`: the one of these two that adds nothing
 // to the other. Unset if both may have records of their own.
 std::optional<Id> redundant_epoch(const io::Directory& epochs, const Id& id,
@@ -60,11 +71,14 @@ std::optional<Id> redundant_epoch(const io::Directory& epochs, const Id& id,
       std::ranges::count(ids, *manifest->source_epoch_id) == 0) {
     return std::nullopt;
   }
+  const auto source =
+      walk_epoch(epochs, epoch_name(*manifest->source_epoch_id), manifest->store_id);
+  if (is_partly_removed(source, manifest->source_frontier)) {
+    return manifest->source_epoch_id;
+  }
   if (has_empty_tail(**epoch, *manifest)) {
     return id;
   }
-  const auto source =
-      walk_epoch(epochs, epoch_name(*manifest->source_epoch_id), manifest->store_id);
   const auto compacted = walk_epoch(epochs, epoch_name(id), manifest->store_id);
   if (!source || !compacted) {
     return std::nullopt;
@@ -73,7 +87,7 @@ std::optional<Id> redundant_epoch(const io::Directory& epochs, const Id& id,
   if (compacted->intact && is_tail_copied(*compacted, *manifest, *source, {}).value_or(false)) {
     return id;
   }
-  if (source->intact && source->last_sequence() == manifest->source_frontier) {
+  if (source->intact && source->last_sequence() <= manifest->source_frontier) {
     return manifest->source_epoch_id;
   }
   return std::nullopt;

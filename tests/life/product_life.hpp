@@ -193,7 +193,11 @@ struct LifePlan {
 // the running test with its seed and a shortened story.
 void run_lives(const LifePlan& plan);
 // One life that is kept for a rare event or pair, and fails if that no longer occurs in it.
+// With another libzstd than Debian 12's, only a broken rule is a failure.
 void run_life(const LifePlan& plan, std::uint64_t seed, const std::string& must_occur,
               bool uses_repair = false);
+
+// Without its library, a life has no dataset, so a seed may tell another story.
+bool has_duckdb();
 
 }  // namespace varve::test

@@ -32,7 +32,7 @@ class ArchiveLife final : public ProductLife {
         database_(now_, url),
         index_(now_, has_readers && seed % 2 == 1),
         has_readers_(has_readers),
-        has_dataset_(url.empty() && seed % 8 == 0 && LifeDataset::has_duckdb()) {
+        has_dataset_(url.empty() && seed % 8 == 0 && has_duckdb()) {
     if (one_in(3)) {
       keep_.age = std::chrono::hours(4 + below(12));
     }

@@ -73,9 +73,11 @@ void ArchiveLife::start_anew() {
 void ArchiveLife::run_the_command() {
   const bool fills = !nightly_.verified().empty() && !one_in(3);
   const bool must_fill = fills && has_whole_copy() && !could_revive() && !lacks_witness();
-  const auto directory = disk.open_directory(k_life_archive);
-  const auto listed = directory ? jss::read_gaps(**directory).value_or(std::vector<model::Gap>())
-                                : std::vector<model::Gap>();
+  const auto read_list = [this]() -> Result<std::vector<model::Gap>> {
+    VARVE_ASSIGN(const auto directory, disk.open_directory(k_life_archive));
+    return jss::read_gaps(*directory);
+  };
+  const auto listed_before = read_list();
   const bool regains_gaps = fills && must_regain_gaps();
   RepairRun run = run_repair(*this, {k_life_archive, fills ? LifeBackups::k_directory : ""});
   if (run.printed.says("the store verifies, but")) {
@@ -107,6 +109,9 @@ void ArchiveLife::run_the_command() {
                "a backup has the list of gaps\n" + done.text());
     note("list of gaps regained");
   }
+  // If the disk could not read the list, the repaired one must still cover those rows.
+  const auto listed =
+      (listed_before ? listed_before : read_list()).value_or(std::vector<model::Gap>());
   for (const auto& [seq, lost] : destroyed_) {
     // The recorder may have listed it already.
     const auto covers = [seq](const model::Gap& gap) { return gap.overlaps(seq, seq); };

@@ -27,7 +27,7 @@ TEST(ArchiveLife, KeepsTheRulesWithSqlite) {
   LifePlan plan = archive_plan("");
   plan.also.insert(plan.also.end(),
                    {"damaged index", "swapped index", "indexed get", "indexed sql"});
-  if (LifeDataset::has_duckdb()) {
+  if (has_duckdb()) {
     plan.also.emplace_back("judged dataset");
   }
   run_lives(plan);

@@ -4,7 +4,6 @@
 
 #include "exports/database/database.hpp"
 #include "exports/dataset/part.hpp"
-#include "exports/export_parquet.hpp"
 #include "tests/life/archive/copies.hpp"
 #include "tests/support.hpp"
 
@@ -313,12 +312,6 @@ class LifeFollower : RestartingReader {
 class LifeDataset : RestartingReader {
  public:
   explicit LifeDataset(ArchiveNow& archive) : RestartingReader(archive, "the dataset") {}
-
-  static bool has_duckdb() {
-    return exports::load_parquet_writer(
-               {.installation = fs::path(VARVE_TEST_TOOL).parent_path().parent_path()})
-        .has_value();
-  }
 
   void follow() {
     Printed::Command words{

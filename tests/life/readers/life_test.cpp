@@ -238,6 +238,9 @@ TEST(RareLife, ASalvagedDocumentDoesNotReuseTheNumberOfACursor) {
 }
 
 TEST(RareLife, ASalvageEndsItsGapBeforeAnEarlierLoss) {
+  if (!has_duckdb()) {
+    GTEST_SKIP() << "a dataset needs DuckDB's library";
+  }
   keep_life("jss", 50001024, 53, "mirror: gap after a second salvage");
 }
 

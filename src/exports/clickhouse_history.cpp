@@ -123,6 +123,7 @@ Result<void> LoadHistory::check() {
   }
   VARVE_ASSIGN(const model::Continuity how,
                model::check_cursor(*cursor_, extent_, job_.format, job_.view, request_));
+  is_last_hidden_ = how.kind == continues && how.gap.first;
   const bool renumbered = numbering_ != numbering();
   if (how.kind == went_back || how.kind == another_store) {
     return refuse_overwrite(how.text());
@@ -151,7 +152,7 @@ Result<void> LoadHistory::pass(const model::Continuity& how) {
 
 Result<bool> LoadHistory::is_last_unreadable(FindingList& findings) const {
   if (!last() || !job_.format.has_seq()) {
-    return false;
+    return is_last_hidden_;
   }
   ScanRequest request;
   request.threads = request_.threads;

@@ -22,7 +22,8 @@ class LoadHistory {
   // Fails if rows were removed since the last load, or if this one would replace other records.
   Result<void> check();
   // Whether damage hides the record at which the last load ended. check() then cannot show that the
-  // earlier records are still those that the table has. `findings` gets that damage.
+  // earlier records are still those that the table has. Call it after check(). `findings` gets that
+  // damage if a filter on `seq` could skip it.
   Result<bool> is_last_unreadable(FindingList& findings) const;
   // The number of the last record that earlier loads reached, if that is known.
   std::optional<std::uint64_t> last() const { return cursor_ ? cursor_->last : std::nullopt; }
@@ -52,7 +53,8 @@ class LoadHistory {
   std::string load_;     // a hash of the filters, and with --key of the source
   model::LogExtent extent_;
   bool exists_ = false;
-  std::uint64_t entry_ = 0;  // the highest of this load
+  bool is_last_hidden_ = false;  // as check() has found
+  std::uint64_t entry_ = 0;      // the highest of this load
   std::optional<model::Cursor> cursor_;
   std::string numbering_;  // at that cursor
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "encoders/clickhouse/clickhouse.hpp"
+#include "engine/function_sink.hpp"
 #include "exports/clickhouse_client.hpp"
 #include "exports/clickhouse_history.hpp"
 #include "exports/export_target.hpp"
@@ -63,6 +64,17 @@ Result<std::vector<std::size_t>> key_columns(const ExportJob& job,
   return key;
 }
 
+// A record's place is its key, so after a restore any row could replace that of another record.
+Result<ScanSummary> report_damage_only(const ExportJob& job, const ScanRequest& request) {
+  job.observer.warn(
+      "damage hides the record at which the last load ended, so no row is sent; repair the store, "
+      "or pass --force");
+  model::FunctionSink unsent([](const Batch&) -> Result<bool> { return true; });
+  VARVE_ASSIGN(ScanSummary summary, job.view.scan(request, unsent, job.observer));
+  summary.verdict = worse(summary.verdict, Verdict::damaged);  // a limit may have ended the scan
+  return summary;
+}
+
 // Every load sends all requested rows, so that it also refills a table. The history only decides
 // whether it may.
 Result<ScanSummary> send_log(const ExportJob& job, const ScanRequest& request,
@@ -84,6 +96,9 @@ Result<ScanSummary> send_log(const ExportJob& job, const ScanRequest& request,
   FindingList damage;
   VARVE_ASSIGN(const bool is_hidden, history.is_last_unreadable(damage));
   const bool is_unchecked = is_hidden && !job.options.force;
+  if (is_unchecked && !job.format.has_seq()) {
+    return report_damage_only(job, request);
+  }
   if (is_unchecked) {
     // If the log was restored meanwhile, its earlier rows would replace other records. The scan
     // starts at the unreadable record, so that it reports the damage.

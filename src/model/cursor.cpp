@@ -80,6 +80,14 @@ const Gap* hole_at(std::uint64_t number, const LogExtent& extent) {
   return hole == extent.holes.end() ? nullptr : &*hole;
 }
 
+// Whether the log only seems to start after this number, because its first segment is unreadable.
+// That segment may still have intact records, and a scan reports the hole.
+bool is_start_hidden(std::uint64_t number, const LogExtent& extent) {
+  return std::ranges::any_of(extent.holes, [&](const Gap& hole) {
+    return !hole.recorded && hole.first <= number && hole.last == extent.first - 1;
+  });
+}
+
 // Damage hides the cursor's record. The reader continues, and the gap names that record, if the
 // cursor had anything to compare with it.
 Continuity unchecked(Continuity continues) {
@@ -265,7 +273,7 @@ Continuity check_cursor(const Cursor& cursor, const LogExtent& extent) {
                   {.cause = fmt::format("a truncation removed the last {} record(s) that were read",
                                         from - cut)});
   }
-  bool removed = from < extent.first;
+  bool removed = from < extent.first && !is_start_hidden(from, extent);
   if (cursor.segment && extent.first_segment) {
     // A segment that has lost its first records also starts later than it did.
     if (removed && *cursor.segment >= *extent.first_segment && cursor.fingerprint &&

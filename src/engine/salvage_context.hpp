@@ -25,6 +25,8 @@ struct SalvageContext {
   std::set<std::string> shareable;
   // The caller writes the receipt, so the salvage leaves only a blank one.
   bool defers_receipt = false;
+  // A dry run also reads the files that it would only copy, and so meets their unreadable sectors.
+  bool reads_other_files = false;
   // If not empty, a format that can count what a restore of this copy would change does so.
   std::string compared_backup;
   // If not null, the format may note here which files it has found intact, so that later passes

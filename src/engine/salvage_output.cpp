@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <set>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -102,6 +103,21 @@ ReadAt reader_of(const io::File& file) {
   };
 }
 
+Result<void> read_all_data(const io::File& file) {
+  base::Bytes piece(k_piece_bytes);
+  for (std::uint64_t at = 0;;) {
+    VARVE_ASSIGN(const auto data, file.next_data(at));
+    if (!data) {
+      return {};
+    }
+    VARVE_ASSIGN(const std::size_t count, file.read_at(piece, *data));
+    if (count == 0) {
+      return {};
+    }
+    at = *data + count;
+  }
+}
+
 void allow_sharing(SalvageRequest& request, const std::string& file) {
   change_context(request).shareable.insert(file);
 }
@@ -193,7 +209,8 @@ Result<void> check_loss(const SalvageReport& report, const MaxLoss& most) {
 }
 
 // Copies the other files to the new store or its lost+found, and lists them in the report.
-Result<void> carry_over(const OtherFiles& others, SalvageOutput* output, SalvageReport& report) {
+Result<void> carry_over(const OtherFiles& others, const SalvageRequest& request,
+                        SalvageOutput* output, SalvageReport& report) {
   std::set<std::string_view> accounted;
   for (const SalvageRange& range : report.ranges) {
     accounted.insert(range.file);
@@ -222,6 +239,11 @@ Result<void> carry_over(const OtherFiles& others, SalvageOutput* output, Salvage
       VARVE_ASSIGN(const auto file, tree->copy(std::move(source), member_of(item), to));
       if (!file) {
         continue;
+      }
+    } else if (context_of(request).reads_other_files && item.entry.is_file()) {
+      // The overlay notes unreadable sectors. A copy has its own rules for any other failure.
+      if (const auto source = open_file_below(*others.root, path, io::OpenMode::read)) {
+        std::ignore = read_all_data(**source);
       }
     }
     (aside ? saved : copied).emplace_back(path);
@@ -255,7 +277,7 @@ Result<SalvageReport> salvage_with(io::FileSystem& files, const SalvageRequest& 
     VARVE_ASSIGN(SalvageReport report, pass(nullptr, *std::exchange(sink, &told_already)));
     VARVE_TRY(check_loss(report, request.max_loss));
     if (request.target.empty()) {
-      VARVE_TRY(carry_over(others, nullptr, report));
+      VARVE_TRY(carry_over(others, request, nullptr, report));
       return report;
     }
   }
@@ -263,7 +285,7 @@ Result<SalvageReport> salvage_with(io::FileSystem& files, const SalvageRequest& 
       request.environment != nullptr ? *request.environment : io::system_environment();
   VARVE_ASSIGN(auto output, SalvageOutput::begin(files, environment, request.target, where));
   VARVE_ASSIGN(SalvageReport report, pass(&output, *sink));
-  VARVE_TRY(carry_over(others, &output, report));
+  VARVE_TRY(carry_over(others, request, &output, report));
   report.target = request.target;
   report.lost_and_found = output.lost_and_found();
   VARVE_TRY(output.publish(context_of(request).defers_receipt ? SalvageReport() : report));

@@ -32,6 +32,8 @@ enum class LostAndFound : std::uint8_t { beside, inside };
 using ReadAt = std::function<Result<void>(std::span<std::byte>, std::uint64_t offset)>;
 // Of a file, which outlives it. ErrorCode::locked, reason "changed", if it is shorter by now.
 ReadAt reader_of(const io::File& file);
+// Reads all but the holes, to learn whether the disk can.
+Result<void> read_all_data(const io::File& file);
 
 // Unless it was published, destroying it removes what was written.
 class SalvageOutput {

@@ -74,22 +74,6 @@ Result<void> copy_log_files(const Format& format, io::FileSystem& files, const s
   return {};
 }
 
-Result<void> read_all_data(io::FileSystem& files, const std::string& path) {
-  VARVE_ASSIGN(const auto file, files.open_file(path, io::OpenMode::read));
-  base::Bytes piece(model::k_piece_bytes);
-  for (std::uint64_t at = 0;;) {
-    VARVE_ASSIGN(const auto data, file->next_data(at));
-    if (!data) {
-      return {};
-    }
-    VARVE_ASSIGN(const std::size_t count, file->read_at(piece, *data));
-    if (count == 0) {
-      return {};
-    }
-    at = *data + count;
-  }
-}
-
 // Of a store that is a directory.
 bool has_unreadable_cache(const Format& format, io::FileSystem& files, const std::string& path,
                           const io::Directory& root) {
@@ -235,7 +219,8 @@ Result<std::vector<FillCopy>> find_copies(const Format& format, io::FileSystem& 
 }
 
 bool has_unreadable_sector(io::FileSystem& files, const std::string& path) {
-  const Result<void> read = read_all_data(files, path);
+  const auto file = files.open_file(path, io::OpenMode::read);
+  const Result<void> read = file ? read_all_data(**file) : std::unexpected(file.error());
   return !read && is_unreadable(read.error());
 }
 

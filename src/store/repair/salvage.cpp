@@ -16,6 +16,7 @@
 #include "engine/replace/inner_swap.hpp"
 #include "engine/replace/salvage_in_place.hpp"
 #include "engine/replace/staging_directory.hpp"
+#include "engine/salvage_context.hpp"
 #include "model/repair_plan.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/repair/repair_ways.hpp"
@@ -149,8 +150,12 @@ Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std:
     return out;
   }
   VARVE_ASSIGN(auto source, model::SalvageSource::open(format, files, path, request));
+  SalvageRequest shown = request;
+  model::change_context(shown).reads_other_files =
+      request.options.contains(model::k_skip_unreadable_option);
   VARVE_ASSIGN(model::SalvageTrial done,
-               model::try_salvage(format, std::move(source), request, &findings));
+               model::try_salvage(format, std::move(source), shown, &findings));
+  model::change_context(done.request).reads_other_files = false;  // for the trials of other ways
   take_advice(format, files, path, done, out);
   out.report = std::move(done.report);
   add_advice_to_detail(out);

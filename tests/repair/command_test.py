@@ -333,6 +333,20 @@ class Repair(StoreTest):
                          [900, None, 950])
         self.assert_left_alone("feed", "--backups", "backups")
 
+    def test_damage_beyond_the_backups_list_of_gaps_loses_bounds(self):
+        gaps = self.work / "feed/varve-gaps.jsonl"
+        self.make("jss", gaps.parent, 3)
+        saved = '{"first":900,"last":909}\n'
+        for text in ('{"first":800,"last":809}\n', saved):
+            gaps.write_text(text)
+            self.varve("backup", "feed", "--into", "backups")
+        gaps.write_text(saved[:12] + "\0" * 30 + '\n{"first":950,"last":959}\n')
+        done = self.consent(self.repair("feed", "--backups", "backups", expect=2))
+        self.assertIn("Lost: the bounds of a gap.", done[-1])
+        self.assertEqual([json.loads(line)["first"] for line in gaps.read_text().splitlines()],
+                         [900, None, 950])
+        self.assert_left_alone("feed", "--backups", "backups")
+
     def test_a_gap_whose_rows_are_back_stays_off_the_list(self):
         closed, kept = '{"first":2,"last":3}\n', '{"first":900,"last":909}\n'
         for name, copied, own, firsts in (("edited", closed + kept, kept + "{oops\n", [900, None]),
@@ -346,7 +360,7 @@ class Repair(StoreTest):
                 gaps.unlink()
                 if own is not None:
                     gaps.write_text(own)
-                self.repair(name, "--backups", "backups", expect=0)
+                self.repair(name, "--backups", "backups", "--yes", expect=int(None in firsts))
                 lines = gaps.read_text().splitlines()
                 self.assertEqual([json.loads(line)["first"] for line in lines], firsts)
                 self.assert_left_alone(name, "--backups", "backups")

@@ -110,6 +110,7 @@ void FilledStore::sum_up() {
            shows_damaged_side_file(format_.descriptor().entries, fault);
   });
   outcome_.is_complete = is_exact_ && !announces_harm(*survey_.report) && !is_partly_filled &&
+                         std::ranges::none_of(taken_, &Offer::loses_gap_bounds) &&
                          !taken_.empty() && outcome_.unproven_bytes == 0 &&
                          survey_.damaged.empty() && is_all_made_good();
 }
@@ -157,6 +158,10 @@ void FilledStore::describe_fill(SalvageReport& report) const {
     } else if (offer.may_undo_intent) {
       add_consequence(report, {"policy_changes", Harm::changed, Bound::at_least, 0,
                                "any change to " + offer.file + " since the copy is undone"});
+    }
+    if (offer.loses_gap_bounds) {
+      add_consequence(report, {"gap_bounds_lost", Harm::changed, Bound::at_least, 0,
+                               offer.file + " gets a gap without bounds for each damaged line"});
     }
     if (rule != nullptr && rule->role == SideRole::progress) {
       add_consequence(report, {"records_repeat", Harm::changed, Bound::at_least, 0, offer.note});

@@ -110,12 +110,13 @@ struct Offer {
   Patch patch = {};  // without `read`, the offer cannot be taken
   std::uint64_t records = 0;
   Proof proof = Proof::proven;
-  std::string error = {};        // why the copy is unusable
-  std::string note = {};         // what the user should do after it is taken
-  bool is_end = false;           // of an archive, which may have lost still later rows
-  bool is_useless = false;       // a restore of this copy would not bring the records back either
-  bool may_undo_intent = false;  // an operator may have changed this file since the copy
-  std::string copy = {};         // the copy's store; set when the offer is taken or declined
+  std::string error = {};         // why the copy is unusable
+  std::string note = {};          // what the user should do after it is taken
+  bool is_end = false;            // of an archive, which may have lost still later rows
+  bool is_useless = false;        // a restore of this copy would not bring the records back either
+  bool may_undo_intent = false;   // an operator may have changed this file since the copy
+  bool loses_gap_bounds = false;  // a list of gaps has a damaged line that the copy cannot mend
+  std::string copy = {};          // the copy's store; set when the offer is taken or declined
 
   bool is_proven() const { return proof == Proof::proven; }
 };

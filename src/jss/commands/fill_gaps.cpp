@@ -158,16 +158,19 @@ Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) 
     }
     return {};
   }
-  if (has_closed_gap || ours.size() < copy.file.size ||
-      !keeps_its_lines(base::as_text(ours), open)) {
-    MergedGaps merged = merged_lists(base::as_text(ours), open);
-    offer.patch = patch_of_whole_text(std::move(merged.text));
-    offer.may_undo_intent = merged.adds_copied_gap;
-    offer.note = offer.file + " gets a gap without bounds for each damaged line";
-    return {};
-  }
-  offer.patch.replaces_file = false;
   offer.note.clear();
+  std::string list(base::as_text(ours));
+  if (!has_closed_gap && list.size() >= open.size() && keeps_its_lines(list, open)) {
+    list.replace(0, open.size(), open);
+    if (!has_damaged_gap(list)) {
+      offer.patch.replaces_file = false;
+      return {};
+    }
+  }
+  MergedGaps merged = merged_lists(list, open);
+  offer.patch = patch_of_whole_text(std::move(merged.text));
+  offer.may_undo_intent = merged.adds_copied_gap;
+  offer.loses_gap_bounds = has_damaged_gap(list);
   return {};
 }
 

@@ -315,7 +315,7 @@ Result<std::vector<Finding>> missing_ends(Archive& log) {
       out.push_back(strict_finding(
           Severity::warning, k_missing_start, members.front().name, 0, 0, "segment",
           "earlier segments are missing, and the recorder's --keep has not removed them; unless "
-          "that is intended, `varve salvage --fill-from COPY` puts them back",
+          "that is intended, `varve repair` with --backups DIR puts them back",
           expected, number));
       out.back().kind = model::k_lost_start_kind;
     }
@@ -334,7 +334,7 @@ Result<std::vector<Finding>> missing_ends(Archive& log) {
   out.push_back(strict_finding(Severity::warning, k_missing_end, members.back().name, 0, 0,
                                "segment",
                                "the newest rows are missing, since a compaction has seen a "
-                               "higher seq; run `varve salvage`, if possible with --fill-from COPY",
+                               "higher seq; run `varve repair`, if possible with --backups DIR",
                                seen, *last));
   out.back().kind = model::k_lost_end_kind;
   return out;

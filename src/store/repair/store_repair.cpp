@@ -72,7 +72,8 @@ void finish_restored_store(const RepairSubject& store, bool fills_settings) {
   // Its gaps may return, because the restore has given up the store's own list anyway.
   if (!found->warnings.empty() || fills_settings) {
     repair_again_if(store, store.request.backups, [fills_settings](const RepairReport& plan) {
-      return harms_only_by(plan, fills_settings ? "gaps_return policy_changes" : "gaps_return");
+      return harms_only_by(plan, fills_settings ? "gaps_return gap_bounds_lost policy_changes"
+                                                : "gaps_return gap_bounds_lost");
     });
   }
 }

@@ -369,10 +369,8 @@ void run_life(const LifePlan& plan, std::uint64_t seed, const std::string& must_
   if (!runner.run(seed) || runner.tally.contains(must_occur)) {
     return;
   }
-  // Damage hits a random offset, so what a seed destroys depends on the sizes of compressed
-  // blocks.
   constexpr unsigned k_zstd_of_kept_seeds = 10504;
-  if (ZSTD_versionNumber() != k_zstd_of_kept_seeds) {
+  if (plan.depends_on_zstd && ZSTD_versionNumber() != k_zstd_of_kept_seeds) {
     GTEST_SKIP() << "this life keeps the rules, but has its rare event only with libzstd 1.5.4";
   }
   ADD_FAILURE() << "seed " << seed << " lacks: " << must_occur;

@@ -187,6 +187,9 @@ struct LifePlan {
   std::vector<std::string> also = {};        // further events or pairs that must have occurred
   // If set, each life takes the steps of these names, and its seed decides only their details.
   std::vector<std::string> story = {};
+  // Damage hits a random offset, so what a seed destroys in an archive depends on the sizes of its
+  // compressed blocks.
+  bool depends_on_zstd = false;
 };
 
 // Runs the lives, and prints the numbers of steps and damages, and the tally. A broken rule fails

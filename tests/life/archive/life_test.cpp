@@ -20,7 +20,8 @@ LifePlan archive_plan(const std::string& url) {
                "foretold removal", "filled column during a listed gap", "salvage", "filled row",
                "spared last copy", "spared part", "follow starts again", "true database",
                "reused copy", "harmless repair", "harmful repair", "plan read", "repair by fill",
-               "damage to the list of gaps", "pruning after a repair without a loss"}};
+               "damage to the list of gaps", "pruning after a repair without a loss"},
+      .depends_on_zstd = true};
 }
 
 TEST(ArchiveLife, KeepsTheRulesWithSqlite) {
@@ -37,7 +38,8 @@ TEST(ArchiveLife, KeepsTheRulesWithSqlite) {
 LifePlan plan_without_readers() {
   return {.make = [](std::uint64_t seed) { return std::make_unique<ArchiveLife>(seed, "", false); },
           .seeds = 4,
-          .steps = 90};
+          .steps = 90,
+          .depends_on_zstd = true};
 }
 
 TEST(UnreadArchiveLife, KeepsTheRules) { run_lives(plan_without_readers()); }
@@ -236,6 +238,18 @@ TEST(RareArchiveLife, AnAbandonedEndIsNoDamage) {
 
 TEST(RareArchiveLife, ARestoreAlsoMendsTheBackupsListOfGaps) {
   run_life(archive_plan({}), 45000182, "repair by restore", true);
+}
+
+TEST(RareArchiveLife, ADryRunFindsAnUnreadableSectorOutsideTheLog) {
+  run_life(archive_plan({}), 70000038, "salvage");
+}
+
+TEST(RareArchiveLife, APartlyFilledListOfGapsNeedsNoSecondRepair) {
+  run_life(archive_plan({}), 70000171, "damage to the list of gaps", true);
+}
+
+TEST(RareArchiveLife, AFollowerGetsTheIntactRowsOfADamagedFirstSegment) {
+  run_life(archive_plan({}), 71000027, "filled row", true);
 }
 
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {

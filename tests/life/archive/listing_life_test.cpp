@@ -285,7 +285,8 @@ LifePlan listing_plan() {
           .steps = 40,
           .also = {"kill", "compact", "failover during lag", "stale server", "failed request",
                    "inactive account", "listed record during lag", "listed deletion during lag",
-                   "true tables"}};
+                   "true tables"},
+          .depends_on_zstd = true};
 }
 
 TEST(ListingLife, UndoesNoRecordedChangeAndEndsExact) { run_lives(listing_plan()); }

@@ -329,7 +329,10 @@ class LifeDataset : RestartingReader {
       life_.note("rebuilt dataset");
     }
     const auto summary = output::read_dataset_summary(life_.disk, "/dataset");
-    VARVE_RULE(model, done.exit_code == 0 || life_.during("damage"), done.text());
+    // The operator leaves a torn end to the recorder.
+    const bool is_torn = done.exit_code == 1 && !life_.during("damage") &&
+                         life_.varve({"verify", k_life_archive}).exit_code == 1;
+    VARVE_RULE(model, done.exit_code == 0 || is_torn || life_.during("damage"), done.text());
     if (!summary || !summary->state.cursor) {
       return;
     }

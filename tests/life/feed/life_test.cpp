@@ -378,7 +378,8 @@ LifePlan feed_plan(const std::string& url, bool has_history = false) {
       .steps = 40,
       .also = {"kill", "power failure", "damage", "fault in a run", "repair", "lost archive",
                "full disk", "restored database", "retention", "compaction", "database's gap",
-               "fetched row", "row stays deleted", "true tables", "bounded disk"}};
+               "fetched row", "row stays deleted", "true tables", "bounded disk"},
+      .depends_on_zstd = true};
 }
 
 TEST(FeedLife, KeepsTheTablesTrueWithSqlite) { run_lives(feed_plan("")); }

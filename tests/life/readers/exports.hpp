@@ -3,6 +3,8 @@
 // While the store is damaged, the operator waits for the repair instead.
 #pragma once
 
+#include <mutex>
+
 #include "exports/dataset/directory.hpp"
 #include "exports/export.hpp"
 #include "tests/life/readers/oracle.hpp"
@@ -75,8 +77,6 @@ class ExportingReader : public LifeReader, protected exports::ExportObserver {
 
 class GrowingDataset final : public ExportingReader {
  public:
-  static inline bool lacks_duckdb = false;  // known after the first run
-
   using ExportingReader::ExportingReader;
   bool catch_up() override {
     const std::map<std::string_view, const char*> keys = {
@@ -92,9 +92,9 @@ class GrowingDataset final : public ExportingReader {
     }
     const Outcome& done = *outcome;
     if (!done && done.error().error.reason == "duckdb_missing") {
-      if (!std::exchange(lacks_duckdb, true)) {
-        std::puts("skipped: a dataset needs DuckDB's library");
-      }
+      VARVE_RULE(model, !has_duckdb(), done.error().error.text());
+      static std::once_flag told;
+      std::call_once(told, [] { std::puts("skipped: a dataset needs DuckDB's library"); });
       return true;
     }
     if (!done) {

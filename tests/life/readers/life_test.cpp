@@ -223,7 +223,8 @@ void keep_life(const std::string& kind, std::uint64_t seed, std::uint64_t steps,
   const auto make = [&](std::uint64_t own) {
     return std::make_unique<ReadersLife>(own, kind, false);
   };
-  run_life({.make = make, .steps = steps}, seed, must_occur, /*uses_repair=*/seed % 3 != 0);
+  run_life({.make = make, .steps = steps, .depends_on_zstd = kind == "jss" || kind == "feed"}, seed,
+           must_occur, /*uses_repair=*/seed % 3 != 0);
 }
 
 TEST(RareLife, AReaderWarnsIfDamageHidesItsLastRecord) {
@@ -231,6 +232,11 @@ TEST(RareLife, AReaderWarnsIfDamageHidesItsLastRecord) {
              "append, backup, append, cursor, follow, mark the last record, restore, append, "
              "append, append, append, append, seal, harm the mark, cursor, follow",
              {"cursor: warned of a hidden restore", "follow: warned of a hidden restore"});
+}
+
+TEST(RareLife, ALoadWithoutSeqsReplacesNoRowWhileDamageHidesARestore) {
+  keep_life("arena", 70000267, 35, "clickhouse: met damage");
+  keep_life("arena", 71000012, 43, "clickhouse: met damage");
 }
 
 TEST(RareLife, ASalvagedDocumentDoesNotReuseTheNumberOfACursor) {

@@ -6,72 +6,15 @@ import itertools
 import json
 import os
 import pty
-import re
-import shlex
 import shutil
 import subprocess
 import unittest
 
-from stores import INIT, RECORDS, Extent, StoreTest, copy
-
-LOGS = ("arena", "jss", "tay1", "tay2")
-ALL = set(range(RECORDS))
+from repair_user import ALL, LOGS, RepairTest, contents, remove
+from stores import RECORDS, Extent, copy
 
 
-def contents(path):
-    """Of a log, whose segment is mostly a hole, only the start."""
-    found = {}
-    for one in [path, *path.rglob("*")]:
-        if one.is_file():
-            with one.open("rb") as file:
-                found[one] = file.read(1 << 16)
-    return found
-
-
-def remove(*paths):
-    subprocess.run(["rm", "-r", *paths], check=True)
-
-
-class Repair(StoreTest):
-    def backed_up(self, kind):
-        store = self.work / kind
-        extents = self.make(kind, store)
-        self.varve("backup", store, "--into", "backups")
-        return store, extents
-
-    def damage(self, store, extent):
-        with open(store / extent.file if store.is_dir() else store, "r+b") as file:
-            os.pwrite(file.fileno(), b"damaged!", extent.begin + 100)
-
-    def damage_record(self, kind, store, number):
-        """In a store with one segment."""
-        pattern = {"arena": "seg_0.bin", "jss": "*.jss"}.get(kind, "*.tay")
-        segment = max(store.rglob(pattern))
-        start = b"\x28\xb5\x2f\xfd" if kind == "jss" else b"record-"  # of a zstd frame
-        at = list(re.finditer(re.escape(start), contents(segment)[segment]))[number].start()
-        self.damage(store, Extent(segment, at, at))
-
-    def repair(self, store, *words, expect):
-        lines = self.varve("repair", store, *words, expect=expect).stdout.splitlines()
-        self.assertLessEqual(len(lines), 15, lines)
-        return lines
-
-    def plan(self, store, *words):
-        return json.loads(self.varve("repair", store, "--json", "--dry-run", *words,
-                                     expect=None).stdout)
-
-    def consent(self, lines):
-        """Runs the command of the last line."""
-        return self.repair(*shlex.split(lines[-1].split("run: varve repair ")[1]), expect=1)
-
-    def assert_left_alone(self, store, *words):
-        before = contents(self.work)
-        self.assertIn("is healthy", self.repair(store, *words, expect=0)[-1])
-        self.assertEqual(contents(self.work), before)
-
-    def held(self, store):
-        return self.varve("job", "list", store, "--held").stdout.count("available")
-
+class Repair(RepairTest):
     def test_what_a_backup_has_comes_back_at_once(self):
         for kind in (*LOGS, "kladde"):
             with self.subTest(kind):
@@ -113,38 +56,6 @@ class Repair(StoreTest):
                 self.assertEqual(self.records_in(kind, store), ALL)
                 self.assert_left_alone(store, "--backups", "backups")
         self.assertEqual(self.held(store), RECORDS)
-
-    def test_a_store_that_was_restored_on_purpose_is_healthy(self):
-        store, _ = self.backed_up("jss")
-        older = next((self.work / "backups").iterdir())
-        self.add("jss", store, RECORDS)
-        self.varve("backup", store, "--into", "backups")
-        self.varve("restore", older, "-o", store, "--replace")
-        self.assert_left_alone(store, "--backups", "backups")
-
-    def test_damage_does_not_undo_a_restore(self):
-        for kind in LOGS:
-            with self.subTest(kind):
-                store, extents = self.backed_up(kind)
-                older = next((self.work / "backups").glob(kind + "-*"))
-                self.add(kind, store, RECORDS)
-                self.varve("backup", store, "--into", "backups")
-                self.varve("restore", older, "-o", store, "--replace")
-                self.damage(store, extents[1])
-                self.repair(store, "--backups", "backups", expect=0)
-                self.assertEqual(self.records_in(kind, store), ALL)
-                self.assert_left_alone(store, "--backups", "backups")
-
-    def test_a_warning_does_not_undo_a_restore(self):
-        store, _ = self.backed_up("tay2")
-        older = next((self.work / "backups").iterdir())
-        self.add("tay2", store, RECORDS)
-        self.varve("backup", store, "--into", "backups")
-        self.varve("restore", older, "-o", store, "--replace")
-        self.make("tay2", self.work / "other")
-        shutil.copytree(self.work / "other/epochs", store / "epochs", dirs_exist_ok=True)
-        self.assertIn("orphan-epoch", self.varve("verify", store).stdout)
-        self.assertEqual(self.plan(store, "--backups", "backups")["method"], "none")
 
     def sealed_and_backed_up(self, kind):
         store = self.work / kind
@@ -305,222 +216,6 @@ class Repair(StoreTest):
                 self.assertEqual(self.records_in(kind, store), ALL)
         self.assertEqual(self.held(store), RECORDS)
 
-    def test_an_emptied_list_of_gaps_returns_unless_its_rows_have(self):
-        for name, gap, is_lost in (("own", {"first": 900, "last": 909}, True),
-                                   ("source", {"first": 2, "last": 3, "source": "x"}, True),
-                                   ("filled", {"first": 2, "last": 3}, False),
-                                   ("end", {"first": 4}, False)):
-            with self.subTest(name):
-                gaps = self.work / name / "varve-gaps.jsonl"
-                self.make("jss", gaps.parent, 3)
-                for text in (json.dumps(gap) + "\n", ""):
-                    gaps.write_text(text)
-                    self.varve("backup", name, "--into", "backups", "--keep-last", 1)
-                self.assertEqual(len(list(self.work.glob(f"backups/{name}-*"))), 1 + is_lost)
-                self.repair(name, "--backups", "backups", expect=0)
-                self.assertEqual(gaps.read_text(), json.dumps(gap) + "\n" if is_lost else "")
-
-    def test_a_cut_list_of_gaps_keeps_those_that_are_newer_than_the_backup(self):
-        gaps = self.work / "feed/varve-gaps.jsonl"
-        self.make("jss", gaps.parent, 3)
-        gaps.write_text('{"first":900,"last":909}\n')
-        self.varve("backup", "feed", "--into", "backups")
-        gaps.write_text('{"fir\n{"first":950,"last":959}\n')
-        # The first gap may also have been removed by hand.
-        self.assertIn("list of gaps", self.repair("feed", "--backups", "backups", "--yes",
-                                                  expect=1)[-1])
-        self.assertEqual([json.loads(line)["first"] for line in gaps.read_text().splitlines()],
-                         [900, None, 950])
-        self.assert_left_alone("feed", "--backups", "backups")
-
-    def test_damage_beyond_the_backups_list_of_gaps_loses_bounds(self):
-        gaps = self.work / "feed/varve-gaps.jsonl"
-        self.make("jss", gaps.parent, 3)
-        saved = '{"first":900,"last":909}\n'
-        for text in ('{"first":800,"last":809}\n', saved):
-            gaps.write_text(text)
-            self.varve("backup", "feed", "--into", "backups")
-        gaps.write_text(saved[:12] + "\0" * 30 + '\n{"first":950,"last":959}\n')
-        done = self.consent(self.repair("feed", "--backups", "backups", expect=2))
-        self.assertIn("Lost: the bounds of a gap.", done[-1])
-        self.assertEqual([json.loads(line)["first"] for line in gaps.read_text().splitlines()],
-                         [900, None, 950])
-        self.assert_left_alone("feed", "--backups", "backups")
-
-    def test_a_gap_whose_rows_are_back_stays_off_the_list(self):
-        closed, kept = '{"first":2,"last":3}\n', '{"first":900,"last":909}\n'
-        for name, copied, own, firsts in (("edited", closed + kept, kept + "{oops\n", [900, None]),
-                                          ("emptied", closed + kept, "", [900]),
-                                          ("deleted", closed, None, [])):
-            with self.subTest(name):
-                gaps = self.work / name / "varve-gaps.jsonl"
-                self.make("jss", gaps.parent, 3)
-                gaps.write_text(copied)
-                self.varve("backup", name, "--into", "backups")
-                gaps.unlink()
-                if own is not None:
-                    gaps.write_text(own)
-                self.repair(name, "--backups", "backups", "--yes", expect=int(None in firsts))
-                lines = gaps.read_text().splitlines()
-                self.assertEqual([json.loads(line)["first"] for line in lines], firsts)
-                self.assert_left_alone(name, "--backups", "backups")
-
-    def test_a_queue_that_was_created_again_is_not_healthy(self):
-        store, _ = self.backed_up("tay2")
-        shutil.rmtree(store)
-        self.make("tay2", store, 0)
-        self.assertIn("varve restore",
-                      self.varve("repair", store, "--backups", "backups", expect=2).stderr)
-
-    def with_two_backups(self, kind):
-        """Returns a store with the records 0 to 2, and its older backup, which lacks the last."""
-        store = self.work / kind
-        self.make(kind, store, 2)
-        self.varve("backup", store, "--into", "backups")
-        older = next(self.work.glob(f"backups/{kind}-*")) / kind
-        self.add(kind, store, 2)
-        self.varve("backup", store, "--into", "backups")
-        return store, older
-
-    def refusal(self, store):
-        """Returns the words of the command that the refusal advises."""
-        before = contents(self.work)
-        done = self.varve("repair", store, "--backups", "backups", "--yes", expect=2)
-        self.assertEqual(contents(self.work), before)
-        self.assertIn("take its next backup", done.stderr)
-        return shlex.split(done.stderr.split("`")[1])[1:]
-
-    def test_an_older_copy_is_not_healthy_until_it_is_restored_or_accepted(self):
-        for kind in ("arena", "jss", "tay2", "kladde"):
-            with self.subTest(kind):
-                store, older = self.with_two_backups(kind)
-                remove(store)
-                copy(older, store)
-                self.varve(*self.refusal(store))
-                self.assertEqual(self.records_in(kind, store), {0, 1, 2})
-                self.assert_left_alone(store, "--backups", "backups")
-                remove(store)  # the original of that restore does not excuse this
-                copy(older, store)
-                self.refusal(store)
-                self.varve("backup", store, "--into", "backups")
-                self.assertIn("healthy, apart from 1 warning",
-                              self.repair(store, "--backups", "backups", expect=0)[-1])
-
-    def test_a_store_that_was_created_again_and_written_to_is_not_healthy(self):
-        for kind in ("arena", "jss", "tay2", "kladde"):
-            with self.subTest(kind):
-                store, _ = self.with_two_backups(kind)
-                remove(store)
-                self.varve("init", "--format", *INIT[kind], store)
-                self.add(kind, store, 50)
-                self.refusal(store)
-                self.varve("backup", store, "--into", "backups")
-                self.assert_left_alone(store, "--backups", "backups")
-
-    def test_an_empty_successor_is_restored_over_unless_it_is_accepted(self):
-        for kind in ("arena", "jss"):
-            with self.subTest(kind):
-                store, _ = self.with_two_backups(kind)
-                remove(store)
-                self.varve("init", "--format", kind, store)
-                lines = self.repair(store, "--backups", "backups", "--yes", "--accept-unproven",
-                                    expect=2)
-                self.assertIn("Lost: whatever is newer than the backup", self.consent(lines)[-1])
-                self.assertEqual(self.records_in(kind, store), {0, 1, 2})
-                remove(store)
-                self.varve("init", "--format", kind, store)
-                self.varve("backup", store, "--into", "backups")
-                self.assert_left_alone(store, "--backups", "backups")
-
-    def test_a_deliberate_restore_is_healthy_without_an_original(self):
-        for kind in ("arena", "jss", "tay2", "kladde"):
-            with self.subTest(kind):
-                store, older = self.with_two_backups(kind)
-                remove(store)
-                self.varve("restore", older, "-o", store)
-                self.assert_left_alone(store, "--backups", "backups")
-                self.add(kind, store, 50)
-                self.assert_left_alone(store, "--backups", "backups")
-
-    def test_an_accepted_loss_is_healthy_without_its_original(self):
-        store, extents = self.backed_up("arena")
-        self.damage(store, extents[4])
-        self.repair(store, "--yes", expect=1)
-        remove(*self.work.glob("arena.before-*"))
-        self.assert_left_alone(store, "--backups", "backups")
-
-    def test_the_plan_for_a_damaged_older_copy_states_what_it_lacks(self):
-        store, extents = self.backed_up("jss")
-        older = next(self.work.glob("backups/*/jss"))
-        self.add("jss", store, RECORDS)
-        self.varve("backup", store, "--into", "backups")
-        remove(store)
-        copy(older, store)
-        self.add("jss", store, 50)
-        self.damage(store, extents[1])
-        lines = self.repair(store, "--backups", "backups", expect=2)
-        self.assertIn("records that only a backup has", self.consent(lines)[-1])
-        self.assert_left_alone(store, "--backups", "backups")
-
-    def test_a_missing_store_is_restored_with_more_than_yes(self):
-        for kind in ("kladde", *LOGS):
-            with self.subTest(kind):
-                store, _ = self.backed_up(kind)
-                store.rename(self.work / f"gone-{kind}")
-                lines = self.repair(store, "--backups", "backups", "--yes", expect=2)
-                self.assertRegex(" ".join(lines), "is +missing.*not mounted")
-                self.assertFalse(store.exists())
-                self.assertIn("newer than the backup", self.consent(lines)[-1])
-                self.assertEqual(self.records_in(kind, store), ALL)
-                self.assert_left_alone(store, "--backups", "backups")
-        self.assertEqual(self.held(store), RECORDS)
-
-    def test_a_bad_sector_in_the_backup_of_a_missing_store_costs_at_most_its_record(self):
-        for kind, number in itertools.product(LOGS, (1, 4)):
-            with self.subTest(kind=kind, number=number):
-                store = self.work / f"{kind}-{number}"
-                self.make(kind, store, 3)
-                self.varve("backup", store, "--into", "backups")
-                for newer in range(3, RECORDS):
-                    self.add(kind, store, newer)
-                self.varve("backup", store, "--into", "backups")
-                newest = max(self.work.glob(f"backups/{store.name}-*")) / store.name
-                self.damage_record(kind, newest, number)
-                before = contents(self.work / "backups")
-                remove(store)
-                if kind != "tay1":
-                    store.mkdir()
-                lines = self.consent(self.repair(store, "--backups", "backups", "--yes", expect=2))
-                kept = ALL if number < 3 else ALL - {number}
-                self.assertEqual(self.records_in(kind, store), kept)
-                self.assertEqual("intact" in " ".join(lines), kept != ALL, lines)
-                if kind.startswith("tay"):
-                    self.assertIn(f"Held: {len(kept)} jobs", lines[-1])
-                    self.assertEqual(self.held(store), len(kept))
-                self.assertEqual(contents(self.work / "backups"), before)
-                self.assert_left_alone(store, "--backups", "backups")
-                self.add(kind, store, 50)
-
-    def test_a_lossless_repair_does_not_excuse_an_older_copy(self):
-        for kind in ("arena", "jss", "tay2"):
-            with self.subTest(kind):
-                store, older = self.with_two_backups(kind)
-                remove(store)
-                copy(older, store)
-                self.damage_record(kind, store, 0)
-                self.repair(store, "--backups", older, expect=0)
-                self.varve(*self.refusal(store))
-                self.assertEqual(self.records_in(kind, store), {0, 1, 2})
-
-    def test_a_salvage_without_its_original_is_questioned_until_the_next_backup(self):
-        store, extents = self.backed_up("tay2")
-        self.damage(store, extents[4])
-        self.varve("salvage", store, "--replace", "--renumber", expect=2)
-        remove(*self.work.glob("tay2.before-*"))
-        self.refusal(store)
-        self.varve("backup", store, "--into", "backups")
-        self.assert_left_alone(store, "--backups", "backups")
-
     def test_completing_a_killed_swap_is_no_clean_bill(self):
         store = self.work / "archive"
         self.make("jss", store, 3)
@@ -561,17 +256,6 @@ class Repair(StoreTest):
         self.assertIn("Nothing was lost", self.repair(store, "--backups", "backups", expect=0)[-1])
         self.varve("backup", store, "--into", "backups", "--keep-last", 1)
         self.assertEqual(len(list(self.work.glob("backups/*"))), 1)
-
-    def test_a_restored_note_that_is_damaged_needs_no_second_repair(self):
-        store = self.work / "archive"
-        self.make("jss", store, 3)
-        for text in ('{"first":900,"last":909}\n', "\0" * 25):
-            (store / "varve-gaps.jsonl").write_text(text)
-            self.varve("backup", store, "--into", "backups")
-        remove(store)
-        self.consent(self.repair(store, "--backups", "backups", expect=2))
-        self.assertIn("900", (store / "varve-gaps.jsonl").read_text())
-        self.assert_left_alone(store, "--backups", "backups")
 
     def test_a_queue_that_is_cut_in_its_first_job_is_not_noted_as_lossless(self):
         commands = ["repair", "--yes"], ["salvage", "--replace"], ["salvage", "--replace", "--hold"]

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 if(TARGET varve_tool AND VARVE_PYTHON)
-  add_test(NAME repair.command
-           COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/command_test.py")
-  set_tests_properties(repair.command PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
+  foreach(name command gap_list replaced_store)
+    add_test(NAME repair.${name}
+             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_LIST_DIR}/${name}_test.py")
+    set_tests_properties(repair.${name} PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
+  endforeach()
 endif()
 if(COMMAND varve_aged_test)
   varve_aged_test(repair.single_damage "${CMAKE_CURRENT_LIST_DIR}/single_damage_test.py")

@@ -1,0 +1,204 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""`varve repair` of a store that was restored, replaced or removed as a whole."""
+
+import itertools
+import shlex
+import shutil
+import unittest
+
+from repair_user import ALL, LOGS, RepairTest, contents, remove
+from stores import INIT, RECORDS, copy
+
+
+class ReplacedStore(RepairTest):
+    def test_a_store_that_was_restored_on_purpose_is_healthy(self):
+        store, _ = self.backed_up("jss")
+        older = next((self.work / "backups").iterdir())
+        self.add("jss", store, RECORDS)
+        self.varve("backup", store, "--into", "backups")
+        self.varve("restore", older, "-o", store, "--replace")
+        self.assert_left_alone(store, "--backups", "backups")
+
+    def test_damage_does_not_undo_a_restore(self):
+        for kind in LOGS:
+            with self.subTest(kind):
+                store, extents = self.backed_up(kind)
+                older = next((self.work / "backups").glob(kind + "-*"))
+                self.add(kind, store, RECORDS)
+                self.varve("backup", store, "--into", "backups")
+                self.varve("restore", older, "-o", store, "--replace")
+                self.damage(store, extents[1])
+                self.repair(store, "--backups", "backups", expect=0)
+                self.assertEqual(self.records_in(kind, store), ALL)
+                self.assert_left_alone(store, "--backups", "backups")
+
+    def test_a_warning_does_not_undo_a_restore(self):
+        store, _ = self.backed_up("tay2")
+        older = next((self.work / "backups").iterdir())
+        self.add("tay2", store, RECORDS)
+        self.varve("backup", store, "--into", "backups")
+        self.varve("restore", older, "-o", store, "--replace")
+        self.make("tay2", self.work / "other")
+        shutil.copytree(self.work / "other/epochs", store / "epochs", dirs_exist_ok=True)
+        self.assertIn("orphan-epoch", self.varve("verify", store).stdout)
+        self.assertEqual(self.plan(store, "--backups", "backups")["method"], "none")
+
+    def test_a_queue_that_was_created_again_is_not_healthy(self):
+        store, _ = self.backed_up("tay2")
+        shutil.rmtree(store)
+        self.make("tay2", store, 0)
+        self.assertIn("varve restore",
+                      self.varve("repair", store, "--backups", "backups", expect=2).stderr)
+
+    def with_two_backups(self, kind):
+        """Returns a store with the records 0 to 2, and its older backup, which lacks the last."""
+        store = self.work / kind
+        self.make(kind, store, 2)
+        self.varve("backup", store, "--into", "backups")
+        older = next(self.work.glob(f"backups/{kind}-*")) / kind
+        self.add(kind, store, 2)
+        self.varve("backup", store, "--into", "backups")
+        return store, older
+
+    def refusal(self, store):
+        """Returns the words of the command that the refusal advises."""
+        before = contents(self.work)
+        done = self.varve("repair", store, "--backups", "backups", "--yes", expect=2)
+        self.assertEqual(contents(self.work), before)
+        self.assertIn("take its next backup", done.stderr)
+        return shlex.split(done.stderr.split("`")[1])[1:]
+
+    def test_an_older_copy_is_not_healthy_until_it_is_restored_or_accepted(self):
+        for kind in ("arena", "jss", "tay2", "kladde"):
+            with self.subTest(kind):
+                store, older = self.with_two_backups(kind)
+                remove(store)
+                copy(older, store)
+                self.varve(*self.refusal(store))
+                self.assertEqual(self.records_in(kind, store), {0, 1, 2})
+                self.assert_left_alone(store, "--backups", "backups")
+                remove(store)  # the original of that restore does not excuse this
+                copy(older, store)
+                self.refusal(store)
+                self.varve("backup", store, "--into", "backups")
+                self.assertIn("healthy, apart from 1 warning",
+                              self.repair(store, "--backups", "backups", expect=0)[-1])
+
+    def test_a_store_that_was_created_again_and_written_to_is_not_healthy(self):
+        for kind in ("arena", "jss", "tay2", "kladde"):
+            with self.subTest(kind):
+                store, _ = self.with_two_backups(kind)
+                remove(store)
+                self.varve("init", "--format", *INIT[kind], store)
+                self.add(kind, store, 50)
+                self.refusal(store)
+                self.varve("backup", store, "--into", "backups")
+                self.assert_left_alone(store, "--backups", "backups")
+
+    def test_an_empty_successor_is_restored_over_unless_it_is_accepted(self):
+        for kind in ("arena", "jss"):
+            with self.subTest(kind):
+                store, _ = self.with_two_backups(kind)
+                remove(store)
+                self.varve("init", "--format", kind, store)
+                lines = self.repair(store, "--backups", "backups", "--yes", "--accept-unproven",
+                                    expect=2)
+                self.assertIn("Lost: whatever is newer than the backup", self.consent(lines)[-1])
+                self.assertEqual(self.records_in(kind, store), {0, 1, 2})
+                remove(store)
+                self.varve("init", "--format", kind, store)
+                self.varve("backup", store, "--into", "backups")
+                self.assert_left_alone(store, "--backups", "backups")
+
+    def test_a_deliberate_restore_is_healthy_without_an_original(self):
+        for kind in ("arena", "jss", "tay2", "kladde"):
+            with self.subTest(kind):
+                store, older = self.with_two_backups(kind)
+                remove(store)
+                self.varve("restore", older, "-o", store)
+                self.assert_left_alone(store, "--backups", "backups")
+                self.add(kind, store, 50)
+                self.assert_left_alone(store, "--backups", "backups")
+
+    def test_an_accepted_loss_is_healthy_without_its_original(self):
+        store, extents = self.backed_up("arena")
+        self.damage(store, extents[4])
+        self.repair(store, "--yes", expect=1)
+        remove(*self.work.glob("arena.before-*"))
+        self.assert_left_alone(store, "--backups", "backups")
+
+    def test_the_plan_for_a_damaged_older_copy_states_what_it_lacks(self):
+        store, extents = self.backed_up("jss")
+        older = next(self.work.glob("backups/*/jss"))
+        self.add("jss", store, RECORDS)
+        self.varve("backup", store, "--into", "backups")
+        remove(store)
+        copy(older, store)
+        self.add("jss", store, 50)
+        self.damage(store, extents[1])
+        lines = self.repair(store, "--backups", "backups", expect=2)
+        self.assertIn("records that only a backup has", self.consent(lines)[-1])
+        self.assert_left_alone(store, "--backups", "backups")
+
+    def test_a_missing_store_is_restored_with_more_than_yes(self):
+        for kind in ("kladde", *LOGS):
+            with self.subTest(kind):
+                store, _ = self.backed_up(kind)
+                store.rename(self.work / f"gone-{kind}")
+                lines = self.repair(store, "--backups", "backups", "--yes", expect=2)
+                self.assertRegex(" ".join(lines), "is +missing.*not mounted")
+                self.assertFalse(store.exists())
+                self.assertIn("newer than the backup", self.consent(lines)[-1])
+                self.assertEqual(self.records_in(kind, store), ALL)
+                self.assert_left_alone(store, "--backups", "backups")
+        self.assertEqual(self.held(store), RECORDS)
+
+    def test_a_bad_sector_in_the_backup_of_a_missing_store_costs_at_most_its_record(self):
+        for kind, number in itertools.product(LOGS, (1, 4)):
+            with self.subTest(kind=kind, number=number):
+                store = self.work / f"{kind}-{number}"
+                self.make(kind, store, 3)
+                self.varve("backup", store, "--into", "backups")
+                for newer in range(3, RECORDS):
+                    self.add(kind, store, newer)
+                self.varve("backup", store, "--into", "backups")
+                newest = max(self.work.glob(f"backups/{store.name}-*")) / store.name
+                self.damage_record(kind, newest, number)
+                before = contents(self.work / "backups")
+                remove(store)
+                if kind != "tay1":
+                    store.mkdir()
+                lines = self.consent(self.repair(store, "--backups", "backups", "--yes", expect=2))
+                kept = ALL if number < 3 else ALL - {number}
+                self.assertEqual(self.records_in(kind, store), kept)
+                self.assertEqual("intact" in " ".join(lines), kept != ALL, lines)
+                if kind.startswith("tay"):
+                    self.assertIn(f"Held: {len(kept)} jobs", lines[-1])
+                    self.assertEqual(self.held(store), len(kept))
+                self.assertEqual(contents(self.work / "backups"), before)
+                self.assert_left_alone(store, "--backups", "backups")
+                self.add(kind, store, 50)
+
+    def test_a_lossless_repair_does_not_excuse_an_older_copy(self):
+        for kind in ("arena", "jss", "tay2"):
+            with self.subTest(kind):
+                store, older = self.with_two_backups(kind)
+                remove(store)
+                copy(older, store)
+                self.damage_record(kind, store, 0)
+                self.repair(store, "--backups", older, expect=0)
+                self.varve(*self.refusal(store))
+                self.assertEqual(self.records_in(kind, store), {0, 1, 2})
+
+    def test_a_salvage_without_its_original_is_questioned_until_the_next_backup(self):
+        store, extents = self.backed_up("tay2")
+        self.damage(store, extents[4])
+        self.varve("salvage", store, "--replace", "--renumber", expect=2)
+        remove(*self.work.glob("tay2.before-*"))
+        self.refusal(store)
+        self.varve("backup", store, "--into", "backups")
+        self.assert_left_alone(store, "--backups", "backups")
+
+
+if __name__ == "__main__":
+    unittest.main()

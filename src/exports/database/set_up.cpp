@@ -174,6 +174,18 @@ class DatabaseSetUp final : private FindingSink {
     return {};
   }
 
+  // Whether the cursor's row lies in a hole, and the row before that hole is of a later time.
+  Result<bool> hole_hides_restore(const model::LogExtent& extent, StoreView& log) const {
+    const std::uint64_t last = reached_.last.value_or(0);
+    const auto has_it = [last](const model::Gap& hole) { return hole.overlaps(last, last); };
+    if (!run_.must_reconcile || !reached_.fingerprint ||
+        std::ranges::none_of(extent.holes, has_it)) {
+      return false;
+    }
+    VARVE_ASSIGN(const auto before, model::cursor_up_to(last, extent, run_.format, log));
+    return before && before->time_us > reached_.time_us;
+  }
+
   // Decides what the load reads, and where the feed continues.
   Result<void> plan_load() {
     VARVE_ASSIGN(const auto log, run_.feed.view(load_.snapshot));
@@ -182,7 +194,8 @@ class DatabaseSetUp final : private FindingSink {
                  model::check_cursor(reached_, extent, run_.format, *log));
     const bool is_restored = how.kind == Answer::went_back || how.kind == Answer::another_store;
     read_seq_ = place_ && !is_restored ? place_->last.value_or(0) : UINT64_MAX;
-    if (is_restored && reached_.time_us < INT64_MAX && reached_.time_us) {
+    VARVE_ASSIGN(const bool may_be_restored, hole_hides_restore(extent, *log));
+    if ((is_restored || may_be_restored) && reached_.time_us < INT64_MAX && reached_.time_us) {
       Predicate later;
       later.since_us = *reached_.time_us + 1;
       VARVE_ASSIGN(const auto unread, model::cursor_of_first(later, run_.format, *log));

@@ -18,6 +18,9 @@ struct SalvageContext {
   // The stores that `--fill-from` stands for, the newest first. Their bytes have been tried, but a
   // format may still find its lost jobs or entries in them.
   std::vector<std::string> copies;
+  // Those copies of which no restore or salvage has given up any record. A fill tries each of them,
+  // because a newer one may have been made after a loss.
+  std::set<std::string> current_copies;
   // Set if a copy shows that the log's end may be missing: the number of bytes that the copy has
   // there and that were not taken.
   std::optional<std::uint64_t> lost_end_bytes;

@@ -147,11 +147,12 @@ Result<void> FilledStore::fill_from_all(Accept accept) {
   for (const FillCopy& copy : outcome_.copies) {
     if (taken_.empty() || !survey_.damaged.empty() || !loses_nothing(survey_)) {
       VARVE_TRY(fill_from(copy.store, Accept::proven));
-    } else if (std::ranges::any_of(survey_.faults, is_in_filled_file) ||
+    } else if (context_of(surveying_).current_copies.contains(copy.store) ||
+               std::ranges::any_of(survey_.faults, is_in_filled_file) ||
                (std::ranges::count(survey_.faults, k_recorded_gap, &Finding::code) != 0 &&
                 may_list_own_loss(format_, store_, path_, surveying_))) {
-      // An older copy may lack a flaw of the newer one, or have what an earlier repair lost. What
-      // it cannot prove stays given up.
+      // An older copy may lack a flaw of the newer one, or have what was lost before that one.
+      // What it cannot prove stays given up.
       std::vector<Offer> declined = std::exchange(declined_, {});
       VARVE_TRY(fill_from(copy.store, Accept::proven));
       declined_ = std::move(declined);

@@ -362,7 +362,8 @@ TEST_F(FillOfGaps, KeepsTheGapsThatAreNewerThanTheCopy) {
 TEST_F(FillOfGaps, DoesNotHideDamageToThem) {
   feed.zero(list, 10, k_first_gap.size());
   EXPECT_FALSE(is_filled_completely(feed.fill(copy)));
-  EXPECT_THAT(feed.content(list), ::testing::StartsWith(k_first_gap + '\0'));
+  EXPECT_THAT(feed.content(list),
+              ::testing::StartsWith(k_first_gap + R"({"first":null,"last":null,)"));
   EXPECT_THAT(fill_list(feed.fill(copy), "filled"), ::testing::IsEmpty());
 }
 

@@ -93,6 +93,7 @@ class KeptTable {
       last_row_ = rows.contains(last) ? rows.at(last) : ArchiveRow();
     }
     for (auto row = rows.upper_bound(after); row != rows.end() && row->first <= last; ++row) {
+      excuse_stale_refetch(row->second, rows);
       passed_.push_back(row->second);
     }
   }
@@ -156,6 +157,26 @@ class KeptTable {
     if (next != rows.begin() && std::prev(next)->second.time_us > last_row_.time_us &&
         std::ranges::none_of(rows, is_witness)) {
       start_us_ = std::max(start_us_, std::prev(next)->second.time_us);
+    }
+  }
+
+  // The archive has lost the reader's version, and then its gap too. A refetch of an earlier time
+  // cannot know that it appends an older version.
+  void excuse_stale_refetch(const ArchiveRow& row, const ArchiveRows& rows) {
+    const auto reached = reached_.find(row.subject);
+    if (reached == reached_.end()) {
+      return;
+    }
+    const auto& versions = truth_.versions.at(row.subject);
+    const Repositories::Version& had = versions[reached->second];
+    const auto is_older = [&row](const auto& version) { return version.value == row.value; };
+    const auto has_it = [&](const auto& other) {
+      return other.first < row.seq && other.second.subject == row.subject &&
+             other.second.value == had.value;
+    };
+    if (had.time_us <= truth_.unlisted_until_us && std::ranges::none_of(rows, has_it) &&
+        std::ranges::any_of(std::span(versions).first(reached->second), is_older)) {
+      reached_.erase(reached);
     }
   }
 

@@ -88,6 +88,11 @@ class ArchiveLife final : public ProductLife {
   // The newest backup has the list as it was, and the archive has none.
   bool must_regain_gaps();
 
+  // Empty if the list cannot be read.
+  std::vector<model::Gap> listed_gaps();
+  // After a restore, a fill can take a segment that was compacted later than the archive's own.
+  void excuse_rows_compacted_in(const std::string& copy);
+
   std::vector<std::string> backups() const { return nightly_.all(); }
   // The rows that damage has destroyed, and that only backups still have.
   std::set<std::string> last_copies();
@@ -131,6 +136,7 @@ class ArchiveLife final : public ProductLife {
   std::map<std::string, std::string> damaged_;  // what each file was, until the repair
   std::map<std::uint64_t, LostRow> destroyed_;
   std::map<std::uint64_t, LostRow> stranded_;  // intact, but readers cannot get them
+  std::set<std::string> refetched_;            // identities, which outlast the recorder's note
   bool is_loss_visible_ = false;
   bool has_lost_start_ = false;
   bool has_lost_note_ = false;

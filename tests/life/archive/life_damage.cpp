@@ -60,6 +60,12 @@ void ArchiveLife::harm() {
   const std::string bytes(base::as_text(must(disk.get(path))));
   const bool is_segment = path.ends_with(".jss");
   const Printed log = is_segment ? varve({"cat", k_life_archive}) : Printed();
+  const jss::RecordNote noted = record_note();
+  for (const auto& [seq, row] : now_.rows) {
+    if (noted.is_unplaced(seq)) {
+      refetched_.insert(row.identity());
+    }
+  }
   const auto done = nightly_.watch(path, [&] { return damage(path); });
   if (!done) {
     return;
@@ -77,7 +83,7 @@ void ArchiveLife::harm() {
   for (const auto& [seq, row] : gone) {
     // The stream does not repeat a refetched row, and a later row may or may not take its seq.
     const bool is_refetched_end =
-        now_.rows.upper_bound(seq) == now_.rows.end() && record_note().is_unplaced(seq);
+        now_.rows.upper_bound(seq) == now_.rows.end() && refetched_.contains(row.identity());
     (touched.contains(seq) ? destroyed_ : stranded_)[seq] = {row, is_refetched_end};
   }
   if (!gone.empty() && now_.rows.upper_bound(gone.rbegin()->first) == now_.rows.end()) {
@@ -135,10 +141,27 @@ bool ArchiveLife::must_regain_gaps() {
          (!own || (own->size_bytes == 0 && damaged_.at(path).contains("http://host")));
 }
 
-std::set<std::string> ArchiveLife::last_copies() {
+std::vector<model::Gap> ArchiveLife::listed_gaps() {
   const auto directory = disk.open_directory(k_life_archive);
-  const auto gaps = directory ? jss::read_gaps(**directory).value_or(std::vector<model::Gap>())
-                              : std::vector<model::Gap>();
+  return directory ? jss::read_gaps(**directory).value_or(std::vector<model::Gap>())
+                   : std::vector<model::Gap>();
+}
+
+void ArchiveLife::excuse_rows_compacted_in(const std::string& copy) {
+  const ArchiveRows copied = read_archive(disk, copy);
+  std::erase_if(destroyed_, [&](const auto& lost) {
+    const auto after = copied.upper_bound(lost.first);
+    const auto is_filled = [this](const auto& row) {
+      return destroyed_.contains(row.first) && now_.rows.contains(row.first);
+    };
+    return !copied.contains(lost.first) && !now_.rows.contains(lost.first) &&
+           is_superseded(lost.second.row, copied) && is_superseded(lost.second.row, now_.rows) &&
+           (is_filled(*after) || (after != copied.begin() && is_filled(*std::prev(after))));
+  });
+}
+
+std::set<std::string> ArchiveLife::last_copies() {
+  const std::vector<model::Gap> gaps = listed_gaps();
   const auto is_illegible = [](const model::Gap& gap) { return !gap.first && gap.source.empty(); };
   const bool has_lost_gaps =
       now_.truth.unlisted_until_us != 0 || std::ranges::any_of(gaps, is_illegible);
@@ -182,9 +205,15 @@ void ArchiveLife::back_up() {
   }
   VARVE_RULE(model, done.exit_code <= 1 || during("damage"),
              done.text() + varve({"verify", backups().back()}).text());
-  // Further damage can turn a loss into a lost end, which the recorder fetches again.
+  // Further damage can turn a loss into a lost end, which the recorder fetches again or lists.
   const auto is_recorded_again = [this] {
-    const auto is_open = [this](const auto& lost) { return needs_gap(lost.first, lost.second); };
+    const auto is_open = [this, gaps = listed_gaps()](const auto& lost) {
+      const auto lists_it = [&lost](const model::Gap& gap) {
+        return gap.since_us && gap.since_us <= lost.second.row.time_us &&
+               lost.second.row.time_us < gap.until_us;
+      };
+      return needs_gap(lost.first, lost.second) && std::ranges::none_of(gaps, lists_it);
+    };
     return damaged_.size() > 1 && std::ranges::none_of(destroyed_, is_open) &&
            varve({"verify", k_life_archive}).exit_code == 0;
   };

@@ -103,6 +103,9 @@ void ArchiveLife::run_the_command() {
   if (run.is_by("restore")) {
     return after_restore();
   }
+  if (run.is_by("fill")) {
+    excuse_rows_compacted_in(text_at(run.report, "backups_used.0"));
+  }
   if (regains_gaps) {
     VARVE_RULE(repair_works,
                disk.identity_of(path_of(k_gap_list)).value_or(io::FileIdentity()).size_bytes != 0,
@@ -166,6 +169,9 @@ void ArchiveLife::salvage() {
   const ArchiveRows gone = reread();
   VARVE_RULE(repair_works, gone.empty(),
              "salvage lost " + gone.begin()->second.identity() + '\n' + done.text());
+  if (const std::string from = text_at(done.json(), "detail.fill.filled.0.from"); !from.empty()) {
+    excuse_rows_compacted_in(from.substr(0, from.rfind('/')));
+  }
   check_salvaged(must_fill, done);
   end_damage();
 }

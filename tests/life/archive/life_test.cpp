@@ -252,6 +252,14 @@ TEST(RareArchiveLife, AFollowerGetsTheIntactRowsOfADamagedFirstSegment) {
   run_life(archive_plan({}), 71000027, "filled row", true);
 }
 
+TEST(RareArchiveLife, AReconcileNoticesARestoreThatAHoleHides) {
+  run_life(archive_plan({}), 71002107, "guarded reconcile");
+}
+
+TEST(RareArchiveLife, AFillTakesTheEndThatOnlyAnOlderBackupHas) {
+  run_life(archive_plan({}), 72000038, "repair by fill", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

@@ -145,17 +145,21 @@ Result<void> FilledStore::fill_from_all(Accept accept) {
   const auto wants_unproven = [&] { return accept == Accept::unproven && !declined_.empty(); };
   const auto is_in_filled_file = [this](const Finding& one) { return takes_from_copy(one.file); };
   for (const FillCopy& copy : outcome_.copies) {
+    const bool is_current = context_of(surveying_).current_copies.contains(copy.store);
     if (taken_.empty() || !survey_.damaged.empty() || !loses_nothing(survey_)) {
       VARVE_TRY(fill_from(copy.store, Accept::proven));
-    } else if (context_of(surveying_).current_copies.contains(copy.store) ||
-               std::ranges::any_of(survey_.faults, is_in_filled_file) ||
+    } else if (is_current || std::ranges::any_of(survey_.faults, is_in_filled_file) ||
                (std::ranges::count(survey_.faults, k_recorded_gap, &Finding::code) != 0 &&
                 may_list_own_loss(format_, store_, path_, surveying_))) {
       // An older copy may lack a flaw of the newer one, or have what was lost before that one.
-      // What it cannot prove stays given up.
+      // What it cannot prove stays given up, except for an end that nobody has given up.
       std::vector<Offer> declined = std::exchange(declined_, {});
       VARVE_TRY(fill_from(copy.store, Accept::proven));
-      declined_ = std::move(declined);
+      for (Offer& offer : std::exchange(declined_, std::move(declined))) {
+        if (is_current && offer.is_end) {
+          decline(std::move(offer), copy.store);
+        }
+      }
     }
   }
   for (Offer& offer : declined_) {

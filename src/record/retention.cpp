@@ -139,6 +139,19 @@ class RetentionPass {
     return removals;
   }
 
+  Result<void> note_removal(const jss::Member& segment) {
+    jss::RemovedSegment removed{segment.number.value_or(0), segment.head.header.max_seq};
+    if (removed.max_seq == 0) {
+      // A segment that a salvage has emptied ends where the previous one did, if that is known.
+      const auto previous = jss::read_removed_segment(directory_).value_or(std::nullopt);
+      if (removed.number != (previous ? previous->number + 1 : 0)) {
+        return {};
+      }
+      removed.max_seq = previous ? previous->max_seq : 0;
+    }
+    return jss::record_removed_segment(directory_, removed, segments_.back().label);
+  }
+
   Result<void> remove_next() {
     const std::string& name = segments_[removed_].label;
     // Without the lock, a compaction could rename its new generation into the emptied place.
@@ -148,15 +161,8 @@ class RetentionPass {
     if (!unchanged) {
       return fail(ErrorCode::locked, "locked", "a compaction has replaced the segment", name);
     }
-    const std::uint64_t max_seq = segments_[removed_].head.header.max_seq;
-    const auto note = [&] {
-      return max_seq == 0
-                 ? Result<void>()
-                 : jss::record_removed_segment(directory_, {*segments_[removed_].number, max_seq},
-                                               segments_.back().label);
-    };
     // On a full disk the note comes second. A crash in between can only make a reader report a gap.
-    const Result<void> noted = note();
+    const Result<void> noted = note_removal(segments_[removed_]);
     if (!noted && !io::is_out_of_space(noted.error())) {
       return noted;
     }
@@ -166,7 +172,7 @@ class RetentionPass {
     VARVE_TRY(directory_.sync());
     lock.reset();  // frees the blocks
     if (!noted) {
-      (void)note();
+      (void)note_removal(segments_[removed_]);
     }
     removed_until_us_ = std::max(removed_until_us_, ends_us_[removed_++]);
     return {};

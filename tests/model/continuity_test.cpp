@@ -51,6 +51,14 @@ TEST(ContinuityCheck, ComparesASegmentByItsBoundsAndNeighbours) {
   EXPECT_EQ(witness_of_segment({5, 41, 60, 0, 0}, sparse_extent()), Witness::differs);
 }
 
+TEST(ContinuityCheck, AnUnreadableFirstSegmentIsAHoleAndNoRemoval) {
+  LogExtent extent{.first = 36, .first_segment = 1, .holes = {{1, 35}}};
+  EXPECT_EQ(check_cursor({.last = 28}, extent).next.last, 28U);
+  EXPECT_EQ(next_stretch({.last = 28}, extent).how.kind, Continuity::Kind::hole);
+  extent.first = 30;  // as retention has noted it
+  EXPECT_EQ(check_cursor({.last = 28}, extent).kind, Continuity::Kind::missing);
+}
+
 TEST(ContinuityCheck, AStretchEndsBeforeTheNextHole) {
   const auto after = [](std::uint64_t last) {
     return next_stretch({.last = last}, sparse_extent());

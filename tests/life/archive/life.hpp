@@ -139,6 +139,7 @@ class ArchiveLife final : public ProductLife {
   std::set<std::string> refetched_;            // identities, which outlast the recorder's note
   bool is_loss_visible_ = false;
   bool has_lost_start_ = false;
+  bool may_miss_start_ = false;  // damage has taken a whole segment, or hit the note of retention
   bool has_lost_note_ = false;
   bool needs_key_ = false;
   unsigned backups_made_ = 0;

@@ -75,6 +75,8 @@ void ArchiveLife::harm() {
     after_damage_to_gaps();
   }
   has_lost_note_ = has_lost_note_ || path.ends_with("record.json");
+  may_miss_start_ = may_miss_start_ || path.ends_with("retention.json") ||
+                    (is_segment && done->kind == DamageKind::missing_file);
   now_.is_current = false;
   const std::set<std::uint64_t> touched =
       is_segment ? rows_under(*done, bytes, log) : std::set<std::uint64_t>();

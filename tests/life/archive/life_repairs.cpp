@@ -31,6 +31,7 @@ void ArchiveLife::end_damage() {
   set_situation("damage", false);
   const Printed verified = varve({"verify", k_life_archive});
   VARVE_RULE(repair_works, verified.exit_code <= 1, verified.text());
+  VARVE_RULE(trouble_ends, may_miss_start_ || !verified.says("missing-start"), verified.text());
 }
 
 void ArchiveLife::restore() {

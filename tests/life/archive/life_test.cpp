@@ -248,16 +248,16 @@ TEST(RareArchiveLife, APartlyFilledListOfGapsNeedsNoSecondRepair) {
   run_life(archive_plan({}), 70000171, "damage to the list of gaps", true);
 }
 
-TEST(RareArchiveLife, AFollowerGetsTheIntactRowsOfADamagedFirstSegment) {
-  run_life(archive_plan({}), 71000027, "filled row", true);
-}
-
 TEST(RareArchiveLife, AReconcileNoticesARestoreThatAHoleHides) {
   run_life(archive_plan({}), 71002107, "guarded reconcile");
 }
 
 TEST(RareArchiveLife, AFillTakesTheEndThatOnlyAnOlderBackupHas) {
   run_life(archive_plan({}), 72000038, "repair by fill", true);
+}
+
+TEST(RareArchiveLife, RetentionOfAnEmptySegmentIsNoLostStart) {
+  run_life(archive_plan({}), 72003031, "retention", true);
 }
 
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {

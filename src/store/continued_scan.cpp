@@ -179,6 +179,12 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
     return sink_.consume(std::move(batch));
   }
 
+  model::Cursor cursor_after_hole(std::uint64_t last) const {
+    model::Cursor next = model::cursor_before(last + 1, extent_);
+    next.last = last;  // further holes may precede the log's first record
+    return next;
+  }
+
   // Asks about the holes after the cursor that start at or before this number.
   Result<void> pass_holes(std::uint64_t number) {
     for (; hole_ < extent_.holes.size() && extent_.holes[hole_].first <= number; ++hole_) {
@@ -196,8 +202,7 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
       if (const std::uint64_t had = scan_.known_gaps_end_; had >= gap.first && had < gap.last) {
         gap.first = had + 1;
       }
-      const model::Cursor next =
-          gap.last ? model::cursor_before(*gap.last + 1, extent_) : scan_.cursor_;
+      const model::Cursor next = gap.last ? cursor_after_hole(*gap.last) : scan_.cursor_;
       VARVE_TRY(scan_.on_break_({Continuity::Kind::hole, gap, next}));
       scan_.cursor_ = next;
       scan_.has_read_ = true;

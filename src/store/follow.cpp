@@ -12,6 +12,7 @@
 #include "engine/batch_slice.hpp"
 #include "engine/forwarding_view.hpp"
 #include "engine/function_sink.hpp"
+#include "io/join.hpp"
 #include "model/lost_records.hpp"
 #include "model/make_finding.hpp"
 #include "model/snapshot.hpp"
@@ -35,7 +36,8 @@ constexpr std::chrono::seconds k_max_failing_time{5};
 // Names each finding once: a look at the store meets the same ones as the look before.
 class NewFindings final : public FindingSink {
  public:
-  explicit NewFindings(FindingSink& next) : next_(next) {}
+  NewFindings(FindingSink& next, io::FileSystem& files, std::string store)
+      : next_(next), files_(files), store_(std::move(store)) {}
   void add(Finding finding) override {
     // The end of a live log is not yet whole; the next look tells. Durable records are not late.
     if (finding.severity == Severity::error && finding.verdict == Verdict::torn &&
@@ -45,17 +47,29 @@ class NewFindings final : public FindingSink {
     // All listed gaps have one place, the start of their list, and a cursor's warning has none.
     const bool by_message =
         finding.code == model::k_recorded_gap || finding.code == "cursor-unchecked";
-    if (told_.size() < k_most &&
-        told_.emplace(by_message ? finding.message : finding.file, finding.offset, finding.code)
-            .second) {
+    if (told_.size() < k_most && told_
+                                     .emplace(by_message ? finding.message : finding.file,
+                                              finding.offset, finding.code, damaged_inode(finding))
+                                     .second) {
       next_.add(std::move(finding));
     }
   }
 
  private:
+  // A repair or a restore makes a new file, in which damage at the same place hides other records.
+  std::uint64_t damaged_inode(const Finding& finding) const {
+    if (finding.severity != Severity::error) {
+      return 0;
+    }
+    const auto file = files_.identity_of(io::join(store_, finding.file));
+    return (file ? file : files_.identity_of(store_)).value_or(io::FileIdentity()).inode;
+  }
+
   static constexpr std::size_t k_most = 100'000;
   FindingSink& next_;
-  std::set<std::tuple<std::string, std::uint64_t, std::string>> told_;
+  io::FileSystem& files_;
+  std::string store_;
+  std::set<std::tuple<std::string, std::uint64_t, std::string, std::uint64_t>> told_;
 };
 
 // A typed table's options decide which rows it has, so they must also apply to the scans that
@@ -90,7 +104,7 @@ class Follower {
         files_(files),
         request_(request),
         output_(output),
-        findings_(findings),
+        findings_(findings, files, request.path),
         landmark_(landmark) {
     rows_.limit = UINT64_MAX;  // the rows that are skipped must not count
     if (request.cursor || (!request.from_end && !request.from_time_us)) {

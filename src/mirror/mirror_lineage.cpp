@@ -87,11 +87,17 @@ bool is_filled(const model::Gap& gap, const RemoteSegment& segment,
     return false;
   }
   const auto before = std::ranges::lower_bound(listed, segment.index, {}, &RemoteSegment::index);
+  // A gap before the server's first row concerns the copy only if it follows the copy's last
+  // earlier row.
+  const auto own =
+      std::ranges::lower_bound(both.segments, segment.index, {}, &model::SegmentBounds::id);
+  const auto is_empty = [](const RemoteSegment& one) { return one.bounds.max_seq == 0; };
+  if (own != both.segments.begin() && std::prev(own)->last >= gap.last &&
+      std::all_of(listed.begin(), before, is_empty)) {
+    return true;
+  }
   if (before == listed.begin()) {
-    // It concerns the copy only if it follows the copy's last earlier row.
-    const auto own =
-        std::ranges::lower_bound(both.segments, segment.index, {}, &model::SegmentBounds::id);
-    return own == both.segments.begin() || std::prev(own)->last >= gap.last;
+    return own == both.segments.begin();
   }
   const std::uint64_t after = std::prev(before)->index;
   const auto copied = std::ranges::count_if(both.segments, [&](const model::SegmentBounds& one) {

@@ -82,6 +82,7 @@ class Reconcile {
           fmt::format("create temporary table varve_folded as select {} from {} where 1 = 0",
                       folded.column_list(), layout_.own("accounts"))));
       VARVE_TRY(database_.run("create unique index varve_folded_did on varve_folded (did)"));
+      VARVE_TRY(writer_.status_times.remember_takedowns());
     }
     const auto write = [&](const PendingChanges& changes) -> Result<void> {
       VARVE_TRY(is_guarded ? Result<void>() : doubt(changes));
@@ -94,6 +95,7 @@ class Reconcile {
     if (folds) {
       VARVE_TRY(writer_.merge_accounts(folded, is_guarded));
       VARVE_TRY(database_.run("drop table varve_folded"));
+      VARVE_TRY(writer_.status_times.forget_takedowns());
     }
     return {};
   }

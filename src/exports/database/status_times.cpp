@@ -98,4 +98,32 @@ Result<void> StatusTimes::add(const PendingAccounts& accounts) {
   return database_.insert(table, rows, {update + is_later, is_later});
 }
 
+Result<void> StatusTimes::remember_takedowns() {
+  if (exists_) {
+    VARVE_TRY(database_.run(fmt::format(
+        "create temporary table varve_takedowns as select s.did, s.time_us from {} s join {} a "
+        "on a.did = s.did where s.hidden and a.hidden and coalesce(a.status, '') = s.status",
+        layout_.own(k_status_times_table), layout_.own("accounts"))));
+    VARVE_TRY(database_.run("create unique index varve_takedowns_did on varve_takedowns (did)"));
+  }
+  return {};
+}
+
+std::string StatusTimes::has_later_status(std::string_view did) const {
+  if (!exists_) {
+    return "(1 = 0)";
+  }
+  return fmt::format(
+      "exists (select 1 from varve_takedowns k join {} s on s.did = k.did "
+      "where k.did = {} and s.time_us > k.time_us)",
+      layout_.own(k_status_times_table), did);
+}
+
+Result<void> StatusTimes::forget_takedowns() {
+  if (exists_) {
+    VARVE_TRY(database_.run("drop table varve_takedowns"));
+  }
+  return {};
+}
+
 }  // namespace varve::exports

@@ -11,6 +11,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 
 #include "exports/database/layout.hpp"
 
@@ -47,6 +48,12 @@ class StatusTimes {
   // The DIDs whose status here is older than the one in `accounts`.
   Result<std::set<std::string>> outdated(const PendingAccounts& accounts);
   Result<void> add(const PendingAccounts& accounts);
+
+  // A repeated takedown has a late row, so a reconcile must compare its first time.
+  Result<void> remember_takedowns();
+  // An SQL condition: add() has had a later status than the one that was remembered for this DID.
+  std::string has_later_status(std::string_view did) const;
+  Result<void> forget_takedowns();
 
  private:
   Database& database_;

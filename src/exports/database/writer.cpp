@@ -325,11 +325,12 @@ Result<void> DatabaseWriter::merge_accounts(const SqlTable& from, bool only_abse
   const SqlTable& accounts = layout_.accounts;
   // A restored store may lack a takedown, which stands until there is a newer status.
   const std::string replaces = fmt::format(
-      "not (t.hidden and t.seq > excluded.seq and t.witnessed_at > excluded.witnessed_at) and "
+      "not (t.hidden and t.seq > excluded.seq and t.witnessed_at > excluded.witnessed_at and "
+      "not {1}) and "
       "(t.seq <> excluded.seq or t.witnessed_at <> excluded.witnessed_at or "
       "coalesce(excluded.handle, t.handle) {0} t.handle or (excluded.active is not null and "
       "(t.active, t.status, t.hidden) {0} (excluded.active, excluded.status, excluded.hidden)))",
-      database_.dialect().differs);
+      database_.dialect().differs, status_times.has_later_status("t.did"));
   VARVE_ASSIGN(const auto dids,
                database_.run(fmt::format(
                    "select did from {} excluded where "

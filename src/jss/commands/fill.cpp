@@ -253,8 +253,11 @@ class SegmentOffers {
       return false;
     }
     const model::Gap between{last_seq + 1, next_seq - 1};
-    if (std::ranges::any_of(own_.gaps,
-                            [&between](const model::Gap& gap) { return gap.covers(between); })) {
+    const auto covers = [&between](const model::Gap& gap) { return gap.covers(between); };
+    // A damaged line of the store's list has no bounds, and may have been the copy's.
+    const auto is_damaged = [](const model::Gap& gap) { return !gap.first && gap.source.empty(); };
+    if (std::ranges::any_of(own_.gaps, covers) ||
+        (std::ranges::any_of(own_.gaps, is_damaged) && std::ranges::any_of(copied_.gaps, covers))) {
       return false;
     }
     if (history == History::unknown) {

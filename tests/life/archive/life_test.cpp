@@ -260,6 +260,14 @@ TEST(RareArchiveLife, RetentionOfAnEmptySegmentIsNoLostStart) {
   run_life(archive_plan({}), 72003031, "retention", true);
 }
 
+TEST(RareArchiveLife, AReconcileTakesAStatusFromBeforeARepeatedTakedown) {
+  run_life(archive_plan({}), 72003214, "retention", true);
+}
+
+TEST(RareArchiveLife, ADamagedListOfGapsLeavesNoFilledSegmentUnsealed) {
+  run_life(archive_plan({}), 73000108, "repair by fill", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

@@ -250,6 +250,16 @@ TEST(RareLife, ASalvageEndsItsGapBeforeAnEarlierLoss) {
   keep_life("jss", 50001024, 53, "mirror: gap after a second salvage");
 }
 
+TEST(RareLife, AReaderNamesEachGapBeforeTheFirstRow) { keep_life("jss", 72000121, 39, "salvage"); }
+
+TEST(RareLife, AFollowerReportsNewDamageAtAnEarlierPlace) {
+  keep_life("feed", 72000077, 27, "follow: met damage");
+}
+
+TEST(RareLife, AMirrorDoesNotStopAtAGapBeforeItsFirstRow) {
+  keep_life("jss", 72000063, 27, "emptied file");
+}
+
 TEST(RareLife, AnEmptiedFirstSegmentIsAGapAndNotAnotherStore) {
   keep_life("jss", 32000016, 21, "emptied file");
 }

@@ -360,14 +360,16 @@ class SegmentOffers {
     bool is_shared = versions.bounds_agree() || versions.shares_its_end;
     std::uint64_t reached = versions.copied.header.max_seq;
     const auto is_enough = [&] { return is_shared && reached >= copied_.compaction.watermark; };
+    VARVE_ASSIGN(const std::uint64_t next_seq, first_seq_after(at));
     // The next segment is compared in any case, because two histories can have the same bounds.
     for (std::size_t i = at + 1; i < logs_.size() && (i == at + 1 || !is_enough()); ++i) {
       VARVE_ASSIGN(SegmentVersions next, compare_heads(logs_[i]));
       if (next.copy.read && (i == at + 1 || !next.bounds_agree())) {
         VARVE_ASSIGN(next, compare_versions(work_, logs_[i]));
       }
-      const bool overlaps = next.own.state == SegmentState::sealed &&
-                            next.own.header.event_count != 0 && next.own.header.min_seq <= reached;
+      const bool is_empty =
+          next.own.state == SegmentState::sealed && next.own.header.event_count == 0;
+      const bool overlaps = !is_empty && next_seq != 0 && next_seq <= reached;
       if ((!next.rows_agree && !has_salvaged_start(next)) || (i == at + 1 && overlaps)) {
         return History::other;
       }

@@ -154,9 +154,12 @@ class KeptTable {
       return row.first == last_row_.seq || row.second.identity() == last_row_.identity();
     };
     const auto next = rows.upper_bound(last_row_.seq);
-    if (next != rows.begin() && std::prev(next)->second.time_us > last_row_.time_us &&
-        std::ranges::none_of(rows, is_witness)) {
-      start_us_ = std::max(start_us_, std::prev(next)->second.time_us);
+    std::int64_t taken_us = next != rows.begin() ? std::prev(next)->second.time_us : 0;
+    if (truth_.time_of_seq.contains(last_row_.seq)) {
+      taken_us = std::max(taken_us, truth_.time_of_seq.at(last_row_.seq));
+    }
+    if (taken_us > last_row_.time_us && std::ranges::none_of(rows, is_witness)) {
+      start_us_ = std::max(start_us_, taken_us);
     }
   }
 

@@ -103,6 +103,7 @@ ArchiveRows ArchiveLife::reread() {
   ArchiveRows gone = std::exchange(now_.rows, read_archive(disk, k_life_archive));
   std::erase_if(gone, [&](const auto& row) { return now_.rows.contains(row.first); });
   for (const auto& [seq, row] : now_.rows) {
+    now_.truth.time_of_seq[seq] = row.time_us;
     const auto is_stated = [&](const Repositories::Version& version) {
       return version.value == row.value && version.time_us <= row.time_us;
     };

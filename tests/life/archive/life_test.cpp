@@ -268,6 +268,10 @@ TEST(RareArchiveLife, ADamagedListOfGapsLeavesNoFilledSegmentUnsealed) {
   run_life(archive_plan({}), 73000108, "repair by fill", true);
 }
 
+TEST(RareArchiveLife, NoSegmentIsOfferedThatOverlapsADamagedOne) {
+  run_life(archive_plan({}), 73001150, "consent to unproven data", true);
+}
+
 TEST(ArchiveLife, KeepsTheRulesWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

@@ -95,9 +95,10 @@ class Repositories {
   std::vector<Event> events;                             // the server's seq is the index plus 1
   std::map<std::string, std::vector<Version>> versions;  // each begins with the empty value
   bool has_tids_and_replies = false;
-  std::uint64_t dormant = 0;           // change() leaves out so many accounts
-  bool stays_active = false;           // change() ends or hides no account
-  std::set<std::string> unjudged;      // accounts that the recorder has called incomplete
+  std::uint64_t dormant = 0;       // change() leaves out so many accounts
+  bool stays_active = false;       // change() ends or hides no account
+  std::set<std::string> unjudged;  // accounts that the recorder has called incomplete
+  std::map<std::uint64_t, std::int64_t> time_of_seq;  // of the latest row that has had it
   std::int64_t unlisted_until_us = 0;  // the list of gaps may have lost lines up to this time
 
  private:

@@ -144,13 +144,22 @@ class RepairingOperator {
     RepairRun done = parsed(with_space(consent));
     VARVE_RULE(repair_works, done.end == RepairRun::End::repaired,
                plan.printed.text() + '\n' + done.printed.text());
-    for (const std::string_view member : {"method", "needs", "consequences"}) {
-      VARVE_RULE(
-          told_beforehand,
-
-          json_at(plan.report, member).text() == json_at(done.report, member).text(),
-          "the repair differs from its plan\n" + plan.printed.text() + '\n' + done.printed.text());
+    const std::string both = plan.printed.text() + '\n' + done.printed.text();
+    for (const std::string_view member : {"method", "needs"}) {
+      VARVE_RULE(told_beforehand,
+                 json_at(plan.report, member).text() == json_at(done.report, member).text(),
+                 "the repair differs from its plan\n" + both);
     }
+    // Damage can keep a plan from finding that the store had lost records of a backup earlier.
+    Json::Array followed = *json_at(done.report, "consequences").as_array();
+    if (text_at(done.report, "consequences.0.code") == "backup_has_more" &&
+        text_at(plan.report, "harm") != "lost" && text_at(done.report, "harm") == "lost") {
+      followed.erase(followed.begin());
+      life_.note("earlier loss found after a repair");
+    }
+    VARVE_RULE(told_beforehand,
+               json_at(plan.report, "consequences").text() == Json(followed).text(),
+               "the repair differs from its plan\n" + both);
     return done;
   }
 

@@ -269,6 +269,18 @@ class QueueLife final : public FaultyQueue {
       free_disk();
       done = varve(command);
     }
+    // Without that option, a dry run does not read the files that a salvage only copies.
+    if (command[0] == "salvage" && done.exit_code == 74 && done.says("--skip-unreadable")) {
+      Printed::Command skipping = command;
+      std::ranges::replace(skipping, std::string("--replace"), std::string("--skip-unreadable"));
+      const Announcement again(json_at(varve(skipping).json(), "detail.consequences"));
+      skipping.emplace_back("--replace");
+      return check_done(varve(skipping), again);
+    }
+    return check_done(done, told);
+  }
+
+  static Announcement check_done(const Printed& done, const Announcement& told) {
     VARVE_RULE(repair_works, !text_at(done.json(), "detail.original").empty(), done.text());
     VARVE_RULE(told_beforehand, json_at(done.json(), "detail.consequences").text() == told.text,
                "the dry run said " + told.text + '\n' + done.text());

@@ -21,6 +21,8 @@ struct SalvageContext {
   // Those copies of which no restore or salvage has given up any record. A fill tries each of them,
   // because a newer one may have been made after a loss.
   std::set<std::string> current_copies;
+  // The others, where that is known. The store may have listed a loss since.
+  std::set<std::string> replaced_copies;
   // Set if a copy shows that the log's end may be missing: the number of bytes that the copy has
   // there and that were not taken.
   std::optional<std::uint64_t> lost_end_bytes;

@@ -50,6 +50,17 @@ class ListOfGaps(RepairTest):
                          [900, None, 950])
         self.assert_left_alone("feed", "--backups", "backups")
 
+    def test_a_deleted_list_may_have_had_newer_gaps(self):
+        gaps = self.work / "feed/varve-gaps.jsonl"
+        self.make("jss", gaps.parent, 3)
+        gaps.write_text('{"first":900,"last":909}\n')
+        self.varve("backup", "feed", "--into", "backups")
+        self.add("jss", gaps.parent, 3)
+        gaps.unlink()
+        done = self.consent(self.repair("feed", "--backups", "backups", expect=2))
+        self.assertIn("Lost: any gap that was listed after the backup.", done[-1])
+        self.assertIn("900", gaps.read_text())
+
     def test_a_gap_whose_rows_are_back_stays_off_the_list(self):
         closed, kept = '{"first":2,"last":3}\n', '{"first":900,"last":909}\n'
         for name, copied, own, firsts in (("edited", closed + kept, kept + "{oops\n", [900, None]),

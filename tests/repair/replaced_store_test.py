@@ -2,6 +2,7 @@
 """`varve repair` of a store that was restored, replaced or removed as a whole."""
 
 import itertools
+import json
 import shlex
 import shutil
 import unittest
@@ -139,6 +140,30 @@ class ReplacedStore(RepairTest):
         lines = self.repair(store, "--backups", "backups", expect=2)
         self.assertIn("records that only a backup has", self.consent(lines)[-1])
         self.assert_left_alone(store, "--backups", "backups")
+
+    def recording_backed_up_after_a_lost_end(self):
+        store = self.work / "feed"
+        extents = self.make("jss", store)
+        note = {"schema": "varve.record-note/1", "source": "http://127.0.0.1", "filters": "",
+                "source_seqs": True, "exact_from_seq": 0, "seq_offset": 0}
+        (store / "varve-record.json").write_text(json.dumps(note))
+        self.varve("backup", store, "--into", "backups")
+        max(store.glob("*.jss")).unlink()
+        self.varve("backup", store, "--into", "backups", "--keep-last", 1)
+        return store, extents
+
+    def test_a_missing_recording_gets_the_end_of_an_older_backup(self):
+        store, _ = self.recording_backed_up_after_a_lost_end()
+        remove(store)
+        self.consent(self.repair(store, "--backups", "backups", expect=2))
+        self.assertEqual(self.records_in("jss", store), ALL)
+
+    def test_a_repair_names_the_backup_that_is_kept_for_an_earlier_loss(self):
+        store, extents = self.recording_backed_up_after_a_lost_end()
+        self.add("jss", store, RECORDS)
+        self.damage(store, extents[0])
+        self.assertIn("a backup may have more",
+                      self.repair(store, "--backups", "backups", expect=0)[-1])
 
     def test_a_missing_store_is_restored_with_more_than_yes(self):
         for kind in ("kladde", *LOGS):

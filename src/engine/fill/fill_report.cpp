@@ -159,6 +159,12 @@ void FilledStore::describe_fill(SalvageReport& report) const {
       add_consequence(report, {"policy_changes", Harm::changed, Bound::at_least, 0,
                                "any change to " + offer.file + " since the copy is undone"});
     }
+    if (offer.loses_newer_gaps) {
+      add_consequence(
+          report,
+          {"newer_gaps_lost", Harm::changed, Bound::at_least, 0,
+           offer.file + " is that of the copy, so readers pass any newer gap without a warning"});
+    }
     if (offer.loses_gap_bounds) {
       add_consequence(report, {"gap_bounds_lost", Harm::changed, Bound::at_least, 0,
                                offer.file + " gets a gap without bounds for each damaged line"});

@@ -116,6 +116,7 @@ struct Offer {
   bool is_useless = false;        // a restore of this copy would not bring the records back either
   bool may_undo_intent = false;   // an operator may have changed this file since the copy
   bool loses_gap_bounds = false;  // a list of gaps has a damaged line that the copy cannot mend
+  bool loses_newer_gaps = false;  // that list is gone, and may have grown since the copy
   std::string copy = {};          // the copy's store; set when the offer is taken or declined
 
   bool is_proven() const { return proof == Proof::proven; }

@@ -11,6 +11,7 @@
 
 #include "base/ensure.hpp"
 #include "engine/backup/side_files.hpp"
+#include "engine/salvage_context.hpp"
 #include "io/join.hpp"
 #include "jss/format.hpp"
 #include "jss/read/gap_notes.hpp"
@@ -128,6 +129,20 @@ Result<bool> is_emptied_by_damage(const model::FillWork& work) {
   return model::has_lost_listed_gap(format(), *copy, *store);
 }
 
+// A salvage lists gaps, and so does a recorder as it adds rows.
+bool may_have_newer_gaps(const model::FillWork& work) {
+  const auto last_seq = [&work](io::FileSystem& files, const std::string& path) {
+    const auto view =
+        format().open(files, path, {work.request.threads, work.request.max_memory_bytes, {}});
+    const auto end =
+        view ? model::cursor_up_to(UINT64_MAX, {}, format(), **view).value_or(std::nullopt)
+             : std::nullopt;
+    return end.value_or(model::Cursor()).last;
+  };
+  return model::context_of(work.request).replaced_copies.contains(work.copy) ||
+         last_seq(work.files, work.store) != last_seq(work.copy_files, work.copy);
+}
+
 }  // namespace
 
 Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) {
@@ -152,13 +167,14 @@ Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) 
   // Pruning keeps a backup for as long as an empty list lacks a source's gap.
   const std::string open = without_closed_gaps(work, base::as_text(theirs), ours.empty());
   const bool has_closed_gap = open.size() != theirs.size();
+  offer.note.clear();
   if (ours.empty()) {
+    offer.loses_newer_gaps = may_have_newer_gaps(work);
     if (has_closed_gap) {
       offer.patch = patch_of_whole_text(open);
     }
     return {};
   }
-  offer.note.clear();
   std::string list(base::as_text(ours));
   if (!has_closed_gap && list.size() >= open.size() && keeps_its_lines(list, open)) {
     list.replace(0, open.size(), open);

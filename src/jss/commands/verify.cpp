@@ -361,7 +361,7 @@ std::string_view fault_of_note(std::string_view name, std::string_view text) {
   if (name == k_gaps_note_name) {
     return has_damaged_gap(text)
                ? "a line is not a JSON object, and counts as a gap without bounds; "
-                 "`varve repair` with --backups DIR takes it from a backup"
+                 "`varve repair` with --backups DIR mends it only if a backup has that line"
                : "";
   }
   return NoteJson().parse(text)

@@ -48,14 +48,15 @@ void plan_lost_consumers(const RepairSubject& store, RepairPlan& plan) {
   }
 }
 
-// A restore brings the backup's places instead.
 void plan_rewinds(const RepairSubject& store, RepairPlan& plan) {
   const model::IntentRules* const rules = store.format.descriptor().intent;
-  if (rules == nullptr || rules->lost_places == nullptr ||
-      plan.report.method == RepairMethod::restore) {
+  if (rules == nullptr || rules->lost_places == nullptr) {
     return;
   }
-  if (const auto root = store.files.open_directory(store.path)) {
+  // A restore brings the backup's places, which may have been lost already.
+  const bool restores = plan.report.method == RepairMethod::restore;
+  if (const auto root =
+          store.files.open_directory(restores ? plan.report.backups_used.front() : store.path)) {
     plan.rewinds = rules->lost_places(**root);
   }
   std::erase_if(plan.rewinds, [&](const model::LostPlace& place) {
@@ -70,7 +71,9 @@ void plan_rewinds(const RepairSubject& store, RepairPlan& plan) {
                    "consumer " + place.consumer +
                        " has lost its place, so it continues at the first record"});
   }
-  plan_lost_consumers(store, plan);
+  if (!restores) {
+    plan_lost_consumers(store, plan);
+  }
   if ((!plan.rewinds.empty() || !plan.lost_consumers.empty()) &&
       plan.report.method == RepairMethod::none) {
     plan.report.method = RepairMethod::recover;
@@ -140,6 +143,20 @@ std::optional<bool> plan_lacks_records_of(const RepairSubject& store, const Repa
     return std::nullopt;
   }
   return *found == model::Succession::lost;
+}
+
+// A healthy store gets this warning too.
+void warn_of_held_backup(const RepairSubject& store, RepairPlan& plan) {
+  if (plan.report.method == RepairMethod::none || plan.report.harm() >= Harm::lost ||
+      has_code(plan.report.consequences, "backup_has_more")) {
+    return;
+  }
+  const StoreBackup* const held = held_backup(store.format, store.files, store.path, store.backups);
+  if (held != nullptr && plan_lacks_records_of(store, plan, *held) == true) {
+    plan.report.consequences.push_back(
+        {"earlier_loss", Harm::none, Bound::at_least, 0,
+         held->path + " has records that the store had lost before; keep that backup"});
+  }
 }
 
 // Refuses a store that verifies, but that other files with fewer records have replaced: only the
@@ -324,6 +341,7 @@ Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan) {
   plan_settings_after_restore(store, plan);
   VARVE_TRY(check_for_removals(store, plan));
   std::ranges::move(plan.passed_over, std::back_inserter(plan.report.consequences));
+  warn_of_held_backup(store, plan);
   return {};
 }
 

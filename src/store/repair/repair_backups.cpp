@@ -192,17 +192,21 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
   return RepairBackups{std::move(backups), is_doubtful, std::move(passed_over)};
 }
 
+const StoreBackup* held_backup(const Format& format, io::FileSystem& files,
+                               const std::string& store, std::span<const StoreBackup> backups) {
+  const auto held = std::ranges::find_if(backups, [&](const StoreBackup& one) {
+    return files.identity_of(io::join(io::split_path(one.path).parent, k_hold_name)) &&
+           (!one.replaced_since || is_replaced_from_outside(format, files, store, one));
+  });
+  return held != backups.end() ? &*held : nullptr;
+}
+
 Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::FileSystem& files,
                                                     const std::string& store,
                                                     std::span<const StoreBackup> backups,
                                                     const OpenOptions& options,
                                                     std::vector<Consequence>& passed_over) {
-  // A nightly backup has already reported such a loss, and the later ones no longer show it.
-  const auto kept = std::ranges::find_if(backups, [&](const StoreBackup& one) {
-    return files.identity_of(io::join(io::split_path(one.path).parent, k_hold_name)) &&
-           (!one.replaced_since || is_replaced_from_outside(format, files, store, one));
-  });
-  if (kept != backups.end()) {
+  if (const StoreBackup* const kept = held_backup(format, files, store, backups)) {
     passed_over.push_back(
         {"backup_has_more", Consequence::Harm::none, Consequence::Bound::at_least, 0,
          kept->path + " is kept, because it may have records that the store has lost"});

@@ -32,6 +32,10 @@ inline constexpr const char* k_foreign_backups_reason = "backups";
 std::unexpected<Error> refuse_foreign_backups(const std::string& store,
                                               const std::string& directory);
 
+// The newest backup that pruning keeps for a loss which the later ones no longer show, or null.
+const StoreBackup* held_backup(const Format& format, io::FileSystem& files,
+                               const std::string& store, std::span<const StoreBackup> backups);
+
 // Compares a store that verifies with the newest backup that can be compared. Returns that backup
 // if the store has lost records of it, and otherwise null. Adds a note on each that is damaged, or
 // that pruning keeps for an earlier loss, to `passed_over`.

@@ -56,6 +56,7 @@ constexpr Phrase k_uncounted_losses[] = {
     {"newer_changes_lost store_missing", "whatever is newer than the backup"},
     {"policy_changes", "any change to its settings since the backup"},
     {"gaps_return", "any edit of its list of gaps since the backup"},
+    {"newer_gaps_lost", "any gap that was listed after the backup"},
     {"gap_bounds_lost", "the bounds of a gap"},
     {"backup_has_more", "records that only a backup has"},
     {"entries_from_backup", "any later changes to the entries that come from the backup"},
@@ -85,10 +86,10 @@ constexpr Phrase k_next_steps[] = {
     {"settings_lost policy_changes", "check `varve job policy STORE`", true},
     {"schedules_go_back", "check `varve job schedules STORE`"},
     {"retention_lost", "run `varve compact STORE --retention TIME`"},
-    {"gaps_return gap_bounds_lost", "check the gaps in `varve info STORE`"},
+    {"gaps_return gap_bounds_lost newer_gaps_lost", "check the gaps in `varve info STORE`"},
     {"gaps", "let its feed or recorder refetch the gaps, or pass --allow-gap to readers"},
     {"records_repeat consumer_kept consumer_rewound", "expect consumers to repeat records"},
-    {"follow_up", "read the notes above"},
+    {"follow_up earlier_loss", "read the notes above"},
 };
 
 std::vector<std::string> phrases_for(const RepairReport& report, std::span<const Phrase> table) {
@@ -152,6 +153,9 @@ std::string harm_text(const RepairReport& report, bool is_done) {
     out = fmt::format("{} {}.", is_done ? "Lost:" : "The repair loses", fmt::join(losses, "; "));
   } else if (!doubts.empty()) {
     out = fmt::format("No loss is known, but {}.", fmt::join(doubts, ", and "));
+  } else if (is_done &&
+             std::ranges::count(report.consequences, "earlier_loss", &Consequence::code) != 0) {
+    out = "This repair lost no record, but a backup may have more.";
   } else if (report.harm() != Harm::none) {
     out = is_done ? "No record was lost." : "The repair loses no record.";
   }

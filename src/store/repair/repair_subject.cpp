@@ -44,9 +44,8 @@ SalvageRequest RepairSubject::salvage_request(std::span<const StoreBackup> copie
   for (const StoreBackup& copy : copies) {
     std::string& paths = out.options[model::k_fill_from_option];
     paths += (paths.empty() ? "" : std::string(1, model::k_value_separator)) + copy.path;
-    if (!copy.replaced_since) {
-      model::change_context(out).current_copies.insert(copy.path);
-    }
+    model::SalvageContext& context = model::change_context(out);
+    (copy.replaced_since ? context.replaced_copies : context.current_copies).insert(copy.path);
   }
   if (request.skip_unreadable) {
     out.options.emplace(model::k_skip_unreadable_option, "1");

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <string>
 #include <string_view>
 #include <tuple>
 #include <utility>
@@ -72,17 +73,18 @@ void finish_restored_store(const RepairSubject& store, bool fills_settings) {
   // Its gaps may return, because the restore has given up the store's own list anyway.
   if (!found->warnings.empty() || fills_settings) {
     repair_again_if(store, store.request.backups, [fills_settings](const RepairReport& plan) {
-      return harms_only_by(plan, fills_settings ? "gaps_return gap_bounds_lost policy_changes"
-                                                : "gaps_return gap_bounds_lost");
+      const std::string codes = "gaps_return gap_bounds_lost newer_gaps_lost";
+      return harms_only_by(plan, fills_settings ? codes + " policy_changes" : codes);
     });
   }
 }
 
-// A newer backup that cannot be restored may provably continue the restored archive. The restore
-// has given up those rows and all later ones, so taking them needs no new consent.
+// Another backup may provably continue the restored archive: a newer one that cannot be restored,
+// or one from before a lost end. The restore has given up those rows and all later ones, so taking
+// them needs no new consent.
 void extend_restored_archive(const RepairSubject& store, const RepairReport& restored) {
   if (restored.method != RepairMethod::restore || !store.format.descriptor().log.sparse ||
-      restored.backups_used.front() == store.backups.front().path) {
+      store.backups.size() == 1) {
     return;
   }
   repair_again_if(store, store.request.backups, [](const RepairReport& plan) {

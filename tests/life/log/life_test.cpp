@@ -184,6 +184,10 @@ TEST(RareLogLife, ARepairPrefersAPublishedGenerationToLeftovers) {
   run_life(log_life_plan(), 60000022, "record of a replaced generation", true);
 }
 
+TEST(RareLogLife, ARestoreRewindsAConsumerWhosePlaceTheBackupLacks) {
+  run_life(log_life_plan(), 74000006, "repair by restore", true);
+}
+
 TEST(RareLogLife, AnEmptyLogHasAReserve) {
   run_life(log_life_plan(), 298, "truncate during full disk");
 }

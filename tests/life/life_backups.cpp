@@ -225,8 +225,13 @@ void LifeBackups::check_surplus(const Printed& night) {
     }
     // back_up() looks for the intact copy of a damaged part only among the verified backups.
     const auto has_intact = [&](const std::string& part) { return is_intact_in(backup, part); };
+    // A recording that has lost refetched rows stays short of its compaction's seq for a while.
+    const auto misses_end = [this](const std::string& store) {
+      return life_.varve({"verify", "--quick", store}).says("missing-end");
+    };
     if (night.says(io::split_path(backup).name + " is kept: it has the last intact") &&
-        std::ranges::any_of(warned_of(store_), has_intact)) {
+        (std::ranges::any_of(warned_of(store_), has_intact) ||
+         (misses_end(store_) && !misses_end(store_in(backup))))) {
       continue;
     }
     const bool is_due = good.size() >= keep_last_ && backup < good[good.size() - keep_last_];

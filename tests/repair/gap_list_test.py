@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`varve repair` of an archive's list of gaps."""
 
+import itertools
 import json
 import unittest
 
-from repair_user import RepairTest, remove
+from repair_user import ALL, RepairTest, remove
 
 
 class ListOfGaps(RepairTest):
@@ -60,6 +61,23 @@ class ListOfGaps(RepairTest):
         done = self.consent(self.repair("feed", "--backups", "backups", expect=2))
         self.assertIn("Lost: any gap that was listed after the backup.", done[-1])
         self.assertIn("900", gaps.read_text())
+
+    def test_a_salvaged_segment_does_not_replace_a_restored_one(self):
+        for number, listed in itertools.product((3, 4, 5), ("", '{"first":900,"last":909}\n')):
+            with self.subTest(number=number, listed=listed):
+                store = self.work / f"feed{number}{len(listed)}"
+                extent = self.make("jss", store)[number]
+                if listed:
+                    (store / "varve-gaps.jsonl").write_text(listed)
+                self.varve("backup", store, "--into", "backups")
+                whole = next(self.work.glob(f"backups/{store.name}-*"))
+                self.damage(store, extent)
+                self.repair(store, "--yes", expect=1)
+                self.varve("backup", store, "--into", "backups")
+                self.varve("restore", whole, "-o", store, "--replace")
+                (store / extent.file).unlink()
+                self.repair(store, "--backups", "backups", "--yes", expect=None)
+                self.assertEqual(self.records_in("jss", store), ALL)
 
     def test_a_gap_whose_rows_are_back_stays_off_the_list(self):
         closed, kept = '{"first":2,"last":3}\n', '{"first":900,"last":909}\n'

@@ -92,6 +92,9 @@ struct ArchiveNotes {
   }
 };
 
+// Such a line of the store's list has no bounds, and may have been any gap of the copy.
+bool is_damaged_line(const model::Gap& gap) { return !gap.first && gap.source.empty(); }
+
 // Whether the compaction of `note` has seen a segment of this name and these bounds, with at least
 // so many rows.
 bool has_seen(const CompactionNote& note, const model::LogFile& log, const Header& header) {
@@ -254,10 +257,9 @@ class SegmentOffers {
     }
     const model::Gap between{last_seq + 1, next_seq - 1};
     const auto covers = [&between](const model::Gap& gap) { return gap.covers(between); };
-    // A damaged line of the store's list has no bounds, and may have been the copy's.
-    const auto is_damaged = [](const model::Gap& gap) { return !gap.first && gap.source.empty(); };
     if (std::ranges::any_of(own_.gaps, covers) ||
-        (std::ranges::any_of(own_.gaps, is_damaged) && std::ranges::any_of(copied_.gaps, covers))) {
+        (std::ranges::any_of(own_.gaps, is_damaged_line) &&
+         std::ranges::any_of(copied_.gaps, covers))) {
       return false;
     }
     if (history == History::unknown) {
@@ -416,6 +418,42 @@ Result<void> drop_blocks_past_footers(model::FillWork& work, std::span<const mod
   return {};
 }
 
+// After a restore, the copy's segment may be one that a later salvage has rewritten. It verifies,
+// but lacks rows for which the store has no gap. A store that lists none may have lost its list.
+Result<void> doubt_salvaged_segments(model::FillWork& work, std::span<const model::LogFile> logs,
+                                     const ArchiveNotes& own, const ArchiveNotes& copied) {
+  std::vector<model::Gap> unlisted = copied.gaps;
+  std::erase_if(unlisted, [&own](const model::Gap& gap) {
+    return !is_own_loss(gap) || std::ranges::any_of(own.gaps, [&gap](const model::Gap& one) {
+      return one.covers(gap) || is_damaged_line(one);
+    });
+  });
+  std::uint64_t next_seq = 0;  // after the copy's segments so far
+  for (const model::LogFile& log : logs) {
+    if (log.from.empty() || unlisted.empty() || work.offers.empty()) {
+      continue;
+    }
+    VARVE_ASSIGN(FileWindow copy, work.in_copy(log.from));
+    VARVE_ASSIGN(const SegmentHead head, head_in(copy));
+    const bool is_sealed = head.state == SegmentState::sealed;
+    const bool lacks_rows = std::ranges::any_of(unlisted, [&](const model::Gap& gap) {
+      return gap.overlaps(next_seq, is_sealed ? head.header.max_seq : UINT64_MAX);
+    });
+    next_seq = is_sealed ? std::max(next_seq, head.header.max_seq + 1) : next_seq;
+    for (model::Offer& offer : work.offers) {
+      // An offer that ends earlier has a witness at the same offset of both versions.
+      const bool takes_end =
+          offer.patch.replaces_file ||
+          (offer.records != 0 && offer.patch.offset + offer.patch.length >= copy.file.size);
+      if (lacks_rows && offer.file == log.file && takes_end) {
+        offer.proof = offer.is_proven() ? Proof::copy_lacks_part : offer.proof;
+        offer.patch.read = own.gaps.empty() ? offer.patch.read : nullptr;
+      }
+    }
+  }
+  return {};
+}
+
 // Marks the offers past the store's last row, and proves them if the copy is the same recording.
 Result<void> take_lost_end(const model::LogFillRules& rules, model::FillWork& work,
                            std::span<const model::LogFile> logs, const ArchiveNotes& own,
@@ -504,6 +542,7 @@ struct ArchiveFillRules final : model::LogFillRules {
     if (place.is_archive()) {
       VARVE_TRY(drop_blocks_past_footers(work, logs));
       VARVE_TRY(take_lost_end(*this, work, logs, own, copied));
+      VARVE_TRY(doubt_salvaged_segments(work, logs, own, copied));
     }
     return {};
   }

@@ -34,6 +34,13 @@ class Compactor final : public GenerationChange, private PayloadSink {
 
   std::string new_name(std::uint64_t process, std::uint64_t nanos) const override {
     const std::string& old = report_.old_generation;
+    // While the numbers are ahead of the clock, the time must still tell this compaction from one
+    // that a restore has undone.
+    constexpr std::uint64_t k_spread_ns = std::uint64_t{1} << 32;
+    const std::uint64_t lowest = first_record_number(renumbered_generation_name(old, 0, 0));
+    if (nanos < lowest) {
+      nanos = lowest + static_cast<std::uint64_t>(journal_.environment.now_ns()) % k_spread_ns;
+    }
     return end_number_ ? compacted_generation_name(old, *end_number_, process, nanos)
                        : renumbered_generation_name(old, process, nanos);
   }

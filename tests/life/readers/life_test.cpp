@@ -260,6 +260,10 @@ TEST(RareLife, AMirrorDoesNotStopAtAGapBeforeItsFirstRow) {
   keep_life("jss", 72000063, 27, "emptied file");
 }
 
+TEST(RareLife, ACompactionAfterARestoreHasItsOwnNumbers) {
+  keep_life("arena", 75000022, 39, "follow: rewritten");
+}
+
 TEST(RareLife, AnEmptiedFirstSegmentIsAGapAndNotAnotherStore) {
   keep_life("jss", 32000016, 21, "emptied file");
 }

@@ -220,6 +220,9 @@ TEST(RareLife, AFollowerNoticesThatAnEarlierSegmentGrewPastItsRecord) {
 
 void keep_life(const std::string& kind, std::uint64_t seed, std::uint64_t steps,
                const std::string& must_occur) {
+  if (!has_duckdb()) {
+    GTEST_SKIP() << "without DuckDB's library for its dataset, this seed tells another story";
+  }
   const auto make = [&](std::uint64_t own) {
     return std::make_unique<ReadersLife>(own, kind, false);
   };
@@ -244,13 +247,10 @@ TEST(RareLife, ASalvagedDocumentDoesNotReuseTheNumberOfACursor) {
 }
 
 TEST(RareLife, ASalvageEndsItsGapBeforeAnEarlierLoss) {
-  if (!has_duckdb()) {
-    GTEST_SKIP() << "a dataset needs DuckDB's library";
-  }
   keep_life("jss", 50001024, 53, "mirror: gap after a second salvage");
 }
 
-TEST(RareLife, AReaderNamesEachGapBeforeTheFirstRow) { keep_life("jss", 72000121, 39, "salvage"); }
+TEST(RareLife, AReaderNamesEachGapBeforeTheFirstRow) { keep_life("jss", 72000121, 39, "resume: gap before the first row"); }
 
 TEST(RareLife, AFollowerReportsNewDamageAtAnEarlierPlace) {
   keep_life("feed", 72000077, 27, "follow: met damage");

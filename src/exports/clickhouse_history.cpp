@@ -135,6 +135,18 @@ Result<void> LoadHistory::check() {
     VARVE_TRY(pass(how));
   }
   cursor_ = how.next;
+  return pass_holes_before_start();
+}
+
+// The load's scan begins at the log's first record, so it does not meet them.
+Result<void> LoadHistory::pass_holes_before_start() {
+  for (model::Gap gap : extent_.holes) {
+    if (gap.last && *gap.last < extent_.first && !has_passed(gap) &&
+        gap.may_hold(request_.predicate)) {
+      gap.first = std::max(gap.first.value_or(0), last().value_or(0) + 1);
+      VARVE_TRY(pass({model::Continuity::Kind::hole, gap}));
+    }
+  }
   return {};
 }
 

@@ -40,6 +40,7 @@ class LoadHistory {
   Result<void> create_history();
   Result<void> read_last();
   Result<void> check_without_cursor();
+  Result<void> pass_holes_before_start();
   Result<void> refuse_overwrite(const std::string& why);
   Result<void> insert(const std::string& gap);
   // Changes whenever the default key starts to name other records.

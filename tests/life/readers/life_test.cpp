@@ -250,7 +250,10 @@ TEST(RareLife, ASalvageEndsItsGapBeforeAnEarlierLoss) {
   keep_life("jss", 50001024, 53, "mirror: gap after a second salvage");
 }
 
-TEST(RareLife, AReaderNamesEachGapBeforeTheFirstRow) { keep_life("jss", 72000121, 39, "resume: gap before the first row"); }
+TEST(RareLife, AReaderNamesEachGapBeforeTheFirstRow) {
+  keep_life("jss", 72000121, 39, "resume: gap before the first row");
+  keep_life("jss", 77000030, 22, "clickhouse: gap before the first row");
+}
 
 TEST(RareLife, AFollowerReportsNewDamageAtAnEarlierPlace) {
   keep_life("feed", 72000077, 27, "follow: met damage");

@@ -38,10 +38,16 @@ class ReaderOracle {
       return record.fate != Fate::present && !has_passed(record) &&
              (record.number <= last_number_ || store_.is_sparse());
     };
+    const auto is_unused = [&](std::uint64_t number) {
+      return std::ranges::count(records, number, &LifeRecord::number) == 0;
+    };
+    // A running follower with a filter compares the last row that it has printed.
+    const bool lacks_number =
+        is_unused(last_number_) || (reader_ == "follow" && !wanted_.empty() &&
+                                    last_delivered_ != 0 && is_unused(last_delivered_number_));
     const bool is_enclosed = store_.is_sparse() && store_.sealed_end() != 0 &&
                              records[store_.sealed_end() - 1].number > last_delivered_number_ &&
-                             std::ranges::count(records, last_number_, &LifeRecord::number) == 0 &&
-                             !is_overgrown();
+                             lacks_number && !is_overgrown();
     // A restore can also reopen the segment that the reader had finished, which then grows.
     const auto next = std::ranges::upper_bound(records, last_number_, {}, &LifeRecord::number);
     const bool may_have_grown =

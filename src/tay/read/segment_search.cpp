@@ -113,6 +113,10 @@ Result<bool> SegmentPass::look_inside(const RecordHeader& hurt) {
 // Goes to the first place in [from, to) where a record certainly begins; false if there is none.
 Result<bool> SegmentPass::find_record(std::uint64_t from, std::uint64_t to, bool may_be_last) {
   VARVE_ASSIGN(const std::uint64_t claimed, claimed_end());
+  // Without its header, a segment after a missing one may begin with any later sequence.
+  const std::uint64_t previous_id = index_ == 0 ? 0 : segments_[index_ - 1].id;
+  const bool follows_missing_segment =
+      !segment().header && at_ <= k_header_bytes && segment().id > previous_id + 1;
   while (from < to) {
     VARVE_ASSIGN(const std::optional<std::uint64_t> found,
                  find_record_header(window_, from, to, options_.payload_budget));
@@ -121,7 +125,7 @@ Result<bool> SegmentPass::find_record(std::uint64_t from, std::uint64_t to, bool
     }
     VARVE_ASSIGN(const std::optional<RecordHeader> header, record_at(*found));
     if (header) {
-      const bool has_room = has_room_for(header->sequence, *found);
+      const bool has_room = follows_missing_segment || has_room_for(header->sequence, *found);
       bool certain = has_room && *found == claimed;
       if (!certain) {
         VARVE_ASSIGN(certain, has_room ? is_followed(*found + header->frame_bytes(),

@@ -525,6 +525,10 @@ LifePlan queue_plan() {
 
 TEST(QueueLives, KeepTheRules) { run_lives(queue_plan()); }
 
+TEST(RareQueueLife, ALastRecordIsFoundAfterAMissingSegmentAndALostHeader) {
+  run_life(queue_plan(), 78000046, "repair by salvage", true);
+}
+
 TEST(RareQueueLife, ARepairAnnouncesWhatItOnceDidNot) {
   run_life(queue_plan(), 1011, "salvage");  // the cancellation of a held job is set aside
   run_life(queue_plan(), 1276, "salvage");  // garbage begins at a record's version

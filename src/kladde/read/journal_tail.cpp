@@ -73,6 +73,9 @@ Result<bool> JournalTail::advance(const io::File& file, LoadRequest request,
   // transaction. A journal that a flush has merely reused has neither.
   if (const unsigned older = 1 - *governing;
       slots[older].valid() && slots[older].header.epoch == slot_.header.epoch) {
+    if (slots[older].stored_crc != slot_.stored_crc) {
+      return false;  // our header was lost, and its epoch was issued again
+    }
     VARVE_ASSIGN(const bool is_kept, is_in(file));
     if (!is_kept) {
       world.header = slot_.header;

@@ -475,7 +475,6 @@ class DocumentLife final : public DocumentUsers {
                "entries are lost that the damage did not touch: " + done.text());
   }
 
-  std::uint64_t unquiet_nights_ = 0;
   std::vector<Damage> damages_;  // since the last repair
   std::string touched_;          // the pages that they hit, as they were
 };
@@ -504,6 +503,7 @@ TEST(RareDocumentLife, ASalvageRecoversALostHeaderAfterAWriterHasReusedItsPages)
 TEST(RareDocumentLife, AReaderNoticesAWriterThatWentBackAndReachedItsCountAgain) {
   run_life(document_plan(), 25400000, "went back", true);
   run_life(document_plan(), 25500095, "went back", true);
+  run_life(document_plan(), 78000000, "went back");
 }
 
 TEST(RareDocumentLife, AReaderKeepsLostChangesOnlyUntilAFlush) {

@@ -240,6 +240,8 @@ class DocumentUsers : public ProductLife {
     if (power_fails) {
       possible_ = undurable_;
       is_quiet_ = false;
+      // A backup may have a flush that was not durable, which shows only when it is to be pruned.
+      unquiet_nights_ = keep_last_;
       nightly_->note_loss();
     }
     if (!existed) {
@@ -359,7 +361,8 @@ class DocumentUsers : public ProductLife {
   std::set<std::string> owed_;              // lost by the store, and so never to be pruned
   std::set<std::string> unless_overtaken_;  // likewise, if a backup comes before the next write
   std::set<std::string> unless_purged_;     // or before the next purge
-  bool is_quiet_ = true;                    // nothing was lost since the last verified backup
+  std::uint64_t unquiet_nights_ = 0;
+  bool is_quiet_ = true;  // nothing was lost since the last verified backup
 };
 
 }  // namespace varve::test

@@ -103,6 +103,9 @@ class FastAPI(Web):
     def test_the_commands_of_the_guide_and_a_reload(self):
         self.uvicorn()
         command = pages.block(GUIDE, "A FastAPI application", "sh").splitlines()[1]
+        # A shell's background job ignores SIGINT, and the watcher would inherit that.
+        self.addCleanup(signal.signal, signal.SIGINT,
+                        signal.signal(signal.SIGINT, signal.default_int_handler))
         watcher = self.python("-m", *shlex.split(command.replace("python3", sys.executable)),
                               start_new_session=True)
         self.follow(GUIDE, "A FastAPI application")

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/assert.hpp"
 #include "base/reasons.hpp"
@@ -89,6 +90,16 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
     if (!applies()) {
       return false;
     }
+    std::size_t first = 0;
+    for (const std::size_t end : rows_after_holes(batch)) {
+      VARVE_ASSIGN(const bool more, deliver(part_of(batch, std::exchange(first, end), end)));
+      if (!more) {
+        return false;
+      }
+    }
+    if (first != 0) {
+      batch = part_of(batch, first, batch.rows);
+    }
     if (batch.rows != 0) {
       VARVE_ASSIGN(const bool more, deliver(std::move(batch)));
       if (!more) {
@@ -140,6 +151,39 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
  private:
   const std::any& last_bookmark() const override { return scan_.bookmark_; }
 
+  // The rows that follow a hole within the batch. A reader must have the rows before a hole when it
+  // is asked, because it stops there or notes how far it has come.
+  std::vector<std::size_t> rows_after_holes(const Batch& batch) const {
+    std::vector<std::size_t> rows;
+    if (!maker_.has_sequence() || hole_ >= extent_.holes.size()) {
+      return rows;
+    }
+    std::size_t hole = hole_;
+    std::uint64_t number = 0;
+    for (std::size_t row = 0; row < batch.rows; ++row) {
+      const std::uint64_t previous = std::exchange(number, maker_.number(batch, row, 0, extent_));
+      if (number < previous) {
+        return {};  // a cursor within this batch would skip rows
+      }
+      const std::size_t next_hole = hole;
+      while (hole < extent_.holes.size() && extent_.holes[hole].first <= number) {
+        ++hole;
+      }
+      if (row != 0 && hole != next_hole) {
+        rows.push_back(row);
+      }
+    }
+    return rows;
+  }
+
+  Batch part_of(const Batch& batch, std::size_t first, std::size_t end) const {
+    Batch part = model::slice_batch(batch, first, end - first);
+    if (request_.mapper != nullptr) {
+      request_.mapper->map(part);
+    }
+    return part;
+  }
+
   Result<bool> deliver(Batch batch) {
     const std::uint64_t rows_before = std::exchange(rows_, rows_ + batch.rows);
     const auto number = [&](std::size_t row) {
@@ -171,10 +215,7 @@ class ContinuedScan::Pass final : public model::ResumableSink, public FindingSin
     }
     scan_.has_read_ = true;
     if (known != 0) {
-      batch = model::slice_batch(batch, known, batch.rows - known);
-      if (request_.mapper != nullptr) {
-        request_.mapper->map(batch);
-      }
+      batch = part_of(batch, known, batch.rows);
     }
     return sink_.consume(std::move(batch));
   }

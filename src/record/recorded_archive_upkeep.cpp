@@ -13,7 +13,9 @@
 #include "jss/index/index_upkeep.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/write/recovery.hpp"
+#include "model/cursor.hpp"
 #include "record/recorded_archive.hpp"
+#include "record/repair_orders.hpp"
 #include "record/resyncs.hpp"
 #include "varve/jss_compact.hpp"
 
@@ -50,6 +52,13 @@ Result<std::uint64_t> cut_torn_tail(io::Directory& directory) {
   VARVE_TRY(file->truncate(decision.frames_end));
   VARVE_TRY(file->sync());
   return decision.size_bytes - decision.frames_end;
+}
+
+// A repair lists a missing segment, whose number then stays unused.
+Result<bool> has_unlisted_hole(io::FileSystem& files, const std::string& archive) {
+  VARVE_ASSIGN(const auto view, jss::format().open(files, archive, {}));
+  VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*view));
+  return !std::ranges::all_of(extent.holes, &model::Gap::recorded);
 }
 
 }  // namespace
@@ -139,10 +148,8 @@ Result<bool> RecordedArchive::may_remove(std::uint64_t last_seq, Urgency urgency
   has_endangered_takedowns_ = !takedowns_.endangered().empty();
   // Lost rows may have ended a takedown, so it is repeated only once a feed has fetched them.
   if (has_endangered_takedowns_ && options_.orders != nullptr && urgency != Urgency::full_disk) {
-    const auto& segments = snapshot_->members();
-    const bool has_hole =
-        segments.back().number.value_or(0) - segments.front().number.value_or(0) >= segments.size();
-    if (has_hole || counters_.history_pending != 0) {
+    const bool has_hole = has_unlisted_hole(world_.files, path_).value_or(true);
+    if (has_hole || counters_.history_pending != 0 || options_.orders->has_order()) {
       has_endangered_takedowns_ = false;
       counters_.maintenance_failures += has_hole ? 1 : 0;  // the feed then checks the archive
       return false;

@@ -281,10 +281,13 @@ Result<void> HistoryDiff::compare_uris(const std::vector<std::string>& uris) {
 }
 
 // Whether the reader has passed this row without reading it, as in an archive that was recorded
-// again. It reads every appended correction, so none is appended twice.
+// again. It reads every appended correction, so none is appended twice. Rows can share a time, so
+// the reader of such an archive may also lack some at the edges of a span.
 bool HistoryDiff::is_unread(const FoldedLog::Subject& ours) const {
   const auto has_time = [&](const TimeSpan& span) {
-    return span.since_us < ours.time_us && ours.time_us < span.until_us;
+    const bool is_at_edge = ours.time_us == span.since_us || ours.time_us == span.until_us;
+    return is_at_edge ? has_unread_row_
+                      : span.since_us < ours.time_us && ours.time_us < span.until_us;
   };
   const auto has_seq = [&](const jss::SeqRange& rows) {
     return rows.first <= ours.seq && ours.seq <= rows.last;
@@ -307,17 +310,23 @@ Result<void> HistoryDiff::compare_fetched(const jss::Event& row) {
     return {};
   }
   VARVE_ASSIGN(const auto ours, recorded_.subject_of(row));
+  // The lost rows may have changed a record and changed it back, and the reader had only the first.
+  const bool has_lost_change =
+      !terms.unread.empty() && jss::is_commit(row.kind) && theirs.rev > ours.rev;
   if (!theirs.is_live) {
     const bool has_expired =
         ours.is_live && ours.seq < first_compared_seq_ && !ours.is_after(theirs);
-    const bool is_needed = ours.seq == 0 || has_expired || (!ours.is_live && is_unread(ours));
+    const bool is_needed =
+        ours.seq == 0 || has_expired || (!ours.is_live && (is_unread(ours) || has_lost_change));
     return terms.adds_deletes && is_needed ? add_missed_end(row, theirs) : Result<void>();
   }
   // A newer revision counts unless a sync has ended its row.
   const bool is_newer = terms.is_partial
                             ? ours.seq != 0 && ours.is_after(theirs)
                             : ours.rev > theirs.rev && (ours.is_live || ours.value == 0);
-  if (is_newer || (ours.is_live && ours.value == theirs.value && !is_unread(ours))) {
+  const bool is_known =
+      ours.is_live && ours.value == theirs.value && !is_unread(ours) && !has_lost_change;
+  if (is_newer || is_known) {
     return {};
   }
   if (!jss::is_commit(row.kind)) {
@@ -368,6 +377,7 @@ Result<void> HistoryDiff::fold_recorded(const std::function<bool()>& stop) {
   }
   VARVE_TRY(
       jss::scan_events(*view, request, watch, each_row_until(stop, [&](const jss::Event& row) {
+        has_unread_row_ |= is_unread({.seq = row.seq, .time_us = row.display_time()});
         return recorded_.add(row, jss::ranges_include(terms.listed, row.seq));
       })));
   // Damage is in no span until it is listed, so nothing shows what its rows have changed.

@@ -135,6 +135,7 @@ class HistoryDiff {
   jss::MaxTable survivors_;  // also marks the records of `cuts_` that compare_recorded() judged
   AccountTimes cuts_;        // the last fetched sync or deletion of each account, for `reader`
   bool has_folded_ = false;
+  bool has_unread_row_ = false;                    // strictly within one of Terms::unread
   std::uint64_t first_compared_seq_ = UINT64_MAX;  // earlier rows have expired since the fold
 };
 

@@ -407,6 +407,23 @@ TEST(FeedLife, AppliesNoRowAgainThatWasCutFromUnderTheRecorder) {
   run_life(feed_plan(""), 223, "shortened file");
 }
 
+TEST(FeedLife, MissesTheTimeOfAGapWithinABatch) {
+  run_life(feed_plan(""), 79002036, "database's gap");
+  run_life(feed_plan(""), 79000126, "database's gap");
+}
+
+TEST(FeedLife, DeletesARecordThatWasCreatedAndDeletedInLostRows) {
+  run_life(feed_plan(""), 79000096, "missing file");
+}
+
+TEST(FeedLife, GetsTheStartOfAResyncFromAnArchiveThatWasRecordedAgain) {
+  run_life(feed_plan(""), 79002090, "lost archive");
+}
+
+TEST(FeedLife, RemovesOldSegmentsDespiteATakedownAndAListedHole) {
+  run_life(feed_plan(""), 79002041, "bounded disk");
+}
+
 TEST(FeedLife, KeepsTheTablesTrueWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

@@ -37,8 +37,7 @@ RepairCost repair_one_sector(int segments, bool has_backups) {
   for (int i = 0; i < segments; ++i) {
     append_large_segment(store);
   }
-  if (has_backups) {
-    store.back_up();
+  for (int night = 0; has_backups && night < 7; ++night) {
     store.append(1);
     store.back_up();
   }

@@ -337,6 +337,9 @@ Flow<> HistoryKeeper::advance(const RecordHost& host, bool is_live) {
     return turn(Cause::fatal, *unfetched_gaps_);
   }
   if (!is_due || position_.at_limit()) {
+    if (counters_.history_pending != 0 && !is_pending()) {
+      counters_.history_pending = 0;  // retention has removed an order's gap
+    }
     return {};
   }
   counters_.history_pending = 1;

@@ -14,6 +14,7 @@
 #include <gtest/gtest.h>
 
 #include <cerrno>
+#include <set>
 
 #include "feed/faults.hpp"
 #include "feed/feed.hpp"
@@ -174,7 +175,8 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     app_.judge(counters_->database.last_time_us);
     for (const std::string& name : disk.paths("/data")) {
       const bool is_note = name.starts_with(".feed.varve-") && !name.contains('/');
-      VARVE_RULE(model, (name.starts_with("feed/") && !name.contains(".before-")) || is_note,
+      const bool is_inside = name.starts_with("feed/") && !name.contains(".before-");
+      VARVE_RULE(model, is_inside || is_note || unclaimed_.contains(name),
                  "it keeps a second archive: " + name);
     }
   }
@@ -275,7 +277,18 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     const auto done = damage(one_in(3) ? files.back() : one_of(files), kinds);
     set_situation("damage", false);
     has_lost_rows_ = has_lost_rows_ || (done && done->path == files.front());
-    has_lost_note_ = has_lost_note_ || (done && done->path.ends_with("feed.json"));
+    if (done && done->path.ends_with("feed.json")) {
+      has_lost_note_ = true;
+      disclaim_originals();
+    }
+  }
+  // Only the feed's note shows that the original of an interrupted repair is its own to remove.
+  void disclaim_originals() {
+    for (const std::string& name : disk.paths("/data")) {
+      if (name.starts_with("feed.before-salvage-")) {
+        unclaimed_.insert(name);
+      }
+    }
   }
   // The stream can still replay their time, but not them.
   void lose_listed_rows() {
@@ -288,6 +301,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
   void lose_archive() {
     if (one_in(2)) {
       std::ignore = disk.erase(k_feed_archive);
+      disclaim_originals();
     }
     for (const std::string& path : segments()) {
       must(disk.erase(path));
@@ -368,6 +382,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
   bool may_lose_events_ = one_in(3);            // the server forgets some, or lacks the key
   bool has_lost_rows_ = false;                  // from the archive's start, where no gap is listed
   bool has_lost_note_ = false;
+  std::set<std::string> unclaimed_;
 };
 
 LifePlan feed_plan(const std::string& url, bool has_history = false) {
@@ -422,6 +437,14 @@ TEST(FeedLife, GetsTheStartOfAResyncFromAnArchiveThatWasRecordedAgain) {
 
 TEST(FeedLife, RemovesOldSegmentsDespiteATakedownAndAListedHole) {
   run_life(feed_plan(""), 79002041, "bounded disk");
+}
+
+TEST(FeedLife, RecordsNothingFromBeforeItsStartAfterALostNote) {
+  run_life(feed_plan(""), 80000086, "emptied file");
+}
+
+TEST(FeedLife, HasNothingPendingOnceRetentionHasRemovedAGap) {
+  run_life(feed_plan(""), 80001303, "retention");
 }
 
 TEST(FeedLife, KeepsTheTablesTrueWithPostgres) {

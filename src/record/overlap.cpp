@@ -134,24 +134,13 @@ bool Overlap::is_resync_row(const jss::Event& event, const AccountFacts& facts) 
          (facts.sync_seq != 0 && facts.sync_rev == facts.rev);
 }
 
-// A note that was lost does not name the fetched rows. Such a row must not make the events that
-// precede the archive look like new ones, so its two times decide there.
-Result<bool> Overlap::has_placed_copy(const RowMark& mark, const AccountFacts& facts) {
-  bool is_placed = ledger_.is_placed(facts.copy_seq);
-  if (is_placed && mark.time_us < first_row_us_) {
-    Predicate copy;
-    copy.seq_first = copy.seq_last = facts.copy_seq;
-    VARVE_TRY(archive_.scan(copy, 1, false, [&](const jss::Event& row) {
-      is_placed = row.indexed_at != mark.time_us || row.witnessed_at == mark.time_us;
-    }));
-  }
-  return is_placed;
-}
-
 Flow<> Overlap::seek(const jss::Event& event, const RowMark& mark) {
   VARVE_ASSIGN(const AccountFacts facts, facts_of(event, mark));
-  VARVE_ASSIGN(const bool is_placed, has_placed_copy(mark, facts));
-  const bool is_repeat = !is_resync_row(event, facts) && is_placed;
+  // A feed fetches events from before its first row, and a lost note no longer names their rows.
+  const bool may_be_fetched = options_.orders != nullptr && mark.time_us < first_row_us_ &&
+                              !ledger_.is_noted(facts.copy_seq);
+  const bool is_repeat =
+      !is_resync_row(event, facts) && ledger_.is_placed(facts.copy_seq) && !may_be_fetched;
   if (is_repeat && facts.copy_us <= proof_us_) {
     phase_ = Phase::merging;
     first_repeat_seq_ = facts.copy_seq;

@@ -86,7 +86,6 @@ class Overlap {
   Result<AccountFacts> facts_of(const jss::Event& event, const RowMark& mark);
   bool has_replayed_sync(const jss::Event& event, Revision rev) const;
   bool is_resync_row(const jss::Event& event, const AccountFacts& facts);
-  Result<bool> has_placed_copy(const RowMark& mark, const AccountFacts& facts);
   Flow<> seek(const jss::Event& event, const RowMark& mark);
   Result<void> abandon_resyncs();
   Result<void> merge(const jss::Event& event, const RowMark& mark);

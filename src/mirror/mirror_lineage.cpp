@@ -86,6 +86,13 @@ bool is_filled(const model::Gap& gap, const RemoteSegment& segment,
   if (!gap.last || gap.last >= segment.bounds.min_seq) {
     return false;
   }
+  const auto is_own_filling = [&](const model::SegmentBounds& one) {
+    return one.first <= gap.first && one.last >= gap.last &&
+           !std::ranges::binary_search(listed, one.id, {}, &RemoteSegment::index);
+  };
+  if (jss::is_own_loss(gap) && std::ranges::any_of(both.segments, is_own_filling)) {
+    return true;
+  }
   const auto before = std::ranges::lower_bound(listed, segment.index, {}, &RemoteSegment::index);
   // A gap before the server's first row concerns the copy only if it follows the copy's last
   // earlier row.

@@ -185,9 +185,14 @@ void GapKeeper::watch_recorder() {
   if (!has_caught_up) {
     rows_at_live_end_.reset();
     complete_us_.reset();
+    complete_seq_ = 0;
     return;
   }
-  rows_at_live_end_ = rows_at_live_end_.value_or(counters_.record.recorded);
+  if (!rows_at_live_end_) {
+    rows_at_live_end_ = counters_.record.recorded;
+    // Until the recorder has appended a row, its last seq may be that of a lost one.
+    complete_seq_ = rows_at_live_end_ > earlier_rows_ ? counters_.record.last_seq.load() : 0;
+  }
   if (!complete_us_ && counters_.record.durable >= *rows_at_live_end_) {
     complete_us_ = std::max(world_.environment.now_us(), counters_.record.last_time_us.load());
   }

@@ -49,6 +49,7 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   void recorder_has_ended();
 
   std::optional<std::int64_t> complete_us() override;
+  std::uint64_t complete_seq() override { return complete_seq_; }
   void lacks(const std::vector<exports::MissedTime>& missed, bool is_new) override;
   std::uint64_t history_seq() override;
   bool records(std::string_view collection) override;
@@ -94,8 +95,10 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   SegmentCheck& check_;
   FeedCounters& counters_;
   const std::uint64_t inherited_seq_;
+  const std::uint64_t earlier_rows_ = counters_.record.recorded;  // of previous rounds
 
   std::atomic<bool> has_switched_;
+  std::atomic<std::uint64_t> complete_seq_ = 0;
 
   // Only for read_gaps_if_changed() and watch_source().
   std::optional<std::array<std::uint64_t, 2>> source_version_;

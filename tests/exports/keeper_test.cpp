@@ -92,6 +92,7 @@ class KeptDatabase : public testing::Test,
   }
 
   std::optional<std::int64_t> complete_us() override { return complete_us_; }
+  std::uint64_t complete_seq() override { return complete_seq_; }
   std::uint64_t history_seq() override { return history_seq_; }
   void lacks(const std::vector<MissedTime>& missed, bool is_new) override {
     if (is_new || missed != missed_) {
@@ -110,6 +111,7 @@ class KeptDatabase : public testing::Test,
   const std::string archive_ = (scratch_.path() / "feed").string();
   exports::DatabaseOptions options_;
   std::optional<std::int64_t> complete_us_ = keeper_time(1000);
+  std::uint64_t complete_seq_ = 0;
   std::uint64_t history_seq_ = 0;
   std::vector<MissedTime> missed_;
   std::optional<exports::FetchedTimes> fetched_;
@@ -192,6 +194,31 @@ TEST_F(KeptDatabase, WaitsForARenumberedTailAndRepeatsNothing) {
   EXPECT_EQ(keys(), "ad");
   EXPECT_THAT(missed_, IsEmpty());
   EXPECT_THAT(warnings_, IsEmpty());
+}
+
+TEST_F(KeptDatabase, WaitsForATailWhoseLossTheRecorderHasNotNoticed) {
+  append({{1, 10, "a"}});
+  append({{2, 20, "b"}, {3, 30, "c"}});
+  EXPECT_EQ(keys(), "abc");
+  sql("delete from posts where uri not like '%a'");
+  complete_seq_ = 3;
+  lose_segment(1);
+  EXPECT_EQ(keys(), "a");
+  append({{2, 20, "b"}, {3, 30, "c"}, {4, 40, "d"}});
+  EXPECT_EQ(keys(), "ad");
+}
+
+TEST_F(KeptDatabase, MissesTheTimesOfTheGapsWithinOneBlock) {
+  append({{1, 10, "a"}});
+  EXPECT_EQ(keys(), "a");
+  append({{2, 20, "b"}, {4, 40, "d"}, {5, 50, "e"}, {7, 70, "g"}});
+  list_gap(R"({"first":3,"last":3})");
+  list_gap(R"({"first":6,"last":6})");
+  EXPECT_EQ(keys(), "abdeg");
+  EXPECT_THAT(missed_, ElementsAre(MissedTime{keeper_time(20), keeper_time(40)},
+                                   MissedTime{keeper_time(50), keeper_time(70)}));
+  append({{8, 70, "c", k_fetched, 30}, {9, 70, "f", k_fetched, 60}});
+  EXPECT_EQ(keys(), "abcdefg");
 }
 
 TEST_F(KeptDatabase, StopsAtAMissingSegmentUntilItIsListed) {

@@ -39,6 +39,9 @@ class ArchiveKeeper {
   // A time through which the archive's readable rows have all that it will get; nullopt until the
   // recorder has caught up.
   virtual std::optional<std::int64_t> complete_us() = 0;
+  // A row that the archive had at that time, or 0. If it ends earlier, the recorder has yet to
+  // notice a loss.
+  virtual std::uint64_t complete_seq() { return 0; }
   // The rows up to this seq may be of a history that the user has asked for, so step 3 does not
   // apply to them.
   virtual std::uint64_t history_seq() = 0;

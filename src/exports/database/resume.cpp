@@ -126,11 +126,20 @@ class Resumption {
     return found;
   }
 
+  // False also if the recorder has lost rows without noticing it yet, and will record them again.
+  Result<bool> has_all_rows_until(std::int64_t time_us) {
+    ArchiveKeeper& keeper = *session_.run.options.keeper;
+    if (keeper.complete_us() < time_us) {
+      return false;
+    }
+    VARVE_ASSIGN(const auto end, model::cursor_up_to(UINT64_MAX, extent_, format_, log_));
+    return end.value_or(model::Cursor()).last.value_or(0) >= keeper.complete_seq();
+  }
+
   Result<std::optional<model::Cursor>> place_by_time(const model::Cursor& cursor,
                                                      std::int64_t read_us) {
-    // Asked first, so that the search sees every row up to that time. A recorder that caught up
-    // earlier has lost the later rows without noticing it yet, and will record them again.
-    const bool is_complete = session_.run.options.keeper->complete_us() >= read_us;
+    // Asked first, so that the search sees every row up to that time.
+    VARVE_ASSIGN(const bool is_complete, has_all_rows_until(read_us));
     VARVE_ASSIGN(const Found found, search(cursor, read_us));
     if (!found.same && !found.unread && !is_complete) {
       return std::nullopt;

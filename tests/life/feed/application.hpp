@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include <set>
+
 #include "exports/database/export_database.hpp"
 #include "tests/life/archive/copies.hpp"
 #include "tests/support.hpp"
@@ -114,6 +116,8 @@ class FeedApplication {
 
   exports::DatabaseOptions options;
   bool resyncs_revive = true;  // the rows that it has deleted
+  // A rewind has recorded these values after later events. They may be late ones, so they apply.
+  std::set<std::string> rewound;
 
  private:
   // What a backup has, besides the tables.
@@ -128,10 +132,10 @@ class FeedApplication {
     const auto deleted = state_.deleted.find(subject);
     if (deleted != state_.deleted.end() && value == deleted->second) {
       // A resync sends the record again, as a new event.
-      VARVE_RULE(
-          told_beforehand,
-          resyncs_revive && std::ranges::count(versions, value, &Repositories::Version::value) > 1,
-          fmt::format("the application has deleted {}, but '{}' is back", subject, value));
+      const bool is_resent =
+          resyncs_revive && std::ranges::count(versions, value, &Repositories::Version::value) > 1;
+      VARVE_RULE(told_beforehand, is_resent || rewound.contains(value),
+                 fmt::format("the application has deleted {}, but '{}' is back", subject, value));
     } else if (deleted != state_.deleted.end() && value.empty() &&
                has_value_from(versions, first, deleted->second)) {
       life_.note("row stays deleted");

@@ -132,6 +132,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     Result<void> done = feed::run(network_, options_, *this, *counters_);
     network_.between_tasks = nullptr;
     note_counters();
+    note_rewound_rows();
     return done;
   }
 
@@ -230,6 +231,22 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     }
     if (counters_->database.gaps != 0) {
       note("database's gap");
+    }
+  }
+
+  // Only events that damage has taken from within the archive count.
+  void note_rewound_rows() {
+    if (options_.record.history ||
+        !disk.identity_of(std::string(k_feed_archive) + "/varve-gaps.jsonl")) {
+      return;
+    }
+    const ArchiveRows rows = read_archive(disk, k_feed_archive);
+    std::int64_t latest_us = 0;
+    for (const auto& [seq, row] : rows) {
+      if (row.time_us < latest_us) {
+        app_.rewound.insert(row.value);
+      }
+      latest_us = std::max(latest_us, row.time_us);
     }
   }
 

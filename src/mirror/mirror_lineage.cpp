@@ -86,13 +86,6 @@ bool is_filled(const model::Gap& gap, const RemoteSegment& segment,
   if (!gap.last || gap.last >= segment.bounds.min_seq) {
     return false;
   }
-  const auto is_own_filling = [&](const model::SegmentBounds& one) {
-    return one.first <= gap.first && one.last >= gap.last &&
-           !std::ranges::binary_search(listed, one.id, {}, &RemoteSegment::index);
-  };
-  if (jss::is_own_loss(gap) && std::ranges::any_of(both.segments, is_own_filling)) {
-    return true;
-  }
   const auto before = std::ranges::lower_bound(listed, segment.index, {}, &RemoteSegment::index);
   // A gap before the server's first row concerns the copy only if it follows the copy's last
   // earlier row.
@@ -115,6 +108,26 @@ bool is_filled(const model::Gap& gap, const RemoteSegment& segment,
     return one.id < segment.index && one.last >= gap.first;
   });
   return copied != 0 && reaches_gap && std::cmp_equal(copied, segment.index - after - 1);
+}
+
+// Leaves out the first rows of a gap before `segment` if only the copy still has their segment.
+// Nullopt if no row remains.
+std::optional<model::Gap> uncopied_part(model::Gap gap, const RemoteSegment& segment,
+                                        const std::vector<RemoteSegment>& listed,
+                                        const model::LogExtent& both) {
+  if (!jss::is_own_loss(gap) || !gap.last || gap.last >= segment.bounds.min_seq) {
+    return gap;
+  }
+  for (const model::SegmentBounds& one : both.segments) {
+    const bool is_own = !std::ranges::binary_search(listed, one.id, {}, &RemoteSegment::index);
+    if (is_own && one.first <= gap.first && one.last >= gap.first) {
+      if (one.last >= gap.last) {
+        return std::nullopt;
+      }
+      gap.first = one.last + 1;
+    }
+  }
+  return gap;
 }
 
 Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
@@ -143,8 +156,12 @@ Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
       continue;
     }
     for (const model::Gap& gap : segment.gaps) {
-      if (std::ranges::count(recorded, gap) == 0 && !is_filled(gap, segment, segments, extent)) {
-        breaks.push_back({{Kind::missing, gap}, segment.index, true});
+      if (std::ranges::count(recorded, gap) != 0 || is_filled(gap, segment, segments, extent)) {
+        continue;
+      }
+      const auto lacked = uncopied_part(gap, segment, segments, extent);
+      if (lacked && std::ranges::count(recorded, *lacked) == 0) {
+        breaks.push_back({{Kind::missing, *lacked}, segment.index, true});
       }
     }
   }

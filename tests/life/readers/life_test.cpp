@@ -263,6 +263,10 @@ TEST(RareLife, AMirrorDoesNotStopAtAGapBeforeItsFirstRow) {
   keep_life("jss", 72000063, 27, "emptied file");
 }
 
+TEST(RareLife, AMirrorNamesOnlyThePartOfAGapThatItLacks) {
+  keep_life("jss", 80000036, 35, "mirror: gap after a second salvage");
+}
+
 TEST(RareLife, ACompactionAfterARestoreHasItsOwnNumbers) {
   keep_life("arena", 75000022, 39, "follow: rewritten");
 }

@@ -311,8 +311,9 @@ Result<void> HistoryDiff::compare_fetched(const jss::Event& row) {
   }
   VARVE_ASSIGN(const auto ours, recorded_.subject_of(row));
   // The lost rows may have changed a record and changed it back, and the reader had only the first.
-  const bool has_lost_change =
-      !terms.unread.empty() && jss::is_commit(row.kind) && theirs.rev > ours.rev;
+  // A listing gives all records the revision of their account, which shows no change.
+  const bool has_lost_change = !terms.unread.empty() && !terms.is_listing &&
+                               jss::is_commit(row.kind) && theirs.rev > ours.rev;
   if (!theirs.is_live) {
     const bool has_expired =
         ours.is_live && ours.seq < first_compared_seq_ && !ours.is_after(theirs);

@@ -145,17 +145,18 @@ Result<bool> RecordedArchive::may_remove(std::uint64_t last_seq, Urgency urgency
     retention_due_us_ = world_.steady_us() + k_takedown_step_pause_us;
     return false;
   }
-  has_endangered_takedowns_ = !takedowns_.endangered().empty();
+  has_endangered_takedowns_ = false;
+  const bool endangers = !takedowns_.endangered().empty();
   // Lost rows may have ended a takedown, so it is repeated only once a feed has fetched them.
-  if (has_endangered_takedowns_ && options_.orders != nullptr && urgency != Urgency::full_disk) {
-    const bool has_hole = has_unlisted_hole(world_.files, path_).value_or(true);
+  if (endangers && options_.orders != nullptr && urgency != Urgency::full_disk) {
+    VARVE_ASSIGN(const bool has_hole, has_unlisted_hole(world_.files, path_));
     if (has_hole || counters_.history_pending != 0 || options_.orders->has_order()) {
-      has_endangered_takedowns_ = false;
       counters_.maintenance_failures += has_hole ? 1 : 0;  // the feed then checks the archive
       return false;
     }
   }
-  return !has_endangered_takedowns_ || urgency == Urgency::full_disk;
+  has_endangered_takedowns_ = endangers;
+  return !endangers || urgency == Urgency::full_disk;
 }
 
 void RecordedArchive::finish_retention() {

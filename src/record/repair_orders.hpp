@@ -45,7 +45,8 @@ class RepairOrders {
  public:
   virtual ~RepairOrders() = default;
 
-  // These four are called on the recorder's thread. The first is called after each batch.
+  // These four are called on the recorder's thread. The first is called after each batch, and also
+  // by retention, which holds the archive's mutex on another thread.
   virtual bool has_order() = 0;
   // It may be called again before finish_order(), which abandons the earlier order.
   virtual RepairOrder take_order() = 0;

@@ -112,6 +112,23 @@ TEST(RecordDifference, OfAPartialHistoryRespectsTheLaterRows) {
   }
 }
 
+TEST(RecordDifference, RestatesAValueThatHasReturnedButNoneThatIsMerelyListed) {
+  for (const bool is_listing : {false, true}) {
+    const RecordedStory story("ca1");
+    HistoryDiff diff(*story.archive, {.scope = HistoryScope::of({}),
+                                      .last_seq = 1,
+                                      .incomplete = {},
+                                      .is_partial = !is_listing,
+                                      .unread = {{4 * k_diff_hour_us, 6 * k_diff_hour_us}},
+                                      .is_listing = is_listing});
+    jss::test::Row later = parse_story("ra5").front();
+    later.payload = parse_story("ca1").front().payload;
+    ASSERT_TRUE(diff.add_fetched(later.event()));
+    ASSERT_TRUE(diff.compare({}, [] { return false; }));
+    EXPECT_EQ(diff.changes.next().value().size(), is_listing ? 0U : 1U);
+  }
+}
+
 TEST(RecordSpans, IncludeEveryLaterTimeThatTheArchiveLacks) {
   const RecordedStory story("ca10 cb20 cc30 cd40 ce50");
   ASSERT_TRUE(story.archive->record_gap({.first = 2, .last = 2}));

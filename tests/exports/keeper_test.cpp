@@ -221,6 +221,13 @@ TEST_F(KeptDatabase, MissesTheTimesOfTheGapsWithinOneBlock) {
   EXPECT_EQ(keys(), "abcdefg");
 }
 
+TEST_F(KeptDatabase, TakesAFetchedRecordThatIsAheadOfTheStream) {
+  append({{1, 10, "a"}});
+  EXPECT_EQ(keys(), "a");
+  append({{2, 10, "b", k_fetched, 5}, {3, 10, "c", k_fetched, 11}});
+  EXPECT_EQ(keys(), "ac");
+}
+
 TEST_F(KeptDatabase, StopsAtAMissingSegmentUntilItIsListed) {
   append({{1, 10, "a"}});
   EXPECT_EQ(keys(), "a");

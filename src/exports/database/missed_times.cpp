@@ -153,6 +153,9 @@ bool MissedTimes::admits(const model::Change& change, const store::FeedRow& row)
     return true;
   }
   const std::int64_t time_us = event_time(change.indexed_at);
+  if (change.indexed_at > change.witnessed_at && time_us > read_us_) {
+    return true;  // the fetch has overtaken the recorder, which may drop the event as a repeat
+  }
   const std::int64_t margin_us = options_.keeper->time_margin().count();
   return std::ranges::any_of(entries_, [&](const auto& one) {
     const Entry& entry = one.second;

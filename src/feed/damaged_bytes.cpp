@@ -41,7 +41,9 @@ bool describes_old_rows(const std::string& name) {
   using enum model::EntryKind;
   const model::EntryKind kind = model::kind_of(jss::k_entries, name);
   const bool is_own = name.starts_with("varve-") || name.starts_with("seg_");
-  return (kind == log || kind == cache || (kind == saved && is_own)) &&
+  // A compaction's output would block the new segment of the same name.
+  const bool is_rewrite = kind == temporary && name.starts_with("seg_");
+  return (kind == log || kind == cache || (kind == saved && is_own) || is_rewrite) &&
          !name.starts_with("varve-feed.") && name != k_damaged_folder;
 }
 

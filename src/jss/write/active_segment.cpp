@@ -42,7 +42,9 @@ Result<io::StagedFile> stage(io::Directory& directory, const std::string& name) 
     }
     staged->keep();  // what has the name by now may be another writer's
   }
-  return fail(ErrorCode::locked, "staging", "another writer is creating the segment",
+  return fail(ErrorCode::locked, "staging",
+              "another writer is creating the segment; if none runs, " + name +
+                  " is the only copy of a lost one, so remove the last suffix from its name",
               directory.path());
 }
 

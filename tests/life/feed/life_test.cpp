@@ -464,6 +464,10 @@ TEST(FeedLife, HasNothingPendingOnceRetentionHasRemovedAGap) {
   run_life(feed_plan(""), 80001303, "retention");
 }
 
+TEST(FeedLife, BeginsAgainIfOnlyACompactionsOutputIsLeft) {
+  run_life(feed_plan(""), 81001088, "lost archive");
+}
+
 TEST(FeedLife, KeepsTheTablesTrueWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

@@ -244,7 +244,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     std::int64_t latest_us = 0;
     for (const auto& [seq, row] : rows) {
       if (row.time_us < latest_us) {
-        app_.rewound.insert(row.value);
+        app_.may_return.insert(row.value);
       }
       latest_us = std::max(latest_us, row.time_us);
     }

@@ -130,6 +130,20 @@ std::optional<model::Gap> uncopied_part(model::Gap gap, const RemoteSegment& seg
   return gap;
 }
 
+bool has_segment(std::span<const jss::Member> found, std::uint64_t number) {
+  return std::ranges::count(found, std::optional(number), &jss::Member::number) != 0;
+}
+
+// A server lists the lost end of a segment with the next one. The copy may have taken that one
+// already, while the damage kept the first one out.
+bool ends_uncopied_segment(const model::Gap& gap, const RemoteSegment& next,
+                           const std::vector<RemoteSegment>& listed,
+                           std::span<const jss::Member> found) {
+  return jss::is_own_loss(gap) && gap.first < next.bounds.min_seq && next.index != 0 &&
+         std::ranges::binary_search(listed, next.index - 1, {}, &RemoteSegment::index) &&
+         !has_segment(found, next.index - 1);
+}
+
 Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
                                              std::span<const jss::Member> found,
                                              const std::vector<RemoteSegment>& segments) {
@@ -151,17 +165,17 @@ Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
   const model::LogExtent extent = listed_extent(both);
   VARVE_ASSIGN(const auto recorded, jss::read_gaps(directory));
   for (const RemoteSegment& segment : segments) {
-    if (segment.gaps.empty() ||
-        std::ranges::count(found, std::optional(segment.index), &jss::Member::number) != 0) {
-      continue;
-    }
     for (const model::Gap& gap : segment.gaps) {
+      const bool is_copied = has_segment(found, segment.index);
+      if (is_copied && !ends_uncopied_segment(gap, segment, segments, found)) {
+        continue;
+      }
       if (std::ranges::count(recorded, gap) != 0 || is_filled(gap, segment, segments, extent)) {
         continue;
       }
       const auto lacked = uncopied_part(gap, segment, segments, extent);
       if (lacked && std::ranges::count(recorded, *lacked) == 0) {
-        breaks.push_back({{Kind::missing, *lacked}, segment.index, true});
+        breaks.push_back({{Kind::missing, *lacked}, segment.index - (is_copied ? 1 : 0), true});
       }
     }
   }

@@ -267,6 +267,10 @@ TEST(RareLife, AMirrorNamesOnlyThePartOfAGapThatItLacks) {
   keep_life("jss", 80000036, 35, "mirror: gap after a second salvage");
 }
 
+TEST(RareLife, AMirrorListsTheLostEndOfASegmentThatItHadLeftOut) {
+  keep_life("jss", 83000027, 60, "mirror: gap");
+}
+
 TEST(RareLife, ACompactionAfterARestoreHasItsOwnNumbers) {
   keep_life("arena", 75000022, 39, "follow: rewritten");
 }

@@ -66,6 +66,7 @@ void ArchiveLife::harm() {
       refetched_.insert(row.identity());
     }
   }
+  const std::vector<model::Gap> listed = listed_gaps();
   const auto done = nightly_.watch(path, [&] { return damage(path); });
   if (!done) {
     return;
@@ -73,6 +74,14 @@ void ArchiveLife::harm() {
   damaged_[path] = bytes;
   if (path == path_of(k_gap_list)) {
     after_damage_to_gaps();
+    // The recorder has continued after a lost end, so only the list showed that loss.
+    for (auto& [seq, lost] : destroyed_) {
+      const auto names_it = [time_us = lost.row.time_us](const model::Gap& gap) {
+        return !gap.source.empty() && gap.since_us && gap.since_us <= time_us &&
+               time_us <= gap.until_us.value_or(INT64_MAX);
+      };
+      lost.needs_no_gap = lost.needs_no_gap || std::ranges::any_of(listed, names_it);
+    }
   }
   has_lost_note_ = has_lost_note_ || path.ends_with("record.json");
   may_miss_start_ = may_miss_start_ || path.ends_with("retention.json") ||

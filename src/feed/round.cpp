@@ -67,6 +67,9 @@ Round::Round(const Parts& parts)
   record_.allow_gap = true;
   // Only the lost note knew how the archive's seqs relate to the server's.
   record_.switch_source = record_.switch_source || home_.has_lost_source;
+  record_.began_live = home_.has_lost_source && settings.from.empty() && record_.from.empty() &&
+                       settings.keep_reason != KeepReason::unknown &&
+                       home_.note().inherited_seq == 0;
   // The recorder's own --history concerns only what its filter gains.
   if (record_.history && home_.lacks_history) {
     record_.refetch = {jss::k_all_accounts};

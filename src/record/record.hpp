@@ -55,11 +55,13 @@ struct AccountOptions {
 };
 
 struct RecordOptions {
-  std::vector<FilterTerm> filters;       // "did", "collection" and "kind"
-  std::string did_file;                  // more DIDs, one per line; read again when it changes
-  RecordStart from;                      // empty: the live end of the stream
-  bool allow_gap = false;                // continue past events that no source can supply
-  bool switch_source = false;            // continue an archive that came from another server
+  std::vector<FilterTerm> filters;  // "did", "collection" and "kind"
+  std::string did_file;             // more DIDs, one per line; read again when it changes
+  RecordStart from;                 // empty: the live end of the stream
+  bool allow_gap = false;           // continue past events that no source can supply
+  bool switch_source = false;       // continue an archive that came from another server
+  // The caller knows that the archive has no backfill, even if its note is lost.
+  bool began_live = false;
   bool history = false;                  // fetch the earlier records of what the filter gains
   std::vector<std::string> refetch;      // DIDs, "incomplete", "gaps" or "all"
   std::optional<std::int64_t> since_us;  // limits `history` and `refetch`

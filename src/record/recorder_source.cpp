@@ -206,7 +206,8 @@ Flow<> Recorder::accept(History history) {
 }
 
 Result<bool> Recorder::ends_in_download() {
-  if (!position_.has_rows() || position_.note().live_after_seq || was_quiet()) {
+  if (!position_.has_rows() || position_.note().live_after_seq || options_.began_live ||
+      was_quiet()) {
     return false;
   }
   Predicate recent;

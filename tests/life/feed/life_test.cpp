@@ -468,6 +468,10 @@ TEST(FeedLife, BeginsAgainIfOnlyACompactionsOutputIsLeft) {
   run_life(feed_plan(""), 81001088, "lost archive");
 }
 
+TEST(FeedLife, DoesNotTakeAResyncForABackfillAfterALostNote) {
+  run_life(feed_plan(""), 83000597, "emptied file");
+}
+
 TEST(FeedLife, KeepsTheTablesTrueWithPostgres) {
   const char* const url = std::getenv("VARVE_LIFE_POSTGRES");
   if (url == nullptr) {

@@ -307,7 +307,12 @@ Result<std::uint32_t> seq_to_continue(const SegmentRun& run, std::uint64_t frame
   }
   VARVE_ASSIGN(const auto image, run.open(run.last_segment));
   VARVE_ASSIGN(const HeaderSummary headers, walk_headers(*image));
-  return frames != 0 && headers.frames == frames ? headers.seqs.settled : by_format;
+  // The walk also counts a torn frame whose header is whole.
+  const bool ends_torn = headers.frames == frames + 1;
+  if (frames == 0 || (headers.frames != frames && !ends_torn)) {
+    return by_format;
+  }
+  return headers.seqs.settled - (ends_torn ? 1 : 0);
 }
 
 }  // namespace varve::arena

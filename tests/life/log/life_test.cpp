@@ -192,6 +192,10 @@ TEST(RareLogLife, AnEmptyLogHasAReserve) {
   run_life(log_life_plan(), 298, "truncate during full disk");
 }
 
+TEST(RareLogLife, AWriterDoesNotContinueAnOddSeqAfterATornFrame) {
+  run_life(log_life_plan(), 83000240, "shortened file", true);
+}
+
 TEST(RareLogLife, ACutIsNotAdvisedWhereItIsRefused) { run_life(log_life_plan(), 319, "damage"); }
 
 }  // namespace

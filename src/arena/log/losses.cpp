@@ -158,6 +158,15 @@ Result<void> LossJudge::survey(std::uint64_t from, std::uint64_t asked, const Kn
   }
   VARVE_ASSIGN(FoundHoles found, find_holes(from, facts.next));
   facts.before = found.head.frames != 0 ? found.head : seqs_before(from, known);
+  // No checksum covers a seq, so a single one must not count a hole against the earlier ones.
+  if (facts.bare && found.head.frames == 1 && found.head.first != 0 && !found.holes.empty() &&
+      found.holes.front().end) {
+    SeqRun earlier = seqs_before(from, known);
+    if (earlier.frames != 0 && std::has_single_bit(found.head.first ^ (earlier.last + 1))) {
+      earlier.add(found.head.first);
+      facts.before = earlier;
+    }
+  }
   if (judges_end() && found.are_all && !found.holes.empty()) {
     const auto start = from == 0 ? evidence_.start_of(image_.index()) : std::nullopt;
     if (known.ordinal && found.holes.front().at.offset == asked) {

@@ -196,6 +196,10 @@ TEST(RareLogLife, AWriterDoesNotContinueAnOddSeqAfterATornFrame) {
   run_life(log_life_plan(), 83000240, "shortened file", true);
 }
 
+TEST(RareLogLife, AnOddFirstSeqDoesNotCountTheHoleAfterIt) {
+  run_life(log_life_plan(), 85000279, "zeroed sector", true);
+}
+
 TEST(RareLogLife, ACutIsNotAdvisedWhereItIsRefused) { run_life(log_life_plan(), 319, "damage"); }
 
 }  // namespace

@@ -252,6 +252,9 @@ Result<void> ArchiveHome::settle() {
   if (segments.empty() && (lock_ || has_entry(jss::k_record_note_name))) {
     VARVE_TRY(set_remains_aside(*directory_, now_us));  // those notes describe other rows
   }
+  if (lock_) {
+    VARVE_TRY(set_orphaned_rewrites_aside(*directory_, now_us));
+  }
   if (origin == ArchiveOrigin::note_lost || origin == ArchiveOrigin::taken_over) {
     VARVE_ASSIGN(note.settings, read_signs());
   }

@@ -2,6 +2,7 @@
 #include "feed/damaged_bytes.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 #include <vector>
 
@@ -11,6 +12,8 @@
 #include "engine/replace/swap_note.hpp"
 #include "engine/tree_walk.hpp"
 #include "io/access.hpp"
+#include "jss/codec/names.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "jss/read/server_directory.hpp"
 
 namespace varve::feed {
@@ -41,10 +44,27 @@ bool describes_old_rows(const std::string& name) {
   using enum model::EntryKind;
   const model::EntryKind kind = model::kind_of(jss::k_entries, name);
   const bool is_own = name.starts_with("varve-") || name.starts_with("seg_");
-  // A compaction's output would block the new segment of the same name.
-  const bool is_rewrite = kind == temporary && name.starts_with("seg_");
-  return (kind == log || kind == cache || (kind == saved && is_own) || is_rewrite) &&
+  return (kind == log || kind == cache || (kind == saved && is_own)) &&
          !name.starts_with("varve-feed.") && name != k_damaged_folder;
+}
+
+Result<void> move_aside(io::Directory& archive, std::int64_t now_us,
+                        const std::function<bool(const std::string& name)>& is_wanted) {
+  VARVE_ASSIGN(auto entries, archive.list());
+  std::erase_if(entries, [&](const auto& entry) { return !is_wanted(entry.name); });
+  if (entries.empty()) {
+    return {};
+  }
+  // The segments go first, because their absence makes the next run finish this work.
+  std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
+  VARVE_ASSIGN(const auto folder, model::open_aside(archive, k_damaged_folder));
+  VARVE_ASSIGN(const auto remains, model::open_aside(*folder, free_name_in(*folder, now_us)));
+  for (const io::DirectoryEntry& entry : entries) {
+    VARVE_TRY(archive.rename(entry.name, *remains, entry.name));
+    VARVE_TRY(remains->sync());
+    VARVE_TRY(archive.sync());
+  }
+  return {};
 }
 
 }  // namespace
@@ -71,21 +91,16 @@ Result<void> clear_up_repair(io::FileSystem& files, const std::string& archive,
 }
 
 Result<void> set_remains_aside(io::Directory& archive, std::int64_t now_us) {
-  VARVE_ASSIGN(auto entries, archive.list());
-  std::erase_if(entries, [](const auto& entry) { return !describes_old_rows(entry.name); });
-  if (entries.empty()) {
-    return {};
-  }
-  // The segments go first, because their absence makes the next run finish this work.
-  std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
-  VARVE_ASSIGN(const auto folder, model::open_aside(archive, k_damaged_folder));
-  VARVE_ASSIGN(const auto remains, model::open_aside(*folder, free_name_in(*folder, now_us)));
-  for (const io::DirectoryEntry& entry : entries) {
-    VARVE_TRY(archive.rename(entry.name, *remains, entry.name));
-    VARVE_TRY(remains->sync());
-    VARVE_TRY(archive.sync());
-  }
-  return {};
+  return move_aside(archive, now_us, describes_old_rows);
+}
+
+Result<void> set_orphaned_rewrites_aside(io::Directory& archive, std::int64_t now_us) {
+  return move_aside(archive, now_us, [&](const std::string& name) {
+    if (!jss::is_temporary_name(name) || archive.identity_of(name.substr(0, name.rfind('.')))) {
+      return false;
+    }
+    return !jss::remove_leftover(archive, name, /*dry_run=*/true).value_or(true);
+  });
 }
 
 void expire_damaged_bytes(io::Directory& archive, std::int64_t before_us) {

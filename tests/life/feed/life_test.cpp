@@ -464,8 +464,9 @@ TEST(FeedLife, HasNothingPendingOnceRetentionHasRemovedAGap) {
   run_life(feed_plan(""), 80001303, "retention");
 }
 
-TEST(FeedLife, BeginsAgainIfOnlyACompactionsOutputIsLeft) {
+TEST(FeedLife, ContinuesIfOnlyACompactionsOutputIsLeftOfASegment) {
   run_life(feed_plan(""), 81001088, "lost archive");
+  run_life(feed_plan(""), 85000136, "missing file");
 }
 
 TEST(FeedLife, DoesNotTakeAResyncForABackfillAfterALostNote) {

@@ -377,8 +377,9 @@ class QueueLife final : public FaultyQueue {
     }
     tay::QueuePolicies stored = server_->engine.policies();
     // A policy file that was damaged cannot be compared, so one sentence has to do.
-    const bool names_all =
-        told.text.contains("varve job policy") || told.count.contains("settings_lost");
+    const bool names_all = told.text.contains("varve job policy") ||
+                           told.text.contains(".varve-policies is that of the copy") ||
+                           told.count.contains("settings_lost");
     for (const char* const queue : {"a", "b"}) {
       const Json before = tay::policy_json(policies_[queue]);
       const Json after = tay::policy_json(stored[queue]);

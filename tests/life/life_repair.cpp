@@ -182,7 +182,10 @@ class RepairingOperator {
       return;
     }
     const RepairRun again = parsed(unchanging({"--json", "--dry-run"}));
-    VARVE_RULE(trouble_ends, again.end == RepairRun::End::healthy,
+    // Only consent lets an older backup supply an end that the newer ones lack too.
+    const bool is_advised =
+        done.printed.says("and repair again") && again.printed.says("--accept-unproven");
+    VARVE_RULE(trouble_ends, again.end == RepairRun::End::healthy || is_advised,
                done.printed.text() + '\n' + again.printed.text());
   }
 

@@ -155,7 +155,8 @@ void warn_of_held_backup(const RepairSubject& store, RepairPlan& plan) {
   if (held != nullptr && plan_lacks_records_of(store, plan, *held) == true) {
     plan.report.consequences.push_back(
         {"earlier_loss", Harm::none, Bound::at_least, 0,
-         held->path + " has records that the store had lost before; keep that backup"});
+         held->path + " has records that the store had lost before; keep that backup, and repair "
+                      "again, which may bring them back"});
   }
 }
 

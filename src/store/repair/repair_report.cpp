@@ -141,12 +141,15 @@ std::string harm_text(const RepairReport& report, bool is_done) {
       losses.push_back(std::move(amount));
     }
   }
+  const bool has_amount = !losses.empty();
   for (std::string& loss : phrases_for(report, k_uncounted_losses)) {
     losses.push_back(std::move(loss));
   }
   const std::vector<std::string> doubts = phrases_for(report, k_doubts);
   if (losses.empty() && doubts.empty() && report.harm() >= Harm::lost) {
     losses.emplace_back("an unknown amount");
+  } else if (!losses.empty() && !doubts.empty() && !has_amount) {
+    losses.emplace_back("possibly its last records");
   }
   std::string out = is_done ? "Nothing was lost." : "The repair loses nothing.";
   if (!losses.empty()) {

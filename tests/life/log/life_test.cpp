@@ -200,6 +200,10 @@ TEST(RareLogLife, AnOddFirstSeqDoesNotCountTheHoleAfterIt) {
   run_life(log_life_plan(), 85000279, "zeroed sector", true);
 }
 
+TEST(RareLogLife, TheLastLineOfARepairDoubtsTheEndBesideAnotherLoss) {
+  run_life(log_life_plan(), 86000159, "repair by fill", true);
+}
+
 TEST(RareLogLife, ACutIsNotAdvisedWhereItIsRefused) { run_life(log_life_plan(), 319, "damage"); }
 
 }  // namespace

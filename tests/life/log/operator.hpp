@@ -291,7 +291,10 @@ class LogOperator {
         }) != 0) {
       life_.note("records filled");
     }
-    VARVE_RULE(loss_is_told, lost.empty() || announced.says("the new log lacks"), announced.text());
+    VARVE_RULE(loss_is_told,
+               lost.empty() || announced.says("the new log lacks") ||
+                   announced.says("possibly its last records"),
+               announced.text());
     VARVE_RULE(repair_works, !is_covered_by_copy || lost.empty(),
                "a backup has the lost records\n" + done.text());
     for (const auto& [number, payload] : old.records) {

@@ -206,16 +206,26 @@ Flow<> Recorder::accept(History history) {
 }
 
 Result<bool> Recorder::ends_in_download() {
-  if (!position_.has_rows() || position_.note().live_after_seq || options_.began_live ||
-      was_quiet()) {
+  if (!position_.has_rows() || position_.note().live_after_seq || was_quiet()) {
     return false;
+  }
+  const auto signs_from = [this](const Predicate& from) -> Result<DownloadSigns> {
+    DownloadSigns signs;
+    VARVE_TRY(
+        archive_.read(from, [&](std::span<const jss::Event> rows) { return signs.add(rows); }));
+    return signs;
+  };
+  // The caller may have lost its own note too, so the first rows must agree with it.
+  if (options_.began_live) {
+    VARVE_ASSIGN(const DownloadSigns start, signs_from({}));
+    if (!start.is_download()) {
+      return false;
+    }
   }
   Predicate recent;
   recent.since_us = position_.complete_us() - k_max_download_us;
-  DownloadSigns signs;
-  VARVE_TRY(
-      archive_.read(recent, [&](std::span<const jss::Event> rows) { return signs.add(rows); }));
-  return signs.may_be_download();
+  VARVE_ASSIGN(const DownloadSigns end, signs_from(recent));
+  return end.may_be_download();
 }
 
 // A silence may also be a stall. It is the live end if the host replays the last handled event, and

@@ -105,6 +105,30 @@ class FillOfEntries : public ::testing::Test {
     return done(done(source)->salvage(request, findings));
   }
 
+  // Writes the type descriptors again, as a consolidation does, so that no backup has their page.
+  void move_types() {
+    const auto store = done(kladde::Store::open(disk, k_path));
+    const std::uint32_t id = store->roots().schema_table;
+    base::Bytes types(store->size(id));
+    done(store->read(id, 0, types));
+    kladde::Transaction change;
+    change.write(id, 0, types);
+    done(store->commit(change));
+    done(store->flush());
+  }
+
+  // One report for each page that has type descriptors, whether or not they are current.
+  std::vector<SalvageReport> salvage_without_types() {
+    const base::Bytes intact = done(disk.get(k_path));
+    std::vector<SalvageReport> reports;
+    for (std::uint64_t page = 2; page < intact.size() / k_page_bytes; ++page) {
+      if (base::as_text(intact).substr(page * k_page_bytes, k_page_bytes).contains("Larder")) {
+        reports.push_back(salvage_without_page(intact, page));
+      }
+    }
+    return reports;
+  }
+
   static std::uint64_t count_of(const SalvageReport& report, std::string_view code) {
     const auto found = std::ranges::find(report.consequences, code, &Consequence::code);
     return found != report.consequences.end() ? found->count : 0;
@@ -150,6 +174,43 @@ TEST_F(FillOfEntries, NoneThatIsUnchangedSinceTheBackupIsLostAndNoneIsInvented) 
     done(disk.put(k_path, intact));
   }
   EXPECT_GT(taken, 100U);
+}
+
+TEST_F(FillOfEntries, LostTypesComeFromTheBackupSoNewerEntriesSurvive) {
+  run_program(400);
+  done(disk.put("/copy", done(disk.get(k_path))));
+  run_program(40);
+  move_types();
+  run_program(1);
+  const LarderEntries newest = entries_of(value_at(k_path));
+  int supplied = 0;
+  for (const SalvageReport& report : salvage_without_types()) {
+    ASSERT_EQ(count_of(report, "document_unusable"), 0U);
+    const LarderEntries entries = entries_of(value_at(report.target));
+    EXPECT_TRUE(std::ranges::includes(newest, entries));
+    EXPECT_EQ(entries.size() + count_of(report, "entries_lost"), newest.size());
+    supplied += report.detail.find("taken_from") != nullptr ? 1 : 0;
+  }
+  EXPECT_GT(supplied, 0);
+}
+
+// The types have one fingerprint and one size, but the older version would repeat the step.
+TEST_F(FillOfEntries, NoTypesComeFromBeforeAMigration) {
+  using Document = kladde::Document<Larder>;
+  done(done(Document::open_evolving(disk, k_path)).close());
+  run_program(400);
+  done(disk.put("/copy", done(disk.get(k_path))));
+  const auto versions = kladde::Migrations<Larder>().then<Larder>([](Larder value) {
+    ++value.counts[0];
+    return value;
+  });
+  done(done(Document::open_evolving(disk, k_path, versions)).close());
+  run_program(1);
+  std::uint64_t unusable = 0;
+  for (const SalvageReport& report : salvage_without_types()) {
+    unusable += count_of(report, "document_unusable");
+  }
+  EXPECT_EQ(unusable, 1U);
 }
 
 TEST_F(FillOfEntries, NoneComesFromAnotherHistory) {

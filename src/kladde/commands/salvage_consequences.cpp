@@ -78,7 +78,7 @@ void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, 
           ", which undoes any later change to them; a deleted one may return in place of a newer "
           "one",
       Json::Array(damage.from_backup.begin(), damage.from_backup.end()));
-  if (!damage.from_backup.empty()) {
+  if (!damage.from_backup.empty() || damage.has_types_from_backup) {
     report.detail.set("taken_from", damage.backup);
   }
   const std::uint64_t more = other - std::min(other, damage.entries);

@@ -12,6 +12,7 @@
 
 #include "base/assert.hpp"
 #include "kladde/codec/codec.hpp"
+#include "kladde/codec/record_count.hpp"
 
 namespace varve::kladde {
 
@@ -321,6 +322,34 @@ bool share_an_entry(const ValueDamage& own, const ValueDamage& saved) {
   });
 }
 
+// A migration or a purge begins a new file at a later epoch.
+std::uint64_t first_epoch_of(const World& world) {
+  return decode_record_count(world.slots.slot[world.slot], world.slots.bytes[world.slot])
+      .since_epoch;
+}
+
+// Examines the value again with the backup's type descriptors, unless the lost ones may have
+// differed. The fingerprint does not cover the version, and an older version would make a program
+// repeat a migration. Within one file a version can only be added, which changes the table's size.
+Result<bool> take_saved_types(const DocumentBytes& own, const DocumentBytes& saved,
+                              std::uint64_t max_memory_bytes, ValueDamage& damage) {
+  const Id id = own.world.header.schema_table;
+  if (first_epoch_of(own.world) != first_epoch_of(saved.world) ||
+      id != saved.world.header.schema_table || own.state.size(id) != saved.state.size(id)) {
+    return false;
+  }
+  VARVE_ASSIGN(const HoledBytes now, read_with_holes(own.pages, own.world, own.state, id));
+  VARVE_ASSIGN(const HoledBytes then, read_with_holes(saved.pages, saved.world, saved.state, id));
+  if (!fits_surviving_bytes(now, 0, then.bytes)) {
+    return false;
+  }
+  VARVE_ASSIGN(damage, find_value_damage(own.pages, own.world, own.state, max_memory_bytes,
+                                         Digests::with_parts, &then));
+  damage.repair.write(id, 0, then.bytes);
+  damage.has_types_from_backup = true;
+  return true;
+}
+
 // False if the backup is of no use. `damage` is changed only after all of the backup has been read.
 Result<bool> graft_from(io::FileSystem& files, const std::string& path, const SalvageSource& source,
                         const DocumentBytes& own, ValueDamage& damage) {
@@ -361,6 +390,12 @@ Result<bool> graft_from(io::FileSystem& files, const std::string& path, const Sa
     return false;
   }
   const DocumentBytes saved{pages, world, state};
+  if (damage.lost_types) {
+    VARVE_ASSIGN(const bool has_types, take_saved_types(own, saved, load.max_memory_bytes, damage));
+    if (!has_types) {
+      return false;
+    }
+  }
   VARVE_TRY(ValueGraft(own, saved, *value, damage).run());
   return true;
 }
@@ -371,7 +406,7 @@ Result<void> take_values_from_backup(io::FileSystem& files, std::span<const std:
                                      const SalvageSource& source, const DocumentBytes& own,
                                      ValueDamage& damage) {
   // Without all of the address table, an id or a size says nothing.
-  if (!source.taken.table_whole || damage.values.empty()) {
+  if (!source.taken.table_whole || (damage.values.empty() && !damage.lost_types)) {
     return {};
   }
   for (const std::string& backup : backups) {

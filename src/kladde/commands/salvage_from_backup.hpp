@@ -2,7 +2,8 @@
 // Takes a document's damaged entries, elements and fields from a backup. A flush rewrites old bytes
 // together with new ones, so the backup often has them although it lacks the damaged page.
 //
-//   1. Walk both values, and pair the containers that have the same path and id.
+//   1. Walk both values, and pair the containers that have the same path and id. Lost type
+//      descriptors come from the backup too, if it shares a page with the store.
 //   2. A part of the backup's container is a candidate if the store may still have had it: each
 //      allocation below it exists with the same size, has no other owner, and differs only in
 //      lost bytes; and no intact entry has its key.

@@ -43,9 +43,9 @@ class DamageWalk {
         wants_digests_(digests != Digests::no),
         wants_parts_(digests == Digests::with_parts) {}
 
-  Result<ValueDamage> run() {
+  Result<ValueDamage> run(const HoledBytes* saved_types) {
     const Header& header = world_.header;
-    const HoledBytes schema = read(header.schema_table);
+    const HoledBytes schema = saved_types != nullptr ? *saved_types : read(header.schema_table);
     auto table = decode_type_table(schema.bytes);
     if (schema.bytes.empty() || schema.bytes[0] == std::byte{0} || !schema.lost.empty()) {
       out_.needs_backup = "its type descriptors are lost";
@@ -482,8 +482,9 @@ Result<HoledBytes> read_with_holes(CheckedPages& pages, const World& world, cons
 }
 
 Result<ValueDamage> find_value_damage(CheckedPages& pages, const World& world, const State& state,
-                                      std::uint64_t max_memory_bytes, Digests digests) {
-  return DamageWalk(pages, world, state, max_memory_bytes, digests).run();
+                                      std::uint64_t max_memory_bytes, Digests digests,
+                                      const HoledBytes* saved_types) {
+  return DamageWalk(pages, world, state, max_memory_bytes, digests).run(saved_types);
 }
 
 Result<ValueDamage> examine_world_value(const io::File& file, const World& world, LoadRequest load,

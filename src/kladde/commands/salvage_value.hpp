@@ -71,6 +71,7 @@ struct ValueDamage {
   std::string backup;
   Transaction repair;
   bool lost_types = false;
+  bool has_types_from_backup = false;
   bool examined = false;               // the types are intact and understood
   const char* needs_backup = nullptr;  // the reason, if the value cannot be examined
 };
@@ -89,9 +90,11 @@ Result<HoledBytes> read_with_holes(CheckedPages& pages, const World& world, cons
                                    Id id);
 
 // Finds nothing in a file whose types are intact but not understood. Errors are those of reading,
-// and ErrorCode::limit for a container above `max_memory_bytes`.
+// and ErrorCode::limit for a container above `max_memory_bytes`. `saved_types` stands in for the
+// schema table.
 Result<ValueDamage> find_value_damage(CheckedPages& pages, const World& world, const State& state,
-                                      std::uint64_t max_memory_bytes, Digests digests);
+                                      std::uint64_t max_memory_bytes, Digests digests,
+                                      const HoledBytes* saved_types = nullptr);
 // The same for a world of `file`, after its journal.
 Result<ValueDamage> examine_world_value(const io::File& file, const World& world, LoadRequest load,
                                         Digests digests);

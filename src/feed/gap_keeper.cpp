@@ -40,11 +40,9 @@ bool takes_fetched_rows(const model::LogGap& gap, const jss::RecordNote& recorde
          });
 }
 
-// A note that was lost begins again at a later row, and says nothing of the earlier ones.
 bool may_take_listed_rows(const model::LogGap& gap, const jss::RecordNote& recorded) {
   return gap.origin == model::GapOrigin::own_loss &&
-         (gap.first <= recorded.history_seq || recorded.ranges.empty() ||
-          gap.first < recorded.ranges.front().first_seq);
+         (gap.first <= recorded.history_seq || !recorded.reaches_back_to(gap.first.value_or(0)));
 }
 
 // Whether the first segments are gone, although neither retention nor a repair accounts for them.

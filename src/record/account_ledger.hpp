@@ -40,10 +40,7 @@ class AccountLedger {
   const RowMark& latest() const { return index_->latest; }
   // Whether a repeat of this row shows where a replay is.
   bool is_placed(std::uint64_t seq) const { return seq != 0 && !note_.is_unplaced(seq); }
-  // A note that was lost begins again at a later row.
-  bool is_noted(std::uint64_t seq) const {
-    return !note_.ranges.empty() && note_.ranges.front().first_seq <= seq;
-  }
+  bool is_noted(std::uint64_t seq) const { return note_.reaches_back_to(seq); }
 
  private:
   struct Index {

@@ -95,6 +95,10 @@ struct RecordNote {
   bool refetches_all() const {
     return refetch.contains(k_all_accounts) && !refetch_times.contains(k_all_accounts);
   }
+  // A note that was lost begins again at a later row, and says nothing of the earlier ones.
+  bool reaches_back_to(std::uint64_t seq) const {
+    return !ranges.empty() && ranges.front().first_seq <= seq;
+  }
   bool is_unplaced(std::uint64_t seq) const;
   // The seq of the last other row, given the archive's last seq; 0 if there is none.
   std::uint64_t last_placed(std::uint64_t last_seq) const;

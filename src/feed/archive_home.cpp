@@ -253,7 +253,12 @@ Result<void> ArchiveHome::settle() {
     VARVE_TRY(set_remains_aside(*directory_, now_us));  // those notes describe other rows
   }
   if (lock_) {
-    VARVE_TRY(set_orphaned_rewrites_aside(*directory_, now_us));
+    VARVE_ASSIGN(const auto orphans, set_orphaned_rewrites_aside(*directory_, now_us));
+    for (const std::string& name : orphans) {
+      options_.record.notify(path() + ": moved " + name + " to its folder " +
+                             std::string(k_damaged_folder) +
+                             ", because its compaction was interrupted and its segment is lost");
+    }
   }
   if (origin == ArchiveOrigin::note_lost || origin == ArchiveOrigin::taken_over) {
     VARVE_ASSIGN(note.settings, read_signs());

@@ -12,7 +12,6 @@
 #include "engine/replace/swap_note.hpp"
 #include "engine/tree_walk.hpp"
 #include "io/access.hpp"
-#include "jss/codec/names.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/server_directory.hpp"
 
@@ -48,12 +47,15 @@ bool describes_old_rows(const std::string& name) {
          !name.starts_with("varve-feed.") && name != k_damaged_folder;
 }
 
-Result<void> move_aside(io::Directory& archive, std::int64_t now_us,
-                        const std::function<bool(const std::string& name)>& is_wanted) {
+// Returns the names that it has moved.
+Result<std::vector<std::string>> move_aside(
+    io::Directory& archive, std::int64_t now_us,
+    const std::function<bool(const std::string& name)>& is_wanted) {
   VARVE_ASSIGN(auto entries, archive.list());
   std::erase_if(entries, [&](const auto& entry) { return !is_wanted(entry.name); });
+  std::vector<std::string> moved;
   if (entries.empty()) {
-    return {};
+    return moved;
   }
   // The segments go first, because their absence makes the next run finish this work.
   std::ranges::sort(entries, {}, &io::DirectoryEntry::name);
@@ -63,8 +65,9 @@ Result<void> move_aside(io::Directory& archive, std::int64_t now_us,
     VARVE_TRY(archive.rename(entry.name, *remains, entry.name));
     VARVE_TRY(remains->sync());
     VARVE_TRY(archive.sync());
+    moved.push_back(entry.name);
   }
-  return {};
+  return moved;
 }
 
 }  // namespace
@@ -91,15 +94,14 @@ Result<void> clear_up_repair(io::FileSystem& files, const std::string& archive,
 }
 
 Result<void> set_remains_aside(io::Directory& archive, std::int64_t now_us) {
-  return move_aside(archive, now_us, describes_old_rows);
+  VARVE_TRY(move_aside(archive, now_us, describes_old_rows));
+  return {};
 }
 
-Result<void> set_orphaned_rewrites_aside(io::Directory& archive, std::int64_t now_us) {
+Result<std::vector<std::string>> set_orphaned_rewrites_aside(io::Directory& archive,
+                                                             std::int64_t now_us) {
   return move_aside(archive, now_us, [&](const std::string& name) {
-    if (!jss::is_temporary_name(name) || archive.identity_of(name.substr(0, name.rfind('.')))) {
-      return false;
-    }
-    return !jss::remove_leftover(archive, name, /*dry_run=*/true).value_or(true);
+    return jss::is_only_copy(archive, name).value_or(false);
   });
 }
 

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "varve/file_system.hpp"
 
@@ -24,8 +25,9 @@ Result<void> clear_up_repair(io::FileSystem& files, const std::string& archive,
 Result<void> set_remains_aside(io::Directory& archive, std::int64_t now_us);
 
 // Likewise the output of an interrupted compaction whose segment is lost. A writer keeps such a
-// file, and cannot create the segment of that name.
-Result<void> set_orphaned_rewrites_aside(io::Directory& archive, std::int64_t now_us);
+// file, and cannot create the segment of that name. Returns the names of the files.
+Result<std::vector<std::string>> set_orphaned_rewrites_aside(io::Directory& archive,
+                                                             std::int64_t now_us);
 
 // Removes what was put into that folder before this time. Best effort.
 void expire_damaged_bytes(io::Directory& archive, std::int64_t before_us);

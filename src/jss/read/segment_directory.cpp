@@ -22,26 +22,6 @@ bool is_absent(const Error& error) {
   return error.system_errno == ENOENT || error.system_errno == ENOTDIR;
 }
 
-// A rewrite never removes its original, so such a file was left by another program.
-Result<bool> is_only_copy(const io::Directory& directory, const std::string& name) {
-  if (!is_temporary_name(name)) {
-    return false;
-  }
-  const auto original = directory.identity_of(name.substr(0, name.rfind(k_temporary_suffix)));
-  if (original || !is_absent(original.error())) {
-    VARVE_TRY(original);
-    return false;
-  }
-  VARVE_ASSIGN(const io::FileIdentity identity, directory.identity_of(name));
-  if (identity.size_bytes <= k_header_bytes) {
-    return false;  // a new segment has no row yet, whether or not the disk can read it
-  }
-  VARVE_ASSIGN(auto file, directory.open_file(name, io::OpenMode::read));
-  VARVE_ASSIGN(const auto segment, SegmentFile::adopt(std::move(file), name));
-  VARVE_ASSIGN(const SegmentHead head, read_head(*segment));
-  return head.state == SegmentState::sealed;
-}
-
 }  // namespace
 
 bool has_segments_below(const std::vector<io::DirectoryEntry>& entries) {
@@ -158,6 +138,26 @@ Result<std::unique_ptr<io::File>> open_to_lock(const io::Directory& directory,
                                                std::string_view name) {
   auto file = directory.open_file(name, io::OpenMode::read_write);
   return file ? std::move(file) : directory.open_file(name, io::OpenMode::read);
+}
+
+// A rewrite never removes its original, so such a file was left by another program.
+Result<bool> is_only_copy(const io::Directory& directory, const std::string& name) {
+  if (!is_temporary_name(name)) {
+    return false;
+  }
+  const auto original = directory.identity_of(name.substr(0, name.rfind(k_temporary_suffix)));
+  if (original || !is_absent(original.error())) {
+    VARVE_TRY(original);
+    return false;
+  }
+  VARVE_ASSIGN(const io::FileIdentity identity, directory.identity_of(name));
+  if (identity.size_bytes <= k_header_bytes) {
+    return false;  // a new segment has no row yet, whether or not the disk can read it
+  }
+  VARVE_ASSIGN(auto file, directory.open_file(name, io::OpenMode::read));
+  VARVE_ASSIGN(const auto segment, SegmentFile::adopt(std::move(file), name));
+  VARVE_ASSIGN(const SegmentHead head, read_head(*segment));
+  return head.state == SegmentState::sealed;
 }
 
 Result<bool> remove_leftover(io::Directory& directory, const std::string& name, bool dry_run) {

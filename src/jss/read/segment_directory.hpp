@@ -74,6 +74,9 @@ Result<bool> is_named(const io::Directory& directory, std::string_view name, con
 Result<std::unique_ptr<io::File>> open_to_lock(const io::Directory& directory,
                                                std::string_view name);
 
+// Whether `name` is a sealed segment under a temporary name, and the segment itself is missing.
+Result<bool> is_only_copy(const io::Directory& directory, const std::string& name);
+
 // Removes a file that an interrupted creation left under a temporary name; with `dry_run` only
 // looks. False if there is none, whoever makes it is alive, or it is the only copy of a sealed
 // segment.

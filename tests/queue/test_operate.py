@@ -91,7 +91,7 @@ class Operate(Served):
         listed = self.job("list", "--held", "--json")
         self.assertEqual({json.loads(line)["job_id"] for line in listed.splitlines()}, set(ids[:3]))
         self.server = self.serve()
-        self.await_log("a salvage has held 3 jobs")
+        self.await_log(f"a salvage has held 3 jobs; see `varve job list {self.store} --held`")
         self.assertEqual(self.job("list", "--held", "--json"), listed)
         self.assertIn("by a salvage", self.job("show", ids[0]))
         worker, later = Peer(self, 4, ["w"]), self.job("add", "--worker", "w").strip()

@@ -344,7 +344,7 @@ std::optional<std::uint64_t> ordinal_at(const StoreMap& map, LogPlace place) {
 }
 
 void tell_next_record(Error& damage, std::uint64_t number) {
-  damage.message += fmt::format("; the log continues at record {}", number);
+  damage.message += fmt::format("; see `varve repair`; the log continues at record {}", number);
 }
 
 std::unexpected<Error> number_dropped(std::uint64_t number, std::uint64_t first,

@@ -64,7 +64,7 @@ constexpr Phrase k_uncounted_losses[] = {
     {"settings_lost", "its policies"},
     {"retention_lost", "its retention"},
     {"consumer_rewound", "a consumer's place"},
-    {"numbers_change", "the records' numbers"},
+    {"numbers_change", "the old numbering of its records"},
     {"repair_completed", "whatever the interrupted repair announced, if anything"},
 };
 

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/shell_word.hpp"
 #include "base/text_coding.hpp"
 #include "io/disk_reserve.hpp"
 #include "model/consequences.hpp"
@@ -57,7 +58,8 @@ JobProtocol::JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string st
   if (held != 0) {
     notes_.push_back("a salvage has held " +
                      model::count_of(static_cast<std::uint64_t>(held), "job") +
-                     "; see `varve job list STORE --held` and `varve job release`");
+                     "; see `varve job list " + base::shell_word(engine.writer().owner().path()) +
+                     " --held` and `varve job release`");
   }
 }
 

@@ -311,9 +311,10 @@ std::string carried_options(const Session& session, const Command& verb) {
 }
 
 std::string fill_advice(const Session& session) {
-  return advice_lines(session,
-                      "If you have a backup or another copy, add --fill-from COPY to the salvage. "
-                      "It takes the lost bytes from there, and keeps everything newer.");
+  return advice_lines(
+      session,
+      "If you have a backup or another copy, give `varve salvage` --fill-from COPY. "
+      "It takes the lost bytes from there, and keeps everything newer.");
 }
 
 std::string shell_word(const std::string& text) {

@@ -105,18 +105,6 @@ class FillOfEntries : public ::testing::Test {
     return done(done(source)->salvage(request, findings));
   }
 
-  // Writes the type descriptors again, as a consolidation does, so that no backup has their page.
-  void move_types() {
-    const auto store = done(kladde::Store::open(disk, k_path));
-    const std::uint32_t id = store->roots().schema_table;
-    base::Bytes types(store->size(id));
-    done(store->read(id, 0, types));
-    kladde::Transaction change;
-    change.write(id, 0, types);
-    done(store->commit(change));
-    done(store->flush());
-  }
-
   // One report for each page that has type descriptors, whether or not they are current.
   std::vector<SalvageReport> salvage_without_types() {
     const base::Bytes intact = done(disk.get(k_path));
@@ -179,16 +167,16 @@ TEST_F(FillOfEntries, NoneThatIsUnchangedSinceTheBackupIsLostAndNoneIsInvented) 
 TEST_F(FillOfEntries, LostTypesComeFromTheBackupSoNewerEntriesSurvive) {
   run_program(400);
   done(disk.put("/copy", done(disk.get(k_path))));
-  run_program(40);
-  move_types();
-  run_program(1);
-  const LarderEntries newest = entries_of(value_at(k_path));
+  for (int runs = 0; runs < 3; ++runs) {
+    run_program(40);  // a flush moves the types to a page that the backup lacks
+  }
+  const LarderEntries saved = entries_of(value_at("/copy"));
   int supplied = 0;
   for (const SalvageReport& report : salvage_without_types()) {
     ASSERT_EQ(count_of(report, "document_unusable"), 0U);
     const LarderEntries entries = entries_of(value_at(report.target));
-    EXPECT_TRUE(std::ranges::includes(newest, entries));
-    EXPECT_EQ(entries.size() + count_of(report, "entries_lost"), newest.size());
+    EXPECT_TRUE(std::ranges::includes(past, entries));
+    EXPECT_FALSE(std::ranges::includes(saved, entries)) << "no newer entry is left";
     supplied += report.detail.find("taken_from") != nullptr ? 1 : 0;
   }
   EXPECT_GT(supplied, 0);

@@ -283,9 +283,17 @@ class ValueGraft {
 
 enum class PageKinship : std::uint8_t { unknown, shared, conflicting };
 
-// Two histories give a page the same epoch and other contents.
+// Two histories give a header or a page the same epoch and other contents.
 Result<PageKinship> compare_pages(const io::File& own, const World& world, const io::File& saved,
                                   const World& saved_world) {
+  for (unsigned slot = 0; slot < k_slot_count; ++slot) {
+    const Slot& now = world.slots.slot[slot];
+    const Slot& then = saved_world.slots.slot[slot];
+    if (now.valid() && then.valid() && now.header.epoch == then.header.epoch &&
+        now.stored_crc != then.stored_crc) {
+      return PageKinship::conflicting;
+    }
+  }
   // Every new document of a type begins with the same flush.
   constexpr std::uint64_t k_first_epoch = 1;
   PageKinship out = PageKinship::unknown;

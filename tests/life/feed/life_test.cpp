@@ -234,7 +234,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     }
   }
 
-  // Only events that damage has taken from within the archive count.
+  // Once the archive lists a gap, any row that is out of time order may have been recorded again.
   void note_rewound_rows() {
     if (options_.record.history ||
         !disk.identity_of(std::string(k_feed_archive) + "/varve-gaps.jsonl")) {

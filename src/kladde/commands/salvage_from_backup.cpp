@@ -330,7 +330,7 @@ bool share_an_entry(const ValueDamage& own, const ValueDamage& saved) {
   });
 }
 
-// A migration or a purge begins a new file at a later epoch.
+// It changes with a migration, a purge, or a flush by another engine.
 std::uint64_t first_epoch_of(const World& world) {
   return decode_record_count(world.slots.slot[world.slot], world.slots.bytes[world.slot])
       .since_epoch;
@@ -339,6 +339,7 @@ std::uint64_t first_epoch_of(const World& world) {
 // Examines the value again with the backup's type descriptors, unless the lost ones may have
 // differed. The fingerprint does not cover the version, and an older version would make a program
 // repeat a migration. Within one file a version can only be added, which changes the table's size.
+// A type that migrate() has only renamed may get its old name back.
 Result<bool> take_saved_types(const DocumentBytes& own, const DocumentBytes& saved,
                               std::uint64_t max_memory_bytes, ValueDamage& damage) {
   const Id id = own.world.header.schema_table;
@@ -346,9 +347,9 @@ Result<bool> take_saved_types(const DocumentBytes& own, const DocumentBytes& sav
       id != saved.world.header.schema_table || own.state.size(id) != saved.state.size(id)) {
     return false;
   }
-  VARVE_ASSIGN(const HoledBytes now, read_with_holes(own.pages, own.world, own.state, id));
+  VARVE_ASSIGN(const HoledBytes remains, read_with_holes(own.pages, own.world, own.state, id));
   VARVE_ASSIGN(const HoledBytes then, read_with_holes(saved.pages, saved.world, saved.state, id));
-  if (!fits_surviving_bytes(now, 0, then.bytes)) {
+  if (!fits_surviving_bytes(remains, 0, then.bytes)) {
     return false;
   }
   VARVE_ASSIGN(damage, find_value_damage(own.pages, own.world, own.state, max_memory_bytes,

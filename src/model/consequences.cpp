@@ -92,9 +92,11 @@ std::vector<Consequence> restore_consequences(const Format& format, io::FileSyst
   if (replaced.empty()) {
     return {};
   }
+  const bool is_document = format.descriptor().entries.empty();
   return {{"newer_changes_lost", Harm::lost, Bound::at_least, 0,
-           "whatever was written after the backup stays only in the original, and "
-           "new records will take its numbers"}};
+           std::string("whatever was written after the backup stays only in the original, and ") +
+               (is_document ? "the program will repeat any later migration"
+                            : "new records will take its numbers")}};
 }
 
 std::string count_of(std::uint64_t count, std::string_view one, std::string_view many) {

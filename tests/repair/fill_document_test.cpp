@@ -7,6 +7,7 @@
 
 #include "tests/repair/fill_stores.hpp"
 #include "varve/kladde_document.hpp"
+#include "varve/repair.hpp"
 
 namespace varve::test {
 namespace {
@@ -90,6 +91,24 @@ class FillOfEntries : public ::testing::Test {
     done(document.close());
   }
 
+  void store_first_version() {
+    done(done(kladde::Document<Larder>::open_evolving(disk, k_path)).close());
+  }
+
+  // Opens the file at a second version of the same type. Returns how often the step ran.
+  int migrate(const std::string& path = k_path) {
+    int runs = 0;
+    const auto versions = kladde::Migrations<Larder>().then<Larder>([&runs](Larder value) {
+      ++runs;
+      for (auto& [key, count] : value.counts) {
+        count *= 100;
+      }
+      return value;
+    });
+    done(done(kladde::Document<Larder>::open_evolving(disk, path, versions)).close());
+    return runs;
+  }
+
   Larder value_at(const std::string& path) {
     return done(done(kladde::Document<Larder>::open(disk, path, {.read_only = true})).root().get());
   }
@@ -120,6 +139,10 @@ class FillOfEntries : public ::testing::Test {
   static std::uint64_t count_of(const SalvageReport& report, std::string_view code) {
     const auto found = std::ranges::find(report.consequences, code, &Consequence::code);
     return found != report.consequences.end() ? found->count : 0;
+  }
+
+  static bool is_unusable(const SalvageReport& report) {
+    return count_of(report, "document_unusable") != 0;
   }
 
   io::FixedEnvironment environment{1'704'067'200'000'000'000, 1'000'000};
@@ -165,6 +188,7 @@ TEST_F(FillOfEntries, NoneThatIsUnchangedSinceTheBackupIsLostAndNoneIsInvented) 
 }
 
 TEST_F(FillOfEntries, LostTypesComeFromTheBackupSoNewerEntriesSurvive) {
+  migrate();
   run_program(400);
   done(disk.put("/copy", done(disk.get(k_path))));
   for (int runs = 0; runs < 3; ++runs) {
@@ -177,6 +201,7 @@ TEST_F(FillOfEntries, LostTypesComeFromTheBackupSoNewerEntriesSurvive) {
     const LarderEntries entries = entries_of(value_at(report.target));
     EXPECT_TRUE(std::ranges::includes(past, entries));
     EXPECT_FALSE(std::ranges::includes(saved, entries)) << "no newer entry is left";
+    EXPECT_EQ(migrate(report.target), 0) << "the version is lost";
     supplied += report.detail.find("taken_from") != nullptr ? 1 : 0;
   }
   EXPECT_GT(supplied, 0);
@@ -184,21 +209,47 @@ TEST_F(FillOfEntries, LostTypesComeFromTheBackupSoNewerEntriesSurvive) {
 
 // The types have one fingerprint and one size, but the older version would repeat the step.
 TEST_F(FillOfEntries, NoTypesComeFromBeforeAMigration) {
-  using Document = kladde::Document<Larder>;
-  done(done(Document::open_evolving(disk, k_path)).close());
+  store_first_version();
   run_program(400);
   done(disk.put("/copy", done(disk.get(k_path))));
-  const auto versions = kladde::Migrations<Larder>().then<Larder>([](Larder value) {
-    ++value.counts[0];
-    return value;
-  });
-  done(done(Document::open_evolving(disk, k_path, versions)).close());
+  ASSERT_EQ(migrate(), 1);
   run_program(1);
-  std::uint64_t unusable = 0;
-  for (const SalvageReport& report : salvage_without_types()) {
-    unusable += count_of(report, "document_unusable");
+  EXPECT_TRUE(std::ranges::any_of(salvage_without_types(), is_unusable));
+}
+
+TEST_F(FillOfEntries, NoTypesComeFromBeforeTheFirstVersion) {
+  run_program(400);
+  done(disk.put("/copy", done(disk.get(k_path))));
+  store_first_version();
+  for (int runs = 0; runs < 3; ++runs) {
+    run_program(40);
   }
-  EXPECT_EQ(unusable, 1U);
+  EXPECT_TRUE(std::ranges::any_of(salvage_without_types(), is_unusable));
+}
+
+TEST_F(FillOfEntries, ARepairNamesABackupFromBeforeAMigrationThatHasItsLostEntries) {
+  store_first_version();
+  run_program(900);
+  WriteRequest writing;
+  writing.environment = &environment;
+  done(disk.add_directory("/backups"));
+  done(find_format("kladde")->backup(disk, k_path, "/backups/larder-1", writing));
+  ASSERT_EQ(migrate(), 1);
+  const base::Bytes intact = done(disk.get(k_path));
+  int salvages = 0;
+  for (std::uint64_t page = 2; page < intact.size() / k_page_bytes; ++page) {
+    done(disk.put(k_path, intact));
+    done(disk.rot(k_path, page * k_page_bytes, base::Bytes(k_page_bytes)));
+    RepairRequest request{
+        .backups = "/backups", .files = &disk, .environment = &environment, .threads = 1};
+    request.dry_run = true;
+    const RepairReport plan = done(repair(k_path, request));
+    if (plan.method == RepairMethod::salvage && plan.harm() == Consequence::Harm::lost) {
+      ++salvages;
+      EXPECT_THAT(to_json(plan).text(), ::testing::HasSubstr("varve restore /backups/")) << page;
+    }
+  }
+  EXPECT_GT(salvages, 0);
 }
 
 TEST_F(FillOfEntries, NoneComesFromAnotherHistory) {

@@ -124,6 +124,7 @@ std::string amount_lost(const RepairReport& report, const CountedNoun& noun) {
   }
   if (count == 0) {
     const bool may_be_none =
+        noun.codes == "changes_undone" ||
         std::ranges::count(report.consequences, "loss_unproven", &Consequence::code) != 0;
     return bound == Bound::at_least
                ? fmt::format("an unknown number of {}{}", noun.many, may_be_none ? ", if any" : "")

@@ -348,12 +348,33 @@ class WaySearch {
       });
       adopt_salvage(store_, plan_, ways, completer != ways.all().end() ? *completer : way);
       const auto checked = check_salvage();
+      if (checked && backup != store_.backups.end()) {
+        mention_entries_in(*backup, ways.all().back());
+      }
       if (checked || !shows_broken_store(checked.error())) {
         return checked;
       }
       obstacle_ = checked.error();
       ways.rule_out(choice.index);
     }
+  }
+
+  // What a migration has changed counts against a restore, although the program would repeat it.
+  // Only the user can tell that from later writes.
+  void mention_entries_in(const StoreBackup& backup, const RepairWay& restore) {
+    const auto regained =
+        std::ranges::find(restore.consequences, model::k_restore_regains, &Consequence::code);
+    if (regained == restore.consequences.end() || regained->count == 0 ||
+        !plan_.report.backups_used.empty() || !backup.is_of_this_path) {
+      return;
+    }
+    plan_.passed_over.push_back(
+        {"backups_unused", Harm::none, Bound::exact, 1,
+         fmt::format("a backup has up to {} that this repair loses, but a restore would undo later "
+                     "changes; if those were only a migration, which the program repeats, see "
+                     "`varve restore {} -o COPY`",
+                     model::count_of(regained->count, "entry", "entries"),
+                     base::shell_word(backup.path))});
   }
 
   // A way that states no loss must also pass the comparison that a clean store gets.

@@ -157,10 +157,13 @@ void GapKeeper::read_gaps_if_changed() {
   }
   list_version_ = version;
   const base::MutexLock lock(mutex_);
-  gaps_ = *std::move(open);
-  // The reading may have begun before an order closed them.
-  std::erase_if(gaps_,
-                [&closed = closed_gaps_](const OpenGap& gap) { return closed.contains(gap.key); });
+  gaps_.clear();
+  for (OpenGap& gap : *open) {
+    // The reading may have begun before an order closed it.
+    if (!closed_gaps_.contains(gap.key)) {
+      gaps_.push_back(std::move(gap));
+    }
+  }
   count_open_gaps();
 }
 

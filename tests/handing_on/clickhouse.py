@@ -192,8 +192,7 @@ def check_cluster(varve, servers, store, wanted):
 def main():
     binary = shutil.which("clickhouse-server", path=os.environ["PATH"] + ":/usr/sbin")
     if binary is None:
-        print("skipped: loading ClickHouse needs clickhouse-server to be tested")
-        return
+        sys.exit("this test needs clickhouse-server; run scripts/packages clickhouse")
     varve = os.path.realpath(sys.argv[1])
     scratch = pathlib.Path(tempfile.mkdtemp())
     servers = []

@@ -94,8 +94,8 @@ def main():
     wanted = "dpkg-deb", "dpkg-shlibdeps", "file", "man"
     missing = [tool for tool in wanted if not shutil.which(tool)]
     if missing:
-        print(f"debian packages: skipped, no {', '.join(missing)} here")
-        return 0
+        print(f"debian packages: no {', '.join(missing)} here; run scripts/packages check")
+        return 69
     packages, again = (pack(build, scratch / name) for name in ("deb", "deb2"))
     with_duckdb = (build / "tools/lib/varve/libduckdb.so").exists()
     faults = list(wrong(packages, scratch / "root", with_duckdb))

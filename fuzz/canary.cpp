@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// A decoder with a planted fault, so that a fuzzer that finds nothing is noticed: scripts/fuzz-all
-// demands that this target fails. A table of 8 entries is read with an index that is compared
-// with 9.
+// A decoder with a planted fault, so that a fuzzer that finds nothing is noticed:
+// `scripts/fuzz --check` demands that this target fails. A table of 8 entries is read with an index
+// that is compared with 9.
 #include <cstddef>
 #include <cstdint>
 #include <memory>

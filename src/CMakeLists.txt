@@ -54,6 +54,7 @@ endfunction()
 varve_object_library(varve_objects ${varve_sources})
 varve_object_library(varve_cold_objects ${cold_sources})
 target_compile_options(varve_cold_objects PRIVATE "${varve_lightly_optimised}")
+varve_unoptimised_when_sanitized(varve_cold_objects)
 # In this order, because the linker keeps the first copy of each template.
 set(all_objects $<TARGET_OBJECTS:varve_objects> $<TARGET_OBJECTS:varve_cold_objects>)
 # Alone, so that their neighbours do not need CCTZ, SQLite and utf8proc.

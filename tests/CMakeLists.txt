@@ -57,7 +57,7 @@ function(varve_keep_threaded_tests list)
   set(${list} ${kept} PARENT_SCOPE)
 endfunction()
 
-# All that `scripts/race-check --quick` compiles besides the program: one file per kind of thread.
+# All that `scripts/checks/races --quick` compiles besides the program: one file per kind of thread.
 if(VARVE_THREADED_TESTS_ONLY AND TARGET varve_tool)
   varve_test_program(test_races
     base/pipeline_test.cpp io/group_commit_test.cpp store/row_stream_test.cpp
@@ -138,7 +138,7 @@ varve_test_on_mount(jss nfs "JssCrashes.*")
 varve_test_on_mount(store nfs "Init.*")
 varve_test_on_mount(store fuse "Init.*")
 
-# Each public header compiles alone. .ci/run builds this target.
+# Each public header compiles alone. The check tools:headers builds this target.
 file(GLOB public_headers CONFIGURE_DEPENDS RELATIVE "${PROJECT_SOURCE_DIR}/include"
      "${PROJECT_SOURCE_DIR}/include/varve/*.hpp")
 set(header_sources)

@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Runs parts with their needs, keeps their logs, and records their passes."""
+
+import dataclasses
+import datetime
+import os
+import pathlib
+import subprocess
+import time
+
+from baseline import ROOT
+
+from checks import changes, passes
+from checks.part import SHARED, Need, Part
+from checks.status import aligned
+
+LOGS = ROOT / "build/check-logs"
+# The end of a failed part's log is repeated, because often only the end of a long log is kept.
+TAIL_LINES = 16
+TAIL_COLUMNS = 300
+
+
+@dataclasses.dataclass
+class Outcome:
+    part: Part
+    failure: str = ""  # empty if the part passed
+    seconds: float = 0
+    processor_seconds: float = 0
+
+
+def log_of(part: Part) -> pathlib.Path:
+    return LOGS / f"{part.name.replace(':', '-')}.log"
+
+
+def is_as_committed(part: Part, commit: str) -> bool:
+    changed = changes.changed_since(commit)
+    return changed is not None and not any(map(part.covers, changed))
+
+
+class Runner:
+    """Several threads may run parts, as long as they do not start the same need at once."""
+
+    def __init__(self, records: bool) -> None:
+        self.records = records
+        self.outcomes: list[Outcome] = []
+        self.made: dict[Need, bool] = {}
+        self.environment = os.environ | {
+            "PYTHONDONTWRITEBYTECODE": "1",
+            "VARVE_ASSERTIONS": "1",
+            "VARVE_SHARED_DIR": str(SHARED),
+        }
+        LOGS.mkdir(parents=True, exist_ok=True)
+
+    def run(self, part: Part, shows: bool = True, niceness: int = 0) -> None:
+        """With `shows`, the part's output is printed as it comes."""
+        if shows:
+            print(f"\n=== {part.name}", flush=True)
+        commit = changes.head()
+        is_recorded = self.records and bool(part.paths) and is_as_committed(part, commit)
+        outcome = Outcome(part)
+        log_of(part).write_bytes(b"")
+        for need in part.needs:
+            if need not in self.made:
+                self.made[need] = self.execute(need.command, outcome, shows, niceness)
+            if not self.made[need]:
+                outcome.failure = f"FAILED: it needs `{need.command}`, which failed"
+                break
+        if not outcome.failure and not self.execute(part.command, outcome, shows, niceness):
+            outcome.failure = "FAILED"
+        self.outcomes.append(outcome)
+        if is_recorded and is_as_committed(part, commit):
+            today = datetime.date.today().isoformat()
+            passed = passes.Pass(commit, today, round(outcome.seconds))
+            # A failure at a commit withdraws an earlier pass, or the part could look current.
+            passes.write(part.name, None if outcome.failure else passed)
+        elif self.records and part.paths:
+            print(f"{part.name} is not recorded, because its files have uncommitted changes")
+
+    def execute(self, command: str, outcome: Outcome, shows: bool, niceness: int) -> bool:
+        """Writes to a file, because a pipe would wait for any server that a failed test leaves."""
+        began = time.monotonic()
+        with log_of(outcome.part).open("ab") as log:
+            start = log.tell() + 1
+            shell = ["nice", "-n", str(niceness), "bash", "-euo", "pipefail", "-c", command]
+            child = subprocess.Popen(
+                shell,
+                cwd=ROOT,
+                env=self.environment,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
+        follow = ["tail", "-f", "-s0.1", f"-c+{start}", f"--pid={child.pid}", log.name]
+        viewer = subprocess.Popen(follow) if shows else None
+        _, status, usage = os.wait4(child.pid, 0)
+        child.returncode = os.waitstatus_to_exitcode(status)
+        if viewer:
+            viewer.wait()
+        outcome.seconds += time.monotonic() - began
+        outcome.processor_seconds += usage.ru_utime + usage.ru_stime
+        return child.returncode == 0
+
+    def report(self) -> None:
+        """Prints the end of each failed part's log, and then each part's result and time."""
+        rows = [["step", "seconds", "processor", "result"]]
+        for outcome in self.outcomes:
+            if outcome.failure:
+                print(f"\n=== the end of {log_of(outcome.part).relative_to(ROOT)}")
+                lines = log_of(outcome.part).read_text(errors="replace").splitlines()
+                for line in lines[-TAIL_LINES:]:
+                    print(line[:TAIL_COLUMNS])
+            times = (f"{outcome.seconds:.0f}", f"{outcome.processor_seconds:.0f}")
+            rows.append([outcome.part.name, *times, outcome.failure or "passed"])
+        print(f"\n{aligned(rows)}")
+
+    def failed(self, parts: list[Part]) -> list[str]:
+        """The names of those of `parts` that have failed, or have not run."""
+        passed = [outcome.part for outcome in self.outcomes if not outcome.failure]
+        return [part.name for part in parts if part not in passed]

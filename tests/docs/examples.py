@@ -17,7 +17,8 @@ import output
 import pages
 import programs
 import reference
-from shell import Failure, Shell, in_background, is_complete
+from shell import Shell, in_background, is_complete
+from terminal import Failure, answers_in
 
 SYSTEM_PYTHON = "/usr/bin/python3"  # the oracles need Debian's modules
 # Only a missing library (73) skips a block; any other failure of DuckDB must show.
@@ -142,7 +143,7 @@ class PageRun:
                 if output.matches(expected_so_far, printed, output.masked):
                     printed = expected
             else:
-                code, printed = self.shell.run(command)
+                code, printed = self.shell.run(command, answers=answers_in(expected))
             self.ran += 1
             stated = re.search(r"#.*\bexit (\d+)", command.splitlines()[-1])
             if code != (int(stated[1]) if stated else 0):
@@ -164,8 +165,10 @@ class PageRun:
         else:
             self.skip(first, "--guide")
             return
-        errors = self.shell.home / "stderr"
-        code, printed = self.shell.run(f"{shlex.join(words)} 2>'{errors}'")
+        result, errors = self.shell.home / "stdout", self.shell.home / "stderr"
+        # A `text` block shows the program's own output, which libraries would fit to a terminal.
+        code, _ = self.shell.run(f"{shlex.join(words)} </dev/null >'{result}' 2>'{errors}'")
+        _, printed = self.shell.run(f"cat '{result}'")
         self.ran += sum(1 for one in blocks if not pages.is_output(one))
         shown = [one for one in blocks if pages.is_output(one)]
         parts = "\n".join(printed).split(programs.SEPARATOR)
@@ -203,7 +206,7 @@ def environment(options, scratch):
     (scratch / "bin/varve").symlink_to(options.varve)
     (scratch / "bin/python3").symlink_to(SYSTEM_PYTHON)
     result = {name: value for name, value in os.environ.items()
-              if not re.fullmatch(r"(?i)\w+_proxy|AWS_\w+|\w+_API_KEY|COLUMNS", name)}
+              if not re.fullmatch(r"(?i)\w+_proxy|AWS_\w+|\w+_API_KEY", name)}
     result |= {"ROOT": str(options.root), "PYTHONDONTWRITEBYTECODE": "1", "LC_ALL": "C.UTF-8"}
     for name, paths in (("PATH", [scratch / "bin"]), ("PYTHONPATH", options.path),
                         ("LD_LIBRARY_PATH", options.path)):

@@ -4,11 +4,13 @@
 
     runner_test.py VARVE"""
 import argparse
+import os
 import pathlib
 import subprocess
 import sys
 import tempfile
 import unittest
+import unittest.mock
 
 import check_pages
 import examples
@@ -16,6 +18,7 @@ import output
 import pages
 import reference
 import reference_columns
+import terminal
 from shell import Shell
 
 VARVE = pathlib.Path(sys.argv.pop(1)).resolve()
@@ -112,6 +115,69 @@ class Examples(WithRoot):
                      "<!-- tested by t.py -->\n```sql\nx\n```"):
             with self.subTest(text):
                 self.assertEqual(len(list(examples.uncovered(self.page(text), self.root))), 1)
+
+
+class AtATerminal(WithRoot):
+    ASK = "read -p 'Repair it? [y/N] ' answer"
+
+    def problems(self, *lines):
+        return self.run_page("\n".join(["```console", *lines, "```"])).problems
+
+    def test_example_has_a_controlling_terminal_of_a_fixed_kind(self):
+        self.enterContext(unittest.mock.patch.dict(os.environ, TERM="dumb", NO_COLOR="1"))
+        self.assertEqual(self.problems(
+            "$ test -t 0 && test -t 1 && test -t 2",
+            "$ stty size </dev/tty", "50 100",
+            "$ echo $TERM $NO_COLOR", "xterm-256color",
+            "$ python3 -c 'import os; print(os.tcgetpgrp(0) == os.getpgrp())'", "True"), [])
+
+    def test_colours_and_erased_progress_are_not_shown(self):
+        written = b"\r10 %\x1b[K\r5\x1b[K\r\x1b[K\x1b[1;32mclean\x1b[0m\r\nabc\rX"
+        self.assertEqual(terminal.rendered(written), "clean\nXbc")
+        self.assertIn("\x1b[2J", terminal.rendered(b"\x1b[2J"))
+
+    def test_answers_that_the_page_shows_are_typed(self):
+        self.assertEqual(self.problems(
+            f"$ for _ in 1 2; do {self.ASK}; echo got $answer; done",
+            "Repair it? [y/N] n", "got n", "Repair it? [y/N] y", "got y"), [])
+
+    def test_question_that_is_not_asked_fails(self):
+        (problem,) = self.problems("$ true", "Repair it? [y/N] y")
+        self.assertIn("the page shows", problem)
+
+    def test_question_that_the_page_lacks_fails_and_is_shown(self):
+        (problem,) = self.problems(f"$ {self.ASK}")
+        self.assertRegex(problem, r"^page.md:2: the command waits for input.*\nRepair it\?")
+
+    def test_second_question_that_the_page_lacks_fails(self):
+        (problem,) = self.problems(f"$ {self.ASK}; {self.ASK}", "Repair it? [y/N] y")
+        self.assertIn("waits for input", problem)
+
+    def test_silent_wait_for_input_fails_even_if_the_command_persists(self):
+        (problem,) = self.problems("$ while true; do cat /dev/tty; done")
+        self.assertIn("waits for input", problem)
+
+    def test_job_that_waits_for_input_fails(self):
+        (problem,) = self.problems("$ cat &", "ready")
+        self.assertIn("waits for input in the background", problem)
+
+    def test_job_sees_a_terminal_and_ends_with_the_page(self):
+        self.assertEqual(self.problems(
+            "$ (test -t 0 && test -t 1 && test -t 2 && echo ready && exec sleep 600) &", "ready",
+            "$ (sleep 600 & echo $! >orphan); echo $! >job"), [])
+        for name in ("job", "orphan"):
+            pid = int((self.root / "home/work" / name).read_text())
+            self.assertIsNone(terminal.process_state(pid))
+
+    def test_command_that_ends_the_shell_fails(self):
+        (problem,) = self.problems("$ exit")
+        self.assertIn("ended the shell", problem)
+
+    def test_command_that_hangs_fails_at_the_timeout(self):
+        session = terminal.Session(self.root, os.environ)
+        self.addCleanup(session.close)
+        with self.assertRaisesRegex(terminal.Failure, "no result after"):
+            session.run("sleep 600", timeout_s=0.1)
 
 
 class Pages(WithRoot):

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The manual's examples of backup and repair, with an aged store in place of the sample."""
 
+import contextlib
 import os
 import pathlib
 import re
+import shlex
 import shutil
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -17,6 +18,7 @@ sys.path += [str(TESTS / "docs"), str(TESTS / "repair")]
 
 import pages
 from single_damage_test import Damage, Trials
+from terminal import Session
 
 BACKUP, REPAIR = "docs/safety/backup.md", "docs/safety/recovery.md"
 SAMPLE = re.compile(r"(?<= )(archive|damaged|unlucky|notes)(?= |$)")
@@ -41,16 +43,15 @@ class Examples:
         self.trials.adopt_backups()
         self.store = self.trials.store
 
-    def follow(self, *steps):
-        """Runs the commands in one shell, and returns what they print."""
+    def follow(self, *steps, answers=()):
+        """Runs the commands in one shell at a terminal, and returns the words that they print."""
         script = "\n".join(SAMPLE_BACKUPS.sub("backups", SAMPLE.sub(self.store.path.name, step))
                            for step in steps)
-        done = subprocess.run(["sh", "-ec", script], cwd=self.store.home, env=ENVIRONMENT,
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
-                              stderr=subprocess.STDOUT, timeout=PATIENCE_S, check=False)
+        with contextlib.closing(Session(self.store.home, ENVIRONMENT)) as session:
+            code, printed = session.run(f"sh -ec {shlex.quote(script)}", PATIENCE_S, answers)
         stated = re.search(r"# exit (\d+)$", script)
-        self.assertEqual(done.returncode, int(stated[1]) if stated else 0, script + done.stdout)
-        return done.stdout
+        self.assertEqual(code, int(stated[1]) if stated else 0, script + printed)
+        return " ".join(printed.split())
 
     def back_up(self):
         self.assertNotIn("warning", self.follow(*commands(BACKUP, "Backup and restore")))
@@ -81,7 +82,7 @@ class Examples:
     def test_a_repair_without_backups_needs_consent(self):
         self.damage()
         plan, consent = commands(REPAIR, "If something is lost")
-        self.assertIn("Nothing was changed.", self.follow(plan))
+        self.assertIn("Nothing was changed.", self.follow(plan, answers=["n"]))
         self.assertIn("is repaired.", self.follow(consent))
         self.assertEqual(report("verify", self.store.path)["verdict"], "clean")
 

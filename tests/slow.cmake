@@ -1,23 +1,81 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
+# Labels, order and size of the slow tests. A pattern may have at most nine groups.
+
 # The tests that take seconds each. A full run starts them first; `scripts/test --quick` omits them.
 string(JOIN "|" varve_slow_tests
-  "^aged" "^engines" "^life.*(EveryReader|Rules)" "^oracle" "^remote" "^exports" "\\.on_nfs$"
-  "^docs.(cookbook|examples)" "^python.(options|queries|tables)" "^repair.(drill|service)"
-  "^queue.(calls|lifespan|server|tasks|waits)"
+  "^aged" "^engines" "^life.*(EveryReader|Rules|FeedLife.Keeps)" "^oracle" "^remote" "^exports"
+  "\\.on_nfs$" "postgres_life" "^docs.(check_pages|cookbook|examples|services_test)"
+  "^python.(lookups|meaning|options|package|pages|queries|tables)"
+  "^repair.(command|drill|nightly|replaced_store|service|single_damage)"
+  "^queue.(access|calls|lifespan|loop|server|tasks|waits|workers)"
   "^record.(endurance|history|refetch|unattended)" "^cli.Repair" "KilledExport"
+  "^kladde.compile_" "^compile_fail.old_standard" "^store.Pruning.*/arena"
   "AddressSpaceLimit" "WriterWithoutMemory" "/Interleaving" "/LiveStore" "BusyStores" "EveryBit"
   "EveryFailingCall" "FlushInterruption" "ManySmallAllocations" "EqualWordsAreLinear"
   "ArenaCompaction(Live|Memory|.AChain)" "JssNextWriter" "ShowsAsCurrent" "RecordMonth"
-  "RandomFill" "RemoteEconomy" "UnknownEntries/arena" "PushdownNever")
+  "RandomFill" "RemoteEconomy" "UnknownEntries/arena" "PushdownNever" "ArenaOutbox.EveryCrash")
 
-# Gives the tests that follow the labels `folders`, and the slow ones also the label `slow`.
-function(varve_label folders)
-  set(slow ${ARGN})
-  list(FILTER slow INCLUDE REGEX "${varve_slow_tests}")
-  if(ARGN)
-    set_tests_properties(${ARGN} PROPERTIES LABELS "${folders}")
+# Of those, the ones that take 20 seconds or more at their default size. They start before the rest.
+string(JOIN "|" varve_slowest_tests
+  "^aged" "^docs.examples" "^exports.(changes|postgres)" "^oracle"
+  "^python.(lookups|options|queries|tables)" "^queue.(calls|tasks|waits|workers)"
+  "^record.(history|refetch)" "frees_space_and_continues"
+  "^repair.(command|nightly|replaced_store|service)")
+
+# The tests with two sizes have the label `scaled`. ctest runs the small size, or the full one if
+# VARVE_TEST_FULL=1. These read that variable themselves:
+string(JOIN "|" varve_self_scaling_tests
+  "^aged.(log|queue|recording|document)$" "^life.*(EveryReader|Rules|FeedLife.Keeps)"
+  "postgres_life" "^python.(lookups|meaning|options|queries)$" "^record.refetch$"
+  "^repair.(drill|service|single_damage)$")
+
+# These C++ tests use `scaled()` or `small_run()` of support.hpp, and get VARVE_TEST_SMALL=1.
+string(JOIN "|" varve_shrunk_tests
+  "^arena.Arena(Crashes.EveryOne|Outbox.EveryCrash|Outbox.MatchesAModel|ShortSegments.MatchAModel)"
+  "^arena.ArenaCompaction(.AChain|Crashes.EveryFailingCall|Live.NothingAcknowledged)"
+  "^arena.(ProveRun.StopsInFront|TailScan.EqualWordsAreLinear)"
+  "^cli.*(KilledExport|InterruptedExport|KilledSqliteExport|SqliteExportOnAFullDisk)"
+  "^cli.All/ReplacingCommand.SurvivesAKill"
+  "^damage.*(/Interleaving|/LiveStore.NoLook|/RandomFill)"
+  "^jss.Jss(Crashes.EveryFailingCall|EveryBit.IsNoticed|Get.ShowsAsCurrent|NextWriter.LosesNoth)"
+  "^jss.BloomPartitions.Remainders" "^jss.JssLive.TheProgramEnds"
+  "^kladde.(DifferentialFold|FailingSync.AnyFailingCall|KladdeEveryBit)"
+  "^kladde.FlushInterruption.AnySubset" "^kladde.FlushInterruption.ManyScripts"
+  "^kladde.Document.*EveryCrashAndFailingCall"
+  "^process.All/AddressSpaceLimit" "^process.All/WriterWithoutMemory"
+  "^store.Formats/Preserve.UnknownEntries" "^store.Pruning.AFailedCheckKeepsTheBackup"
+  "^tay.(Bits.OfEachFile|Crashes.*EveryFailingCall|LiveCompaction.SurvivesEveryCrash)")
+
+function(varve_select result pattern)
+  list(FILTER ARGN INCLUDE REGEX "${pattern}")
+  set(${result} "${ARGN}" PARENT_SCOPE)
+endfunction()
+
+function(varve_set_test_property tests name value)
+  if(tests)
+    set_tests_properties(${tests} PROPERTIES ${name} "${value}")
   endif()
-  if(slow)
-    set_tests_properties(${slow} PROPERTIES LABELS "slow;${folders}" COST 10)
+endfunction()
+
+# Gives the tests that follow the labels `folders`, and the properties of the lists above. It runs
+# for scripts when CMake configures, and for C++ tests when ctest starts.
+function(varve_label folders)
+  varve_select(slow "${varve_slow_tests}" ${ARGN})
+  varve_select(slowest "${varve_slowest_tests}" ${ARGN})
+  varve_select(self_scaling "${varve_self_scaling_tests}" ${ARGN})
+  varve_select(shrunk "${varve_shrunk_tests}" ${ARGN})
+  set(scaled ${self_scaling} ${shrunk})
+  varve_select(slow_and_scaled "${varve_slow_tests}" ${scaled})
+
+  # CMake replaces a test's labels, and ctest adds to them, so each call names all of them.
+  varve_set_test_property("${ARGN}" LABELS "${folders}")
+  varve_set_test_property("${slow}" LABELS "slow;${folders}")
+  varve_set_test_property("${scaled}" LABELS "scaled;${folders}")
+  varve_set_test_property("${slow_and_scaled}" LABELS "slow;scaled;${folders}")
+
+  varve_set_test_property("${slow}" COST 10)
+  varve_set_test_property("${slowest}" COST 30)
+  if("$ENV{VARVE_TEST_FULL}" MATCHES "^0?$")
+    varve_set_test_property("${shrunk}" ENVIRONMENT VARVE_TEST_SMALL=1)
   endif()
 endfunction()

@@ -20,7 +20,7 @@ import zlib
 import places
 from contents import check, same
 from lives import LIVES
-from programs import TESTS, Absent, Refused, varve
+from programs import FULL, TESTS, Absent, Refused, varve
 from refusals import NO_STORE, refusal_of
 from ways import WAYS
 
@@ -54,6 +54,17 @@ def stores_for(way, place):
                or [kind for kind in LIVES if not refusal_of(way, kind, "closed")] or list(LIVES))
     turn = zlib.crc32(way.encode()) + list(places.PLACES).index(place)
     return [fitting[turn % len(fitting)]]
+
+
+def places_for(way):
+    """Every place with VARVE_TEST_FULL=1. Otherwise the closed store and one other place, if
+    possible one in which the way works."""
+    if FULL or way in EVERYWHERE:
+        return list(places.PLACES)
+    others = [place for place in places.PLACES if place != "closed"]
+    fitting = [place for place in others
+               if any(not refusal_of(way, kind, place) for kind in LIVES)] or others
+    return ["closed", fitting[zlib.crc32(way.encode()) % len(fitting)]]
 
 
 def run_cell(way, spot):
@@ -110,7 +121,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("cells", nargs="*", default=["*"])
-    parser.add_argument("--all", action="store_true", help="every triple, not only every pair")
+    parser.add_argument("--all", action="store_true", help="every triple, not only pairs")
     parser.add_argument("--list", action="store_true", help="print the cells instead")
     arguments = parser.parse_args()
     places.enter_mount_namespace()
@@ -119,7 +130,7 @@ def main():
     chosen = 0
     for kind, place in itertools.product(LIVES, places.PLACES):
         ways = [way for name, way in WAYS.items()
-                if (arguments.all or kind in stores_for(name, place))
+                if (arguments.all or place in places_for(name) and kind in stores_for(name, place))
                 and any(fnmatch.fnmatch(f"{name}/{kind}/{place}", one) for one in arguments.cells)]
         chosen += len(ways)
         if not arguments.list:

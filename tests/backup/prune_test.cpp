@@ -232,6 +232,7 @@ TEST_P(Pruning, AnOlderCopyThatIsWrittenOverTheFilesIsSeenByItsContent) {
 }
 
 TEST_P(Pruning, AFailedCheckKeepsTheBackupForThatNight) {
+  const std::uint64_t stride = small_run() ? 89 : 11;
   std::uint64_t kept = 0;
   for (std::uint64_t call = 0, met = 1; met != 0; ++call) {
     Nights trial(GetParam());
@@ -243,8 +244,8 @@ TEST_P(Pruning, AFailedCheckKeepsTheBackupForThatNight) {
     // Only the reads of the comparison fail, which follow the new backup's publication.
     trial.files.set_hook([&, renames = 0](const io::Call& made) mutable {
       if (made.kind == io::CallKind::rename && made.path.contains("unverified") && ++renames == 1) {
-        trial.files.set_fault(
-            io::Fault{call * 11, io::FaultKind::io_error, false, io::mask_of(io::CallKind::read)});
+        trial.files.set_fault(io::Fault{call * stride, io::FaultKind::io_error, false,
+                                        io::mask_of(io::CallKind::read)});
       }
     });
     std::ignore = trial.try_night(1);

@@ -14,6 +14,7 @@ from typing import Any
 Row = dict[str, Any]
 VARVE = os.environ["VARVE"]
 SMALL = bool(os.environ.get("VARVE_TEST_SMALL"))
+FULL = os.environ.get("VARVE_TEST_FULL", "0") != "0" or "VARVE_QUERY_SEEDS" in os.environ
 START = 1783123200 * 10**6  # 2026-07-04
 POST, LIKE = "app.bsky.feed.post", "app.bsky.feed.like"
 _SCRATCH = tempfile.TemporaryDirectory()

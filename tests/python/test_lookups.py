@@ -27,6 +27,7 @@ from typing import Any
 import varve
 from query_support import (
     ENGINES,
+    FULL,
     LIKE,
     POST,
     SMALL,
@@ -317,7 +318,7 @@ class Answers(unittest.TestCase):
             record = store.get(uri)
             self.assertEqual((record["current"] or {}).get("seq"), live.get(uri), uri)
             self.assertEqual(record, histories.setdefault(uri, record))
-        for n in range(10 if SMALL else 50):
+        for n in range(50 if FULL else 10):
             statement = random_lookup(chance, uris, roots, len(events))
             engine, memory = ENGINES[-1 if n % 5 == 0 else 0], chance.choice(["1G", "1G", "64K"])
             self.assertEqual(

@@ -12,7 +12,7 @@ import unittest
 import warnings
 
 import varve
-from query_support import ENGINES, LIKE, SMALL, archive, bytes_read, commit, run, scratch, sql, uri
+from query_support import ENGINES, FULL, LIKE, archive, bytes_read, commit, run, scratch, sql, uri
 
 PATH = archive(
     [commit(0, n, text=text, tags=["2026"]) for n, text in enumerate(["3.10", "3.1", "2026", "d"])]
@@ -93,7 +93,7 @@ def plain_answer(statement, engine):
 class Names(unittest.TestCase):
     def each(self, forms):
         for form, engine in itertools.product(forms, ENGINES):
-            for column in ["cid"] if SMALL or engine == "duckdb" else ["cid", "record", '"CID"']:
+            for column in ["cid", "record", '"CID"'] if FULL and engine != "duckdb" else ["cid"]:
                 yield form.replace("@", column), column.strip('"').lower(), engine
 
     def test_a_name_that_binds_differently_warns(self):

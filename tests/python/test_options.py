@@ -2,8 +2,8 @@
 """No reading option is ignored in silence: it changes the output, is refused, or warns.
 
 The options come from the help and the tables from the store, so a new one fails this test until it
-is listed. Every option meets every table, and every reader on each kind of table. With
-VARVE_QUERY_SEEDS set, all three are crossed.
+is listed. Every option meets every reader on one table. With VARVE_TEST_FULL=1 it meets every
+table, and every reader on each kind of table. With VARVE_QUERY_SEEDS set, all three are crossed.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from collections.abc import Callable
 from typing import Any
 
 import varve
-from query_support import ENGINES, SMALL, START, VARVE, archive, commit, did, marker, run, scratch
+from query_support import ENGINES, FULL, START, VARVE, archive, commit, did, marker, run, scratch
 from table_model import COLLECTIONS
 
 TESTS = pathlib.Path(__file__).resolve().parents[1]
@@ -206,10 +206,10 @@ class Options(unittest.TestCase):
         reader = functools.partial(read, form, store)
         if os.environ.get("VARVE_QUERY_SEEDS"):
             tables = [t for t in varve.open(store).tables() if form != "dataset" or "log" in t]
-        for table in tables[: 1 if SMALL else None]:
+        for turn, table in enumerate(tables):
             plain = reader(table, "")
             self.assertEqual(reader(table, ""), plain, "any option would seem to have an effect")
-            for option in options:
+            for option in options if FULL else sorted(options)[turn :: len(tables)]:
                 if option == "spreadsheet" and form == "csv" and "posts" not in table:
                     continue  # only a post has a formula
                 with self.subTest(option, form=form, table=table, store=store.name):

@@ -19,6 +19,7 @@ import unittest
 import varve
 from query_support import (
     ENGINES,
+    FULL,
     LIKE,
     SMALL,
     START,
@@ -65,7 +66,7 @@ def cost(path: pathlib.Path, engine: str, *words: str) -> tuple[object, int]:
 class Cost(unittest.TestCase):
     def test_the_bytes_read_follow_the_question(self) -> None:
         chance = random.Random(1)
-        for count, engines in [(6000, ENGINES)] + ([] if SMALL else [(12000, ENGINES[:1])]):
+        for count, engines in [(6000, ENGINES)] + ([(12000, ENGINES[:1])] if FULL else []):
             events = [
                 commit(n // 4, n, LIKE, subject={"uri": uri(n // 4, n - 1)})
                 if n % 2
@@ -226,7 +227,7 @@ class Answers(unittest.TestCase):
                 plain.execute(f"create table {name}({','.join(columns)})")
                 rows = [list(map(row.get, columns)) for row in expected_rows(events, name)]
                 plain.executemany(f"insert into {name} values (?,?,?,?,?,?,?)", rows)
-            statements = 20 if SMALL else 120
+            statements = 120 if FULL else 20
             for n in range(statements):
                 if n == statements // 2:
                     run("index", path)
@@ -245,7 +246,7 @@ class Answers(unittest.TestCase):
             events = printed("cat", path)
             latest = {e["did"]: str(e) for e in events if e["kind"] == "account"}
             hidden = {account for account, event in latest.items() if "takendown" in event}
-            for _ in range(30 if SMALL else 200):
+            for _ in range(200 if FULL else 30):
                 table = chance.choice(["posts", "posts", "posts_log"])
                 first, second = (chance.choice([0, chance.randrange(EVENTS)]) for _ in range(2))
                 last, since = first + chance.choice([5, 200, EVENTS]), START + second * 10**6

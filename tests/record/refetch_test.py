@@ -19,6 +19,7 @@ from unattended_test import POST
 
 Row = dict[str, Any]
 HOUR = 3600
+FULL = os.environ.get("VARVE_TEST_FULL", "0") != "0"
 UNSEALED = ("--seal-age", "7d", *IDLE)
 
 
@@ -125,7 +126,7 @@ class Refetches(Network):
         self.assertLess(costs["gaps"], costs["all"] / 10)
 
     def test_random_gaps_end_with_the_servers_records_and_no_row_is_wrong_meanwhile(self) -> None:
-        for seed in range(int(os.environ.get("VARVE_REFETCH_SEEDS", "3"))):
+        for seed in range(int(os.environ.get("VARVE_REFETCH_SEEDS", "3" if FULL else "2"))):
             self.setUp()
             chance = random.Random(seed)
             rows = [*churn(chance, range(10, 9000, 10)), row(99, 10_000)]

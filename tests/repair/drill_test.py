@@ -12,7 +12,7 @@ import shlex
 from collections.abc import Callable
 from pathlib import Path
 
-from stores import PAGE, PRIVILEGED, RECORDS, SERVICE, SMALL, Extent, StoreTest, main
+from stores import FULL, PAGE, PRIVILEGED, RECORDS, SERVICE, Extent, StoreTest, main
 
 Damage = Callable[[Path], None]
 MAX_COMMANDS = 4
@@ -103,7 +103,8 @@ class Drill(StoreTest):
         intact = self.work / "intact"
         extents = self.make(kind, intact)
         damages = list((kinds(extents) | (hopeless or {})).items())
-        for turn, (name, damage) in enumerate(damages[::5] if SMALL else damages):
+        stride = 1 if FULL or "VARVE_DRILL_ALL" in os.environ else 5
+        for turn, (name, damage) in enumerate(damages[::stride]):
             one = [SETTINGS[turn % len(SETTINGS)]]
             for user, on_mount in SETTINGS if "VARVE_DRILL_ALL" in os.environ else one:
                 with (self.subTest(name, user=user, on_mount=on_mount),

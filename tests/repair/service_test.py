@@ -12,7 +12,7 @@ import unittest
 import zlib
 from pathlib import Path
 
-from stores import INIT, PRIVILEGED, SERVICE, SMALL, StoreTest, copy, give, main, text_of
+from stores import FULL, INIT, PRIVILEGED, SERVICE, SMALL, StoreTest, copy, give, main, text_of
 
 CAN_TRACE = PRIVILEGED and not SMALL and subprocess.getstatusoutput("strace true")[0] == 0
 
@@ -212,7 +212,7 @@ class Repair(StoreTest):
 
     @unittest.skipUnless(CAN_TRACE, "needs root and strace")
     def test_a_kill_at_each_rename(self) -> None:
-        for kind in ("arena", "jss", "tay2"):
+        for kind in ("arena", "jss", "tay2") if FULL else ("tay2",):
             last = self.make(kind, self.work / kind, 2)[-1]
             os.truncate(self.work / kind / last.file, last.end - 20)
             refusals = 0

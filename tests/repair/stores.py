@@ -20,6 +20,7 @@ SERVICE = 4321
 RECORDS = 9
 PAGE = 4096
 SMALL = os.environ.get("VARVE_TEST_SMALL", "0") != "0"
+FULL = os.environ.get("VARVE_TEST_FULL", "0") != "0"
 PRIVILEGED = "VARVE_REPAIR_MOUNTS" in os.environ  # root, in a mount namespace of its own
 INIT = {
     "arena": ["arena"],

@@ -252,7 +252,10 @@ TEST_P(Preserve, UnknownEntries) {
   // The neighbours of a store of one file are no part of it: they only have to survive.
   const fs::path result = command_.copies() && fs::is_directory(store_) ? out_ : home_;
   for (std::size_t place = 0; place < place_count; ++place) {
-    for (const PlantedEntry& entry : k_entries) {
+    // A small run plants each entry in one directory only.
+    const std::size_t stride = small_run() ? place_count : 1;
+    for (std::size_t index = place % stride; index < k_entries.size(); index += stride) {
+      const PlantedEntry& entry = k_entries[index];
       SCOPED_TRACE(entry.name + " in directory " + std::to_string(place));
       check(
           [&] {

@@ -341,20 +341,25 @@ TEST(JssGet, ShowsAsCurrentWhatTheStateHas) {
       paths.emplace(row.did, row.collection, row.rkey);
     }
   }
+  const std::size_t stride = varve::test::small_run() ? 8 : 1;
   std::size_t living = 0;
+  std::size_t visited = 0;
   for (const Path& path : paths) {
+    const auto at = live.find(path);
+    living += at == live.end() ? 0 : 1;
+    if (visited++ % stride != 0) {
+      continue;
+    }
     const auto& [did, collection, rkey] = path;
     const std::string uri = "at://" + did + "/" + collection + "/" + rkey;
     FindingList findings;
     const auto got = made.view->get(uri, {}, findings);
     ASSERT_TRUE(got) << uri;
-    const auto at = live.find(path);
     const std::string current =
         at == live.end() ? "null," : "{\"seq\":" + std::to_string(at->second.seq) + ",";
     EXPECT_NE(got->document.text().find("\"current\":" + current), std::string::npos)
         << got->document.text();
     EXPECT_EQ(got->raw, at == live.end() ? "" : at->second.payload);
-    living += at == live.end() ? 0 : 1;
   }
   EXPECT_GT(living, 10U);
   EXPECT_GT(paths.size(), living + 10);

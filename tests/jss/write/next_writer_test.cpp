@@ -20,7 +20,9 @@ bool holds(const Lines& lines, const std::string& rkey) {
 
 // A writer that begins a segment, and another one that comes at each of its calls.
 TEST(JssNextWriter, LosesNothingBesideOneThatBeginsASegment) {
-  for (std::uint64_t call = 0;; ++call) {
+  // At each call that the first writer makes under its lock, the second one waits for four seconds.
+  const std::uint64_t stride = varve::test::small_run() ? 4 : 1;
+  for (std::uint64_t call = 0;; call += stride) {
     io::SimulatedFileSystem files;
     ASSERT_TRUE(Writer::create(files, "/a"));
     auto first = Writer::open(files, "/a", crash_options());

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // "Differential fold" of section 16: random records, fold and flush against naive byte arrays, with
-// reopens in between. VARVE_KLADDE_RECORDS sets the number of records (100,000 if unset).
+// reopens in between. VARVE_KLADDE_RECORDS sets the number of records (by default 100,000).
 #include <cstdlib>
 
 #include "tests/kladde/naive.hpp"
@@ -10,7 +10,7 @@ namespace {
 
 std::uint64_t record_count() {
   const char* wanted = std::getenv("VARVE_KLADDE_RECORDS");
-  return wanted != nullptr ? std::strtoull(wanted, nullptr, 10) : 100'000;
+  return wanted != nullptr ? std::strtoull(wanted, nullptr, 10) : varve::test::scaled(100'000);
 }
 
 class Differential {

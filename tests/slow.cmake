@@ -8,7 +8,7 @@ string(JOIN "|" varve_slow_tests
   "^python.(lookups|meaning|options|package|pages|queries|tables)"
   "^repair.(command|drill|nightly|replaced_store|service|single_damage)"
   "^queue.(access|calls|lifespan|loop|server|tasks|waits|workers)"
-  "^record.(endurance|history|refetch|unattended)" "^cli.Repair" "KilledExport"
+  "^record.(endurance|failover|history|record|refetch|unattended)" "^cli.Repair" "KilledExport"
   "^kladde.compile_" "^compile_fail.old_standard" "^store.Pruning.*/arena"
   "AddressSpaceLimit" "WriterWithoutMemory" "/Interleaving" "/LiveStore" "BusyStores" "EveryBit"
   "EveryFailingCall" "FlushInterruption" "ManySmallAllocations" "EqualWordsAreLinear"
@@ -19,7 +19,7 @@ string(JOIN "|" varve_slow_tests
 string(JOIN "|" varve_slowest_tests
   "^aged" "^docs.examples" "^exports.(changes|postgres)" "^oracle"
   "^python.(lookups|options|queries|tables)" "^queue.(calls|tasks|waits|workers)"
-  "^record.(history|refetch)" "frees_space_and_continues"
+  "^record.(history|record|refetch|unattended)"
   "^repair.(command|nightly|replaced_store|service)")
 
 # The tests with two sizes have the label `scaled`. ctest runs the small size, or the full one if

@@ -61,7 +61,9 @@ def sanitized_programs(programs: set[str]) -> list[Need]:
 
 
 SUITE = part("suite", "scripts/test", "", 60)
-CLANG = part("clang", "echo 'The library, the program and the mutants compile.'", "", 0, SANITIZED_TOOL)
+CLANG = part(
+    "clang", "build/sanitized/build/asan/tools/varve/varve --version", "", 0, SANITIZED_TOOL
+)
 FRESH_LIVES = part(
     "fresh-lives",
     f"{FRESH_SEEDS} VARVE_LIFE_SEEDS=3 build/dev/tests/test_life --gtest_filter='*Rules*'",
@@ -162,7 +164,8 @@ def mutants() -> list[Part]:
         paths = " ".join([name, *sorted({mutant.file for mutant in own})])
         minutes = sum(0.5 if mutant.program == "test_life" else 0.1 for mutant in own)
         needs = sanitized_programs({mutant.program for mutant in own})
-        parts.append(part(f"mutants:{file.stem}", f"scripts/mutants {name}", paths, minutes, *needs))
+        command = f"scripts/mutants {name}"
+        parts.append(part(f"mutants:{file.stem}", command, paths, minutes, *needs))
     return parts
 
 
@@ -179,7 +182,13 @@ def tools() -> list[Part]:
         TOOL,
     )
     return [
-        tool("quickstart", "scripts/quickstart", f"scripts/quickstart {BUILD_FILES}", 1, EVERYTHING),
+        tool(
+            "quickstart",
+            "scripts/quickstart",
+            f"scripts/quickstart {BUILD_FILES}",
+            1,
+            EVERYTHING,
+        ),
         tool(
             "quick",
             "scripts/test --quick python -R '^python\\.package$'",
@@ -271,7 +280,8 @@ def lives() -> list[Part]:
 
 def scale() -> list[Part]:
     def large(name: str, command: str, paths: str, *needs: Need) -> Part:
-        return part(f"scale:{name}", f"export VARVE=$PWD/{VARVE}; {command}", paths, None, *needs)
+        command = f"export VARVE=$PWD/{VARVE} VARVE_TEST_FULL=1; {command}"
+        return part(f"scale:{name}", command, paths, None, *needs)
 
     def gtest(program: str, tests: str) -> str:
         return f"build/dev/tests/test_{program} --gtest_filter='{tests}'"
@@ -279,7 +289,7 @@ def scale() -> list[Part]:
     return [
         large(
             "suite",
-            "VARVE_TEST_FULL=1 ctest --preset dev -j $(nproc) --no-tests=error -L '^scaled$'",
+            "ctest --preset dev -j $(nproc) --no-tests=error -L '^scaled$'",
             f"{PRODUCT} tests",
             EVERYTHING,
         ),
@@ -304,7 +314,7 @@ def scale() -> list[Part]:
         ),
         large(
             "databases",
-            "VARVE_TEST_FULL=1 VARVE_CHANGE_SEEDS=20 ctest --preset dev --no-tests=error "
+            "VARVE_CHANGE_SEEDS=20 ctest --preset dev --no-tests=error "
             "-R '^exports\\.(sqlite|postgres|changes)$'",
             "tests/exports src/exports",
             built("tests_of_exports"),
@@ -320,7 +330,7 @@ def scale() -> list[Part]:
         ),
         large(
             "tasks",
-            f"export VARVE_TEST_FULL=1 VARVE_TASKS_FULL=1; {PYTHON} tests/queue/test_tasks.py; "
+            f"export VARVE_TASKS_FULL=1; {PYTHON} tests/queue/test_tasks.py; "
             f"{PYTHON} tests/queue/test_access.py; tests/queue/web {VARVE}",
             "tests/queue src/tay/queue bindings/python/varve/tasks",
             TOOL,

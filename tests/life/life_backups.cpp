@@ -7,10 +7,8 @@
 #include <span>
 
 #include "base/bytes.hpp"
-#include "engine/get.hpp"
 #include "model/descriptor.hpp"
 #include "model/entries.hpp"
-#include "tests/support.hpp"
 #include "varve/store.hpp"
 
 namespace varve::test {
@@ -77,6 +75,17 @@ void LifeBackups::note_loss() {
   }
 }
 
+void LifeBackups::note_apparent_loss(const std::string& limit) {
+  for (std::string& backup : all()) {
+    limit_of_.insert_or_assign(std::move(backup), limit);
+  }
+}
+
+bool LifeBackups::precedes_loss(const std::string& backup) const {
+  return before_loss_.contains(backup) ||
+         (limit_of_.contains(backup) && life_.excuse(limit_of_.at(backup)));
+}
+
 std::optional<Damage> LifeBackups::watch(const std::string& path,
                                          const std::function<std::optional<Damage>()>& harm) {
   const std::string name = path.substr(std::min(store_.size() + 1, path.size()));
@@ -97,7 +106,7 @@ std::optional<Damage> LifeBackups::watch(const std::string& path,
 
 void LifeBackups::note_rewrite() {
   if (std::exchange(seen_damaged_, std::nullopt)) {
-    note_loss();
+    note_apparent_loss("damage that ends without a repair");
   }
 }
 
@@ -105,7 +114,7 @@ void LifeBackups::end_damage() {
   const auto now = life_.disk.identity_of(store_);
   if (const auto then = std::exchange(seen_damaged_, std::nullopt);
       then && now && now->same_object(*then)) {
-    note_loss();
+    note_apparent_loss("damage that ends without a repair");
   }
   for (const auto& [name, before] : std::exchange(undamaged_, {})) {
     if (content_of(store_ + '/' + name) != before) {
@@ -169,14 +178,34 @@ std::set<std::string> LifeBackups::lost_parts() const {
   return parts;
 }
 
-Printed LifeBackups::back_up(bool is_healthy, const Printed::Command& more) {
-  const auto has_intact_copy = [&](const std::string& part) {
-    return std::ranges::any_of(
-        verified(), [&](const std::string& backup) { return is_intact_in(backup, part); });
+bool LifeBackups::has_verified_copy(const std::string& part) const {
+  return std::ranges::any_of(verified(),
+                             [&](const std::string& backup) { return is_intact_in(backup, part); });
+}
+
+void LifeBackups::check_owed_copy(const std::string& part, const Printed& night) const {
+  // A list that the recorder itself has emptied is intact, and outdates the earlier ones.
+  const auto has_closed_gaps = [&](const std::string& backup) {
+    return part == "varve-gaps.jsonl" && content_of(store_in(backup) + '/' + part) == "" &&
+           (!spoiled_.contains(part) || !spoiled_.at(part).contains("")) &&
+           life_.disk.identity_of(store_ + '/' + part).has_value();
   };
+  const auto is_kept_although_emptied = [&](const std::string& backup) {
+    return part == "varve-gaps.jsonl" && content_of(store_in(backup) + '/' + part) == "" &&
+           night.says(io::split_path(backup).name + " is kept: it has the last intact " + part);
+  };
+  VARVE_RULE(copy_is_honest,
+             has_verified_copy(part) || std::ranges::any_of(verified(), has_closed_gaps) ||
+
+                 (std::ranges::any_of(verified(), is_kept_although_emptied) &&
+                  life_.meet_known_failure("emptied list replaces an intact one")),
+             "the last intact " + part + " was pruned\n" + night.text());
+}
+
+Printed LifeBackups::back_up(bool is_healthy, const Printed::Command& more) {
   const bool has_side_files = !life_.disk.paths(store_).empty();
   std::set<std::string> owed = has_side_files ? lost_parts() : std::set<std::string>();
-  std::erase_if(owed, std::not_fn(has_intact_copy));
+  std::erase_if(owed, [this](const std::string& part) { return !has_verified_copy(part); });
   if (!owed.empty()) {
     note_loss();
   }
@@ -185,23 +214,7 @@ Printed LifeBackups::back_up(bool is_healthy, const Printed::Command& more) {
   command.insert(command.end(), more.begin(), more.end());
   Printed night = life_.varve(command);
   for (const std::string& part : owed) {
-    // A note without a checksum may read as a valid one after a flipped bit.
-    const auto seems_intact = [&](const std::string& backup) {
-      const auto lines = lines_of(content_of(store_in(backup) + '/' + part).value_or(""));
-      return !lines.empty() && std::ranges::all_of(lines, [](const std::string& line) {
-        return model::parse_line(line, model::JsonNumbers::verbatim).as_object() != nullptr;
-      });
-    };
-    // A list that the recorder itself has emptied is intact, and outdates the earlier ones.
-    const auto has_closed_gaps = [&](const std::string& backup) {
-      return part == "varve-gaps.jsonl" && content_of(store_in(backup) + '/' + part) == "" &&
-             (!spoiled_.contains(part) || !spoiled_.at(part).contains("")) &&
-             life_.disk.identity_of(store_ + '/' + part).has_value();
-    };
-    VARVE_RULE(copy_is_honest,
-               has_intact_copy(part) || std::ranges::any_of(verified(), has_closed_gaps) ||
-                   std::ranges::any_of(verified(), seems_intact),
-               "the last intact " + part + " was pruned\n" + night.text());
+    check_owed_copy(part, night);
   }
   if (night.says("has the last intact")) {
     life_.note("spared part");
@@ -220,7 +233,9 @@ void LifeBackups::check_surplus(const Printed& night) {
   const std::vector<std::string> good = verified();
   const std::vector<std::string> left = all();
   for (const std::string& backup : left) {
-    if (precedes_loss(backup)) {
+    const bool is_due = good.size() >= keep_last_ && backup < good[good.size() - keep_last_];
+    const bool is_surplus = is_due || night.says(io::split_path(backup).name + " is kept");
+    if (!is_surplus || precedes_loss(backup)) {
       continue;
     }
     // back_up() looks for the intact copy of a damaged part only among the verified backups.
@@ -234,12 +249,11 @@ void LifeBackups::check_surplus(const Printed& night) {
          (misses_end(store_) && !misses_end(store_in(backup))))) {
       continue;
     }
-    const bool is_due = good.size() >= keep_last_ && backup < good[good.size() - keep_last_];
-    VARVE_RULE(trouble_ends, !is_due && !night.says(io::split_path(backup).name + " is kept"),
+    break_rule(Rule::trouble_ends,
                backup + " is kept, although the store has lost nothing since\n" + night.text());
   }
   const auto has_gone = [&](const std::string& backup) {
-    return !precedes_loss(backup) && std::ranges::count(left, backup) == 0;
+    return !may_precede_loss(backup) && std::ranges::count(left, backup) == 0;
   };
   if (std::erase_if(before_repair_, has_gone) != 0) {
     life_.note("pruning after a repair without a loss");

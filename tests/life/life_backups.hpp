@@ -6,12 +6,6 @@
 //   product's.
 // - Otherwise --keep-last holds, and nothing warns, unless the store has lost something since the
 //   backup in question was made (rule 6).
-//
-// Pruning cannot know that a side file is lost in these cases:
-// - The file has no checksum or has a second slot, and still reads as a valid one.
-// - A writer may have removed it on purpose, and nothing else shows that it should be there.
-// And if damage that a backup has seen ends without a repair, as by a drop or a compaction, nothing
-// shows what it had taken. That counts as a loss.
 #pragma once
 
 #include "tests/life/product_life.hpp"
@@ -35,12 +29,19 @@ class LifeBackups {
 
   // One night's `backup --into`. `is_healthy`: the model knows of no fault in the store.
   Printed back_up(bool is_healthy, const Printed::Command& more = {});
-  // Whether the model knows a reason for pruning to keep that backup.
-  bool precedes_loss(const std::string& backup) const { return before_loss_.contains(backup); }
+  // Whether the store has lost something since that backup, or a limit hides that it has not. The
+  // latter counts as a use of the limit, so ask this last in a rule.
+  bool precedes_loss(const std::string& backup) const;
+  // The same without counting.
+  bool may_precede_loss(const std::string& backup) const {
+    return before_loss_.contains(backup) || limit_of_.contains(backup);
+  }
 
   // The store has lost something that the present backups may have.
   void note_loss();
-  // The same if a repair has not been able to rule that out, by the consequences in its JSON.
+  // Because of this entry of limits.txt, the present backups may look as if it had.
+  void note_apparent_loss(const std::string& limit);
+  // It is a loss if a repair ruled one out, by the consequences in its JSON.
   void note_doubt(std::string_view report) {
     if (report.contains(R"("harm":"lost")")) {
       note_loss();
@@ -61,6 +62,8 @@ class LifeBackups {
   std::set<std::string> warned_of(const std::string& store) const;
   bool is_intact_in(const std::string& backup, const std::string& part) const;
   std::set<std::string> lost_parts() const;
+  void check_owed_copy(const std::string& part, const Printed& night) const;
+  bool has_verified_copy(const std::string& part) const;
   void check_surplus(const Printed& night);
   std::optional<std::string> content_of(const std::string& path) const;
 
@@ -69,6 +72,7 @@ class LifeBackups {
   const std::string store_;
   const std::uint64_t keep_last_;
   std::set<std::string> before_loss_;
+  std::map<std::string, std::string> limit_of_;   // by backup; see note_apparent_loss()
   std::set<std::string> before_repair_;           // that lost nothing
   std::optional<io::FileIdentity> seen_damaged_;  // the store, when a backup did not verify
   // By a side file's path in the store: what it was before its damage, until that ends; and all

@@ -36,8 +36,8 @@ class RepairingOperator {
                  "a harmful repair did not ask\n" + plan.printed.text());
     }
     if (plan.end == RepairRun::End::repaired) {
-      life_.note("repair by " + text_at(plan.report, "method"));
-      life_.note(plan.claims_no_harm() ? "harmless repair" : "harmful repair");
+      life_.note_outcome("repair by " + text_at(plan.report, "method"));
+      life_.note_outcome(plan.claims_no_harm() ? "harmless repair" : "harmful repair");
       check_that_trouble_ends(plan);
     }
     life_.tell(text_at(plan.report, plan.end == RepairRun::End::refused ? "message" : "summary"));
@@ -57,7 +57,7 @@ class RepairingOperator {
   Printed with_space(const Printed::Command& more) {
     Printed done = life_.varve(command_with(more));
     if (done.exit_code == k_io_error && life_.during("full disk")) {
-      life_.note("repair on a full disk");
+      life_.note_outcome("repair on a full disk");
       life_.free_disk();
       done = life_.varve(command_with(more));
     }
@@ -107,11 +107,11 @@ class RepairingOperator {
     }
     if (plan.discards_newer()) {
       consent.emplace_back("--discard-newer");
-      life_.note("consent to discard");
+      life_.note_outcome("consent to discard");
     }
     if (plan.takes_unproven()) {
       consent.emplace_back("--accept-unproven");
-      life_.note("consent to unproven data");
+      life_.note_outcome("consent to unproven data");
     }
     return consent;
   }
@@ -142,6 +142,10 @@ class RepairingOperator {
   RepairRun carry_out(const RepairRun& plan, Printed::Command consent) {
     consent.emplace_back("--json");
     RepairRun done = parsed(with_space(consent));
+    if (plan.is_by("fill") && done.printed.says("the salvaged store would not be clean either") &&
+        done.printed.says("since a compaction has seen a higher seq")) {
+      life_.end_at_known_failure("planned fill is refused");
+    }
     VARVE_RULE(repair_works, done.end == RepairRun::End::repaired,
                plan.printed.text() + '\n' + done.printed.text());
     const std::string both = plan.printed.text() + '\n' + done.printed.text();
@@ -150,15 +154,7 @@ class RepairingOperator {
                  json_at(plan.report, member).text() == json_at(done.report, member).text(),
                  "the repair differs from its plan\n" + both);
     }
-    // Damage can keep a plan from finding that the store had lost records of a backup earlier.
-    Json::Array followed = *json_at(done.report, "consequences").as_array();
-    if (text_at(done.report, "consequences.0.code") == "backup_has_more" &&
-        text_at(plan.report, "harm") != "lost" && text_at(done.report, "harm") == "lost") {
-      followed.erase(followed.begin());
-      life_.note("earlier loss found after a repair");
-    }
-    VARVE_RULE(told_beforehand,
-               json_at(plan.report, "consequences").text() == Json(followed).text(),
+    VARVE_RULE(told_beforehand, plan.consequences().text() == done.consequences().text(),
                "the repair differs from its plan\n" + both);
     return done;
   }
@@ -166,7 +162,7 @@ class RepairingOperator {
   RepairRun interrupt(RepairRun plan, const Printed::Command& consent) {
     const bool power_fails = life_.one_in(2);
     if (life_.crash(power_fails, 60, [&] { life_.varve(command_with(consent)); }, [] {})) {
-      life_.note("interrupted repair");
+      life_.note_outcome("interrupted repair");
     }
     life_.free_disk();
     // A power failure also takes what a failed writer had not synced, which changes the plan.
@@ -182,10 +178,7 @@ class RepairingOperator {
       return;
     }
     const RepairRun again = parsed(unchanging({"--json", "--dry-run"}));
-    // Only consent lets an older backup supply an end that the newer ones lack too.
-    const bool is_advised =
-        done.printed.says("and repair again") && again.printed.says("--accept-unproven");
-    VARVE_RULE(trouble_ends, again.end == RepairRun::End::healthy || is_advised,
+    VARVE_RULE(trouble_ends, again.end == RepairRun::End::healthy,
                done.printed.text() + '\n' + again.printed.text());
   }
 

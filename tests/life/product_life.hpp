@@ -1,14 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The core of the simulations that take one product through damage, repair and a full disk. A
 // product derives from ProductLife, offers its steps, and checks the six rules after each of them
-// (docs/internals/testing.md). archive/life.hpp is an example.
-//
-//   VARVE_LIFE_FIRST    the first seed
-//   VARVE_LIFE_SEEDS    how many lives; or VARVE_LIFE_STEPS: how many steps in all
-//   VARVE_LIFE_FAILURES how many failing seeds to report before stopping (1)
-//   VARVE_LIFE_SHORTEN  how many steps may be replayed to shorten a story (2000; 0: none)
-//   VARVE_LIFE_REPAIR   1 or 0: whether the operator runs `repair`, whatever the seed
-//   VARVE_LIFE_TRACE    1 prints each step, and each command with its output
+// (docs/internals/lives.md). archive/life.hpp is an example.
 #pragma once
 
 #include <cstdint>
@@ -20,6 +13,7 @@
 #include <set>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "tests/sim/fixed_environment.hpp"
@@ -37,6 +31,14 @@ enum class Rule : std::uint8_t {
   told_beforehand,  // 5. What follows is told beforehand.
   trouble_ends,     // 6. After a repair that loses nothing, warnings end and --keep-last holds.
 };
+
+using EventCounts = std::map<std::string, std::uint64_t>;
+
+struct BrokenRule : std::runtime_error {
+  BrokenRule(Rule broken, const std::string& message) : runtime_error(message), rule(broken) {}
+  Rule rule;
+};
+struct EndedAtKnownFailure : std::exception {};
 
 // Ends the life, as any other exception does. Do not use gtest's macros in a life: it is replayed.
 [[noreturn]] void break_rule(Rule rule, const std::string& what);
@@ -108,7 +110,7 @@ class ProductLife {
  public:
   struct Step {
     std::string name;     // counted as an event each time it is chosen
-    unsigned weight = 1;  // with 0, only a LifePlan::story takes it
+    unsigned weight = 1;  // with 0, only a LifePlan::script or a story takes it
     std::function<void()> run;
   };
   // Each step gets a random source of its own, so that a story can be replayed without some steps.
@@ -128,12 +130,25 @@ class ProductLife {
     return *std::next(std::begin(range), static_cast<std::ptrdiff_t>(below(std::size(range))));
   }
 
-  // Adds words to the current step of the story.
+  // Adds words to the current step, for the message of a failure.
   void tell(const std::string& words);
   // Counts an event, alone and as "EVENT during SITUATION" for each situation that lasts.
   void note(const std::string& event);
+  // Notes an event that a kept story records and must repeat, such as the result of a repair. It
+  // must not contain an offset or a size, which may depend on a library.
+  void note_outcome(const std::string& event);
   void set_situation(const std::string& situation, bool lasts);
   bool during(const std::string& situation) const { return situations_.contains(situation); }
+
+  // The only way in which a model may excuse a breach of a rule. Counts a use of this entry of
+  // limits.txt, and returns true. Call it last in the rule's condition, and only for the records
+  // that the limit affects: `is_kept || (is_affected && excuse("limit"))`.
+  bool excuse(std::string_view limit);
+  // The same for a fault of the product that known_failures.txt lists. In a strict run it returns
+  // false, so that the rule breaks.
+  bool meet_known_failure(std::string_view name);
+  // For a known failure after which the model cannot continue. Returns only in a strict run.
+  void end_at_known_failure(std::string_view name);
 
   // Runs the program in this process, on `disk`, with one thread. A reported bug breaks a rule.
   Printed varve(const Printed::Command& command, const std::string& input = {});
@@ -163,44 +178,19 @@ class ProductLife {
              const std::function<void()>& drop_handles);
 
   // Whether the operator runs `repair`, as in two of three lives, or what `verify` and `salvage`
-  // advise.
-  bool uses_repair;
+  // advise. It is set after the constructor has run.
+  bool uses_repair = false;
   std::mt19937_64 random;
   io::FixedEnvironment environment;  // a millisecond passes each time it is asked
   io::SimulatedFileSystem disk;
 
  private:
-  friend class LifeRunner;
+  friend class StoryPlayer;
   std::set<std::string> situations_;
-  std::map<std::string, std::uint64_t> tally_;
-  std::vector<std::string> story_;
+  EventCounts tally_;
+  std::vector<std::string> narrative_;  // a line for each step
+  std::vector<std::string> outcomes_;   // of the current step
+  bool is_strict_ = false;
 };
-
-struct LifePlan {
-  std::function<std::unique_ptr<ProductLife>(std::uint64_t seed)> make;
-  std::uint64_t seeds = 16;   // that CI runs; a sixteenth under VARVE_TEST_SMALL
-  std::uint64_t steps = 200;  // of each life
-  // In a run of at least `seeds` lives, each event must have occurred, also during each situation.
-  std::vector<std::string> situations = {};
-  std::vector<std::string> events = {};
-  std::vector<std::string> impossible = {};  // pairs that are exempt: "EVENT during SITUATION"
-  std::vector<std::string> also = {};        // further events or pairs that must have occurred
-  // If set, each life takes the steps of these names, and its seed decides only their details.
-  std::vector<std::string> story = {};
-  // Damage hits a random offset, so what a seed destroys in an archive depends on the sizes of its
-  // compressed blocks.
-  bool depends_on_zstd = false;
-};
-
-// Runs the lives, and prints the numbers of steps and damages, and the tally. A broken rule fails
-// the running test with its seed and a shortened story.
-void run_lives(const LifePlan& plan);
-// One life that is kept for a rare event or pair, and fails if that no longer occurs in it.
-// With another libzstd than Debian 12's, only a broken rule is a failure.
-void run_life(const LifePlan& plan, std::uint64_t seed, const std::string& must_occur,
-              bool uses_repair = false);
-
-// Without its library, a life has no dataset, so a seed may tell another story.
-bool has_duckdb();
 
 }  // namespace varve::test

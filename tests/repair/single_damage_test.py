@@ -5,9 +5,12 @@
 
 1. The repaired store verifies, its application can use it, and it has no wrong value.
 2. Nothing is lost that a backup has.
-3. No other command that gives no wrong value does less harm. A held job is no harm.
+3. No other command that risks no wrong value does less harm. A held job is no harm.
 4. The exit code is 0 only if no harm was done.
-5. A repair that lost nothing does not claim that a backup has more."""
+5. A repair that lost nothing does not claim that a backup has more.
+
+Only the limits in tests/life/limits.txt excuse a breach. Each that this test uses has a kept
+damage, which must need it."""
 
 import argparse
 import collections
@@ -28,6 +31,8 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "aged"))
 import aged_stores
 from harm import Harm, Unusable, call, judge_of
 
+TESTS = pathlib.Path(__file__).resolve().parents[1]
+IS_FULL = os.environ.get("VARVE_TEST_FULL", "0") not in ("", "0")
 SECTOR_BYTES = 512
 KINDS = ("flipped bit", "zeroed sector", "overwritten sector", "cut", "emptied", "missing")
 KIND_WEIGHTS = (3, 3, 3, 2, 1, 1)
@@ -72,10 +77,24 @@ class Damage:
 
 
 @dataclasses.dataclass
+class KeptDamage:
+    limit: str
+    store: str
+    pattern: str  # the last file whose name matches is damaged
+    kind: str
+    offset: int = 0
+
+
+KEPT_DAMAGES = [
+    KeptDamage("first or last segment of an archive", "recording", "seg_*.jss", "missing"),
+    KeptDamage("lost slot of a consumer", "log", "*.place", "zeroed sector"),
+]
+
+
+@dataclasses.dataclass
 class Rival:
     command: str
     harm: Harm
-    was_lucky: bool  # it warned of wrong values, and happened to give none
 
 
 class Trials:
@@ -103,6 +122,10 @@ class Trials:
         kind = chance.choices(KINDS, KIND_WEIGHTS)[0] if used else "missing"
         return Damage(file.relative_to(self.original.home), kind, chance.randrange(used or 1),
                       chance.randbytes(SECTOR_BYTES))
+
+    def kept_damage(self, kept):
+        file = [file for file in self.used_bytes if file.match(kept.pattern)][-1]
+        return Damage(file.relative_to(self.original.home), kept.kind, kept.offset, b"")
 
     def run(self, damage, *words):
         """Runs a command on a newly damaged copy."""
@@ -134,7 +157,7 @@ class Trials:
         yield ["restore", self.store.last_night()[0], "-o", path, "--replace"]
 
     def try_rivals(self, damage):
-        """The other commands that leave a usable store without a wrong value."""
+        """The other commands that leave a usable store, and neither give nor risk a wrong value."""
         found = []
         for words in self.rivals():
             done = self.run(damage, *words, "--json")
@@ -144,10 +167,10 @@ class Trials:
                 harm = self.judge(self.store.path)
             except Unusable:
                 continue
-            if not harm.wrong:
+            said = json.loads(done.stdout).get("detail", {}).get("consequences", [])
+            if not harm.wrong and all(one["code"] != RISK for one in said):
                 command = " ".join(word for word in words if isinstance(word, str))
-                said = json.loads(done.stdout).get("detail", {}).get("consequences", [])
-                found.append(Rival(command, harm, any(one["code"] == RISK for one in said)))
+                found.append(Rival(command, harm))
         return found
 
     def try_damage(self, damage):
@@ -171,53 +194,90 @@ class Trials:
             notes += ["harm"] if done.returncode else ["harm", "unannounced"]
             better = [one for one in self.try_rivals(damage) if one.harm.total < harm.total]
             if better:
-                best = min(better, key=lambda one: (one.was_lucky, one.harm.total))
+                best = min(better, key=lambda one: one.harm.total)
                 story += f"; `{best.command}`: {best.harm}"
-                notes.append("a lucky rival did less" if best.was_lucky else "a rival did less")
+                notes.append("a rival did less")
         return story, notes
 
 
-def excuse(trials, damage, note):
-    """Why a damage may break a rule, or None."""
+def read_limits():
+    """The names in the table of limits."""
+    lines = (TESTS / "life/limits.txt").read_text().splitlines()
+    return {line.split(" | ")[0] for line in lines if line and not line.startswith("#")}
+
+
+def limit_for(trials, damage, note):
+    """The limit because of which a damage may break a rule, or None."""
     kind = trials.store.model.kind
     is_newest = damage.file.name == trials.data_files[-1].name
     if (kind, damage.kind, note) == ("recording", "missing", "unannounced") and is_newest:
-        return "the files are those that `varve seal` leaves; the recorder fetches the rows again"
+        return "first or last segment of an archive"
     if damage.file.suffix == ".place" and "sector" in damage.kind and note == "unannounced":
-        return "a lost slot looks like a torn save, after which a consumer repeats one batch"
-    if note == "a lucky rival did less":
-        return "that salvage may give a key another's value, which nothing but the model can show"
+        return "lost slot of a consumer"
     return None
 
 
+class Tally:
+    """Judges the damages of one store, and counts the breaches of each rule and limit."""
+
+    NOTES = ("harm", "unrepaired", "wrong value", "a backup had it", "a rival did less",
+             "unannounced", "false alarm")
+
+    def __init__(self, trials, verbose):
+        self.trials, self.verbose = trials, verbose
+        self.notes, self.limits = collections.Counter(), collections.Counter()
+        self.outcomes = {}  # a file is emptied or missing in only one way
+        self.damages = self.failures = 0
+
+    def excuse(self, damage, note):
+        """The only way to excuse a breach. Counts and returns its limit, if it has one."""
+        limit = limit_for(self.trials, damage, note)
+        if limit:
+            assert limit in read_limits(), f"limits.txt does not list {limit}"
+            self.limits[limit] += 1
+        return limit
+
+    def judge(self, label, damage):
+        """Tries a damage, and returns the limits that it needs."""
+        if str(damage) not in self.outcomes:
+            self.outcomes[str(damage)] = self.trials.try_damage(damage)
+        story, notes = self.outcomes[str(damage)]
+        self.damages += 1
+        self.notes.update(notes)
+        broken = {note: self.excuse(damage, note) for note in notes if note != "harm"}
+        self.failures += None in broken.values()
+        if broken or self.verbose:
+            print(f"{label}: {damage}: {story}", flush=True)
+        for note, limit in broken.items():
+            print(f"  {note}: {f'limit: {limit}' if limit else 'FAILED'}")
+        return broken.values()
+
+    def __str__(self):
+        counts = "; ".join(f"{note} {self.notes[note]}" for note in self.NOTES)
+        limits = "".join(f"\nlimit: {limit}: {count}" for limit, count in self.limits.items())
+        return f"{self.damages} damages; {counts}{limits}"
+
+
 def try_store(kind, options):
-    """Prints the counts, and returns the number of damages that break a rule without an excuse."""
-    seeds = range(options.first, options.first + options.damages)
-    counts, outcomes, failures = collections.Counter(), {}, 0
+    """Prints the counts, and returns the number of damages that fail."""
     with tempfile.TemporaryDirectory() as scratch:
         trials = Trials(kind, pathlib.Path(scratch).resolve(), options.missed_nights)
-        for seed in seeds:
-            damage = trials.damage(seed)
-            if str(damage) not in outcomes:  # a file is emptied or missing in only one way
-                outcomes[str(damage)] = trials.try_damage(damage)
-            story, notes = outcomes[str(damage)]
-            counts.update(notes)
-            broken = {note: excuse(trials, damage, note) for note in notes if note != "harm"}
-            failures += None in broken.values()
-            if broken or options.verbose:
-                print(f"{kind} {seed}: {damage}: {story}", flush=True)
-            for note, reason in broken.items():
-                print(f"  {note}: {reason or 'FAILED'}")
-    names = ("harm", "unrepaired", "wrong value", "a backup had it", "a rival did less",
-             "a lucky rival did less", "unannounced", "false alarm")
-    print(f"{kind}: {len(seeds)} damages;", "; ".join(f"{name} {counts[name]}" for name in names))
-    return failures
+        tally = Tally(trials, options.verbose)
+        for seed in range(options.first, options.first + options.damages):
+            tally.judge(f"{kind} {seed}", trials.damage(seed))
+        # What they need depends on the backups.
+        for kept in [] if options.missed_nights else KEPT_DAMAGES:
+            if kept.store == kind and kept.limit not in tally.judge(kind, trials.kept_damage(kept)):
+                print(f"FAILED: {kept} does not need its limit")
+                tally.failures += 1
+    print(f"{kind}: {tally}")
+    return tally.failures
 
 
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("stores", nargs="*", default=list(SALVAGES))
-    parser.add_argument("--damages", type=int, default=6)
+    parser.add_argument("--damages", type=int, default=6 if IS_FULL else 2)
     parser.add_argument("--first", type=int, default=0)
     parser.add_argument("--missed-nights", type=int, default=0,
                         help="remove the newest backups; the queue has compacted since the others")

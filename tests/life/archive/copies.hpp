@@ -75,25 +75,41 @@ class KeptTable {
   // The table is loaded from these rows alone.
   void start(const ArchiveRows& rows) {
     allow_return();
+    limits_until_us_.clear();
     start_us_ = rows.empty() ? INT64_MAX : rows.begin()->second.time_us;
   }
   // A command has said that it undoes changes.
   void allow_return() {
     reached_.clear();
     passed_.clear();
+    before_unlisted_.clear();
+  }
+  // A command has applied the archive's versions again. It cannot know that it undoes the changes
+  // whose gap the list has lost.
+  void expect_return_of_unlisted() {
+    for (const auto& [subject, versions] : truth_.versions) {
+      if (std::ranges::any_of(versions, [this](const auto& one) { return is_unlisted(one); })) {
+        forget_reached(subject);
+      }
+    }
+    passed_.clear();
+  }
+  // Because of this entry of limits.txt, the table may lack the versions up to that time.
+  void expect_stale_until(std::int64_t time_us, const std::string& limit) {
+    limits_until_us_[limit] = std::max(limits_until_us_[limit], time_us);
   }
   // What such a command has left of the later changes is undone when the reader meets their
   // predecessors again. INT64_MAX once it has caught up.
   void allow_return_after(std::int64_t time_us) { settled_us_ = time_us; }
   void pass(const ArchiveRows& rows, std::uint64_t after, std::uint64_t last) {
     if (last > after && last_row_.seq == after) {
-      excuse_unnoticed_restore(rows);
+      expect_unnoticed_restore(rows);
     }
     if (last != after) {
       last_row_ = rows.contains(last) ? rows.at(last) : ArchiveRow();
     }
     for (auto row = rows.upper_bound(after); row != rows.end() && row->first <= last; ++row) {
-      excuse_stale_refetch(row->second, rows);
+      expect_stale_refetch(row->second, rows);
       passed_.push_back(row->second);
     }
   }
@@ -116,7 +132,7 @@ class KeptTable {
       VARVE_RULE(one_meaning, truth_.versions.contains(subject), name_ + " invents " + subject);
     }
     for (const auto& [subject, versions] : truth_.versions) {
-      if (!has(subject) || truth_.unjudged.contains(Repositories::did_of(subject))) {
+      if (!has(subject)) {
         continue;
       }
       const std::string value = values.contains(subject) ? values.at(subject) : "";
@@ -130,26 +146,60 @@ class KeptTable {
         return fmt::format("{} has '{}' for {}, {} '{}' of event {}\n{}", name_, value, subject,
                            fault, versions[version].value, versions[version].event + 1, run.text());
       };
+      const auto is_at_least = [&](std::size_t version) {
+        return from(version) < versions.size() || excuse_incomplete(subject, versions[version]);
+      };
+      if (const auto before = before_unlisted_.find(subject);
+          before != before_unlisted_.end() && from(before->second) == versions.size()) {
+        VARVE_RULE(told_beforehand, truth_.life().meet_known_failure("damaged list hides a gap"),
+                   what("although it had", before->second));
+        before_unlisted_.erase(before);
+      }
       const std::size_t had = earlier.contains(subject) ? earlier.at(subject) : 0;
-      VARVE_RULE(told_beforehand, from(had) < versions.size(), what("although it had", had));
+      VARVE_RULE(told_beforehand, is_at_least(had), what("although it had", had));
       std::size_t& reached = reached_[subject];
-      VARVE_RULE(model, from(reached) < versions.size(), what("although it has passed", reached));
-      if (versions[from(reached)].time_us <= settled_us_) {
+      VARVE_RULE(model, is_at_least(reached), what("although it has passed", reached));
+      if (from(reached) < versions.size() && versions[from(reached)].time_us <= settled_us_) {
         reached = from(reached);
       }
       const Repositories::Version& latest = versions.back();
       VARVE_RULE(loss_is_told,
                  !is_current || !has_finished || value == latest.value ||
-                     latest.time_us <= std::max(start_us_, truth_.unlisted_until_us) ||
-                     gaps > gaps_before_[latest.event],
+                     latest.time_us <= start_us_ || gaps > gaps_before_[latest.event] ||
+                     may_lack(subject, latest),
                  what("and has told of no gap that hid", versions.size() - 1));
     }
   }
 
  private:
+  bool is_unlisted(const Repositories::Version& version) const {
+    return truth_.unlisted_us.contains(version.time_us);
+  }
+  void forget_reached(const std::string& subject) {
+    if (const auto reached = reached_.extract(subject)) {
+      before_unlisted_[subject] = std::max(before_unlisted_[subject], reached.mapped());
+    }
+  }
+
+  bool excuse_incomplete(const std::string& subject, const Repositories::Version& version) const {
+    const auto until = truth_.incomplete_until_us.find(Repositories::did_of(subject));
+    return until != truth_.incomplete_until_us.end() && version.time_us <= until->second &&
+           truth_.life().excuse("incomplete account");
+  }
+  // Whether a limit or a known failure explains that the table lacks this version without a word.
+  bool may_lack(const std::string& subject, const Repositories::Version& version) const {
+    for (const auto& [limit, until_us] : limits_until_us_) {
+      if (version.time_us <= until_us) {
+        return truth_.life().excuse(limit);
+      }
+    }
+    return excuse_incomplete(subject, version) ||
+           (is_unlisted(version) && truth_.life().meet_known_failure("damaged list hides a gap"));
+  }
+
   // Newer events have taken the seqs that the reader had passed, and neither its last row nor the
   // one that took its seq is left. Times need not ascend, so they are no evidence for the reader.
-  void excuse_unnoticed_restore(const ArchiveRows& rows) {
+  void expect_unnoticed_restore(const ArchiveRows& rows) {
     const auto is_witness = [this](const auto& row) {
       return row.first == last_row_.seq || row.second.identity() == last_row_.identity();
     };
@@ -159,13 +209,13 @@ class KeptTable {
       taken_us = std::max(taken_us, truth_.time_of_seq.at(last_row_.seq));
     }
     if (taken_us > last_row_.time_us && std::ranges::none_of(rows, is_witness)) {
-      start_us_ = std::max(start_us_, taken_us);
+      expect_stale_until(taken_us, "unnoticed restore");
     }
   }
 
   // The archive has lost the reader's version, and then its gap too. A refetch of an earlier time
   // cannot know that it appends an older version.
-  void excuse_stale_refetch(const ArchiveRow& row, const ArchiveRows& rows) {
+  void expect_stale_refetch(const ArchiveRow& row, const ArchiveRows& rows) {
     const auto reached = reached_.find(row.subject);
     if (reached == reached_.end()) {
       return;
@@ -177,9 +227,9 @@ class KeptTable {
       return other.first < row.seq && other.second.subject == row.subject &&
              other.second.value == had.value;
     };
-    if (had.time_us <= truth_.unlisted_until_us && std::ranges::none_of(rows, has_it) &&
+    if (is_unlisted(had) && std::ranges::none_of(rows, has_it) &&
         std::ranges::any_of(std::span(versions).first(reached->second), is_older)) {
-      reached_.erase(reached);
+      forget_reached(row.subject);
     }
   }
 
@@ -198,7 +248,9 @@ class KeptTable {
   std::string name_;
   const Repositories& truth_;
   std::string part_;
-  std::map<std::string, std::size_t> reached_;  // the index of a version
+  std::map<std::string, std::size_t> reached_;           // the index of a version
+  std::map<std::string, std::size_t> before_unlisted_;   // what forget_reached() has removed
+  std::map<std::string, std::int64_t> limits_until_us_;  // see expect_stale_until()
   std::vector<ArchiveRow> passed_;
   ArchiveRow last_row_;
   std::vector<std::size_t> gaps_before_;  // by event

@@ -68,10 +68,13 @@ void ArchiveLife::finish() {
   }
   const Printed done = database_.reconcile({"--trust-database"});
   VARVE_RULE(repair_works, done.exit_code == 0, done.text());
-  if (network_.kept != 0 || keep_.age || has_lost_start_) {
+  if (network_.kept != 0 || keep_.age) {
     return;
   }
   KeptTable archive("the repaired archive", now_.truth, "at://");
+  if (lost_start_us_) {
+    archive.expect_stale_until(*lost_start_us_, "first or last segment of an archive");
+  }
   archive.judge(live_records(), 0, true, true, done);
   note(database_.is_true() ? "true database" : "database with a gap");
 }
@@ -162,7 +165,7 @@ Result<void> ArchiveLife::run_recorder(const std::string& refetch, bool switches
   if (counters.incomplete_accounts != 0) {
     const jss::RecordNote noted = record_note();
     for (const jss::IncompleteAccount& account : noted.incomplete) {
-      now_.truth.unjudged.insert(account.did);
+      now_.truth.incomplete_until_us[account.did] = now_.truth.events.back().time_us;
     }
   }
   return done;
@@ -210,7 +213,7 @@ void ArchiveLife::crash_recorder() {
   crash(power_fails, 12, [&] { std::ignore = run_recorder({}); }, [] {});
   reread();
   if (power_fails) {
-    nightly_.note_loss();  // of what was not synced
+    nightly_.note_apparent_loss("backup before a power failure");
   }
   // A frame that has lost a sector, but not its end, cannot be distinguished from a damaged one.
   if (power_fails && varve({"verify", k_life_archive}).says("Decode")) {

@@ -1,16 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A recording through outages, damage, repairs, backups and retention, with a database, `follow`
 // and a dataset as readers.
-//
-// What an archive cannot show, and the lives therefore do not ask:
-// - Its oldest segment is missing, which retention also causes.
-// - Its last rows are gone without a trace. The recorder fetches them again, or lists a gap.
-// - Its list of gaps is missing or empty, unless a backup lists a gap that it still has.
-// - That list or a note is still valid JSON after it lost lines or a character changed.
-// - A restore has renumbered its rows, and a compaction has dropped both a reader's last row and
-//   the one that took its seq.
-// - A resync was complete, although a gap follows it. The recorder keeps the account's earlier
-//   records then, and calls it incomplete.
 #pragma once
 
 #include <map>
@@ -22,6 +12,7 @@
 #include "tests/life/archive/index.hpp"
 #include "tests/life/archive/readers.hpp"
 #include "tests/life/life_backups.hpp"
+#include "tests/life/life_plan.hpp"
 
 namespace varve::test {
 
@@ -56,7 +47,10 @@ class ArchiveLife final : public ProductLife {
 
   struct LostRow {
     ArchiveRow row;
-    bool needs_no_gap = false;  // for example because an earlier salvage has listed it
+    bool has_lost_gap = false;      // damage has hit the list that named it
+    bool is_accounted_for = false;  // by an earlier repair
+
+    bool may_lack_gap() const { return has_lost_gap || is_accounted_for; }
   };
 
   static std::string path_of(const std::string& name) {
@@ -85,6 +79,7 @@ class ArchiveLife final : public ProductLife {
   void harm();
 
   void after_damage_to_gaps();
+  void note_unlisted_events();
   // The newest backup has the list as it was, and the archive has none.
   bool must_regain_gaps();
 
@@ -94,8 +89,9 @@ class ArchiveLife final : public ProductLife {
   void excuse_rows_compacted_in(const std::string& copy);
 
   std::vector<std::string> backups() const { return nightly_.all(); }
-  // The rows that damage has destroyed, and that only backups still have.
-  std::set<std::string> last_copies();
+  // The rows that damage has destroyed, and that only backups still have. A row is mapped to true
+  // if it looks like one that a compaction has dropped.
+  std::map<std::string, bool> last_copies();
   void back_up();
 
   // Restores and repairs, in life_repairs.cpp.
@@ -113,6 +109,8 @@ class ArchiveLife final : public ProductLife {
   void salvage();
   // Whether the row is missing between two others, and no earlier repair has accounted for it.
   bool needs_gap(std::uint64_t seq, const LostRow& lost) const;
+  // For a destroyed row that no gap lists: whether it needs none, or an exception covers it.
+  bool may_be_unlisted(std::uint64_t seq, const LostRow& lost);
   void check_salvaged(bool must_fill, const Printed& done);
   bool has_segment_before(const std::string& path);
   // Whether one segment is damaged, and the newest backup has it unchanged.
@@ -136,9 +134,9 @@ class ArchiveLife final : public ProductLife {
   std::map<std::string, std::string> damaged_;  // what each file was, until the repair
   std::map<std::uint64_t, LostRow> destroyed_;
   std::map<std::uint64_t, LostRow> stranded_;  // intact, but readers cannot get them
-  std::set<std::string> refetched_;            // identities, which outlast the recorder's note
   bool is_loss_visible_ = false;
-  bool has_lost_start_ = false;
+  // The time of the last event when the archive last lost its first rows.
+  std::optional<std::int64_t> lost_start_us_;
   bool may_miss_start_ = false;  // damage has taken a whole segment, or hit the note of retention
   bool has_lost_note_ = false;
   bool needs_key_ = false;

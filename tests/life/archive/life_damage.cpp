@@ -60,12 +60,6 @@ void ArchiveLife::harm() {
   const std::string bytes(base::as_text(must(disk.get(path))));
   const bool is_segment = path.ends_with(".jss");
   const Printed log = is_segment ? varve({"cat", k_life_archive}) : Printed();
-  const jss::RecordNote noted = record_note();
-  for (const auto& [seq, row] : now_.rows) {
-    if (noted.is_unplaced(seq)) {
-      refetched_.insert(row.identity());
-    }
-  }
   const std::vector<model::Gap> listed = listed_gaps();
   const auto done = nightly_.watch(path, [&] { return damage(path); });
   if (!done) {
@@ -80,7 +74,7 @@ void ArchiveLife::harm() {
         return !gap.source.empty() && gap.since_us && gap.since_us <= time_us &&
                time_us <= gap.until_us.value_or(INT64_MAX);
       };
-      lost.needs_no_gap = lost.needs_no_gap || std::ranges::any_of(listed, names_it);
+      lost.has_lost_gap = lost.has_lost_gap || std::ranges::any_of(listed, names_it);
     }
   }
   has_lost_note_ = has_lost_note_ || path.ends_with("record.json");
@@ -92,10 +86,7 @@ void ArchiveLife::harm() {
   stranded_.clear();  // `cat` does not say whether it touched those
   const ArchiveRows gone = reread();
   for (const auto& [seq, row] : gone) {
-    // The stream does not repeat a refetched row, and a later row may or may not take its seq.
-    const bool is_refetched_end =
-        now_.rows.upper_bound(seq) == now_.rows.end() && refetched_.contains(row.identity());
-    (touched.contains(seq) ? destroyed_ : stranded_)[seq] = {row, is_refetched_end};
+    (touched.contains(seq) ? destroyed_ : stranded_)[seq] = {row};
   }
   if (!gone.empty() && now_.rows.upper_bound(gone.rbegin()->first) == now_.rows.end()) {
     nightly_.note_loss();  // the recorder may fetch the end again, under other seqs
@@ -104,7 +95,9 @@ void ArchiveLife::harm() {
       done->kind == DamageKind::missing_file && is_segment &&
       (files_below(k_life_archive).empty() || path < files_below(k_life_archive).front() ||
        now_.rows.empty() || (!gone.empty() && gone.begin()->first < now_.rows.begin()->first));
-  has_lost_start_ = has_lost_start_ || took_start;
+  if (took_start) {
+    lost_start_us_ = now_.truth.events.back().time_us;
+  }
   if (!gone.empty() && !took_start &&
       now_.rows.upper_bound(gone.begin()->first) != now_.rows.end()) {
     for (const char* const verb : {"verify", "cat"}) {
@@ -135,14 +128,31 @@ void ArchiveLife::after_damage_to_gaps() {
                verified.text());
   } else {
     now_.truth.unlisted_until_us = environment.now_us();
+    note_unlisted_events();
     database_.after_silent_loss_of(damaged_.at(path_of(k_gap_list)));
+  }
+}
+
+// A gap can name only events that the archive lacks. Those of a resync all have the same time.
+void ArchiveLife::note_unlisted_events() {
+  std::multiset<std::int64_t> stored_us;
+  for (const auto& [seq, row] : now_.rows) {
+    stored_us.insert(row.time_us);
+  }
+  for (const Repositories::Event& event : now_.truth.events) {
+    if (!stored_us.extract(event.time_us)) {
+      now_.truth.unlisted_us.insert(event.time_us);
+    }
+  }
+  for (const auto& [seq, lost] : destroyed_) {
+    now_.truth.unlisted_us.insert(lost.row.time_us);
   }
 }
 
 bool ArchiveLife::must_regain_gaps() {
   const std::string path = path_of(k_gap_list);
   if (damaged_.size() != 1 || !damaged_.contains(path) || keep_.age ||
-      nightly_.verified().empty() || nightly_.precedes_loss(nightly_.verified().back())) {
+      nightly_.verified().empty() || nightly_.may_precede_loss(nightly_.verified().back())) {
     return false;
   }
   const auto copy = disk.get(nightly_.store_in(nightly_.verified().back()) + '/' + k_gap_list);
@@ -167,11 +177,13 @@ void ArchiveLife::excuse_rows_compacted_in(const std::string& copy) {
     };
     return !copied.contains(lost.first) && !now_.rows.contains(lost.first) &&
            is_superseded(lost.second.row, copied) && is_superseded(lost.second.row, now_.rows) &&
-           (is_filled(*after) || (after != copied.begin() && is_filled(*std::prev(after))));
+           ((after != copied.end() && is_filled(*after)) ||
+            (after != copied.begin() && is_filled(*std::prev(after)))) &&
+           excuse("superseded row");
   });
 }
 
-std::set<std::string> ArchiveLife::last_copies() {
+std::map<std::string, bool> ArchiveLife::last_copies() {
   const std::vector<model::Gap> gaps = listed_gaps();
   const auto is_illegible = [](const model::Gap& gap) { return !gap.first && gap.source.empty(); };
   const bool has_lost_gaps =
@@ -184,18 +196,17 @@ std::set<std::string> ArchiveLife::last_copies() {
     };
     return has_lost_gaps && std::ranges::none_of(gaps, lists_it) && is_superseded(row, now_.rows);
   };
-  std::set<std::string> wanted;
+  std::map<std::string, bool> wanted;
   for (const auto& [seq, lost] : destroyed_) {
-    if (!now_.rows.empty() && seq > now_.rows.begin()->first && !now_.rows.contains(seq) &&
-        !(lost.needs_no_gap && looks_compacted(lost.row))) {
-      wanted.insert(lost.row.identity());
+    if (!now_.rows.empty() && seq > now_.rows.begin()->first && !now_.rows.contains(seq)) {
+      wanted[lost.row.identity()] = lost.may_lack_gap() && looks_compacted(lost.row);
     }
   }
-  std::set<std::string> found;
+  std::map<std::string, bool> found;
   for (const std::string& backup : wanted.empty() ? std::vector<std::string>() : backups()) {
     for (const auto& [seq, row] : read_archive(disk, backup + "/feed")) {
-      if (wanted.contains(row.identity())) {
-        found.insert(row.identity());
+      if (const auto one = wanted.find(row.identity()); one != wanted.end()) {
+        found.insert(*one);
       }
     }
   }
@@ -204,10 +215,11 @@ std::set<std::string> ArchiveLife::last_copies() {
 
 void ArchiveLife::back_up() {
   environment.advance_ns(2'000'000'000);
-  const std::set<std::string> before = last_copies();
+  const std::map<std::string, bool> before = last_copies();
   const Printed done = nightly_.back_up(
       !during("damage"), {"--reuse-compacted", ++backups_made_ % 4 == 0 ? "0" : "7d"});
   tell(fmt::format("-> {}", done.exit_code));
+  note_outcome(done.exit_code <= 1 ? "good backup" : "failed backup");
   if (done.says("  reuse ") && !during("damage")) {
     note("reused copy");
     VARVE_RULE(copy_is_honest,
@@ -236,10 +248,14 @@ void ArchiveLife::back_up() {
                    read_archive(disk, backups().back() + "/feed").size() > now_.rows.size(),
                done.text());
   }
-  VARVE_RULE(copy_is_honest, std::ranges::includes(last_copies(), before),
-             fmt::format("pruning left {} of {} in {}\n{}", last_copies(), before, backups(),
-                         done.text()));
-  if (!before.empty()) {
+  const std::map<std::string, bool> after = last_copies();
+  bool has_spared = false;
+  for (const auto& [row, looks_compacted] : before) {
+    VARVE_RULE(copy_is_honest, after.contains(row) || (looks_compacted && excuse("superseded row")),
+               fmt::format("the last copy of {} is not in {}\n{}", row, backups(), done.text()));
+    has_spared = has_spared || !looks_compacted;
+  }
+  if (has_spared) {
     note("spared last copy");
   }
 }

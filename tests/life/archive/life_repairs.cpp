@@ -19,9 +19,10 @@ void ArchiveLife::end_damage() {
   }
   std::ignore = disk.erase(path_of("lost+found"));
   for (auto& [seq, lost] : destroyed_) {
-    if (!std::exchange(lost.needs_no_gap, true)) {
+    if (!lost.may_lack_gap()) {
       nightly_.note_loss();
     }
+    lost.is_accounted_for = true;
   }
   nightly_.end_damage();
   needs_key_ = needs_key_ || !record_note().refetch.empty();  // the note may be a backup's
@@ -39,6 +40,7 @@ void ArchiveLife::restore() {
       varve({"restore", "/backups", "--latest", "-o", k_life_archive, "--replace"});
   tell(fmt::format("-> {}", done.exit_code));
   if (done.exit_code <= 1) {
+    note_outcome("restored");
     reread();
     after_restore();
   }
@@ -66,7 +68,8 @@ bool ArchiveLife::has_segment() {
 void ArchiveLife::start_anew() {
   must(disk.erase(k_life_archive));
   must(jss::Writer::create(disk, k_life_archive));
-  has_lost_start_ = true;
+  note_outcome("given up");
+  lost_start_us_ = now_.truth.events.back().time_us;
   nightly_.note_loss();
   end_damage();
 }
@@ -111,7 +114,7 @@ void ArchiveLife::run_the_command() {
     VARVE_RULE(repair_works,
                disk.identity_of(path_of(k_gap_list)).value_or(io::FileIdentity()).size_bytes != 0,
                "a backup has the list of gaps\n" + done.text());
-    note("list of gaps regained");
+    note_outcome("list of gaps regained");
   }
   // If the disk could not read the list, the repaired one must still cover those rows.
   const auto listed =
@@ -120,8 +123,10 @@ void ArchiveLife::run_the_command() {
     // The recorder may have listed it already.
     const auto covers = [seq](const model::Gap& gap) { return gap.overlaps(seq, seq); };
     VARVE_RULE(loss_is_told,
-               !run.claims_no_harm() || !needs_gap(seq, lost) ||
-                   std::ranges::any_of(listed, covers) || now_.truth.unlisted_until_us != 0,
+               !run.claims_no_harm() || std::ranges::any_of(listed, covers) ||
+                   may_be_unlisted(seq, lost) ||
+                   (now_.truth.unlisted_us.contains(lost.row.time_us) &&
+                    meet_known_failure("damaged list hides a gap")),
                fmt::format("row {} is lost, although the exit code was 0\n{}", seq, done.text()));
   }
   if (run.end == RepairRun::End::repaired) {
@@ -155,13 +160,13 @@ void ArchiveLife::salvage() {
       lacks_witness()) {
     salvage.emplace_back("--fill-unproven");
     foretold = varve(salvage).json();
-    note("unproven fill");
+    note_outcome("unproven fill");
   }
   const bool must_fill = fills && has_whole_copy() && !could_revive();
   salvage.emplace_back("--replace");
   const Printed done = varve(salvage);
   tell(fmt::format("{}-> {}", fills ? "filling " : "", done.exit_code));
-  note(fills ? "salvage with a backup" : "salvage");
+  note_outcome(fills ? "salvage with a backup" : "salvage");
   VARVE_RULE(repair_works, done.exit_code <= 2, done.text());
   VARVE_RULE(told_beforehand,
              json_at(foretold, "detail.consequences").text() ==
@@ -178,8 +183,18 @@ void ArchiveLife::salvage() {
 }
 
 bool ArchiveLife::needs_gap(std::uint64_t seq, const LostRow& lost) const {
-  return !lost.needs_no_gap && !now_.rows.empty() && !now_.rows.contains(seq) &&
+  return !lost.may_lack_gap() && !now_.rows.empty() && !now_.rows.contains(seq) &&
          seq > now_.rows.begin()->first && seq < now_.rows.rbegin()->first;
+}
+
+bool ArchiveLife::may_be_unlisted(std::uint64_t seq, const LostRow& lost) {
+  if (lost.is_accounted_for || now_.rows.contains(seq)) {
+    return true;
+  }
+  if (now_.rows.empty() || seq < now_.rows.begin()->first || seq > now_.rows.rbegin()->first) {
+    return excuse("first or last segment of an archive");
+  }
+  return lost.has_lost_gap && meet_known_failure("damaged list hides a gap");
 }
 
 void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {
@@ -192,12 +207,13 @@ void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {
   for (const auto& [seq, lost] : destroyed_) {
     if (now_.rows.contains(seq)) {
       note("filled row");
-    } else if (needs_gap(seq, lost)) {
+    } else {
       const auto covers = [seq](const Json& gap) {
         return number_at(gap, "first") <= seq && seq <= number_at(gap, "last").value_or(UINT64_MAX);
       };
       VARVE_RULE(loss_is_told,
-                 gaps.as_array() != nullptr && std::ranges::any_of(*gaps.as_array(), covers),
+                 (gaps.as_array() != nullptr && std::ranges::any_of(*gaps.as_array(), covers)) ||
+                     may_be_unlisted(seq, lost),
                  fmt::format("no gap has row {}\n{}", seq, done.text()));
     }
   }
@@ -213,7 +229,7 @@ void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {
              now_.rows.at(row.first).identity() == row.second.identity();
     };
     const bool is_rebuilt =
-        filled && has_lost_start_ && done.says("\"records_lost\"") &&
+        filled && lost_start_us_ && done.says("\"records_lost\"") &&
         std::ranges::all_of(read_archive(disk, backups().back() + path.substr(5)), is_back);
     // An older backup may also have undone earlier damage to the zeros of an active header.
     const jss::HeaderBytes active = jss::active_header();

@@ -3,14 +3,14 @@
 // failover, a lagging stream, a growing filter, and servers that fail or are stale.
 //
 // - No listed row undoes a newer change that the stream has delivered.
-// - Once a run has settled, the tables equal the true repositories. The exception is an account
-//   whose server was stale, but not older than any revision that had been recorded.
+// - Once a run has settled, the tables equal the true repositories.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "jss/write/record_note.hpp"
 #include "tests/life/archive/copies.hpp"
 #include "tests/life/archive/mirrored_network.hpp"
+#include "tests/life/life_plan.hpp"
 
 namespace varve::test {
 namespace {
@@ -199,11 +199,9 @@ class ListingLife final : public ProductLife {
     for (std::uint64_t number = 0; number < accounts_; ++number) {
       const std::string did = Repositories::did_at(number);
       for (const std::string& uri : truth_.records_of(did)) {
-        VARVE_RULE(
-            repair_works,
-            !uri.contains(collection) || misled_.contains(did) || found[uri] == truth_.latest(uri),
-            fmt::format("the table has '{}' for {}, and not '{}' of event {}", found[uri], uri,
-                        truth_.latest(uri), truth_.versions.at(uri).back().event + 1));
+        VARVE_RULE(repair_works, !uri.contains(collection) || found[uri] == truth_.latest(uri),
+                   fmt::format("the table has '{}' for {}, and not '{}' of event {}", found[uri],
+                               uri, truth_.latest(uri), truth_.versions.at(uri).back().event + 1));
       }
     }
   }
@@ -280,7 +278,8 @@ class ListingLife final : public ProductLife {
 };
 
 LifePlan listing_plan() {
-  return {.make = [](std::uint64_t seed) { return std::make_unique<ListingLife>(seed); },
+  return {.name = "listing",
+          .make = [](std::uint64_t seed) { return std::make_unique<ListingLife>(seed); },
           .seeds = 12,
           .steps = 40,
           .also = {"kill", "compact", "failover during lag", "stale server", "failed request",
@@ -288,12 +287,9 @@ LifePlan listing_plan() {
                    "true tables"},
           .depends_on_zstd = true};
 }
+const LifeRegistration k_listing_life(listing_plan());
 
 TEST(ListingLife, UndoesNoRecordedChangeAndEndsExact) { run_lives(listing_plan()); }
-
-TEST(ListingLife, ARewindAfterANewCollectionRevivesNoDeletedAccount) {
-  run_life(listing_plan(), 51, "new collection");
-}
 
 }  // namespace
 }  // namespace varve::test

@@ -37,6 +37,8 @@ class Repositories {
 
   explicit Repositories(ProductLife& life) : life_(life) {}
 
+  ProductLife& life() const { return life_; }
+
   void change(std::int64_t pause_ns = 600'000'000'000) {
     life_.environment.advance_ns(pause_ns);
     now_us_ = life_.environment.now_us();
@@ -95,11 +97,13 @@ class Repositories {
   std::vector<Event> events;                             // the server's seq is the index plus 1
   std::map<std::string, std::vector<Version>> versions;  // each begins with the empty value
   bool has_tids_and_replies = false;
-  std::uint64_t dormant = 0;       // change() leaves out so many accounts
-  bool stays_active = false;       // change() ends or hides no account
-  std::set<std::string> unjudged;  // accounts that the recorder has called incomplete
+  std::uint64_t dormant = 0;  // change() leaves out so many accounts
+  bool stays_active = false;  // change() ends or hides no account
+  // By DID, the time of the last event when the recorder called the account incomplete.
+  std::map<std::string, std::int64_t> incomplete_until_us;
   std::map<std::uint64_t, std::int64_t> time_of_seq;  // of the latest row that has had it
   std::int64_t unlisted_until_us = 0;  // the list of gaps may have lost lines up to this time
+  std::set<std::int64_t> unlisted_us;  // the times of the events that those lines may have named
 
  private:
   std::string status_of(const std::string& did) const { return latest(did); }

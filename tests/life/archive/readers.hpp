@@ -59,10 +59,10 @@ class LifeDatabase {
     const bool has_reconciled = reconciles && has_finished;
     // A reconcile is committed before the run follows the archive, where a gap may stop it.
     const bool has_announced = has_reconciled || done.says("--reconcile will remove");
-    const bool undoes = (fills_column_ && has_unseen_gap_) ||
-                        (has_announced && (done.says("undoes the later changes") ||
-                                           now_.truth.unlisted_until_us != 0 ||
-                                           std::ranges::count(more, "--trust-archive") != 0));
+    const bool undoes = has_announced && (done.says("undoes the later changes") ||
+                                          std::ranges::count(more, "--trust-archive") != 0);
+    const bool undoes_unlisted =
+        (fills_column_ && has_unseen_gap_) || (has_announced && now_.truth.unlisted_until_us != 0);
     if (has_finished) {
       seen_gaps_ = base::as_text(life_.disk.get(std::string(k_life_archive) + "/varve-gaps.jsonl")
                                      .value_or(std::vector<std::byte>()));
@@ -76,7 +76,7 @@ class LifeDatabase {
       }
       life_.note("guarded reconcile");
     }
-    if (undoes) {
+    if (undoes || undoes_unlisted) {
       undone_until_us_ = std::max(undone_until_us_, time_us_);
     }
     seq_ = last;
@@ -91,6 +91,8 @@ class LifeDatabase {
         table.kept.start(now_.rows);
       } else if (undoes) {
         table.kept.allow_return();
+      } else if (undoes_unlisted) {
+        table.kept.expect_return_of_unlisted();
       }
       table.kept.allow_return_after(time_us_ < undone_until_us_ ? time_us_ : INT64_MAX);
       table.kept.pass(now_.rows, existed ? after : 0, last);

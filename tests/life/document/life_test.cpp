@@ -1,20 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The life of a document: a writer, a reader that refreshes, nightly backups, and an operator who
 // knows only what the commands print.
-//
-// The format cannot keep the rules everywhere (docs/safety/verify.md):
-// - Damage to the journal can look like its end, so the changes after it may go without a word.
-//   A reader that has them does not read them again, and may keep its value until the next flush.
-// - If the writer then overtakes the last backup before the next one is made, pruning cannot know.
-//   Nor can it if a repair's original is deleted and the document is purged before that backup.
-// - A salvage counts epochs from the start. If a purge follows while a backup has a later epoch,
-//   the file looks like an older copy that was put in its place, so pruning keeps that backup.
-//   So it does if the purge comes first and the salvage corrects a header, because a writer that
-//   missed this header may have reused its journal without a trace.
-// - A writer repeats the flush of a lost header. If that comes out with other pages, it looks like
-//   another history, so pruning keeps the backup that has the first one.
-// - A damaged header can look like a torn write, so its backup verifies and shows an older value.
-//   Pruning then keeps the backup before it, also after a salvage has recovered the newer value.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -22,6 +8,7 @@
 #include "base/bytes.hpp"
 #include "store/backup/backup_series.hpp"
 #include "tests/life/document/users.hpp"
+#include "tests/life/life_plan.hpp"
 #include "tests/life/life_repair.hpp"
 
 namespace varve::test {
@@ -35,6 +22,11 @@ Announced announced_in(const Json& consequences) {
     out[text_at(one, "code")] = number_at(one, "count").value_or(0);
   }
   return out;
+}
+
+bool warns_of_wrong_values(const Announced& said) {
+  return said.contains("document_unusable") || said.contains("values_may_be_wrong") ||
+         said.contains("damaged_values_kept");
 }
 
 class DocumentLife final : public DocumentUsers {
@@ -92,28 +84,63 @@ class DocumentLife final : public DocumentUsers {
                "verify accepts a document that does not open: " + value.error().text());
     if (value && !is_among(*value, possible_)) {
       VARVE_RULE(one_meaning, is_among(*value, past_), "the file has a value that never was");
-      VARVE_RULE(loss_is_told, is_told || journal_hit_, "verify misses a loss: " + verified.text());
+      const bool is_loss_counted = is_told && !verified.says(R"("unknown":0)");
+      VARVE_RULE(loss_is_told, is_loss_counted || excuse_journal_loss(*value),
+                 "verify misses a loss: " + verified.text());
       if (!journal_hit_) {
-        VARVE_RULE(loss_is_told, !verified.says(R"("unknown":0)"),
-                   "verify counts no loss: " + verified.text());
-        const Printed read = varve(one_of(std::array<Printed::Command, 4>{
-            {{"get", "--root", path}, {"cat", path}, {"state", path}, {"stats", path}}}));
-        VARVE_RULE(loss_is_told, read.exit_code != 0 || read.says("other-slot-invalid"),
-                   "a command shows an older value without a word: " + read.text());
+        check_warnings(path);
       }
     }
     return !is_told;
   }
 
+  // The commands that show an older value must warn. After a single damage, one is a sample.
+  void check_warnings(const std::string& path) {
+    std::vector<Printed::Command> commands{
+        {"get", "--root", path}, {"cat", path}, {"state", path}, {"stats", path}};
+    if (damages_.size() <= 1) {
+      commands = std::vector<Printed::Command>(1, one_of(commands));
+    }
+    for (const Printed::Command& command : commands) {
+      const Printed read = varve(command);
+      VARVE_RULE(loss_is_told, read.exit_code != 0 || read.says("other-slot-invalid"),
+                 "a command shows an older value without a word: " + read.text());
+    }
+  }
+
   // Damage.
+
+  // Brings journal_pages_ up to date. Earlier damage may hide the journal from `info`. It then
+  // consists of the pages that it had at that time, and of those that were written since.
+  void find_journal(const base::Bytes& file) {
+    const Printed info = varve({"info", "--json", k_shop});
+    const Json pages = json_at(info.json(), "detail.journal_pages");
+    const auto hit_header = [](const Damage& one) {
+      return one.touches(0, kladde::k_slot_count * k_page);
+    };
+    if (!is_damaged() || (pages.as_array() && std::ranges::none_of(damages_, hit_header))) {
+      journal_pages_.clear();
+    } else {
+      for (std::uint64_t page = kladde::k_slot_count; page * k_page < file.size(); ++page) {
+        if (page * k_page >= damaged_file_.size() ||
+            base::as_text(file).substr(page * k_page, k_page) !=
+                base::as_text(damaged_file_).substr(page * k_page, k_page)) {
+          journal_pages_.insert(page);
+        }
+      }
+    }
+    for (const Json& page : pages.as_array() ? *pages.as_array() : Json::Array()) {
+      journal_pages_.insert(*page.as_uint64());
+    }
+  }
 
   void harm() {
     const bool is_cut = one_in(5);
     if (is_cut) {
       writer_.reset();
     }
-    const Json pages = json_at(varve({"info", "--json", k_shop}).json(), "detail.journal_pages");
     const base::Bytes before = disk.get(k_shop).value_or(base::Bytes());
+    find_journal(before);
     using enum DamageKind;
     const auto done =
         damage(k_shop,
@@ -131,11 +158,10 @@ class DocumentLife final : public DocumentUsers {
     }
     undurable_ = possible_;
     is_quiet_ = false;
-    // Earlier damage may hide the journal from `info`.
-    journal_hit_ = journal_hit_ || !damages_.empty();
-    for (const Json& page : pages.as_array() ? *pages.as_array() : Json::Array()) {
-      journal_hit_ = journal_hit_ || done->touches(*page.as_uint64() * k_page, k_page);
+    for (const std::uint64_t page : journal_pages_) {
+      journal_hit_ = journal_hit_ || done->touches(page * k_page, k_page);
     }
+    damaged_file_ = disk.get(k_shop).value_or(base::Bytes());
     damages_.push_back(*done);
     touched_ += base::as_text(before).substr(done->begin / k_page * k_page,
                                              is_cut ? std::string::npos : k_page);
@@ -163,7 +189,6 @@ class DocumentLife final : public DocumentUsers {
       const std::string copy = k_nightly + ('/' + listed.front().name) + k_shop;
       if (!inspect(copy) && !is_among(must(value_at(copy)), possible_)) {
         note("backup shows an older value");
-        nightly_->note_loss();
       }
       is_replaced_ = is_purged_ = false;
       backups_[listed.front().name] = must(value_at(copy)).payloads();
@@ -184,7 +209,7 @@ class DocumentLife final : public DocumentUsers {
                  "too many backups remain: " + night.text());
       VARVE_RULE(copy_is_honest, held == 0 || night.says(" is kept: "),
                  "a backup is kept without a word");
-      note(held > held_before ? "backup held" : "backup verified");
+      note_outcome(held > held_before ? "backup held" : "backup verified");
       is_quiet_ = !is_damaged();
       unquiet_nights_ -= unquiet_nights_ > 0 ? 1 : 0;
     }
@@ -192,6 +217,9 @@ class DocumentLife final : public DocumentUsers {
       VARVE_RULE(copy_is_honest, is_in_a_backup(one),
                  "the last copy of " + one.substr(0, k_tag_bytes) + " was pruned: " + night.text());
     }
+    std::erase_if(untraceable_, [this](const std::string& one) {
+      return !is_in_a_backup(one) && excuse("loss without traces");
+    });
   }
 
   // The operator deletes the backups that pruning has kept.
@@ -205,7 +233,7 @@ class DocumentLife final : public DocumentUsers {
     disk.settle();
     undurable_ = possible_;
     list_backups();
-    for (auto* set : {&owed_, &unless_overtaken_, &unless_purged_}) {
+    for (auto* set : {&owed_, &unless_overtaken_, &unless_purged_, &untraceable_}) {
       std::erase_if(*set, [&](const std::string& one) { return !is_in_a_backup(one); });
     }
   }
@@ -218,17 +246,10 @@ class DocumentLife final : public DocumentUsers {
     }
     one_in(2) ? close_writer() : writer_.reset();
     const bool is_clean = inspect(k_shop);
-    if (during("full disk")) {
-      const auto before = disk.get(k_shop).value_or(base::Bytes());
-      if (!is_clean &&
-          !varve({"salvage", "--replace", "--drop-damaged", k_shop}).says("replaced:")) {
-        VARVE_RULE(repair_works, before == disk.get(k_shop).value_or(base::Bytes()),
-                   "a repair that failed has changed the store");
-      } else if (!is_clean) {
-        return repaired_unchecked();
-      }
-      free_disk();
+    if (during("full disk") && !is_clean && salvage_on_full_disk()) {
+      return end_damage();
     }
+    free_disk();
     if (uses_repair) {
       run_the_command();
     } else if (is_clean) {
@@ -240,12 +261,12 @@ class DocumentLife final : public DocumentUsers {
   }
 
   void give_up() {
-    note("given up");
+    note_outcome("given up");
     std::ignore = disk.erase(k_shop);
     open_writer();
   }
   bool is_one_flipped_bit() const {
-    return damages_.size() == 1 && damages_[0].kind == DamageKind::flipped_bit && !journal_hit_;
+    return damages_.size() == 1 && damages_[0].kind == DamageKind::flipped_bit;
   }
 
   void run_the_command() {
@@ -263,7 +284,7 @@ class DocumentLife final : public DocumentUsers {
     }
     const Printed& done = run.printed;
     if (run.end == RepairRun::End::refused) {
-      VARVE_RULE(repair_works, !is_one_flipped_bit(),
+      VARVE_RULE(repair_works, !is_one_flipped_bit() || (journal_hit_ && excuse("damaged journal")),
                  "one flipped bit ends the document: " + done.text());
       VARVE_RULE(repair_works, !fills, "a restore would repair it: " + done.text());
       return restore() ? void() : give_up();
@@ -272,11 +293,11 @@ class DocumentLife final : public DocumentUsers {
     VARVE_RULE(repair_works, value,
                "the repaired document does not open: " + value.error().text() + done.text());
     const bool is_current = is_among(*value, possible_) || is_among(*value, hidden_);
-    VARVE_RULE(loss_is_told, is_current || journal_hit_ || !run.claims_no_harm(),
+    VARVE_RULE(loss_is_told, is_current || !run.claims_no_harm() || excuse_journal_loss(*value),
                "changes are lost, although the exit code was 0: " + done.text());
     check_values(*value, done);
     if (readable && is_among(*readable, possible_) && !is_current) {
-      VARVE_RULE(told_beforehand, run.discards_newer() || journal_hit_,
+      VARVE_RULE(told_beforehand, run.discards_newer() || excuse_journal_loss(*value),
                  "the document was readable, and has lost changes: " + done.text());
     }
     if (run.is_by("restore")) {
@@ -296,16 +317,35 @@ class DocumentLife final : public DocumentUsers {
     become(*value, !text_at(run.report, "original").empty());
   }
 
-  // A salvage without the comparison of ways may leave a document that only a backup replaces.
-  void repaired_unchecked() {
+  // Returns false if the salvage has failed. It takes no advice from a dry run, so it may leave a
+  // document that only a backup replaces, provided that it says so.
+  bool salvage_on_full_disk() {
+    const auto before = disk.get(k_shop).value_or(base::Bytes());
+    const Printed done = varve({"salvage", "--replace", "--drop-damaged", "--json", k_shop});
+    if (text_at(done.json(), "detail.original").empty()) {
+      VARVE_RULE(repair_works, before == disk.get(k_shop).value_or(base::Bytes()),
+                 "a repair that failed has changed the store");
+      return false;
+    }
     free_disk();
-    if (const auto value = value_at(k_shop); value && varve({"verify", k_shop}).exit_code == 0) {
+    const Announced said = announced_in(json_at(done.json(), "detail.consequences"));
+    const auto value = value_at(k_shop);
+    if (value && varve({"verify", k_shop}).exit_code == 0) {
+      if (!warns_of_wrong_values(said)) {
+        check_values(*value, done);
+        check_salvage(*value, said, done);
+      }
+      nightly_->note_doubt(done.out);
       become(*value, true);
-    } else if (!restore()) {
+      return true;
+    }
+    VARVE_RULE(told_beforehand, warns_of_wrong_values(said),
+               "the salvaged document is unusable: " + done.text());
+    if (!restore()) {
       must(disk.erase(k_shop));
       open_writer();
     }
-    end_damage();
+    return true;
   }
 
   void end_damage() {
@@ -314,7 +354,7 @@ class DocumentLife final : public DocumentUsers {
     };
     if (is_purged_ && is_replaced_ && std::ranges::any_of(damages_, is_in_header)) {
       note("corrected a header after a purge");
-      nightly_->note_loss();
+      nightly_->note_apparent_loss("salvage and purge");
     }
     for (const std::string& name : disk.paths("/")) {
       if (name.starts_with("shop.") &&
@@ -347,7 +387,7 @@ class DocumentLife final : public DocumentUsers {
     const Shop value = must(value_at(k_shop));
     VARVE_RULE(repair_works, value.payloads() == backups_.at(newest->name),
                "restore --latest took another backup");
-    note("restored");
+    note_outcome("restored");
     nightly_->note_loss();  // as far as the files show
     become(value, true);
     return true;
@@ -366,7 +406,7 @@ class DocumentLife final : public DocumentUsers {
       dry_run = varve(command);
     }
     if (dry_run.advised("salvage", {"--skip-unreadable"})) {
-      note("advised --skip-unreadable");
+      note_outcome("advised --skip-unreadable");
       command.push_back("--skip-unreadable");
       dry_run = varve(command);
     }
@@ -379,21 +419,19 @@ class DocumentLife final : public DocumentUsers {
         said = announced_in(json_at(way, "consequences"));
         for (const auto& [name, value] : *json_at(way, "options").as_object()) {
           command.push_back("--" + name + (*value.as_text() == "1" ? "" : '=' + *value.as_text()));
-          note("advised --" + name);
+          note_outcome("advised --" + name);
         }
       }
     }
     if (json_at(plan, "detail.fill.restore.recommended").text() == "true") {
-      note("advised restore");
+      note_outcome("advised restore");
       return false;
     }
-    const bool may_invent = said.contains("document_unusable") ||
-                            said.contains("values_may_be_wrong") ||
-                            said.contains("damaged_values_kept");
+    const bool may_invent = warns_of_wrong_values(said);
     VARVE_RULE(repair_works, !may_invent || !dry_run.says(R"("recommended":true)"),
                "a way with wrong values is recommended: " + dry_run.text());
     if (json_at(plan, "verdict").is_null() || may_invent) {
-      VARVE_RULE(repair_works, !is_one_flipped_bit(),
+      VARVE_RULE(repair_works, !is_one_flipped_bit() || (journal_hit_ && excuse("damaged journal")),
                  "one flipped bit ends the document: " + dry_run.text());
       return false;
     }
@@ -404,11 +442,11 @@ class DocumentLife final : public DocumentUsers {
                "the advised salvage fails: " + done.text() + (value ? "" : value.error().text()));
     VARVE_RULE(told_beforehand, said == announced_in(json_at(done.json(), "detail.consequences")),
                "the salvage did not do what its dry run said: " + done.text());
-    note("salvaged");
+    note_outcome("salvaged");
     nightly_->note_doubt(done.out);
     if (json_at(done.json(), "detail.fill.complete").text() == "true") {
-      note("filled");
-      VARVE_RULE(repair_works, is_among(*value, possible_) || journal_hit_,
+      note_outcome("filled");
+      VARVE_RULE(repair_works, is_among(*value, possible_) || excuse_journal_loss(*value),
                  "a complete fill has lost something: " + done.text());
     }
     check_values(*value, done);
@@ -443,11 +481,15 @@ class DocumentLife final : public DocumentUsers {
     if (is_among(value, hidden_) && is_among(shown_instead_, undurable_)) {
       return note("salvaged what the writer had passed over");
     }
-    if (is_among(value, possible_) || journal_hit_) {
+    if (is_among(value, possible_) || excuse_journal_loss(value)) {
+      return;
+    }
+    // Further entries are lost from an earlier value, so they cannot be counted from the last one.
+    if (journal_hit_ && excuse("damaged journal")) {
       return;
     }
     note("salvaged with a loss");
-    VARVE_RULE(repair_works, damages_[0].kind != DamageKind::flipped_bit,
+    VARVE_RULE(repair_works, !is_one_flipped_bit(),
                "one flipped bit has cost something: " + done.text());
     if (said.contains("changes_undone") || said.contains("entries_from_backup") ||
         possible_.size() > 1) {
@@ -470,117 +512,35 @@ class DocumentLife final : public DocumentUsers {
                std::to_string(lost) + " entries are lost: " + done.text());
     // A value at either end of a page may have less than its tag there.
     VARVE_RULE(repair_works,
-               untouched <= 2 + said["unnamed_entries_lost"] || said.contains("fields_lost") ||
-                   damages_[0].end == UINT64_MAX,
+               untouched <= 2 * damages_.size() + said["unnamed_entries_lost"] ||
+                   said.contains("fields_lost") ||
+                   std::ranges::count(damages_, UINT64_MAX, &Damage::end) != 0,
                "entries are lost that the damage did not touch: " + done.text());
   }
 
-  std::vector<Damage> damages_;  // since the last repair
-  std::string touched_;          // the pages that they hit, as they were
+  std::vector<Damage> damages_;            // since the last repair
+  std::string touched_;                    // the pages that they hit, as they were
+  base::Bytes damaged_file_;               // just after the last of them
+  std::set<std::uint64_t> journal_pages_;  // at that time
 };
 
 LifePlan document_plan() {
   return {
+      .name = "document",
       .make = [](std::uint64_t seed) { return std::make_unique<DocumentLife>(seed); },
       .seeds = 160,
       .steps = 150,
       .situations = {"damage", "full disk"},
       .events = {"change", "flush", "purge", "refresh", "kill", "power failure", "opened", "backup",
                  "inspect", "damage"},
-      .impossible = {},
       .also = {"went back", "created", "restored", "salvaged with a loss", "backup held",
                "advised --drop-damaged", "advised --skip-unreadable", "advised restore", "filled",
                "repair during full disk", "harmless repair", "harmful repair", "plan read",
                "repair by fill", "repair by restore", "pruning after a repair without a loss"}};
 }
+const LifeRegistration k_document_life(document_plan());
 
 TEST(LifeOfADocument, KeepsTheRules) { run_lives(document_plan()); }
-
-TEST(RareDocumentLife, ASalvageRecoversALostHeaderAfterAWriterHasReusedItsPages) {
-  run_life(document_plan(), 1829, "salvaged what the writer had passed over");
-}
-
-TEST(RareDocumentLife, AReaderNoticesAWriterThatWentBackAndReachedItsCountAgain) {
-  run_life(document_plan(), 25400000, "went back", true);
-  run_life(document_plan(), 25500095, "went back", true);
-  run_life(document_plan(), 78000000, "went back");
-}
-
-TEST(RareDocumentLife, AReaderKeepsLostChangesOnlyUntilAFlush) {
-  run_life(document_plan(), 25400127, "reader keeps what the journal has lost");
-}
-
-TEST(RareDocumentLife, ACorrectedHeaderAfterAPurgeLeavesADoubt) {
-  run_life(document_plan(), 25500105, "corrected a header after a purge");
-}
-
-TEST(RareDocumentLife, ABackupThatShowsAnOlderValueLeavesADoubt) {
-  run_life(document_plan(), 31000084, "backup shows an older value", true);
-}
-
-TEST(RareDocumentLife, APurgeThatEndsDamageLeavesADoubt) {
-  run_life(document_plan(), 31000104, "purge during damage");
-}
-
-TEST(RareDocumentLife, AnErasureThatASalvageRecoversIsNoLoss) {
-  run_life(document_plan(), 25200184, "salvaged what the writer had passed over", true);
-}
-
-TEST(RareDocumentLife, ASalvageRecommendsTheOlderState) {
-  run_life(document_plan(), 44, "advised --world");
-}
-
-TEST(RareDocumentLife, ADialectThatOverlooksTheDamageDoesNotStopTheRepair) {
-  run_life(document_plan(), 1278, "advised --drop-damaged");
-}
-
-TEST(RareDocumentLife, APurgeAndAHarmlessRepairKeepNoBackup) {
-  run_life(document_plan(), 920014, "harmless repair", true);
-}
-
-TEST(RareDocumentLife, ABackupWithAnInvalidHeaderNeedsOneRepair) {
-  run_life(document_plan(), 920017, "repair by restore", true);
-}
-
-TEST(RareDocumentLife, ABackupFromBeforeASalvageIsRestored) {
-  run_life(document_plan(), 920081, "consent to unproven data", true);
-}
-
-TEST(RareDocumentLife, AnUnreadableStumpIsRestored) {
-  run_life(document_plan(), 50135, "repair by restore", true);
-}
-
-TEST(RareDocumentLife, ACorrectedByteIsNoLoss) {
-  run_life(document_plan(), 60022, "harmless repair", true);
-}
-
-TEST(RareDocumentLife, AnUnreadableHeaderLeavesADoubt) {
-  run_life(document_plan(), 60090, "advised --skip-unreadable");
-}
-
-TEST(RareDocumentLife, ALostHeaderWithoutChangesKeepsNoBackup) {
-  run_life(document_plan(), 60124, "purge during damage", true);
-}
-
-TEST(RareDocumentLife, ACrashWhileAWipedHeaderIsReplacedIsNoDamage) {
-  run_life(document_plan(), 60024, "power failure");
-}
-
-TEST(RareDocumentLife, AnOlderStateDoesNotMakeUpForAJournalThatIsCutOff) {
-  run_life(document_plan(), 14200127, "shortened file", true);
-}
-
-TEST(RareDocumentLife, AFillDoesNotMakeUpForAJournalThatIsCutOff) {
-  run_life(document_plan(), 14200383, "shortened file");
-}
-
-TEST(RareDocumentLife, ABackupWhoseHeaderHidesAJournalDoesNotVerify) {
-  run_life(document_plan(), 17000030, "pruning after a repair without a loss", true);
-}
-
-TEST(RareDocumentLife, AWriterRepeatsTheFlushOfALostHeaderWithOtherPages) {
-  run_life(document_plan(), 14300051, "repeated a flush", true);
-}
 
 }  // namespace
 }  // namespace varve::test

@@ -64,6 +64,13 @@ class DocumentUsers : public ProductLife {
                "the writer failed without a reason: " + error.text());
   }
 
+  // Excuses a value that lacks only changes from a journal that damage has hit.
+  bool excuse_journal_loss(const Shop& value) {
+    return journal_hit_ && is_among(value, since_flush_) && excuse("damaged journal");
+  }
+  // The store has been written to, which may erase the traces of these losses.
+  void blur(std::set<std::string>& losses) { untraceable_.merge(std::exchange(losses, {})); }
+
   void open_writer() {
     if (writer_) {
       return;
@@ -72,10 +79,10 @@ class DocumentUsers : public ProductLife {
     auto opened = ShopDocument::open_or_create(disk, k_shop, {}, options_);
     if (is_damaged() && !is_replaced_ && has_repeated_a_flush()) {
       note("repeated a flush");
-      nightly_->note_loss();
+      nightly_->note_apparent_loss("repeated flush");
     }
     if (!existed && disk.identity_of(k_shop)) {
-      note("created");
+      note_outcome("created");
       nightly_->note_loss();  // no file shows what its predecessor had, even if that was nothing
       become({}, true);
     }
@@ -89,9 +96,10 @@ class DocumentUsers : public ProductLife {
     const Shop value = must(writer_->root().get());
     if (!is_among(value, possible_)) {
       VARVE_RULE(one_meaning, is_among(value, past_), "the writer has a value that never was");
-      VARVE_RULE(loss_is_told, journal_hit_ || !must(writer_->status()).lost_header.empty(),
+      VARVE_RULE(loss_is_told,
+                 !must(writer_->status()).lost_header.empty() || excuse_journal_loss(value),
                  "the writer went back to an older value without a word");
-      note("went back");
+      note_outcome("went back");
       hidden_ = possible_;
       shown_instead_ = value;
     }
@@ -156,9 +164,10 @@ class DocumentUsers : public ProductLife {
       possible_.clear();
     }
     past_.push_back(next);
+    since_flush_.push_back(next);
     possible_.push_back(next);
     undurable_.push_back(std::move(next));
-    unless_overtaken_.clear();
+    blur(unless_overtaken_);
   }
 
   // The epoch and checksum of the newest valid header; zeros without one.
@@ -195,18 +204,22 @@ class DocumentUsers : public ProductLife {
       return;
     }
     if (call == &ShopDocument::purge && looks_like_an_older_copy()) {
-      nightly_->note_loss();
+      nightly_->note_apparent_loss("salvage and purge");
     }
     const std::uint64_t inode = disk.identity_of(k_shop).value_or(io::FileIdentity()).inode;
+    const std::uint64_t epoch = epoch_at(k_shop);
     if (const auto done = (*writer_.*call)(); !done) {
       expect_reason_for(done.error());
       writer_.reset();
     } else if (call != &ShopDocument::compact) {
       undurable_ = possible_;
+      if (!is_damaged() && epoch_at(k_shop) != epoch) {
+        since_flush_ = possible_;
+      }
     }
-    unless_overtaken_.clear();
+    blur(unless_overtaken_);
     if (call == &ShopDocument::purge) {
-      unless_purged_.clear();
+      blur(unless_purged_);
       is_purged_ = true;
       if (disk.identity_of(k_shop).value_or(io::FileIdentity()).inode != inode) {
         nightly_->note_rewrite();
@@ -242,7 +255,7 @@ class DocumentUsers : public ProductLife {
       is_quiet_ = false;
       // A backup may have a flush that was not durable, which shows only when it is to be pruned.
       unquiet_nights_ = keep_last_;
-      nightly_->note_loss();
+      nightly_->note_apparent_loss("backup before a power failure");
     }
     if (!existed) {
       nightly_->note_loss();
@@ -282,6 +295,7 @@ class DocumentUsers : public ProductLife {
       owed_.erase(one);
       unless_overtaken_.erase(one);
       unless_purged_.erase(one);
+      untraceable_.erase(one);
     }
     if (possible_ != std::vector{value}) {
       nightly_->note_loss();
@@ -294,6 +308,7 @@ class DocumentUsers : public ProductLife {
     is_replaced_ = is_replaced_ || is_replaced;
     is_quiet_ = is_quiet_ && !is_replaced && is_among(value, possible_);
     possible_ = undurable_ = {value};
+    since_flush_.push_back(value);
     if (!is_among(value, past_)) {
       past_.push_back(value);
     }
@@ -325,10 +340,12 @@ class DocumentUsers : public ProductLife {
                "the reader failed: " + done.error().text());
     if (reader_) {
       const Shop value = must(reader_->root().get());
-      if (overread_ && overread_->second == value && overread_->first == epoch_at(k_shop)) {
-        return note("reader keeps what the journal has lost");
-      }
-      VARVE_RULE(one_meaning, is_among(value, done && !is_damaged() ? possible_ : past_),
+      const auto keeps_lost_changes = [&] {
+        return overread_ && overread_->second == value && overread_->first == epoch_at(k_shop) &&
+               excuse("reader of a damaged journal");
+      };
+      VARVE_RULE(one_meaning,
+                 is_among(value, done && !is_damaged() ? possible_ : past_) || keeps_lost_changes(),
                  "the reader has another value than the writer");
     }
   }
@@ -341,9 +358,10 @@ class DocumentUsers : public ProductLife {
   std::optional<ShopDocument> writer_;
   std::optional<ShopDocument> reader_;
 
-  std::vector<Shop> possible_{Shop()};   // the current value; several after a change that failed
-  std::vector<Shop> undurable_{Shop()};  // what a power failure may leave
-  std::vector<Shop> past_{Shop()};       // every value that the file may have had
+  std::vector<Shop> possible_{Shop()};     // the current value; several after a change that failed
+  std::vector<Shop> undurable_{Shop()};    // what a power failure may leave
+  std::vector<Shop> since_flush_{Shop()};  // what the loss of the journal may leave
+  std::vector<Shop> past_{Shop()};         // every value that the file may have had
 
   // What the document was when its writer went back to an older value. A salvage may recover that,
   // unless a later change is durable.
@@ -361,6 +379,7 @@ class DocumentUsers : public ProductLife {
   std::set<std::string> owed_;              // lost by the store, and so never to be pruned
   std::set<std::string> unless_overtaken_;  // likewise, if a backup comes before the next write
   std::set<std::string> unless_purged_;     // or before the next purge
+  std::set<std::string> untraceable_;       // lost, but that write or purge has come first
   std::uint64_t unquiet_nights_ = 0;
   bool is_quiet_ = true;  // nothing was lost since the last verified backup
 };

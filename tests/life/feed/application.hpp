@@ -5,8 +5,6 @@
 
 #include <fmt/format.h>
 
-#include <set>
-
 #include "exports/database/export_database.hpp"
 #include "tests/life/archive/copies.hpp"
 #include "tests/support.hpp"
@@ -61,9 +59,6 @@ class FeedApplication {
       if (subject.contains(k_life_posts) && life_.one_in(2)) {
         must(sql_->run("delete from posts where uri = $1", {subject}));
         state_.deleted[subject] = value;
-        if (resyncs_revive && is_of_missed_time(subject, value)) {
-          may_return.insert(value);
-        }
         life_.tell(subject);
       }
     }
@@ -85,7 +80,7 @@ class FeedApplication {
       run(fmt::format("insert into {0} select * from saved_{0}", table));
     }
     state_ = *saved_;
-    life_.note("restored database");
+    life_.note_outcome("restored database");
   }
 
   std::size_t listed_gaps() { return run("select 1 from varve_gaps").size(); }
@@ -103,9 +98,7 @@ class FeedApplication {
       VARVE_RULE(one_meaning, truth_.versions.contains(subject), "the tables invent " + subject);
     }
     for (const auto& [subject, versions] : truth_.versions) {
-      if (!truth_.unjudged.contains(Repositories::did_of(subject))) {
-        judge(subject, versions, found.contains(subject) ? found.at(subject) : "");
-      }
+      judge(subject, versions, found.contains(subject) ? found.at(subject) : "");
     }
   }
 
@@ -119,9 +112,6 @@ class FeedApplication {
 
   exports::DatabaseOptions options;
   bool resyncs_revive = true;  // the rows that it has deleted
-  // The values that a rewind has recorded after later events, and those that were deleted while
-  // their time was still listed as missed. Nothing shows the feed that the tables have had them.
-  std::set<std::string> may_return;
 
  private:
   // What a backup has, besides the tables.
@@ -129,15 +119,6 @@ class FeedApplication {
     TableValues deleted;  // by the application
     std::int64_t exact_us = 0;
   };
-
-  bool is_of_missed_time(const std::string& subject, const std::string& value) {
-    const auto& versions = truth_.versions.at(subject);
-    const auto version = std::ranges::find(versions, value, &Repositories::Version::value);
-    return version != versions.end() &&
-           !run(fmt::format("select 1 from varve_missed where since_us < {0} and {0} <= until_us",
-                            version->time_us))
-                .empty();
-  }
 
   void judge(const std::string& subject, const std::vector<Repositories::Version>& versions,
              const std::string& value) {
@@ -147,7 +128,7 @@ class FeedApplication {
       // A resync sends the record again, as a new event.
       const bool is_resent =
           resyncs_revive && std::ranges::count(versions, value, &Repositories::Version::value) > 1;
-      VARVE_RULE(told_beforehand, is_resent || may_return.contains(value),
+      VARVE_RULE(told_beforehand, is_resent,
                  fmt::format("the application has deleted {}, but '{}' is back", subject, value));
     } else if (deleted != state_.deleted.end() && value.empty() &&
                has_value_from(versions, first, deleted->second)) {

@@ -21,6 +21,7 @@
 #include "jss/write/record_note.hpp"
 #include "tests/life/feed/application.hpp"
 #include "tests/life/feed/network.hpp"
+#include "tests/life/life_plan.hpp"
 
 namespace varve::test {
 namespace {
@@ -69,6 +70,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
         {"delete rows", 8, [this] { app_.delete_rows(); }},
         {"backup", 5, [this] { app_.back_up(); }},
         {"restore", 5, [this] { app_.restore(); }},
+        {"flip a bit in a note", 4, step(&FeedLife::flip_bit_in_note)},
         {"lose listed rows", 0, step(&FeedLife::lose_listed_rows)},
     };
   }
@@ -82,9 +84,8 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     const Printed verified = varve({"verify", k_feed_archive});
     VARVE_RULE(repair_works, verified.exit_code == 0, verified.text());
     judge_archive();
-    if (options_.asked.keep
-            ? options_.asked.keep->empty()
-            : options_.record.from.seq || options_.record.history || has_lost_note_) {
+    if (options_.asked.keep ? options_.asked.keep->empty()
+                            : options_.record.from.seq || options_.record.history) {
       return;  // it keeps everything
     }
     const std::vector<std::string> before = segments();
@@ -95,10 +96,12 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     }
     run_for(3);
     for (const std::string& path : files_below(k_feed_archive)) {
-      VARVE_RULE(model,
-                 std::ranges::count(before, path) == 0 && !path.contains("varve-damaged") &&
-                     !path.contains("lost+found"),
-                 "retention has left " + path);
+      const bool is_left = std::ranges::count(before, path) != 0 ||
+                           path.contains("varve-damaged") || path.contains("lost+found");
+      VARVE_RULE(
+          model,
+          !is_left || (has_lost_note_ && !options_.asked.keep && excuse("feed without its note")),
+          "retention has left " + path);
     }
     note("bounded disk");
   }
@@ -132,7 +135,6 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     Result<void> done = feed::run(network_, options_, *this, *counters_);
     network_.between_tasks = nullptr;
     note_counters();
-    note_rewound_rows();
     return done;
   }
 
@@ -177,8 +179,10 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     for (const std::string& name : disk.paths("/data")) {
       const bool is_note = name.starts_with(".feed.varve-") && !name.contains('/');
       const bool is_inside = name.starts_with("feed/") && !name.contains(".before-");
-      VARVE_RULE(model, is_inside || is_note || unclaimed_.contains(name),
-                 "it keeps a second archive: " + name);
+      VARVE_RULE(
+          model,
+          is_inside || is_note || (unclaimed_.contains(name) && excuse("feed without its note")),
+          "it keeps a second archive: " + name);
     }
   }
 
@@ -219,8 +223,10 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
   }
 
   void note_counters() {
-    for (const auto& [event, count] : {std::pair{"repair", &counters_->repairs},
-                                       {"recorder's gap", &counters_->record.gaps},
+    if (counters_->repairs != 0) {
+      note_outcome("repair");
+    }
+    for (const auto& [event, count] : {std::pair{"recorder's gap", &counters_->record.gaps},
                                        {"retention", &counters_->record.segments_removed},
                                        {"compaction", &counters_->record.compactions},
                                        {"listed account", &counters_->record.listed_accounts},
@@ -231,22 +237,6 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     }
     if (counters_->database.gaps != 0) {
       note("database's gap");
-    }
-  }
-
-  // Once the archive lists a gap, any row that is out of time order may have been recorded again.
-  void note_rewound_rows() {
-    if (options_.record.history ||
-        !disk.identity_of(std::string(k_feed_archive) + "/varve-gaps.jsonl")) {
-      return;
-    }
-    const ArchiveRows rows = read_archive(disk, k_feed_archive);
-    std::int64_t latest_us = 0;
-    for (const auto& [seq, row] : rows) {
-      if (row.time_us < latest_us) {
-        app_.may_return.insert(row.value);
-      }
-      latest_us = std::max(latest_us, row.time_us);
     }
   }
 
@@ -283,18 +273,33 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     std::vector<DamageKind> kinds = k_all_damage;
     std::erase(kinds, DamageKind::unreadable_sector);  // that is for a person
     if (one_in(6)) {
-      // These notes have no checksum, so they cannot show other damage.
-      std::vector<const char*> notes{"feed.json", "record.json", "record-scope.json"};
-      if (options_.record.history) {
-        notes.push_back("record-accounts.json");
-      }
-      files = {fmt::format("{}/varve-{}", k_feed_archive, one_of(notes))};
+      files = {choose_note()};
       kinds = {DamageKind::overwritten_sector, DamageKind::emptied_file, DamageKind::missing_file};
     }
     const auto done = damage(one_in(3) ? files.back() : one_of(files), kinds);
     set_situation("damage", false);
     has_lost_rows_ = has_lost_rows_ || (done && done->path == files.front());
-    if (done && done->path.ends_with("feed.json")) {
+    if (done) {
+      after_damage_to(done->path);
+    }
+  }
+  std::string choose_note() {
+    std::vector<const char*> notes{"feed.json", "record.json", "record-scope.json"};
+    if (options_.record.history) {
+      notes.push_back("record-accounts.json");
+    }
+    return fmt::format("{}/varve-{}", k_feed_archive, one_of(notes));
+  }
+  void flip_bit_in_note() {
+    const std::string path = choose_note();
+    if (damage(path, {DamageKind::flipped_bit})) {
+      set_situation("damage", false);
+      note("flipped bit in a note");
+      after_damage_to(path);
+    }
+  }
+  void after_damage_to(const std::string& path) {
+    if (path.ends_with("feed.json")) {
       has_lost_note_ = true;
       disclaim_originals();
     }
@@ -325,7 +330,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     }
     disk.settle();
     has_lost_rows_ = true;
-    note("lost archive");
+    note_outcome("lost archive");
   }
 
   void run_on_full_disk() {
@@ -378,17 +383,21 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
       }
       live[row.subject] = row.value;
     }
-    const bool has_all = (!has_lost_rows_ || options_.record.history) &&
-                         !disk.identity_of(std::string(k_feed_archive) + "/varve-retention.json");
+    const bool has_expired_rows =
+        disk.identity_of(std::string(k_feed_archive) + "/varve-retention.json").has_value();
+    const bool may_lack_start = has_lost_rows_ && !options_.record.history;
+    const auto may_be_absent = [&] {
+      return has_expired_rows || (may_lack_start && excuse("first or last segment of an archive"));
+    };
     for (const auto& [subject, versions] : truth_.versions) {
       const std::string value = live[subject];
       const std::size_t first = version_before(versions, rows.rbegin()->second.time_us);
       VARVE_RULE(repair_works,
-                 has_value_from(versions, first, value) || (value.empty() && !has_all),
+                 has_value_from(versions, first, value) || (value.empty() && may_be_absent()),
                  fmt::format("the archive has '{}' for {}, and not '{}'", value, subject,
                              versions[first].value));
     }
-    note(has_all ? "true archive" : "true rest of an archive");
+    note(has_expired_rows || may_lack_start ? "true rest of an archive" : "true archive");
   }
 
   Repositories truth_{*this};
@@ -404,15 +413,19 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
 
 LifePlan feed_plan(const std::string& url, bool has_history = false) {
   return {
+      .name = has_history ? "feed with a history" : "feed",
       .make =
           [=](std::uint64_t seed) { return std::make_unique<FeedLife>(seed, url, has_history); },
       .seeds = 16,
       .steps = 40,
       .also = {"kill", "power failure", "damage", "fault in a run", "repair", "lost archive",
                "full disk", "restored database", "retention", "compaction", "database's gap",
-               "fetched row", "row stays deleted", "true tables", "bounded disk"},
+               "flipped bit in a note", "fetched row", "row stays deleted", "true tables",
+               "bounded disk"},
       .depends_on_zstd = true};
 }
+const LifeRegistration k_feed_life(feed_plan(""));
+const LifeRegistration k_feed_history_life(feed_plan("", true));
 
 TEST(FeedLife, KeepsTheTablesTrueWithSqlite) { run_lives(feed_plan("")); }
 
@@ -426,51 +439,9 @@ TEST(FeedLife, KeepsAHistoryTrueWithSqlite) {
 TEST(FeedLife, ListsAgainWhatDamageHasTakenOfAHistory) {
   LifePlan plan = feed_plan("", true);
   plan.seeds = 4;
-  plan.story = {"lose listed rows"};
+  plan.script = {"lose listed rows"};
   plan.also = {"emptied file", "missing file", "true archive"};
   run_lives(plan);
-}
-
-TEST(FeedLife, NoticesANewArchiveThatWasCompactedBeforeItWasRead) {
-  run_life(feed_plan(""), 287, "lost archive");
-}
-
-TEST(FeedLife, AppliesNoRowAgainThatWasCutFromUnderTheRecorder) {
-  run_life(feed_plan(""), 223, "shortened file");
-}
-
-TEST(FeedLife, MissesTheTimeOfAGapWithinABatch) {
-  run_life(feed_plan(""), 79002036, "database's gap");
-  run_life(feed_plan(""), 79000126, "database's gap");
-}
-
-TEST(FeedLife, DeletesARecordThatWasCreatedAndDeletedInLostRows) {
-  run_life(feed_plan(""), 79000096, "missing file");
-}
-
-TEST(FeedLife, GetsTheStartOfAResyncFromAnArchiveThatWasRecordedAgain) {
-  run_life(feed_plan(""), 79002090, "lost archive");
-}
-
-TEST(FeedLife, RemovesOldSegmentsDespiteATakedownAndAListedHole) {
-  run_life(feed_plan(""), 79002041, "bounded disk");
-}
-
-TEST(FeedLife, RecordsNothingFromBeforeItsStartAfterALostNote) {
-  run_life(feed_plan(""), 80000086, "emptied file");
-}
-
-TEST(FeedLife, HasNothingPendingOnceRetentionHasRemovedAGap) {
-  run_life(feed_plan(""), 80001303, "retention");
-}
-
-TEST(FeedLife, ContinuesIfOnlyACompactionsOutputIsLeftOfASegment) {
-  run_life(feed_plan(""), 81001088, "lost archive");
-  run_life(feed_plan(""), 85000136, "missing file");
-}
-
-TEST(FeedLife, DoesNotTakeAResyncForABackfillAfterALostNote) {
-  run_life(feed_plan(""), 83000597, "emptied file");
 }
 
 TEST(FeedLife, KeepsTheTablesTrueWithPostgres) {

@@ -18,12 +18,7 @@ class LogKeeper {
     const auto before = stored_backups();
     const Printed printed = now_.nightly.back_up(!now_.may_fail());
     life_.tell(fmt::format("exit code {}", printed.exit_code));
-    if (printed.exit_code != 0 && !now_.may_fail()) {
-      const Printed verified = life_.varve({"verify", now_.nightly.all().back() + k_log});
-      VARVE_RULE(model, log_.harmless > 1 && verified.says("early-end"),
-                 printed.text() + '\n' + verified.text());
-      log_.damages = log_.harmless;
-    }
+    VARVE_RULE(model, printed.exit_code == 0 || now_.may_fail(), printed.text());
 
     for (const std::string& path : now_.nightly.all()) {
       if (!copies.contains(path)) {
@@ -82,9 +77,8 @@ class LogKeeper {
   // A restore has put that copy in the log's place.
   void become(const LogModel& copy) {
     log_ = copy;
-    log_.precedes_salvage = false;
     log_.durable_end = log_.crashed ? log_.durable_end : log_.end;
-    life_.note("restored");
+    life_.note_outcome("restored");
     consumer_.allow_repeats();
     now_.nightly.note_loss();
     now_.nightly.end_damage();
@@ -131,8 +125,7 @@ class LogKeeper {
            log_.is_due(*log_.hurt.begin()) && log_.is_due(*log_.hurt.rbegin() + 1) &&
            std::ranges::any_of(copies, [&](const auto& one) {
              return backups_kept_.contains(one.first) && one.second.healthy() &&
-                    !one.second.precedes_salvage && !has_forked(one.second) &&
-                    shares(one.second, *log_.hurt.begin()) &&
+                    !has_forked(one.second) && shares(one.second, *log_.hurt.begin()) &&
                     shares(one.second, *log_.hurt.rbegin() + 1);
            });
   }
@@ -142,7 +135,6 @@ class LogKeeper {
  private:
   void inspect_copy(const std::string& path, const Printed& printed) {
     LogModel& copy = copies[path] = log_;
-    copy.may_lack_counts = true;
     // A file that it shares with an earlier backup may have what has since rotted in the log.
     const std::string bytes = now_.segments_in(path + k_log + '/' + copy.generation);
     std::erase_if(copy.hurt, [&](std::uint64_t number) {
@@ -163,7 +155,7 @@ class LogKeeper {
     };
     VARVE_RULE(copy_is_honest, log_.damages == 0 || !warns(k_log) || warns(path + k_log),
                "the copy hides that first_record was lost");
-    life_.note(log_.damages != 0 ? "copy of damage" : "copy");
+    life_.note_outcome(log_.damages != 0 ? "copy of damage" : "copy");
   }
 
   LogUsers& users_;

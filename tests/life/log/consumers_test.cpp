@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Consumers of a bare log come and go, while its writer appends, truncates, drops and crashes. The
 // model knows each consumer's next batch exactly. life_test.cpp adds damage and repairs.
+#include "tests/life/life_plan.hpp"
 #include "tests/life/log/mishaps.hpp"
 
 namespace varve::test {
@@ -190,18 +191,18 @@ class ConsumersLife final : public ProductLife {
   std::map<std::string, Guest> guests_;
 };
 
-TEST(LogLife, KeepsThemWhileConsumersComeAndGo) {
-  LifePlan plan = {[](std::uint64_t seed) { return std::make_unique<ConsumersLife>(seed); }, 32,
-                   100};
-  plan.also = {"start at the end",
-               "start after unsynced records",
-               "retry of a short batch after an append",
-               "consumer removes itself",
-               "consumer removed",
-               "overtaken consumer removed",
-               "power failure"};
-  run_lives(plan);
+LifePlan consumers_plan() {
+  return {.name = "log with consumers",
+          .make = [](std::uint64_t seed) { return std::make_unique<ConsumersLife>(seed); },
+          .seeds = 32,
+          .steps = 100,
+          .also = {"start at the end", "start after unsynced records",
+                   "retry of a short batch after an append", "consumer removes itself",
+                   "consumer removed", "overtaken consumer removed", "power failure"}};
 }
+const LifeRegistration k_consumers_life(consumers_plan());
+
+TEST(LogLife, KeepsThemWhileConsumersComeAndGo) { run_lives(consumers_plan()); }
 
 }  // namespace
 }  // namespace varve::test

@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "base/text_coding.hpp"
+#include "tests/life/life_plan.hpp"
 #include "tests/life/life_repair.hpp"
 #include "tests/life/log/now.hpp"
 #include "varve/arena_consumer.hpp"
@@ -290,14 +291,18 @@ class HeartbeatLife final : public ProductLife {
   std::map<std::string, std::set<std::string>> taken_;  // by consumer
 };
 
-TEST(LogLife, KeepsTheRulesWhileRecordsRepeat) {
-  run_lives({.make = [](std::uint64_t seed) { return std::make_unique<HeartbeatLife>(seed); },
-             .seeds = 16,
-             .steps = 60,
-             .also = {"restore behind an equal record", "last copy kept", "newer consumer kept",
-                      "repair by fill during a second history", "harmless repair",
-                      "pruning after a repair without a loss"}});
+LifePlan heartbeat_plan() {
+  return {.name = "log with repeated records",
+          .make = [](std::uint64_t seed) { return std::make_unique<HeartbeatLife>(seed); },
+          .seeds = 16,
+          .steps = 60,
+          .also = {"restore behind an equal record", "last copy kept", "newer consumer kept",
+                   "repair by fill during a second history", "harmless repair",
+                   "pruning after a repair without a loss"}};
 }
+const LifeRegistration k_heartbeat_life(heartbeat_plan());
+
+TEST(LogLife, KeepsTheRulesWhileRecordsRepeat) { run_lives(heartbeat_plan()); }
 
 }  // namespace
 }  // namespace varve::test

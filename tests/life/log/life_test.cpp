@@ -3,6 +3,7 @@
 // and consumer use it meanwhile, mishaps.hpp harms it, and model.hpp checks it after each step.
 #include <fmt/ranges.h>
 
+#include "tests/life/life_plan.hpp"
 #include "tests/life/log/coincidences.hpp"
 
 namespace varve::test {
@@ -82,8 +83,21 @@ class LogLife final : public ProductLife {
 };
 
 LifePlan log_life_plan() {
-  return {[](std::uint64_t seed) { return std::make_unique<LogLife>(seed, false); }, 180, 100};
+  return {.name = "log",
+          .make = [](std::uint64_t seed) { return std::make_unique<LogLife>(seed, false); },
+          .seeds = 180,
+          .steps = 100};
 }
+const LifeRegistration k_log_life(log_life_plan());
+
+LifePlan coincidences_plan() {
+  return {.name = "log with a coincidence",
+          .make = [](std::uint64_t seed) { return std::make_unique<LogLife>(seed, true); },
+          .seeds = 136,
+          .steps = 1,
+          .also = {"torn without a manifest", "records filled", "busy backup"}};
+}
+const LifeRegistration k_coincidences_life(coincidences_plan());
 
 TEST(LogLife, KeepsTheRules) {
   LifePlan plan = log_life_plan();
@@ -124,87 +138,7 @@ TEST(LogLife, KeepsTheRules) {
   run_lives(plan);
 }
 
-TEST(LogLife, KeepsThemThroughCoincidences) {
-  const auto make = [](std::uint64_t seed) { return std::make_unique<LogLife>(seed, true); };
-  LifePlan plan = {make, 136, 1};
-  plan.also = {"torn without a manifest", "records filled", "busy backup"};
-  run_lives(plan);
-}
-
-TEST(RareLogLife, AForeignPlacePastTheEndIsVoided) {
-  run_life(log_life_plan(), 213, "foreign place");
-}
-
-TEST(RareLogLife, ASalvageRenewsALostEndMarker) {
-  run_life(log_life_plan(), 276, "shortened file");
-}
-
-TEST(RareLogLife, AnUnprovenFillKeepsTheIntactRecordsAfterIt) {
-  run_life(log_life_plan(), 910034, "damage");
-  run_life(log_life_plan(), 910253, "damage");
-}
-
-TEST(RareLogLife, AFillDoesNotHideTheGenerationOfALostPointer) {
-  run_life(log_life_plan(), 280, "missing file", true);
-}
-
-TEST(RareLogLife, OneRepairAlsoPutsBackAnUnprovenSideFile) {
-  run_life(log_life_plan(), 940259, "consent to unproven data", true);
-}
-
-TEST(RareLogLife, PruningNoticesASecondRepairWithinOneSecond) {
-  run_life(log_life_plan(), 210, "pruning after a repair without a loss");
-}
-
-TEST(RareLogLife, ADamagedBackupIsNotKeptForAPlaceThatTheLogHas) {
-  run_life(log_life_plan(), 950142, "pruning after a repair without a loss");
-}
-
-TEST(RareLogLife, ARepairFinishesTheTornBackupThatItRestores) {
-  run_life(log_life_plan(), 920080, "repair by restore", true);
-}
-
-TEST(RareLogLife, AScanReportsTheLostSegmentOfItsFirstRecord) {
-  run_life(log_life_plan(), 11200072, "missing file", true);
-}
-
-TEST(RareLogLife, ASeqThatDamageOnceHidIsNoLossInABackup) {
-  run_life(log_life_plan(), 11200120, "copy of damage", true);
-}
-
-TEST(RareLogLife, AnUnverifiedBackupHasTheLastIntactPlace) {
-  run_life(log_life_plan(), 25000110, "spared part");
-}
-
-TEST(RareLogLife, AFlippedBitInAZeroedHeaderNumbersNoRecord) {
-  run_life(log_life_plan(), 60000015, "zeroed sector");
-}
-
-TEST(RareLogLife, ARepairPrefersAPublishedGenerationToLeftovers) {
-  run_life(log_life_plan(), 60000022, "record of a replaced generation", true);
-}
-
-TEST(RareLogLife, ARestoreRewindsAConsumerWhosePlaceTheBackupLacks) {
-  run_life(log_life_plan(), 74000006, "repair by restore", true);
-}
-
-TEST(RareLogLife, AnEmptyLogHasAReserve) {
-  run_life(log_life_plan(), 298, "truncate during full disk");
-}
-
-TEST(RareLogLife, AWriterDoesNotContinueAnOddSeqAfterATornFrame) {
-  run_life(log_life_plan(), 83000240, "shortened file", true);
-}
-
-TEST(RareLogLife, AnOddFirstSeqDoesNotCountTheHoleAfterIt) {
-  run_life(log_life_plan(), 85000279, "zeroed sector", true);
-}
-
-TEST(RareLogLife, TheLastLineOfARepairDoubtsTheEndBesideAnotherLoss) {
-  run_life(log_life_plan(), 86000159, "repair by fill", true);
-}
-
-TEST(RareLogLife, ACutIsNotAdvisedWhereItIsRefused) { run_life(log_life_plan(), 319, "damage"); }
+TEST(LogLife, KeepsThemThroughCoincidences) { run_lives(coincidences_plan()); }
 
 }  // namespace
 }  // namespace varve::test

@@ -28,8 +28,8 @@ class LogMishaps {
     const std::string file = life_.one_of(files);
     const std::string before = now_.segments_in(now_.live_directory());
     std::vector<DamageKind> kinds = k_all_damage;
-    if (file.contains("/.CURRENT.")) {
-      std::erase(kinds, DamageKind::missing_file);  // see model.hpp
+    if (file.contains("/.CURRENT.") && life_.excuse("unpublished generation")) {
+      std::erase(kinds, DamageKind::missing_file);
     }
     const auto hit = [&] {
       return of_segment && life_.one_in(4) ? flip_in_header(file) : life_.damage(file, kinds);
@@ -46,7 +46,6 @@ class LogMishaps {
     if (file.ends_with("committed_end")) {
       log_.noted_end = 0;
     }
-    log_.may_lack_counts = log_.may_lack_counts || file.ends_with(".varve-counts");
     now_.find_hurt(before);
   }
 
@@ -113,7 +112,7 @@ class LogMishaps {
     const bool was_refused = life_.disk.faults_met() != 0;
     life_.disk.set_fault(std::nullopt);
     if (was_refused) {
-      life_.note("sync refused");
+      life_.note_outcome("sync refused");
       cut_off(true, [] {});
     }
   }
@@ -194,7 +193,7 @@ class LogMishaps {
     ++place.saves;
     must(arena::write_place(*file, place));
     life_.tell(fmt::format("foreign place {}", place.number));
-    life_.note("foreign place");
+    life_.note_outcome("foreign place");
     consumer_.doubt_place();
     if (life_.one_in(2)) {
       writer_.journal.reset();

@@ -1,18 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What a bare log should contain, and the rules that its readers and `verify` must keep.
-//
-// The format cannot keep the rules in these cases, which docs/safety/verify.md lists too:
-//   - The loss of the last records shows only if committed_end is intact and covers them.
-//   - A corrupt first_record lets dropped records reappear, under their own numbers.
-//   - So does a missing CURRENT, with a warning, if a crash has left a part of the first
-//   generation.
-//   - A corrupt format.json may name a later version. That is refused, and the file is restored.
-//   - A lost end marker next to a wrong seq looks like a loss in a backup, which has no counts.
-//   - The same holds in the log itself if its counts are damaged too. Nothing then shows where the
-//     segment ended, so `verify` calls the loss unknown, and its number may be too high.
-//   - Only .CURRENT.*.tmp shows that a generation was never published. Without it, `verify` warns
-//     until the operator removes that generation, so the lives do not delete it.
-//   - A salvage may move records to other segments, so a backup from before it may prove no fill.
 #pragma once
 
 #include <fmt/format.h>
@@ -35,14 +22,11 @@ struct LogModel {
   std::uint64_t durable_first = 0;               // no power failure brings earlier ones back
   std::uint64_t end = 0;
   std::uint64_t durable_end = 0;
-  std::uint64_t noted_end = 0;    // committed_end is known to cover the records before it
-  std::set<std::uint64_t> hurt;   // whose frames are no longer whole in the files
-  std::string generation;         // what CURRENT should contain
-  unsigned damages = 0;           // since the last repair
-  unsigned harmless = 0;          // earlier damages that needed no salvage, and may still be there
-  bool precedes_salvage = false;  // of a backup
-  bool may_lack_counts = false;   // .varve-counts was damaged, or was not copied
-  bool crashed = false;           // no writer has looked at the end since it was cut off
+  std::uint64_t noted_end = 0;   // committed_end is known to cover the records before it
+  std::set<std::uint64_t> hurt;  // whose frames are no longer whole in the files
+  std::string generation;        // what CURRENT should contain
+  unsigned damages = 0;          // since the last repair
+  bool crashed = false;          // no writer has looked at the end since it was cut off
   std::set<std::pair<std::uint64_t, std::string>> cut_records;  // that cut_at() has removed
 
   bool healthy() const { return damages == 0 && !crashed; }
@@ -125,8 +109,9 @@ class LogInspection {
   void check_meaning(const char* reader, std::uint64_t number, std::string_view payload) const {
     if (model_.damages != 0 && !life_.disk.identity_of(path_ + "/CURRENT") &&
         model_.cut_records.contains({number, std::string(payload)}) &&
-        life_.varve({"cat", path_}).err.contains("CURRENT")) {
-      return life_.note("record of a replaced generation");
+        life_.varve({"cat", path_}).err.contains("CURRENT") &&
+        life_.excuse("replaced generation without CURRENT")) {
+      return;
     }
     const auto record = model_.records.find(number);
     VARVE_RULE(one_meaning, record != model_.records.end() && record->second == payload,
@@ -152,7 +137,9 @@ class LogInspection {
       return;
     }
     std::uint64_t number = must((*reader)->first_number());
-    VARVE_RULE(model, number == model_.first || (model_.damages != 0 && number < model_.first),
+    VARVE_RULE(model,
+               number == model_.first || (model_.damages != 0 && number < model_.first &&
+                                          life_.excuse("dropped records return")),
                fmt::format("{} starts at record {}", path_, number));
     bool told = false;
     for (;;) {
@@ -174,7 +161,7 @@ class LogInspection {
       VARVE_RULE(model, *next > number, "skip_damage stays at " + batch.error().text());
       life_.note("damage skipped");
       for (; number < *next; ++number) {
-        VARVE_RULE(loss_is_told, model_.damages > 1 || model_.hurt.contains(number),
+        VARVE_RULE(loss_is_told, model_.hurt.contains(number),
                    fmt::format("skip_damage passes the intact record {}", number));
       }
     }
@@ -275,10 +262,7 @@ class LogInspection {
     VARVE_RULE(loss_is_told, lost_.empty() || report->verdict != Verdict::clean, summary());
     VARVE_RULE(loss_is_told, report->lost_records >= lost_.size() || report->unknown_records != 0,
                "too few lost in " + summary());
-    const bool lacks_evidence =
-        model_.damages >= 3 && model_.may_lack_counts && report->unknown_records != 0;
-    VARVE_RULE(loss_is_told,
-               report->lost_records <= model_.hurt.size() || model_.crashed || lacks_evidence,
+    VARVE_RULE(loss_is_told, report->lost_records <= model_.hurt.size() || model_.crashed,
                "too many lost in " + summary());
   }
 

@@ -40,13 +40,14 @@ class LogOperator {
     VARVE_RULE(repair_works, log_.hurt.lower_bound(log_.first) == log_.hurt.end(),
                "records are still missing");
     log_.hurt.clear();
-    log_.harmless += was_salvaged_ ? 0 : log_.damages;
     log_.damages = 0;
     now_.nightly.end_damage();
     life_.note("repaired");
   }
 
  private:
+  static constexpr int k_no_store = 66;  // an exit code
+
   static bool names_lost_spare(const Printed& verified) {
     return verified.says("spare copy") || verified.says("manifest-missing");
   }
@@ -73,10 +74,6 @@ class LogOperator {
       VARVE_RULE(loss_is_told, has_lost(), run.printed.text());
       run = run_repair(life_, {k_log});
     }
-    if (run.end == RepairRun::End::refused && !is_understood()) {
-      restore_manifest();
-      run = run_repair(life_, call);
-    }
     if (run.end == RepairRun::End::refused && fills && now_.nightly.verified().empty()) {
       run = run_repair(life_, {k_log});
     }
@@ -95,10 +92,6 @@ class LogOperator {
     return !log_.hurt.empty() || now_.nightly.precedes_loss(now_.nightly.verified().back());
   }
 
-  bool is_understood() {
-    const int exit_code = life_.varve({"verify", k_log}).exit_code;
-    return exit_code != 3 && exit_code != 66;
-  }
   bool is_nothing_left() {
     return log_.damages > 1 && now_.segments_in(now_.live_directory()).empty();
   }
@@ -131,7 +124,9 @@ class LogOperator {
       }
       VARVE_RULE(told_beforehand, old.hurt.contains(number) || run.discards_newer(),
                  fmt::format("the intact record {} is gone\n{}", number, run.printed.text()));
-      VARVE_RULE(loss_is_told, !run.claims_no_harm() || std::ranges::count(lost, number) == 0,
+      VARVE_RULE(loss_is_told,
+                 !run.claims_no_harm() ||
+                     (std::ranges::count(lost, number) == 0 && life_.excuse("cut end of a log")),
                  fmt::format("record {} is lost\n{}", number, run.printed.text()));
       VARVE_RULE(repair_works, !is_covered,
                  fmt::format("a backup has record {}\n{}", number, run.printed.text()));
@@ -160,12 +155,12 @@ class LogOperator {
   // False if there is nothing to do.
   bool follow_advice(const Printed& verified) {
     if (const auto skipping = verified.advised("salvage", {"--skip-unreadable"})) {
-      life_.note("unreadable sector salvaged");
+      life_.note_outcome("unreadable sector salvaged");
       salvage(*skipping);
       return true;
     }
-    if (verified.exit_code == 3 || verified.exit_code == 66) {
-      restore_manifest();
+    if (verified.exit_code == k_no_store && is_nothing_left()) {
+      start_anew();
       return true;
     }
     if (verified.exit_code == 1 && verified.says("manifest-missing")) {
@@ -204,15 +199,6 @@ class LogOperator {
     return true;
   }
 
-  void restore_manifest() {
-    VARVE_RULE(repair_works, log_.damages != 0, "a crash left a log that is not understood");
-    life_.tell("format.json restored");
-    const std::string text = arena::manifest_text({3, arena::k_step_bytes});
-    must(life_.disk.put(k_log + "/format.json", base::as_bytes(text)));
-    must(life_.disk.put(now_.live_directory() + "/format.json", base::as_bytes(text)));
-    life_.disk.settle();
-  }
-
   void recover(const Printed::Command& command, const Printed& verified) {
     life_.tell(fmt::format("{}", fmt::join(command, " ")));
     Printed::Command rehearsal = command;
@@ -220,7 +206,7 @@ class LogOperator {
     const Printed announced = consumer_.after_rewind(rehearsal);
     const Printed done = life_.varve(command);
     VARVE_RULE(repair_works, done.exit_code == 0, verified.text() + '\n' + done.text());
-    life_.note("recovered");
+    life_.note_outcome("recovered");
     // It has lowered committed_end, so the writer will not repeat the warning.
     if (announced.says("durable records were lost")) {
       log_.noted_end = 0;
@@ -231,6 +217,7 @@ class LogOperator {
   void start_anew() {
     must(life_.disk.erase(k_log));
     must(arena::Journal::open_or_create(life_.disk, k_log, options_));
+    life_.note_outcome("given up");
     log_ = {};
     now_.nightly.note_loss();
     consumer_.allow_repeats();
@@ -239,7 +226,7 @@ class LogOperator {
 
   void salvage(Printed::Command rehearsal) {
     const bool fills = !keeper_.stored_backups().empty() && !life_.one_in(3);
-    const bool is_covered_by_copy = fills && keeper_.is_covered();
+    const bool is_covered = fills && keeper_.is_covered();
     if (fills) {
       rehearsal.push_back("--fill-from=/backups");
     }
@@ -256,21 +243,15 @@ class LogOperator {
     VARVE_RULE(repair_works, command, "no advice\n" + announced.text());
     life_.tell(fmt::format("{}", fmt::join(*command, " ")));
     const Printed done = life_.varve(*command);
-    // A dry run does not read the files that are only copied, apart from the places.
-    if (done.exit_code == 74 && done.advised("salvage", {"--skip-unreadable"}) &&
-        !done.says(".place") && std::ranges::count(*command, "--skip-unreadable") == 0) {
-      return salvage({"salvage", "--skip-unreadable", k_log});
-    }
     VARVE_RULE(repair_works, done.exit_code <= 2 && done.says("replaced: "), done.text());
-    take_salvaged(announced, done, is_covered_by_copy,
+    take_salvaged(announced, done, is_covered,
                   std::ranges::count(*command, "--fill-unproven") != 0);
   }
 
   // Makes the salvaged log the model. With `is_unproven` it may have records of another history.
-  void take_salvaged(const Printed& announced, const Printed& done, bool is_covered_by_copy,
+  void take_salvaged(const Printed& announced, const Printed& done, bool is_covered,
                      bool is_unproven) {
     const LogModel old = std::exchange(log_, {});
-    log_.may_lack_counts = old.may_lack_counts;
     log_.generation = now_.pointer();
     const auto reader = must(arena::LogReader::open(life_.disk, k_log), "reading the salvaged log");
     log_.first = log_.end = must(reader->first_number());
@@ -289,13 +270,13 @@ class LogOperator {
     if (std::erase_if(lost, [&](std::uint64_t number) {
           return kept.contains(old.records.at(number));
         }) != 0) {
-      life_.note("records filled");
+      life_.note_outcome("records filled");
     }
     VARVE_RULE(loss_is_told,
                lost.empty() || announced.says("the new log lacks") ||
                    announced.says("possibly its last records"),
                announced.text());
-    VARVE_RULE(repair_works, !is_covered_by_copy || lost.empty(),
+    VARVE_RULE(repair_works, lost.empty() || !is_covered,
                "a backup has the lost records\n" + done.text());
     for (const auto& [number, payload] : old.records) {
       kept.erase(payload);
@@ -311,16 +292,16 @@ class LogOperator {
       now_.nightly.note_loss();
     }
     if (renumbered) {
-      life_.note("salvage with new numbers");
+      life_.note_outcome("salvage with new numbers");
       if (announced.says("repeats up to")) {
         consumer_.allow_repeats();
       }
       VARVE_RULE(told_beforehand, announced.says("new numbers"), announced.text());
     } else if (has_foreign) {
-      life_.note("unproven records of another history");
+      life_.note_outcome("unproven records of another history");
       consumer_.allow_repeats();
     } else {
-      life_.note("salvage that keeps the numbers");
+      life_.note_outcome("salvage that keeps the numbers");
       VARVE_RULE(told_beforehand, lost.empty(), "lost numbers are used again\n" + done.text());
       for (const auto& [number, payload] : log_.records) {
         LogInspection(life_, old, k_log).check_meaning("salvage", number, payload);
@@ -329,9 +310,6 @@ class LogOperator {
       log_.first = std::clamp(old.first, log_.first, log_.end);
     }
     was_salvaged_ = true;
-    for (auto& [path, copy] : keeper_.copies) {
-      copy.precedes_salvage = true;
-    }
     keeper_.after_replacement();
   }
 

@@ -191,7 +191,8 @@ class LogWriter {
     VARVE_RULE(one_meaning, end <= log_.end, fmt::format("the log ends at record {}", end));
     for (std::uint64_t number = std::max(end, log_.first); number < log_.durable_end; ++number) {
       VARVE_RULE(model, log_.damages != 0, fmt::format("the durable record {} is gone", number));
-      VARVE_RULE(told_beforehand, told || number >= log_.noted_end,
+      VARVE_RULE(told_beforehand,
+                 told || (number >= log_.noted_end && life_.excuse("cut end of a log")),
                  fmt::format("the number {} is used again without a word", number));
       VARVE_RULE(repair_works, log_.hurt.contains(number) || options_.keep_valid_prefix,
                  fmt::format("the intact record {} is gone", number));

@@ -1,13 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What befalls a working queue (work.hpp): restarts, crashes, damage and backups.
-//
-// The format cannot show two losses, so the rules make an exception for them:
-//   - The last segment is shortened, or missing after a sealed one, as a crash may leave it.
-//   - The file of policies or of holds is missing, as in a store that has none.
-// Nor can a backup show which of its jobs have ended and expired since. If a repair takes a lost
-// range of jobs from it, these return too, but only as ended or held jobs.
-// What a crash leaves under a name `.tay-*` gets no unreadable sector: a cold backup copies it, as
-// the format requires, and would fail until the operator deletes it.
 #pragma once
 
 #include "tay/codec/record.hpp"
@@ -43,40 +35,84 @@ class FaultyQueue : public WorkingQueue {
     server_ = *std::move(started);
     may_have_garbage_ = false;
     if (std::exchange(has_unsure_policies_, false)) {
-      policies_ = server_->engine.policies();
+      take_policies();
     }
-    for (auto& [id, job] : jobs_) {
-      const tay::Job* const stored = server_->engine.jobs().find(job.id);
-      // Only a request or a missing file can end a hold.
-      if (has_unsure_holds_ && job.is_held && stored != nullptr) {
-        job.is_held = job.is_live() ? is_on_hold(server_->engine.holds(), *stored)
-                                    : server_->engine.holds().contains(job.id);
-      }
+    if (has_unsure_holds_) {
+      take_holds();
     }
+    has_lost_policies_ = has_lost_holds_ = false;
     has_unsure_holds_ = false;
     return true;
+  }
+
+  void take_policies() {
+    tay::QueuePolicies stored = server_->engine.policies();
+    const bool are_forgotten = has_lost_policies_ &&
+                               !disk.identity_of(std::string(k_store) + "/.varve-policies") &&
+                               (stored["a"] != policies_["a"] || stored["b"] != policies_["b"]);
+    VARVE_RULE(told_beforehand, !are_forgotten || meet_known_failure("missing file ends policies"),
+               "the policies have ended without a word");
+    policies_ = std::move(stored);
+  }
+
+  // Only a request or a missing file can end a hold.
+  void take_holds() {
+    for (auto& [id, job] : jobs_) {
+      const tay::Job* const stored = server_->engine.jobs().find(job.id);
+      if (!job.is_held || stored == nullptr) {
+        continue;
+      }
+      job.is_held = job.is_live() ? is_on_hold(server_->engine.holds(), *stored)
+                                  : server_->engine.holds().contains(job.id);
+      VARVE_RULE(told_beforehand,
+                 job.is_held || !job.is_live() || !has_lost_holds_ ||
+                     meet_known_failure("missing file ends holds"),
+                 "the hold of " + id + " has ended without a word");
+    }
   }
 
   bool start_server() {
     if (!open_store()) {
       return false;
     }
-    if (std::exchange(is_end_cut_, false)) {
-      accept_any_change();
-    }
+    accept_cut();
     check_jobs();
     has_unseen_starts_ = false;
     note("restart");
     return commit();
   }
 
-  void accept_any_change() {
+  // If the last segment was cut, takes from the store the jobs that had a record in its lost end,
+  // or that a running server has written to it since. Returns their ids. All others are judged.
+  std::set<std::string> accept_cut() {
+    std::set<std::string> affected;
     for (auto& [id, job] : jobs_) {
+      if (!std::exchange(job.is_cut, false) && !has_changed_since_cut(id, job)) {
+        continue;
+      }
+      if (!is_end_cut_) {
+        continue;  // a restore has announced the loss
+      }
       const tay::Job* const stored = server_->engine.jobs().find(job.id);
+      if (is_taken_back(job, stored) || (!job.is_unsure && !difference(job, stored).empty())) {
+        excuse("cut end of a queue");
+      }
       job.may_work = job.may_work || is_taken_back(job, stored);
       take_over(job, stored);
+      affected.insert(id);
     }
-    nightly_.note_loss();
+    if (std::exchange(is_end_cut_, false)) {
+      nightly_.note_loss();
+    }
+    return affected;
+  }
+
+  bool has_changed_since_cut(const std::string& id, const ModelJob& job) const {
+    const auto progress = [](const ModelJob& one) {
+      return std::tie(one.state, one.attempt, one.attempted_at, one.executions, one.is_unsure);
+    };
+    const auto earlier = jobs_at_cut_.find(id);
+    return earlier == jobs_at_cut_.end() || progress(earlier->second) != progress(job);
   }
 
   void take_over(ModelJob& job, const tay::Job* stored) {
@@ -108,7 +144,7 @@ class FaultyQueue : public WorkingQueue {
     crash(power_fails, work + 1 == works.size() ? 30 : 6, run, [this] { stop_server(); });
     if (power_fails) {
       may_have_garbage_ = true;
-      nightly_.note_loss();  // of what was not synced
+      nightly_.note_apparent_loss("backup before a power failure");
       forget_chosen_retries();
     }
   }
@@ -130,7 +166,8 @@ class FaultyQueue : public WorkingQueue {
     const std::string path = one_of(segments.empty() || one_in(3) ? files : segments);
     const auto before = disk.get(path);
     std::vector<DamageKind> kinds = k_all_damage;
-    if (path.contains("/.tay-")) {
+    if (path.contains("/.tay-") && before && !before->empty() &&
+        excuse("unreadable leftover of a queue")) {
       std::erase(kinds, DamageKind::unreadable_sector);
     }
     const auto done =
@@ -140,8 +177,12 @@ class FaultyQueue : public WorkingQueue {
     }
     damages_.push_back(*done);
     const bool is_missing = done->kind == DamageKind::missing_file;
-    has_unsure_policies_ = has_unsure_policies_ || (is_missing && path.ends_with("policies"));
-    has_unsure_holds_ = has_unsure_holds_ || (is_missing && path.ends_with("held"));
+    if (is_missing && path.ends_with("policies")) {
+      has_unsure_policies_ = has_lost_policies_ = true;
+    }
+    if (is_missing && path.ends_with("held")) {
+      has_unsure_holds_ = has_lost_holds_ = true;
+    }
     if (path.ends_with("errors")) {
       forget_chosen_retries();
     }
@@ -149,11 +190,17 @@ class FaultyQueue : public WorkingQueue {
       const auto next = std::ranges::find(segments, path) + 1;
       const bool is_last =
           next == segments.end() || io::split_path(*next).parent != io::split_path(path).parent;
-      is_end_cut_ =
-          is_end_cut_ || (is_last && (is_missing || (done->kind == DamageKind::shortened_file &&
-                                                     done->begin >= tay::k_header_bytes)));
+      const bool is_shortened =
+          done->kind == DamageKind::shortened_file && done->begin >= tay::k_header_bytes;
+      if (is_last && (is_missing || is_shortened) && !std::exchange(is_end_cut_, true)) {
+        jobs_at_cut_ = jobs_;
+      }
     }
     touch_jobs(*done, *before);
+    // A cut can also hide other damage, by making that the end.
+    for (auto& [id, job] : jobs_) {
+      job.is_cut = is_end_cut_ && job.is_touched;
+    }
     proof_ = damages_.size() == 1 ? bytes_that_prove(*done, *before) : base::Bytes();
   }
 
@@ -224,7 +271,7 @@ class FaultyQueue : public WorkingQueue {
       VARVE_RULE(copy_is_honest, backups() == before, done.text());
       return;
     }
-    note(std::ranges::includes(backups(), before) ? "good backup" : "pruning");
+    note_outcome(std::ranges::includes(backups(), before) ? "good backup" : "pruning");
     check_last_copies(before);
     if (!during("damage") && !has_unsure_policies_) {
       saved_policies_[backups().back()] = policies_;
@@ -261,7 +308,10 @@ class FaultyQueue : public WorkingQueue {
   base::Bytes proof_;                                   // see bytes_that_prove()
   std::vector<Damage> damages_;                         // since the last repair
   bool may_have_garbage_ = false;  // a power failure can leave more than a torn tail
-  bool is_end_cut_ = false;        // the first exception
+  bool is_end_cut_ = false;        // the last segment is shortened or missing, as after a crash
+  std::map<std::string, ModelJob> jobs_at_cut_;
+  bool has_lost_policies_ = false;  // their file is missing, and no repair has said so
+  bool has_lost_holds_ = false;     // likewise
 };
 
 }  // namespace varve::test

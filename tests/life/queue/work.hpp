@@ -39,6 +39,7 @@ class WorkingQueue : public ProductLife {
     bool is_held = false;
     bool is_unsure = false;   // a request about it got no reply, or is not stored yet
     bool is_touched = false;  // by damage to one of its records
+    bool is_cut = false;      // it had a record in the lost end of the last segment
     std::uint64_t executions = 0;
 
     std::uint32_t max_attempts() const { return is_once ? 1 : 3; }
@@ -344,7 +345,7 @@ class WorkingQueue : public ProductLife {
     if (is_v2_) {
       const auto done = tay::compact_jobs(server_->engine, {});
       VARVE_RULE(model, done || may_fail(), done.error().text());
-      note(done ? "compaction" : "failed compaction");
+      note_outcome(done ? "compaction" : "failed compaction");
       commit();
     }
   }

@@ -7,6 +7,7 @@
 
 #include "exports/dataset/directory.hpp"
 #include "exports/export.hpp"
+#include "tests/life/life_plan.hpp"
 #include "tests/life/readers/oracle.hpp"
 #include "tests/life/readers/server.hpp"
 

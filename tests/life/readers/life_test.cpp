@@ -47,9 +47,10 @@ std::vector<ReaderSlot> readers_of(const LifeStore& store) {
 
 class ReadersLife final : public ProductLife {
  public:
-  // In a story, a reader runs only in the step of its name, and after the repair that it waits for.
-  ReadersLife(std::uint64_t seed, const std::string& kind, bool is_story)
-      : ProductLife(seed), store_(*this, kind), is_story_(is_story) {}
+  // In a script, a reader runs only in the step of its name, and after the repair that it waits
+  // for.
+  ReadersLife(std::uint64_t seed, const std::string& kind, bool is_scripted)
+      : ProductLife(seed), store_(*this, kind), is_scripted_(is_scripted) {}
 
   std::vector<Step> steps() override {
     std::vector<Step> all = store_.steps();
@@ -69,7 +70,7 @@ class ReadersLife final : public ProductLife {
       if (waits && is_restored) {
         slot.reader.reset();
       } else if ((waits && !store_.is_damaged()) ||
-                 (!is_story_ && one_in(slot.mean_pause / (store_.is_damaged() ? 2 : 1)))) {
+                 (!is_scripted_ && one_in(slot.mean_pause / (store_.is_damaged() ? 2 : 1)))) {
         run(slot);
       }
     }
@@ -80,7 +81,7 @@ class ReadersLife final : public ProductLife {
  private:
   void run(ReaderSlot& slot) {
     tell('[' + slot.name + (slot.filtered ? " with filter]" : "]"));
-    if (!slot.reader || slot.reader->oracle.lost_its_witness()) {
+    if (!slot.reader || (slot.reader->oracle.lost_its_witness() && excuse("unnoticed restore"))) {
       slot.reader = slot.make({store_, server_, slot.name, slot.filtered});
     }
     if (!slot.reader->catch_up()) {
@@ -101,12 +102,35 @@ class ReadersLife final : public ProductLife {
   }
 
   LifeStore store_;
-  const bool is_story_;
+  const bool is_scripted_;
   LifeServer server_{store_};
   store::ViewPool held_{{&store_.format, &disk, store_.path, {}, true}};
   std::vector<ReaderSlot> slots_ = readers_of(store_);
   int restores_ = 0;  // at the last check
 };
+
+const std::vector<std::string> k_store_kinds{"arena", "kladde", "tay", "tay2", "jss", "feed"};
+
+LifePlan readers_plan(const std::string& kind, bool is_scripted) {
+  const auto make = [=](std::uint64_t seed) {
+    return std::make_unique<ReadersLife>(seed, kind, is_scripted);
+  };
+  return {.name = (is_scripted ? "scripted readers of " : "readers of ") + kind,
+          .make = make,
+          .seeds = 4,
+          .steps = 60,
+          .depends_on_zstd = kind == "jss" || kind == "feed",
+          .depends_on_duckdb = true};
+}
+
+const std::vector<LifeRegistration> k_readers_lives = [] {
+  std::vector<LifeRegistration> all;
+  for (const std::string& kind : k_store_kinds) {
+    all.emplace_back(readers_plan(kind, false));
+    all.emplace_back(readers_plan(kind, true));
+  }
+  return all;
+}();
 
 class Life : public testing::TestWithParam<std::string> {};
 
@@ -121,27 +145,24 @@ TEST_P(Life, EveryReaderGetsEachRecordOnceOrNamesWhatItMissed) {
       {"jss",
        {"follow: gap", "stream: gap", "mirror: gap", "record: gap", "clickhouse: met damage"}},
       {"feed", {"follow: gap", "stream: continued", "mirror: continued", "record: continued"}}};
-  const auto make = [](std::uint64_t seed) {
-    return std::make_unique<ReadersLife>(seed, GetParam(), false);
-  };
-  run_lives({.make = make, .seeds = 4, .steps = 60, .also = expected.at(GetParam())});
+  LifePlan plan = readers_plan(GetParam(), false);
+  plan.also = expected.at(GetParam());
+  run_lives(plan);
 }
 
-INSTANTIATE_TEST_SUITE_P(EveryFormat, Life,
-                         testing::Values("arena", "kladde", "tay", "tay2", "jss", "feed"),
+INSTANTIATE_TEST_SUITE_P(EveryFormat, Life, testing::ValuesIn(k_store_kinds),
                          [](const auto& one) { return one.param; });
 
 // Situations that random steps reach in fewer than one of fifty lives. `steps` has commas between
 // the names.
-void tell_story(const std::string& kind, std::uint64_t seeds, const std::string& steps,
+void run_script(const std::string& kind, std::uint64_t seeds, const std::string& steps,
                 const std::vector<std::string>& must_occur) {
-  LifePlan plan{
-      .make = [&](std::uint64_t seed) { return std::make_unique<ReadersLife>(seed, kind, true); },
-      .seeds = seeds,
-      .also = must_occur};
+  LifePlan plan = readers_plan(kind, true);
+  plan.seeds = seeds;
+  plan.also = must_occur;
   std::istringstream names(steps);
   for (std::string name; std::getline(names >> std::ws, name, ',');) {
-    plan.story.push_back(name);
+    plan.script.push_back(name);
   }
   run_lives(plan);
 }
@@ -149,7 +170,7 @@ void tell_story(const std::string& kind, std::uint64_t seeds, const std::string&
 TEST(RareLife, EveryReaderMeetsDamageAndContinuesAfterItsRepair) {
   const std::string all = "cursor, follow, dataset, clickhouse, stream, mirror, ";
   for (const char* const kind : {"jss", "feed"}) {
-    tell_story(kind, 3,
+    run_script(kind, 3,
                "append, seal, " + all +
                    "mark the next record, append, append, seal, append, append, "
                    "backup, harm the mark, " +
@@ -161,7 +182,7 @@ TEST(RareLife, EveryReaderMeetsDamageAndContinuesAfterItsRepair) {
 
 TEST(RareLife, ALoadReplacesNoRowWhileDamageHidesARestore) {
   for (const char* const kind : {"tay", "jss"}) {
-    tell_story(kind, 1,
+    run_script(kind, 1,
                "append, backup, append, append, clickhouse, mark the last record, restore, append, "
                "append, append, append, append, append, append, append, harm the mark, "
                "clickhouse, clickhouse",
@@ -170,32 +191,32 @@ TEST(RareLife, ALoadReplacesNoRowWhileDamageHidesARestore) {
 }
 
 TEST(RareLife, ARecorderRewindsAfterARestore) {
-  tell_story("feed", 4,
+  run_script("feed", 4,
              "append, append, seal, backup, append, append, record, restore, "
              "append, append, append, append, append, record",
              {"record: went back"});
 }
 
 TEST(RareLife, ARecorderNamesALossBeforeTheFirstRowOfItsSource) {
-  tell_story("feed", 2,
+  run_script("feed", 2,
              "append, seal, record, mark the next record, append, append, seal, append, seal, "
              "append, harm the mark, repair, retain, record",
              {"record: gap before the first row"});
 }
 
 TEST(RareLife, ASecondSalvageDoesNotNameRowsThatAMirrorHas) {
-  tell_story("jss", 2,
+  run_script("jss", 2,
              "append, seal, mark the next record, append, seal, mirror, append, append, append, "
              "delete the marked segment, repair, harm the mark, repair, seal, mirror",
              {"mirror: gap after a second salvage"});
-  tell_story("feed", 2,
+  run_script("feed", 2,
              "append, append, seal, mirror, mark the last record, append, append, append, "
              "harm the mark, repair, harm the mark, repair, seal, mirror",
              {"mirror: gap after a second salvage"});
 }
 
 TEST(RareLife, AMirrorKeepsASegmentThatASalvageHasEmptied) {
-  tell_story("jss", 2,
+  run_script("jss", 2,
              "append, seal, mark the next record, append, seal, mirror, append, "
              "empty the marked segment, repair, mirror, seal, mirror",
              {"emptied file"});
@@ -203,7 +224,7 @@ TEST(RareLife, AMirrorKeepsASegmentThatASalvageHasEmptied) {
 
 TEST(RareLife, AMirrorReportsARestoreBeforeTheGapsAroundIt) {
   for (const char* const kind : {"jss", "feed"}) {
-    tell_story(
+    run_script(
         kind, 1,
         "append, append, seal, append, append, backup, seal, append, seal, append, seal, append, "
         "retain, retain, retain, mirror, restore, harm the mark, repair, mirror",
@@ -212,79 +233,21 @@ TEST(RareLife, AMirrorReportsARestoreBeforeTheGapsAroundIt) {
 }
 
 TEST(RareLife, AFollowerNoticesThatAnEarlierSegmentGrewPastItsRecord) {
-  tell_story("feed", 4,
+  run_script("feed", 4,
              "append, backup, seal, append, follow, restore, append, append, append, append, seal, "
              "append, follow",
              {"follow: went back and grew"});
 }
 
-void keep_life(const std::string& kind, std::uint64_t seed, std::uint64_t steps,
-               const std::string& must_occur) {
-  if (!has_duckdb()) {
-    GTEST_SKIP() << "without DuckDB's library for its dataset, this seed tells another story";
-  }
-  const auto make = [&](std::uint64_t own) {
-    return std::make_unique<ReadersLife>(own, kind, false);
-  };
-  run_life({.make = make, .steps = steps, .depends_on_zstd = kind == "jss" || kind == "feed"}, seed,
-           must_occur, /*uses_repair=*/seed % 3 != 0);
-}
-
 TEST(RareLife, AReaderWarnsIfDamageHidesItsLastRecord) {
-  tell_story("jss", 1,
+  run_script("jss", 1,
              "append, backup, append, cursor, follow, mark the last record, restore, append, "
              "append, append, append, append, seal, harm the mark, cursor, follow",
              {"cursor: warned of a hidden restore", "follow: warned of a hidden restore"});
 }
 
-TEST(RareLife, ALoadWithoutSeqsReplacesNoRowWhileDamageHidesARestore) {
-  keep_life("arena", 70000267, 35, "clickhouse: met damage");
-  keep_life("arena", 71000012, 43, "clickhouse: met damage");
-}
-
-TEST(RareLife, ASalvagedDocumentDoesNotReuseTheNumberOfACursor) {
-  keep_life("kladde", 32000032, 23, "cursor: rewritten");
-}
-
-TEST(RareLife, ASalvageEndsItsGapBeforeAnEarlierLoss) {
-  keep_life("jss", 50001024, 53, "mirror: gap after a second salvage");
-}
-
-TEST(RareLife, AReaderNamesEachGapBeforeTheFirstRow) {
-  keep_life("jss", 72000121, 39, "resume: gap before the first row");
-  keep_life("jss", 77000030, 22, "clickhouse: gap before the first row");
-}
-
-TEST(RareLife, AFollowerReportsNewDamageAtAnEarlierPlace) {
-  keep_life("feed", 72000077, 27, "follow: met damage");
-}
-
-TEST(RareLife, AMirrorDoesNotStopAtAGapBeforeItsFirstRow) {
-  keep_life("jss", 72000063, 27, "emptied file");
-}
-
-TEST(RareLife, AMirrorNamesOnlyThePartOfAGapThatItLacks) {
-  keep_life("jss", 80000036, 35, "mirror: gap after a second salvage");
-}
-
-TEST(RareLife, AMirrorListsTheLostEndOfASegmentThatItHadLeftOut) {
-  keep_life("jss", 83000027, 60, "mirror: gap");
-}
-
-TEST(RareLife, ACompactionAfterARestoreHasItsOwnNumbers) {
-  keep_life("arena", 75000022, 39, "follow: rewritten");
-}
-
-TEST(RareLife, AnEmptiedFirstSegmentIsAGapAndNotAnotherStore) {
-  keep_life("jss", 32000016, 21, "emptied file");
-}
-
-TEST(RareLife, AFilteredLoadReportsTheDamageThatKeepsItsCursorBack) {
-  keep_life("jss", 32000066, 28, "missing file");
-}
-
 TEST(RareLife, AMirrorKeepsRowsThatTheServerLosesASecondTime) {
-  tell_story(
+  run_script(
       "jss", 1,
       "append, seal, mirror, append, mark the next record, append, append, seal, backup, restore, "
       "harm the mark, repair, mirror, restore, mirror, harm the mark, repair, mirror",
@@ -292,7 +255,7 @@ TEST(RareLife, AMirrorKeepsRowsThatTheServerLosesASecondTime) {
 }
 
 TEST(RareLife, AMirrorNamesALostLastSegmentOnceAnotherIsSealed) {
-  tell_story("jss", 1,
+  run_script("jss", 1,
              "append, seal, mirror, mark the next record, append, seal, append, delete the marked "
              "segment, mirror, repair, seal, mirror",
              {"mirror: gap"});

@@ -31,7 +31,7 @@ class ReaderOracle {
       : store_(store), reader_(std::move(reader)), wanted_(std::move(wanted)) {}
 
   // Whether the log went back, and then removed, compacted or sealed the place where that would
-  // show. docs/safety/gaps.md states these limits.
+  // show.
   bool lost_its_witness() const {
     const std::vector<LifeRecord>& records = store_.log.records;
     const auto is_gone = [&](const LifeRecord& record) {

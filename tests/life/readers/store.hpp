@@ -514,7 +514,7 @@ class LifeStore {
     close();
     const std::size_t count = present().size();
     const auto numbering = kind == "kladde" ? stated_numbering() : std::nullopt;
-    life.tell("repaired");
+    life.note_outcome("repaired");
     run_a_repair();
     end_damage();
     ++done_["salvage"];

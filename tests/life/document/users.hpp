@@ -214,7 +214,8 @@ class DocumentUsers : public ProductLife {
     } else if (call != &ShopDocument::compact) {
       undurable_ = possible_;
       if (!is_damaged() && epoch_at(k_shop) != epoch) {
-        since_flush_ = possible_;
+        before_flush_ = std::exchange(since_flush_, possible_);
+        flushed_epoch_ = epoch_at(k_shop);
       }
     }
     blur(unless_overtaken_);
@@ -250,6 +251,10 @@ class DocumentUsers : public ProductLife {
         reader_.reset();
       }
     });
+    // A flush does not sync its header. Without that header, its changes are in the journal again.
+    if (power_fails && epoch_at(k_shop) < flushed_epoch_) {
+      since_flush_.insert(since_flush_.end(), before_flush_.begin(), before_flush_.end());
+    }
     if (power_fails) {
       possible_ = undurable_;
       is_quiet_ = false;
@@ -370,6 +375,9 @@ class DocumentUsers : public ProductLife {
 
   // The epoch whose journal has lost changes, and the value that the reader had by then.
   std::optional<std::pair<std::uint64_t, Shop>> overread_;
+
+  std::vector<Shop> before_flush_;  // what since_flush_ was before the last flush
+  std::uint64_t flushed_epoch_ = 0;
 
   bool journal_hit_ = false;
   bool is_replaced_ = false;  // since the last verified backup

@@ -46,6 +46,12 @@ struct JobFailure {
   bool held = false;                                     // by a salvage
 };
 
+// What a running job last reported. Only the store's owner knows it.
+struct JobProgress {
+  std::string text;  // such as "3 of 10: resizing"
+  std::string json;
+};
+
 // Times, here and below, are milliseconds since 1970.
 struct ListedJob {
   std::string id;
@@ -63,6 +69,7 @@ struct ListedJob {
   JobFailure failure;
   std::string line;         // as `varve state` prints it, if that was asked for
   std::string result_json;  // only if the filter has an id; empty if there is none
+  std::optional<JobProgress> progress;
 };
 // What the log does not store about a job. The error needs only its `id` and `inserted_at`.
 using FindJobFailure = std::function<JobFailure(const ListedJob& job)>;

@@ -25,6 +25,18 @@ constexpr std::chrono::seconds k_listing_timeout(5);
 // Each page costs the owner a pass over its index.
 constexpr std::uint64_t k_max_asked_jobs = 20'000;
 
+model::JobProgress listed_progress(ByteSpan report) {
+  MapFields in(report);
+  std::string text = value_json(in.value("done"));
+  if (is_given(in, "total")) {
+    text += " of " + value_json(in.value("total"));
+  }
+  if (const std::string_view message = in.text("message"); !message.empty()) {
+    text += ": " + std::string(message);
+  }
+  return {std::move(text), value_json(report)};
+}
+
 model::ListedJob listed_job(MapFields in) {
   const auto time = [&in](const char* key) {
     return is_given(in, key) ? std::optional(in.time(key)) : std::nullopt;
@@ -48,6 +60,9 @@ model::ListedJob listed_job(MapFields in) {
     out.failure = {std::string(error.text("message")), std::string(error.text("traceback"))};
   }
   out.failure.held = in.has("held");
+  if (in.has("progress")) {
+    out.progress = listed_progress(in.map("progress"));
+  }
   return out;
 }
 

@@ -172,9 +172,6 @@ Result<Json> JobProtocol::list_jobs(Request& request) {
       VARVE_ASSIGN(const ByteSpan value, engine_.result(page.jobs[count]));
       job.set("result", Json::raw(value_json(value)));
     }
-    if (is_on_hold(engine_.holds(), engine_.job(page.jobs[count]))) {
-      job.set("held", true);
-    }
     if (is_given(request.in, "line")) {
       VARVE_ASSIGN(std::string line,
                    job_state_line(engine_, page.jobs[count], request.in.text("line") == "string"));

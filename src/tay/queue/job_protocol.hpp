@@ -31,7 +31,7 @@
 // may have several connections, so `alone` in `execute` asks it to isolate a job itself.
 //
 // A worker that has promised `heartbeats` and sends nothing is *frozen*. It keeps its runs, because
-// it may wake and continue them, but gets no further one.
+// it may wake and continue them, but gets no further one. A heartbeat may carry a run's `progress`.
 //
 // A worker that imports tasks by name cannot list them, and registers with `offers`. When it has a
 // free slot, it gets `offer_tasks` with the tasks of waiting jobs that it has not been asked about.
@@ -90,6 +90,8 @@ struct JobPeer {
   bool sends_started = false;
   bool sends_heartbeats = false;
   std::string process;  // "PID:random", shared by the connections of a worker process; or empty
+  std::string runtime;  // these two are only shown
+  std::string host;
   std::map<std::string, Run, std::less<>> runs;  // by execution id
   std::size_t silent_runs = 0;
   std::optional<JobId> alone;  // a job that runs, or waits to run, with no other on this worker
@@ -99,6 +101,9 @@ struct JobPeer {
   std::uint64_t paused_until_ms = 0;
   std::uint64_t heard_at_ms = 0;
 
+  bool takes_jobs() const { return !demand.tasks.empty() || demand.all_tasks || wants_offers; }
+  // A stopping worker keeps a silent connection open for the calls that its jobs left running.
+  bool has_left() const { return !takes_jobs() && runs.size() == silent_runs; }
   // A worker of an earlier release does not name its process, so each suspect runs alone there.
   bool must_run_alone(const Run& run) const {
     return run.lost_workers >= (process.empty() ? k_suspect_level : k_alone_level);
@@ -145,6 +150,10 @@ class JobProtocol {
     bool has_frozen_worker = false;
     bool is_reported = false;
   };
+  struct Progress {
+    std::uint64_t execution = 0;
+    Json report;
+  };
   struct Request {
     JobPeer& peer;
     const WireMessage& message;
@@ -173,6 +182,8 @@ class JobProtocol {
   Result<JobEngine::Index> job_of(Request& request) const;
   Result<Json> job_json(JobEngine::Index index, bool full) const;
   Result<Json> job_reply(Request& request, JobEngine::Index index) const;
+  // Null unless the job's current run has reported some.
+  const Json* progress_of(JobEngine::Index index) const;
   bool has_tay_defaults(const JobPeer& peer) const {
     return !peer.is_varve && !options_.legacy_defaults;
   }
@@ -184,6 +195,9 @@ class JobProtocol {
   void find_unclaimed(std::span<JobPeer* const> peers);
   void find_unserved(std::span<JobPeer* const> peers);
   void find_frozen(std::span<JobPeer* const> peers);
+  void describe_workers(std::span<JobPeer* const> peers);
+  // Each task and queue of unserved jobs with their number, from one pass over the table.
+  Json count_unserved() const;
   void check_declarations();
   void note_refusal(const Error& error);
   Ending ending_of(Request& request, const JobPeer::Run& run);
@@ -223,7 +237,11 @@ class JobProtocol {
   std::list<Ending> unrecorded_;     // for lack of disk space, or an error of the disk
   std::set<std::string> unclaimed_;  // tasks that have available jobs and no worker
   std::map<TaskAndQueue, Unserved> unserved_;
-  std::set<std::string> frozen_;  // the processes that were reported
+  bool unserved_in_all_queues_ = false;  // each task of `unserved_`, and not only in the named one
+  std::set<std::string> frozen_;         // the processes that were reported
+  Json::Array workers_;                  // the first few, as of the last find_waits()
+  std::uint64_t worker_count_ = 0;
+  std::map<JobId, Progress> progress_;  // at most one for each run of a peer
   std::uint64_t find_waits_at_ms_ = 0;
   std::vector<std::string> notes_;
   std::map<std::string, std::uint64_t> quiet_until_ms_;  // by the reason of a refusal

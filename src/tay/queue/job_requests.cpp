@@ -189,6 +189,7 @@ Result<Json> JobProtocol::hello(Request& request) {
   request.peer.greeted = true;
   request.peer.is_varve = is_given(in, "store");
   request.peer.capacity = capacity;
+  request.peer.runtime = cut_text(in.text("runtime_id"), k_max_process_name_bytes);
   // That is how Tay's SDK names itself. Any other worker shows it with its first run.
   request.peer.sends_started =
       request.peer.is_varve || in.text("runtime_id").starts_with("python-");
@@ -197,15 +198,16 @@ Result<Json> JobProtocol::hello(Request& request) {
   }
   request.peer.sends_heartbeats = is_set(in, "heartbeats");
   if (is_given(in, "process")) {
-    request.peer.process = in.text("process").substr(0, k_max_process_name_bytes);
+    request.peer.process = cut_text(in.text("process"), k_max_process_name_bytes);
+  }
+  if (is_given(in, "host")) {
+    request.peer.host = cut_text(in.text("host"), k_max_process_name_bytes);
   }
   return Json::object()
       .set("serves_tasks", true)
       .set("offers_tasks", true)
       .set("takes_heartbeats", true);
 }
-
-Result<Json> JobProtocol::heartbeat(Request& /*request*/) { return Json::object(); }
 
 Result<Json> JobProtocol::change_tasks(Request& request) {
   MapFields& in = request.in;
@@ -277,7 +279,17 @@ Result<JobEngine::Index> JobProtocol::job_of(Request& request) const {
 // The arguments are left out unless asked for, because they could exceed the client's frame size.
 Result<Json> JobProtocol::job_json(JobEngine::Index index, bool full) const {
   VARVE_ASSIGN(const JobCopy copy, engine_.copy(index));
-  return job_members(copy, full ? engine_.last_error(index) : std::nullopt, full);
+  Json job = job_members(copy, full ? engine_.last_error(index) : std::nullopt, full);
+  if (!full) {
+    return job;
+  }
+  if (is_on_hold(engine_.holds(), engine_.job(index))) {
+    job.set("held", true);
+  }
+  if (const Json* const progress = progress_of(index)) {
+    job.set("progress", *progress);
+  }
+  return job;
 }
 
 Json job_members(const JobCopy& copy, const std::optional<JobError>& error, bool full) {

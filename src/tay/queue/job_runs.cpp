@@ -21,11 +21,7 @@ using RunState = JobPeer::Run::State;
 constexpr std::size_t k_max_reported_bytes = 8192;
 
 std::string reported_text(MapFields& error, std::string_view key) {
-  std::string_view text = error.has(key) ? error.text(key).substr(0, k_max_reported_bytes) : "";
-  while (!base::is_utf8(text)) {
-    text.remove_suffix(1);  // the cut fell inside a character
-  }
-  return std::string(text);
+  return error.has(key) ? cut_text(error.text(key), k_max_reported_bytes) : "";
 }
 
 void read_run_terms(MapFields& in, JobPeer::Run& run) {
@@ -186,6 +182,7 @@ void JobProtocol::release(JobPeer& peer, JobPeer::Run& run) {
   set_state(peer, run, RunState::current);
   quarantine_.end(peer.process, run.job);
   engine_.set_held(run.job, false);
+  progress_.erase(run.job);
   if (peer.alone == run.job) {
     peer.alone.reset();
   }

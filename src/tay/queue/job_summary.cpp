@@ -120,7 +120,10 @@ Json summarize_jobs(const JobTable& table, const ErrorLog& errors, const QueuePo
 
 Result<Json> JobProtocol::counts(Request& request) {
   if (request.message.type == "summary") {
-    return summarize_jobs(engine_.jobs(), engine_.errors(), engine_.policies());
+    return summarize_jobs(engine_.jobs(), engine_.errors(), engine_.policies())
+        .set("workers", workers_)
+        .set("worker_count", worker_count_)
+        .set("unserved", count_unserved());
   }
   return Json::object().set("counts", state_counts_json(engine_.jobs().states()));
 }

@@ -53,6 +53,7 @@ void JobProtocol::find_unserved(std::span<JobPeer* const> peers) {
   const bool queues_differ =
       !engine_.policies().empty() ||
       std::ranges::any_of(peers, [](const JobPeer* peer) { return !peer->demand.queues.empty(); });
+  unserved_in_all_queues_ = !queues_differ;
   JobDemand any_job;
   any_job.all_tasks = true;
   const auto before = std::exchange(unserved_, {});
@@ -88,10 +89,7 @@ void JobProtocol::find_unserved(std::span<JobPeer* const> peers) {
 void JobProtocol::find_frozen(std::span<JobPeer* const> peers) {
   std::set<std::string> frozen;
   for (const JobPeer* peer : peers) {
-    // A stopping worker keeps a silent connection open for the calls that its jobs left running.
-    const bool has_left =
-        peer->demand.tasks.empty() && !peer->wants_offers && peer->runs.size() == peer->silent_runs;
-    if (is_frozen(*peer) && !has_left &&
+    if (is_frozen(*peer) && !peer->has_left() &&
         engine_.elapsed_ms() - peer->heard_at_ms >= k_report_after_ms) {
       frozen.insert(peer->process);
     }
@@ -114,12 +112,59 @@ void JobProtocol::find_waits(std::span<JobPeer* const> peers) {
   find_waits_at_ms_ = engine_.elapsed_ms() + k_waits_interval_ms;
   find_unclaimed(peers);
   find_frozen(peers);
+  describe_workers(peers);
   if (draining_) {  // then the server itself is the reason
     unserved_.clear();
     statistics_.unserved_tasks = 0;
   } else {
     find_unserved(peers);
   }
+}
+
+Json JobProtocol::count_unserved() const {
+  struct Group {
+    std::uint64_t jobs = 0;
+    std::uint64_t since = k_nil;
+    bool has_frozen_worker = false;
+  };
+  // A task and a queue, as in a Job.
+  using Key = std::pair<std::uint32_t, std::uint32_t>;
+  const JobTable& table = engine_.jobs();
+  const auto wait_key = [this](std::uint32_t task, std::uint32_t queue) {
+    return Key(task, unserved_in_all_queues_ ? 0 : queue);
+  };
+  std::map<Key, bool> frozen_by_wait;
+  for (const auto& [names, wait] : unserved_) {
+    const auto task = table.text_index(names.first);
+    const auto queue = table.text_index(names.second);
+    if (task && queue) {
+      frozen_by_wait[wait_key(*task, *queue)] = wait.has_frozen_worker;
+    }
+  }
+  std::map<Key, Group> groups;
+  for (std::size_t i = 0; i < table.size() && !frozen_by_wait.empty(); ++i) {
+    const Job& job = table.jobs()[i];
+    if (job.state != JobState::available) {
+      continue;
+    }
+    const auto wait = frozen_by_wait.find(wait_key(job.worker, job.queue));
+    const Key key(job.worker, job.queue);
+    if (wait != frozen_by_wait.end() && !is_on_hold(engine_.holds(), job) &&
+        (groups.size() < k_max_named_tasks || groups.contains(key))) {
+      Group& group = groups[key];
+      group = {group.jobs + 1, std::min(group.since, job.eligible_at), wait->second};
+    }
+  }
+  Json out = Json::array();
+  for (const auto& [key, group] : groups) {
+    out.push(Json::object()
+                 .set("task", table.text(key.first))
+                 .set("queue", table.text(key.second))
+                 .set("jobs", group.jobs)
+                 .set("waiting_since", group.since)
+                 .set("frozen", group.has_frozen_worker));
+  }
+  return out;
 }
 
 Result<Json> JobProtocol::unclaimed(Request& /*request*/) {

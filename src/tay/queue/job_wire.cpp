@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/reasons.hpp"
+#include "base/text_coding.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
 
@@ -98,6 +99,14 @@ Result<WireMessage> decode_message(std::string_view text) {
                 "a message needs `version` 1, a `type` and a `request_id` of 1 to 128 bytes");
   }
   return out;
+}
+
+std::string cut_text(std::string_view text, std::size_t max_bytes) {
+  text = text.substr(0, max_bytes);
+  while (!base::is_utf8(text)) {
+    text.remove_suffix(1);
+  }
+  return std::string(text);
 }
 
 Json error_json(const Error& error) {

@@ -35,6 +35,9 @@ struct WireMessage {
 // ErrorCode::invalid_argument unless the text is a message of version 1.
 Result<WireMessage> decode_message(std::string_view text);
 
+// The longest start of a peer's text that has at most `max_bytes` and ends with a whole character.
+std::string cut_text(std::string_view text, std::size_t max_bytes);
+
 // The member `error` of a reply, and back. Besides the protocol's `code` and `message` it has the
 // members `kind` and `reason`, from which Varve's own clients rebuild the Error.
 Json error_json(const Error& error);

@@ -30,8 +30,9 @@ constexpr std::array k_job_usages = {
     JobUsage{"add", "", "inserts a job and prints its id."},
     JobUsage{"list", "",
              "prints the jobs that match all filters, sorted by id. With --json it prints the "
-             "lines of `varve state`, to which --long adds `last_error`."},
-    JobUsage{"show", "ID", "prints a job with its result, and its last error with the traceback."},
+             "lines of `varve state`, to which --long adds `last_error` and any `progress`."},
+    JobUsage{"show", "ID",
+             "prints a job with its progress or result, and its last error with the traceback."},
     JobUsage{"retry", "ID",
              "makes a retryable or discarded job available now; with filters instead of an ID, all "
              "that match."},

@@ -166,6 +166,9 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
       table.add({name, job_time(time)});
     }
   }
+  if (job.progress) {
+    table.add({"progress", terminal::printable(job.progress->text)});
+  }
   if (job.failure.held) {
     table.add({"held", "by a salvage, until `varve job release`"});
   }
@@ -194,6 +197,12 @@ std::string job_table(std::vector<model::ListedJob> jobs, bool always_long, bool
       })) {
     head.insert(head.end(), {"max_attempts", "added", "started", "due", "error"});
   }
+  // Such a job has started, so the column always follows those above.
+  const bool with_progress = std::ranges::any_of(
+      jobs, [](const model::ListedJob& job) { return job.progress.has_value(); });
+  if (with_progress) {
+    head.emplace_back("progress");
+  }
   std::vector<terminal::Cells> rows;
   for (model::ListedJob& listed : jobs) {
     const model::ListedJob job = std::move(listed);
@@ -208,6 +217,9 @@ std::string job_table(std::vector<model::ListedJob> jobs, bool always_long, bool
                    {std::to_string(job.max_attempts), job_time(job.inserted_at),
                     job_time(job.attempted_at), job_time(job.eligible_at),
                     job.failure.message.empty() ? "-" : terminal::printable(job.failure.message)});
+    }
+    if (with_progress) {
+      cells.push_back(job.progress ? terminal::printable(job.progress->text) : "-");
     }
     rows.push_back(std::move(cells));
   }
@@ -225,12 +237,14 @@ std::string job_table(std::vector<model::ListedJob> jobs, bool always_long, bool
   return table.text(listing_width(session));
 }
 
-std::string line_with_error(const model::ListedJob& job) {
+// The job's line with what the log does not store.
+std::string long_line(const model::ListedJob& job) {
   Json error;
   if (!job.failure.message.empty()) {
     error.set("message", job.failure.message).set("traceback", job.failure.traceback);
   }
-  return job.line.substr(0, job.line.rfind('}')) + ",\"last_error\":" + error.text() + "}\n";
+  return job.line.substr(0, job.line.rfind('}')) + ",\"last_error\":" + error.text() +
+         (job.progress ? ",\"progress\":" + job.progress->json : "") + "}\n";
 }
 
 }  // namespace
@@ -274,7 +288,7 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
   listing.take = [&](model::ListedJob job) {
     listed.add(job);
     if (session.json()) {
-      session.out().print(shows || is_long ? line_with_error(job) : job.line);
+      session.out().print(shows || is_long ? long_line(job) : job.line);
       return;
     }
     if (!shows) {

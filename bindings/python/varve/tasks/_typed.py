@@ -7,7 +7,10 @@ trip can silently change a value, so each value is stored in the first form that
 1. Without the fields that are unset, by alias or else by name. Only if their defaults are
    constants, since a factory that gives the same value now may not do so in the worker.
 2. With every field, and the paths of the unset ones under the key `varve:unset`. That also
-   preserves a default that was changed in place, and the tag of a union."""
+   preserves a default that was changed in place, and the tag of a union.
+3. The same, but without the fields that still have a constant default and are no tags. pydantic
+   does not validate defaults, so one such as `price: Decimal = 0` survives only by being left out.
+"""
 from __future__ import annotations
 
 import collections
@@ -19,6 +22,7 @@ import enum
 import functools
 import inspect
 import json
+import pathlib
 import sys
 import types
 import typing
@@ -33,6 +37,8 @@ except ImportError as error:
     raise ImportError("typed=True needs pydantic: pip install 'varve[pydantic]'") from error
 if pydantic.VERSION.startswith("1."):
     raise ImportError("typed=True needs pydantic 2: pip install 'varve[pydantic]'")
+
+from ._dropped import report_dropped_fields
 
 _UNSET, _VALUE = "varve:unset", "varve:value"  # the second wraps a value that is not an object
 _RESULT = "return"  # its key among the annotations
@@ -80,6 +86,69 @@ def _has_constant_default(field: Any) -> bool:
         type(field.default) in _COLLECTIONS and not field.default)
 
 
+def _is_constant(value: Any) -> bool:
+    if type(value) in _COLLECTIONS:
+        return all(map(_is_constant, value.items() if isinstance(value, dict) else value))
+    return isinstance(value, (*_CONSTANTS, pathlib.PurePath))
+
+
+def _is_tag(annotation: Any, default: Any) -> bool:
+    if isinstance(annotation, str):  # as a dataclass may have it
+        return "Literal[" in annotation
+    return (typing.get_origin(annotation) is typing.Literal
+            and default in typing.get_args(annotation))
+
+
+def _untouched_constants(value: Any) -> Iterator[str]:
+    """The fields of a model or a dataclass that the third form leaves out."""
+    if isinstance(value, pydantic.BaseModel):
+        fields = [(name, field, field.annotation)
+                  for name, field in type(value).model_fields.items()
+                  if name not in value.model_fields_set]
+    elif dataclasses.is_dataclass(value) and not isinstance(value, type):
+        fields = [(field.name, field, field.type) for field in dataclasses.fields(value)]
+    else:
+        return
+    for name, field, annotation in fields:
+        factory = field.default_factory
+        default = factory() if factory in _COLLECTIONS else field.default
+        if (_is_constant(default) and not _is_tag(annotation, default)
+                and _change(default, getattr(value, name, None), name) is None):
+            yield name
+
+
+def _omissions(value: Any) -> dict[Any, Any]:
+    """The untouched constants at every depth, as pydantic's `exclude` takes them."""
+    if isinstance(value, pydantic.RootModel):
+        return _omissions(value.root)
+    if isinstance(value, (set, frozenset)):  # its items cannot be named
+        return {}
+    inner = {key: found for key, part in (_parts(value) or {}).items()
+             if (found := _omissions(part))}
+    return {**inner, **dict.fromkeys(_untouched_constants(value), True)}
+
+
+def _forms(value: Any, unset: Mapping[str, Any]) -> Iterator[tuple[list[str], dict[Any, Any]]]:
+    """For each form that applies, the paths to list as unset and the fields to leave out."""
+    if all(map(_has_constant_default, unset.values())):
+        yield [], {}
+    if unset:
+        yield list(unset), {}
+    if omit := _omissions(value):
+        yield list(unset), omit
+
+
+def _is_converted_default(model: Any, name: Any, back: Any) -> bool:
+    """Whether a factory has made a value of another class than its field's, as uuid4 does for a
+    `str`, and it only arrives as the field's class."""
+    field = type(model).model_fields.get(name) if isinstance(model, pydantic.BaseModel) else None
+    if field is None or field.default_factory is None or name in model.model_fields_set:
+        return False
+    sent = getattr(model, name)
+    return (type(sent) is not type(back) and _parts(sent) is None
+            and str(sent.value if isinstance(sent, enum.Enum) else sent) == str(back))
+
+
 def _is_equal(sent: Any, back: Any) -> bool:
     if isinstance(sent, datetime.datetime):
         # Python takes a time in the repeated hour of autumn for unequal to any in another zone.
@@ -103,7 +172,7 @@ def _change(sent: Any, back: Any, path: str) -> str | None:
     for key, part in parts.items():
         where = f"{path}.{key}" if isinstance(key, (str, int)) else f"an item of {path}"
         found = _change(key, keys[key], f"a key of {path}") or _change(part, others[key], where)
-        if found:
+        if found and not _is_converted_default(sent, key, others[key]):
             return found
     if isinstance(sent, pydantic.BaseModel) and sent.model_fields_set != back.model_fields_set:
         return f"{path} would arrive with other fields set"
@@ -119,11 +188,23 @@ def _explain(error: Exception) -> str:
 
 
 def _imports_by_name(schema: Any) -> bool:
-    if isinstance(schema, dict):
-        return any(_imports_by_name(part) for key, part in schema.items() if key != "default")
+    """Reading the schema of a type with `defer_build` or a forward reference, which is a Mapping
+    but no dict, makes pydantic build it."""
+    if isinstance(schema, Mapping):
+        has_value = schema.get("type") == "default"  # elsewhere, that key may be a field's name
+        return any(_imports_by_name(part) for key, part in schema.items()
+                   if not (has_value and key == "default"))
     if isinstance(schema, (list, tuple)):
         return any(map(_imports_by_name, schema))
     return inspect.isfunction(schema) and schema.__name__ == "import_string"
+
+
+def _is_wrapped(stored: Any) -> bool:
+    return isinstance(stored, dict) and isinstance(stored.get(_UNSET), list)
+
+
+def _content(wrapped: Message) -> Any:
+    return wrapped.get(_VALUE, {key: part for key, part in wrapped.items() if key != _UNSET})
 
 
 class _Codec:
@@ -142,16 +223,15 @@ class _Codec:
             raise TypeError(f"{name}: {_explain(error)}") from None
 
     def _unwrap(self, name: str, stored: Message) -> Any:
-        stored = dict(stored)
-        unset = set(map(str, stored.pop(_UNSET)))
-        value = self._validate(name, stored.get(_VALUE, stored))
+        unset = set(map(str, stored[_UNSET]))
+        value = self._validate(name, _content(stored))
         for path, model in _models(value):
             model.model_fields_set.difference_update(
                 [field for field in model.model_fields_set if path + field in unset])
         return value
 
     def decode(self, name: str, stored: Any) -> Any:
-        if not isinstance(stored, dict) or not isinstance(stored.get(_UNSET), list):
+        if not _is_wrapped(stored):
             return self._validate(name, stored)
         # The second form is only for values with models. In any other, its keys are the caller's.
         with contextlib.suppress(TypeError):
@@ -162,9 +242,10 @@ class _Codec:
                 return value
         return self._unwrap(name, stored)  # the annotation has changed; this may explain how
 
-    def _dump(self, value: Any, by_alias: bool, unset: list[str]) -> Any:
+    def _dump(self, value: Any, by_alias: bool, unset: list[str], omit: dict[Any, Any]) -> Any:
         stored = json.loads(self._adapter.dump_json(
-            value, by_alias=by_alias, exclude_unset=not unset, round_trip=True, warnings=False))
+            value, by_alias=by_alias, exclude_unset=not unset, exclude=omit or None,
+            round_trip=True, warnings=False))
         if not unset:
             return stored
         return {**(stored if isinstance(stored, dict) else {_VALUE: stored}), _UNSET: unset}
@@ -174,13 +255,10 @@ class _Codec:
             unset = _unset_fields(value)
         except RecursionError:
             raise TypeError(f"{name} contains itself") from None
-        forms: list[list[str]] = [list(unset)] if unset else []
-        if all(map(_has_constant_default, unset.values())):
-            forms.insert(0, [])
-        for paths in forms:
+        for paths, omit in _forms(value, unset):
             for by_alias in True, False:
                 try:
-                    stored = self._dump(value, by_alias, paths)
+                    stored = self._dump(value, by_alias, paths, omit)
                     problem = _change(value, self.decode(name, stored), name)
                 except TypeError as error:
                     problem = str(error)
@@ -274,8 +352,15 @@ class Signature:
         self.check_result()
         return self._convert(named, self._encode)
 
+    def _decode(self, codec: _Codec, name: str, stored: Any) -> Any:
+        value = codec.decode(f"the result does not fit {self._task}" if name == _RESULT else name,
+                             stored)
+        content = _content(stored) if _is_wrapped(stored) and any(_models(value)) else stored
+        report_dropped_fields(self._task, "result" if name == _RESULT else name, content, value)
+        return value
+
     def decode_arguments(self, named: Message) -> Message:
-        return self._convert(named, _Codec.decode)
+        return self._convert(named, self._decode)
 
     def encode_result(self, value: Any) -> Any:
         if (codec := self._codec(_RESULT)) is None:
@@ -295,4 +380,4 @@ class Signature:
     def decode_result(self, stored: Any) -> Any:
         """None stays None: it is also the result of a run whose exception a context suppressed."""
         codec = None if stored is None else self._codec(_RESULT)
-        return codec.decode(f"the result does not fit {self._task}", stored) if codec else stored
+        return self._decode(codec, _RESULT, stored) if codec else stored

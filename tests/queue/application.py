@@ -27,6 +27,7 @@ atexit.register(_library.cleanup)
 _package = pathlib.Path(_library.name, "varve")
 _package.mkdir()
 (_package / "__init__.py").touch()
+(_package / "py.typed").touch()
 (_package / "tasks").symlink_to(ROOT / "bindings/python/varve/tasks")
 (_package / "bin").symlink_to(pathlib.Path(VARVE).resolve().parent)
 sys.path[:0] = [_library.name, str(ROOT / "tests/docs")]
@@ -53,7 +54,8 @@ class Application(Served):
         self.write("shop.py", text)
         sys.modules["shop"] = shop = types.ModuleType("shop")
         exec(compile(text, "shop.py", "exec"), vars(shop))
-        self.addCleanup(lambda: [one._server.stop() for one in shop.app._clients.values()])
+        self.addCleanup(lambda: [one._server.stop() for one in shop.app._clients.values()
+                                 if one._server])
         return shop
 
     def failure(self, handle):

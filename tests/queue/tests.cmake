@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-foreach(name access calls lifespan loop operate tasks waits workers)
+foreach(name access calls lifespan loop operate replace show tasks waits workers)
   set(runner)
   if(name MATCHES "^(calls|lifespan|waits)$")
     set(runner "${PROJECT_SOURCE_DIR}/tests/run_cases.py")

@@ -14,12 +14,14 @@ import shlex
 import sys
 import types
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, Union, overload
 
 from ._address import Address
-from ._client import Client, QueueError, TemporaryServer, accepted, frame
+from ._client import Client, Exchange, QueueError, TemporaryServer, accepted, frame
+from ._commit import DeferredJob
 from ._contexts import Manager, check_factory
 from ._handle import JobHandle
+from ._info import JobInfo, list_jobs
 from ._run import CurrentJob
 from ._testing import MemoryQueue, Testing
 from ._values import MAX_ARGUMENT_BYTES, Duration, Message, check_json, milliseconds, signature_of
@@ -33,10 +35,12 @@ else:
     ParamSpec = TypeVar  # only type checkers need the difference
 
 P = ParamSpec("P")
-R = TypeVar("R")
+# Covariant, so that pyright's type for an async function's result counts as a Coroutine.
+R_co = TypeVar("R_co", covariant=True)
 T = TypeVar("T")
 _Context = TypeVar("_Context", bound=Callable[[], Manager])
 _Lifespan = TypeVar("_Lifespan", bound=Callable[..., Manager])
+_Calls = Iterable[Union[tuple[Any, ...], Mapping[str, Any]]]
 _FailureHook = Callable[[CurrentJob, dict[str, Any], BaseException], object]
 _DAY = 86_400
 _MAX_RETRIES = 65_534
@@ -55,12 +59,12 @@ def _name_of(function: Callable[..., Any]) -> str:
     return f"{module}.{function.__qualname__}"
 
 
-class Task(Generic[P, R]):
+class Task(Generic[P, R_co]):
     """What `App.task` makes of a function. Calling it runs the function directly."""
 
     name: str
 
-    def __init__(self, app: App, function: Callable[P, R], name: str, queue: str, retries: int,
+    def __init__(self, app: App, function: Callable[P, R_co], name: str, queue: str, retries: int,
                  backoff_ms: int | None, max_backoff_ms: int, timeout_ms: int,
                  schedule: Message | None) -> None:
         functools.update_wrapper(self, function)
@@ -74,12 +78,13 @@ class Task(Generic[P, R]):
         self._backoff_ms, self._max_backoff_ms = backoff_ms, max_backoff_ms
         self._options: Message = {"queue": queue, "retries": retries, "timeout_ms": timeout_ms}
         self._unique: str | None = None
+        self._session: object = None  # of SQLAlchemy, whose commit the jobs wait for
         self._at_most_once = False
         self._types: Signature | None = None
         if schedule is not None:
             self._request((), {})  # its jobs have no arguments
 
-    def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
+    def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R_co:
         return self._function(*args, **kwargs)
 
     def _use_annotations(self) -> None:
@@ -88,9 +93,11 @@ class Task(Generic[P, R]):
         self._storable = self._types.encode_result
 
     def using(self, *, delay: Duration | None = None, at: datetime.datetime | None = None,
-              unique: str | None = None, queue: str | None = None) -> Task[P, R]:
+              unique: str | None = None, queue: str | None = None,
+              on_commit: object = None) -> Task[P, R_co]:
         """A copy whose jobs start after `delay` or from `at`, or in another `queue`. While a job of
-        this task with the key `unique` has not ended, `enqueue` returns that job instead."""
+        this task with the key `unique` has not ended, `enqueue` returns that job instead. With a
+        SQLAlchemy session as `on_commit`, the jobs are stored when that session commits."""
         other = copy.copy(self)
         other._options = dict(self._options)
         if delay is not None and at is not None:
@@ -107,6 +114,13 @@ class Task(Generic[P, R]):
             if not isinstance(unique, str):
                 raise TypeError(f"unique must be a key as text, not {unique!r}")
             other._unique = unique
+        if on_commit is not None:
+            if "sqlalchemy" not in sys.modules:
+                raise TypeError(f"on_commit must be a session of SQLAlchemy, not {on_commit!r}")
+            other._session = on_commit
+        if other._unique is not None and other._session is not None:
+            raise ValueError("give either unique or on_commit, because only the queue knows the id "
+                             "of a unique job")
         return other
 
     @overload
@@ -114,20 +128,38 @@ class Task(Generic[P, R]):
                 **kwargs: P.kwargs) -> JobHandle[T]: ...
 
     @overload
-    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobHandle[R]: ...
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobHandle[R_co]: ...
 
     def enqueue(self, /, *args: Any, **kwargs: Any) -> JobHandle[Any]:
-        """Adds a job, and returns when it is on disk. Raises TypeError or ValueError if the
-        arguments do not fit the function or cannot be stored."""
-        (reply,) = self._app._exchange([self._request(args, kwargs)])
+        """Adds a job, and returns when it is on disk, unless it waits for a commit. Raises
+        TypeError or ValueError if the arguments do not fit the function or cannot be stored."""
+        request = self._request(args, kwargs)
+        if self._session is not None:
+            return self._defer([request])[0]
+        (reply,) = self._app._exchange([request])
         return self._app.job(accepted(reply)["job_id"])
 
-    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobHandle[Any]:
+    @overload
+    async def aenqueue(self: Task[P, Coroutine[Any, Any, T]], /, *args: P.args,
+                       **kwargs: P.kwargs) -> JobHandle[T]: ...
+
+    @overload
+    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobHandle[R_co]: ...
+
+    async def aenqueue(self, /, *args: Any, **kwargs: Any) -> JobHandle[Any]:
         """As `enqueue`, without blocking the event loop."""
+        if self._session is not None:  # which does not block, and belongs to the caller's thread
+            return self.enqueue(*args, **kwargs)
         return await asyncio.to_thread(lambda: self.enqueue(*args, **kwargs))
 
-    def enqueue_many(
-            self, calls: Iterable[tuple[Any, ...] | Mapping[str, Any]]) -> list[JobHandle[Any]]:
+    @overload
+    def enqueue_many(self: Task[P, Coroutine[Any, Any, T]],
+                     calls: _Calls) -> list[JobHandle[T]]: ...
+
+    @overload
+    def enqueue_many(self, calls: _Calls) -> list[JobHandle[R_co]]: ...
+
+    def enqueue_many(self, calls: _Calls) -> list[JobHandle[Any]]:
         """Adds a job for each tuple of arguments or dict of keyword arguments. All are checked
         first, and hundreds share one sync. After a QueueError some may be stored."""
         if self._unique is not None:
@@ -139,6 +171,8 @@ class Task(Generic[P, R]):
                                 f"of keyword arguments, not {type(call).__name__}")
             requests.append(self._request(call, {}) if isinstance(call, tuple)
                             else self._request((), call))
+        if self._session is not None:
+            return self._defer(requests)
         ids: dict[int, str] = {}
         try:
             for first in range(0, len(requests), _JOBS_PER_WRITE):
@@ -152,6 +186,12 @@ class Task(Generic[P, R]):
             error.args = (f"{error}; {len(ids)} of {len(requests)} jobs are stored (.enqueued)",)
             raise
         return [self._app.job(job_id) for job_id in ids.values()]
+
+    def _defer(self, requests: Sequence[bytes]) -> list[JobHandle[Any]]:
+        from ._sqlalchemy import wait_for_commit
+        jobs = [self._app._deferred(request) for request in requests]
+        wait_for_commit(self._session, jobs)
+        return [self._app.job(job.id) for job in jobs]
 
     def _request(self, args: Sequence[Any], kwargs: Mapping[str, Any], **members: object) -> bytes:
         """A job stores its arguments by name, as `varve job add` and Tay's SDK do."""
@@ -221,7 +261,7 @@ class Task(Generic[P, R]):
 
 
 class _Decorator(Protocol):
-    def __call__(self, function: Callable[P, R], /) -> Task[P, R]: ...
+    def __call__(self, function: Callable[P, T], /) -> Task[P, T]: ...
 
 
 class App:
@@ -256,6 +296,8 @@ class App:
         self._policies: dict[str, Message] = {}
         self._contexts: list[Callable[[], Manager]] = []
         self._lifespans: list[Callable[[], Manager]] = []
+        # These two describe the lifespans that this process has entered.
+        self._has_async_lifespan = self._has_lost_lifespan = False
         self._failure_hooks: list[_FailureHook] = []
         self._clients: dict[int, Client] = {}  # by process
         self._memory: MemoryQueue | None = None
@@ -264,7 +306,7 @@ class App:
             self.lifespan(lifespan)
 
     @overload
-    def task(self, function: Callable[P, R], /) -> Task[P, R]: ...
+    def task(self, function: Callable[P, T], /) -> Task[P, T]: ...
 
     @overload
     def task(self, /, *, name: str | None = ..., queue: str = ..., retries: int = ...,
@@ -349,8 +391,27 @@ class App:
 
     def job(self, job_id: str) -> JobHandle[Any]:
         """The handle of a job that was enqueued earlier."""
-        # A handle from a test never reaches the real queue, even after its block.
-        return JobHandle((self._memory or self)._exchange, job_id, self._decode_result)
+        return JobHandle(self._lasting_exchange(), job_id, self._decode_result)
+
+    def jobs(self, *, state: str | Iterable[str] | None = None,
+             queue: str | Iterable[str] | None = None, task: Task[Any, Any] | str | None = None,
+             error: str | None = None, before: JobInfo | None = None,
+             limit: int | None = 100) -> list[JobInfo]:
+        """The newest jobs first, up to `limit`, which may be None. `state` and `queue` each take a
+        name or several, and `error` is text that the last error contains, in either case. For the
+        next page, pass the last job as `before`."""
+        if not (task is None or isinstance(task, (Task, str))):
+            raise TypeError(f"task must be a task of an App or a task's name, not {task!r}")
+        return list_jobs(self._exchange, state=state, queue=queue, error=error, before=before,
+                         task=task.name if isinstance(task, Task) else task, limit=limit)
+
+    async def ajobs(self, *, state: str | Iterable[str] | None = None,
+                    queue: str | Iterable[str] | None = None,
+                    task: Task[Any, Any] | str | None = None, error: str | None = None,
+                    before: JobInfo | None = None, limit: int | None = 100) -> list[JobInfo]:
+        """As `jobs`, without blocking the event loop."""
+        return await asyncio.to_thread(self.jobs, state=state, queue=queue, task=task, error=error,
+                                       before=before, limit=limit)
 
     def _decode_result(self, name: str, stored: Any) -> Any:
         task = self._tasks.get(name)
@@ -361,9 +422,20 @@ class App:
         result is awaited or its `run` is called, or with `eager` as soon as they are enqueued."""
         return Testing(self, eager)
 
+    def _test_queue(self) -> MemoryQueue | None:
+        """The queue that stands in for the real one."""
+        return self._memory
+
+    def _lasting_exchange(self) -> Exchange:
+        """What a test has made never reaches the real queue, even after the test."""
+        return (self._test_queue() or self)._exchange
+
+    def _deferred(self, request: bytes) -> DeferredJob:
+        return DeferredJob(self._path, self._lasting_exchange(), request)
+
     def _exchange(self, frames: Sequence[bytes]) -> list[Message]:
-        if self._memory is not None:
-            return self._memory._exchange(frames)
+        if (memory := self._test_queue()) is not None:
+            return memory._exchange(frames)
         if (client := self._clients.get(os.getpid())) is None:
             server = TemporaryServer(self._path, "producer", self._server_options)
             client = self._clients.setdefault(os.getpid(), Client(

@@ -21,6 +21,8 @@ from ._address import Address, Denied
 from ._log import log
 from ._values import Message, encode
 
+Exchange = Callable[[Sequence[bytes]], list[Message]]  # sends frames, and returns their replies
+
 RECONNECT_SECONDS = 0.02
 _RESTART_SECONDS = 0.5  # between two starts of a server
 _DENIAL_SECONDS = 0.3  # a new socket gets its mode and group within this time
@@ -61,6 +63,11 @@ def frame(kind: str, **fields: object) -> bytes:
     return len(text).to_bytes(4, "big") + text
 
 
+def unframe(data: bytes) -> Message:
+    message: Message = json.loads(data[4:])
+    return message
+
+
 def accepted(reply: Message) -> Message:
     if reply["type"] == "error":
         raise QueueError(reply["error"]["message"], reply["error"]["reason"])
@@ -90,7 +97,8 @@ class Connection:
             (reply,) = self.exchange([frame(
                 "hello", mode="worker" if slots else "client", runtime_id="varve.tasks",
                 max_concurrency=slots, store=address.token(), heartbeats=bool(slots),
-                process=f"{os.getpid()}:{_RANDOM_NAME}")])
+                process=f"{os.getpid()}:{_RANDOM_NAME}",
+                host=socket.gethostname().encode(errors="replace").decode())])
             if reply["type"] == "error":  # the store is a copy, with the address of its original
                 raise ConnectionError(reply["error"]["message"])
             if not reply.get("serves_tasks"):
@@ -98,7 +106,7 @@ class Connection:
                                  "restart it", "unknown_type")
             self.offers_tasks = bool(reply.get("offers_tasks"))
             # A server of an earlier release would answer them.
-            self.heartbeat = frame("heartbeat") if reply.get("takes_heartbeats") else b""
+            self.takes_heartbeats = bool(reply.get("takes_heartbeats"))
 
         try:
             address.reach(connect, greet)
@@ -117,11 +125,11 @@ class Connection:
         with self._sending:
             self.socket.sendall(b"".join(frames), socket.MSG_NOSIGNAL)
 
-    def beat(self) -> None:
+    def beat(self, heartbeat: bytes) -> None:
         """From any thread; never blocks. The kernel takes so few bytes either all or not at all."""
-        if self.heartbeat and self._sending.acquire(blocking=False):
+        if self.takes_heartbeats and self._sending.acquire(blocking=False):
             with contextlib.suppress(OSError):
-                self.socket.send(self.heartbeat, socket.MSG_NOSIGNAL | socket.MSG_DONTWAIT)
+                self.socket.send(heartbeat, socket.MSG_NOSIGNAL | socket.MSG_DONTWAIT)
             self._sending.release()
 
     def receive(self) -> Message:

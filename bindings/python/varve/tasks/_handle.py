@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from typing import Any, Generic, TypeVar
 
-from ._client import QueueError, accepted, frame
+from ._client import Exchange, QueueError, accepted, frame
+from ._info import ENDED, JobInfo, job_info
 from ._values import Duration, Message, milliseconds
 
 R = TypeVar("R")
-ENDED = ("completed", "discarded", "cancelled")
 _FIRST_POLL_SECONDS = 0.001
 _LAST_POLL_SECONDS = 0.1
 
@@ -31,7 +31,7 @@ class JobHandle(Generic[R]):
 
     id: str
 
-    def __init__(self, exchange: Callable[[Sequence[bytes]], list[Message]], job_id: str,
+    def __init__(self, exchange: Exchange, job_id: str,
                  decode: Callable[[str, Any], Any] = lambda _, stored: stored) -> None:
         self._exchange, self.id, self._decode = exchange, job_id, decode
 
@@ -54,6 +54,14 @@ class JobHandle(Generic[R]):
     def state(self) -> str:
         """One of the states of docs/queue/states.md."""
         return str(self._ask("status")["status"])
+
+    def info(self) -> JobInfo:
+        """The job's state, arguments, times, last error and progress."""
+        return job_info(self._ask("status", full=True)["job"])
+
+    async def ainfo(self) -> JobInfo:
+        """As `info`, without blocking the event loop."""
+        return await asyncio.to_thread(self.info)
 
     def result(self, timeout: Duration | None = None) -> R:
         """Waits until the job has ended, and returns what its function returned. Raises JobFailed,

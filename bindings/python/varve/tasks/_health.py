@@ -66,7 +66,8 @@ class Health:
         self._connection: Connection | None = None
         self._check_at = 0.0
         self._answered_at = time.monotonic()
-        self._absence = self._status = self._sent_status = ""
+        self._absence = self._sent_status = ""
+        self._is_stopping = False
         self._unclaimed_since: dict[str, float] = {}
         self._problems: list[str] = []
 
@@ -123,10 +124,11 @@ class Health:
               known: Sequence[str] = ()) -> None:
         """Does nothing if it was called a moment ago, unless the stop is new. `known` are the
         problems that the caller has found."""
-        if time.monotonic() < self._check_at and stopping == (self._status == "stopping"):
+        if time.monotonic() < self._check_at and stopping == self._is_stopping:
             return
+        self._is_stopping = stopping
         hangs = list(_hangs(slots))
-        problems = hangs + ([] if stopping else [*known, *_delays(slots), *self._ask_server()])
+        problems = [*hangs, *known, *([] if stopping else [*_delays(slots), *self._ask_server()])]
         self._check_at = time.monotonic() + _CHECK_SECONDS
         status = printable("; ".join(problems)) or (
             "stopping" if stopping else "ok" if slots else "starting")
@@ -144,7 +146,6 @@ class Health:
         if self._problems and not problems and not stopping:
             log.warning("no problem keeps jobs from running any more")
         self._problems = problems
-        self._status = status
         if status != self._sent_status and self.notify("STATUS=" + status.replace("\n", " ")):
             self._sent_status = status
         if not hangs and "WATCHDOG_USEC" in os.environ:  # a restart cures only a hang

@@ -31,6 +31,7 @@ class _Session:
         self._replies: collections.deque[asyncio.Future[Message] | None] = collections.deque()
         self._revoked: dict[str, asyncio.Future[None]] = {}  # by execution id
         self._jobs: set[asyncio.Task[None]] = set()
+        self._stop: asyncio.Future[None] = self._loop.create_future()  # cancelled to end it
         self._leaving = False
 
     def _send(self, *frames: bytes) -> None:
@@ -46,12 +47,21 @@ class _Session:
         self._replies[-1] = reply
         return await reply
 
+    def _leave_if_retired(self) -> None:
+        """Withdraws at once, because the next report would bring another job."""
+        if self._slot.retires[0] and not self._leaving:
+            self._leaving = True
+            self._stop.cancel()
+            self._send(self._slot.withdrawal())
+
     async def _run(self, order: Message, seat: int, revoked: asyncio.Future[None]) -> None:
         slot = self._slot
         task, job = slot.job_of(order)
         self._send(slot.start_report(seat, order, task))
-        outcome = await arun(task, job, order["args"], LoopRunner(
-            revoked, slot.crew.deadlines[seat], slot.crew.watch_for_ctrl_c()))
+        self._leave_if_retired()
+        with slot.reporting(order) as reporter:
+            outcome = await arun(task, job, order["args"], LoopRunner(
+                revoked, slot.crew.deadlines[seat], slot.crew.watch_for_ctrl_c()), reporter)
         reply = await self._ask(*slot.end_reports(seat, order, outcome))
         if reply["type"] == "jobs":
             while ask := slot.repeated_ask(seat, reply["jobs"]):
@@ -104,21 +114,22 @@ class _Session:
             for reply in filter(None, self._replies):
                 reply.set_exception(ConnectionError("the server closed the connection"))
 
-    async def _tend(self, stop: asyncio.Future[None]) -> None:
+    async def _tend(self) -> None:
         """Sends the heartbeats from the loop, so that a blocked loop gets no jobs."""
         while not self._writer.is_closing():
-            self._writer.write(self._connection.heartbeat)
+            if self._connection.takes_heartbeats:
+                self._writer.write(b"".join(self._slot.heartbeats()))
             if self._slot.leftovers and (releases := self._slot.leftovers.releases()):
                 self._send(*releases)
             if self._slot.retires[0]:
-                stop.cancel()
+                self._stop.cancel()
             await asyncio.sleep(BEAT_SECONDS)
 
     async def serve(self, reader: asyncio.StreamReader) -> None:
-        reading, stop = self._loop.create_task(self._read(reader)), self._loop.create_future()
-        tending = self._loop.create_task(self._tend(stop))
-        self._loop.add_reader(self._slot.crew.stop_reader, stop.cancel)
-        await asyncio.wait([reading, stop], return_when=asyncio.FIRST_COMPLETED)
+        reading = self._loop.create_task(self._read(reader))
+        tending = self._loop.create_task(self._tend())
+        self._loop.add_reader(self._slot.crew.stop_reader, self._stop.cancel)
+        await asyncio.wait([reading, self._stop], return_when=asyncio.FIRST_COMPLETED)
         self._loop.remove_reader(self._slot.crew.stop_reader)
         self._leaving = True
         with contextlib.suppress(ConnectionError):

@@ -8,6 +8,7 @@ import logging
 import multiprocessing
 import multiprocessing.util
 import os
+import pathlib
 import signal
 import sys
 import threading
@@ -19,7 +20,7 @@ from ._contexts import enter_lifespans
 from ._flush import flush_logging, flush_reports
 from ._leftovers import shared_numbers
 from ._log import log
-from ._slot import Crew, Slot, start_heartbeats
+from ._slot import Crew, Retirement, Slot, start_heartbeats
 
 WATCH_SECONDS = 0.1
 SIGNALS = (signal.SIGTERM, signal.SIGINT)
@@ -27,6 +28,29 @@ _LEAVE_SECONDS = 10  # for a lifespan, which may be waiting for what a hung func
 _START_SECONDS = 5  # in which a lifespan can finish its start after a stop
 _CHILDREN_SECONDS = 1  # in which multiprocessing can close its pools and remove its files
 _end_children = vars(multiprocessing.util)["_exit_function"]  # it joins those that are no daemons
+_START_DIRECTORY = os.getcwd()  # the application may change it
+_SUCCESSOR = "VARVE_TASKS_SUCCESSOR"  # in the environment of a worker that has replaced itself
+
+
+def reset_signals() -> None:
+    for number in SIGNALS:
+        signal.signal(number, signal.SIG_DFL)
+
+
+class Command:
+    """What has started this worker."""
+
+    def __init__(self) -> None:
+        self.is_successor = os.environ.pop(_SUCCESSOR, None) is not None
+        # sys.argv lacks the interpreter's options, and Python 3.9 has no sys.orig_argv.
+        self._words = getattr(sys, "orig_argv", None) or (
+            pathlib.Path("/proc/self/cmdline").read_bytes().split(b"\0")[:-1])
+
+    def run_again(self) -> NoReturn:
+        """In the same process, so that a supervisor sees no exit."""
+        os.chdir(_START_DIRECTORY)
+        os.execve(sys.executable, [sys.executable, *self._words[1:]],
+                  {**os.environ, _SUCCESSOR: "1"})
 
 
 class Life:
@@ -35,6 +59,7 @@ class Life:
     def __init__(self, crew: Crew, slots: Sequence[Slot]) -> None:
         self._crew, self._slots = crew, slots
         self._lifespans = contextlib.ExitStack()
+        crew.own_slots = slots
 
     def _watch_start(self, began: threading.Event, signals: int) -> None:
         while not self._crew.stops_within(0):
@@ -63,13 +88,18 @@ class Life:
             if (current := signal.set_wakeup_fd(previous)) != writer:  # the lifespan's own
                 signal.set_wakeup_fd(current)
 
+    def _lose_lifespan(self) -> None:
+        self._crew.app._has_lost_lifespan = True
+        self._crew.retire(Retirement.LOST_LIFESPAN)
+
     def begin(self) -> bool:
         """Returns False if a lifespan has failed, which is logged. Exits the process if the worker
         is to stop, and a lifespan does not finish its start."""
         try:
             if self._crew.app._lifespans:
                 with self._stoppable():
-                    self._lifespans = enter_lifespans(self._crew.app, self._crew.loop.complete)
+                    self._lifespans = enter_lifespans(self._crew.app, self._crew.loop.complete,
+                                                      self._lose_lifespan)
         except Exception:
             log.exception("the lifespan failed to start")
             return False
@@ -105,8 +135,9 @@ class Life:
             with contextlib.suppress(AttributeError, OSError, ValueError):  # absent or closed
                 stream.flush()
 
-    def exit(self) -> NoReturn:
-        """Without waiting for any thread, or for a process that only a thread would end."""
+    def clean_up(self) -> None:
+        """What Python does at its exit, but without waiting for any thread, or for a process that
+        only a thread would end."""
         atexit.unregister(_end_children)
         self.run_exit_handlers()
         ending = threading.Thread(target=_end_children, daemon=True)
@@ -114,6 +145,9 @@ class Life:
         ending.join(_CHILDREN_SECONDS)
         for child in multiprocessing.active_children():
             child.kill()
+
+    def exit(self) -> NoReturn:
+        self.clean_up()
         if self._crew.in_processes:
             os.killpg(0, signal.SIGKILL)  # with the programs that a hung call has started
         os._exit(0)
@@ -160,7 +194,11 @@ class Child:
             elif not self._ended[0] or (code and not self._slot.leftovers):
                 log.error("process %d %s; it ran %s", pid, f"exited with code {code}" if code >= 0
                           else f"died of signal {-code} ({signal.strsignal(-code)})", jobs)
-            elif not is_stopping:
+            elif is_stopping or self._slot.retires[0] == Retirement.LOST_LIFESPAN:
+                pass  # it has logged the reason for the latter
+            elif self._slot.retires[0] == Retirement.MAX_JOBS:
+                log.info("process %d has reached --max-jobs, and is replaced", pid)
+            else:
                 log.warning("process %d has ended, to stop a call that hung in a thread", pid)
         return False
 

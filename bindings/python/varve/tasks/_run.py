@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ._calls import Call, Calls, current_calls
 from ._contexts import Bridge, Manager, is_async
 from ._log import log
+from ._progress import Reporter, current_reporter
 from ._values import Duration, Message, check_json, encode, milliseconds
 
 if TYPE_CHECKING:
@@ -149,7 +150,7 @@ class LoopRunner(Runner):
 async def _fail(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runner,
                 error: BaseException, last: bool, variables: contextvars.Context) -> Outcome:
     described, advice = _describe(error), ""
-    in_test = task._app._memory is not None
+    in_test = task._app._test_queue() is not None
     if (in_test or not task._app._async_jobs) and _OTHER_LOOP.search(described["traceback"]):
         advice = f"; {_TEST_LOOP_ADVICE if in_test else _ONE_LOOP_ADVICE}"
         described["message"] += advice
@@ -168,15 +169,25 @@ async def _fail(task: Task[Any, Any], job: CurrentJob, arguments: Message, runne
     return Outcome("failed", {"error": described, "last": last}, error)
 
 
+def _excuse(task: Task[Any, Any], runner: Runner, error: BaseException) -> str | None:
+    """What has happened to the worker that explains a failure."""
+    if task._app._has_lost_lifespan:
+        return f"the lifespan of its process had ended ({type(error).__name__})"
+    if runner.is_interruption(error):
+        return "Ctrl-C, which also reached the programs that it ran"
+    return None
+
+
 def _postpone(delay_ms: int) -> Outcome:
     wait = max(delay_ms, 1)  # the server distinguishes runs by their start times
     return Outcome("failed", {"keep_attempt": True, "last": False, "retry_in_ms": wait})
 
 
-def run(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runner) -> Outcome:
+def run(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runner,
+        reporter: Reporter) -> Outcome:
     """As `arun`, in the calling thread and without an event loop."""
     try:
-        arun(task, job, arguments, runner).send(None)
+        arun(task, job, arguments, runner, reporter).send(None)
     except StopIteration as end:
         outcome: Outcome = end.value
         return outcome
@@ -228,14 +239,16 @@ class _Attempt:
             self.result, self.has_bad_result = called, False
 
 
-async def arun(task: Task[Any, Any], job: CurrentJob, arguments: Message,
-               runner: Runner) -> Outcome:
+async def arun(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runner,
+               reporter: Reporter) -> Outcome:
     job_token, calls_token = _current.set(job), current_calls.set(calls := Calls())
+    reporter_token = current_reporter.set(reporter)
     try:
         outcome = await _outcome(task, job, arguments, runner)
     finally:
         _current.reset(job_token)
         current_calls.reset(calls_token)
+        current_reporter.reset(reporter_token)
     return outcome._replace(calls=left) if (left := calls.unfinished()) else outcome
 
 
@@ -246,6 +259,8 @@ async def _outcome(task: Task[Any, Any], job: CurrentJob, arguments: Message,
         if task._at_most_once and (job.interrupted or job.attempt > 1):
             raise GiveUp("an earlier run was cut off and may have done its work, or still be doing "
                          "it; restart the workers, check that, and retry the job if it has not")
+        if task._app._has_lost_lifespan:  # the job was already on its way
+            return _postpone(_INTERRUPTED_DELAY_MS)
         await attempt.run(task._app._contexts, runner)
     except RetryLater as later:
         log.info("job %s (%s) runs again in %g s", job.id, task.name, later.delay_ms / 1000)
@@ -257,9 +272,9 @@ async def _outcome(task: Task[Any, Any], job: CurrentJob, arguments: Message,
         raise
     except BaseException as error:
         gives_up = attempt.has_bad_result or isinstance(error, GiveUp)
-        if not gives_up and not task._at_most_once and runner.is_interruption(error):
-            log.warning("job %s (%s) failed after Ctrl-C, which also reached the programs that it "
-                        "ran; it runs again without using an attempt", job.id, task.name)
+        if not gives_up and not task._at_most_once and (cause := _excuse(task, runner, error)):
+            log.warning("job %s (%s) failed after %s; it runs again without using an attempt",
+                        job.id, task.name, cause)
             return _postpone(_INTERRUPTED_DELAY_MS)
         return await _fail(task, job, arguments, runner, error,
                            gives_up or job.attempt >= job.max_attempts,

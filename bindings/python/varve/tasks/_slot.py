@@ -6,11 +6,14 @@ only its own jobs with it, and the server knows which. A slot has one *seat* for
 can run at once. The seats are in shared memory, where the main thread watches their deadlines.
 
 To stop, a slot withdraws its tasks and reads up to the reply. A job that was already on its way is
-still run, so an orderly stop neither repeats nor delays one."""
+still run, so an orderly stop neither repeats nor delays one. A slot *retires* in the same way when
+its process is to be replaced."""
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import enum
+import itertools
 import mmap
 import os
 import resource
@@ -19,27 +22,37 @@ import signal
 import struct
 import threading
 import time
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from typing import Any, Protocol
 
 from ._app import App, Task
 from ._calls import SharedLoop, new_loop
 from ._client import RECONNECT_SECONDS, Connection, QueueError, accepted, frame
-from ._handle import ENDED
+from ._info import ENDED
 from ._leftovers import Leftovers, shared_numbers
 from ._log import log
+from ._progress import Reporter
 from ._run import CurrentJob, Outcome, Runner, run
 from ._values import Message
 
 GRACE_SECONDS = 0.5  # in which a slot can report a run that has just timed out
 CLEANUP_SECONDS = 5  # in which an async function can handle its cancellation
 BEAT_SECONDS = 0.5  # the server takes a slot for frozen after four times as long
-_LEFTOVER_POLL_MS = 100
+_LEFTOVER_POLL_SECONDS = 0.1
 _ANNOUNCE_SECONDS = 60  # the timeout of Framework.announce_end
 _SIGNAL_SECONDS = 2  # by which the main thread may see Ctrl-C later than a task's program does
 _RUN = struct.Struct("32sd")  # a job's id, and milliseconds since 1970 at the start of its run
 _LABEL = struct.Struct("256s")  # a job's id and task, for the log
 _MAX_NAMED_JOBS = 10
+_HEARTBEAT = frame("heartbeat")
+
+
+class Retirement(enum.IntEnum):
+    """Why a process is replaced."""
+
+    HUNG_WORK = 1
+    MAX_JOBS = 2
+    LOST_LIFESPAN = 3
 
 
 class Framework(Protocol):
@@ -59,9 +72,13 @@ class Crew:
     """What the slots of a worker share."""
 
     def __init__(self, app: App, framework: Framework | None, queues: list[str] | None,
-                 seats: int, in_processes: bool) -> None:
+                 seats: int, in_processes: bool, max_jobs: int | None) -> None:
         self.app, self.framework, self.queues = app, framework, queues
-        self.in_processes = in_processes
+        self.in_processes, self.max_jobs = in_processes, max_jobs
+        # Each process has its own copy of these three.
+        self.own_slots: Sequence[Slot] = ()
+        self.retirement: Retirement | None = None
+        self._job_numbers = itertools.count(1)
         # When each seat's run times out, by time.monotonic(); 0 while the seat is free.
         self.deadlines = shared_numbers(seats)
         self.unannounced = mmap.mmap(-1, _RUN.size * seats)
@@ -73,13 +90,27 @@ class Crew:
         self._alone = False  # the job that started last must have no company
         self.loop = SharedLoop()
 
-    def stops_within(self, seconds: float | None, connection: Connection | None = None) -> bool:
-        """Waits for the stop, or until the connection has something to read."""
+    def wait(self, seconds: float, connection: Connection | None = None) -> tuple[bool, bool]:
+        """Until the worker is to stop or the connection is readable; returns these two facts."""
         waiting = select.poll()
         waiting.register(self.stop_reader, select.POLLIN)
         if connection is not None:
             waiting.register(connection.socket, select.POLLIN)
-        return self.stop_reader in dict(waiting.poll(None if seconds is None else seconds * 1000))
+        ready = dict(waiting.poll(seconds * 1000))
+        return ready.pop(self.stop_reader, None) is not None, bool(ready)
+
+    def stops_within(self, seconds: float) -> bool:
+        return self.wait(seconds)[0]
+
+    def retire(self, reason: Retirement) -> None:
+        """From any thread: the calling process takes no further job, and is replaced."""
+        self.retirement = max(reason, self.retirement or reason)
+        for slot in self.own_slots:
+            slot.retires[0] = self.retirement
+
+    def count_job(self) -> None:
+        if next(self._job_numbers) == self.max_jobs:
+            self.retire(Retirement.MAX_JOBS)
 
     def turn(self, slot: Slot, seat: int, alone: bool,
              seconds: float) -> Generator[float, None, None]:
@@ -130,7 +161,8 @@ class Slot:
         self._lending = threading.Lock()  # guards the next two
         self._lends_leftovers = False  # to the heartbeat thread, while this one is inside a job
         self._released = 0  # the reports which that thread has sent meanwhile
-        self.retires = shared_numbers(1)  # 1 if its process is to end, to stop work that hangs
+        self.retires = shared_numbers(1)  # a Retirement if its process is to end; else 0
+        self.reporters: dict[str, Reporter] = {}  # of the running jobs, by execution id
         # By time.monotonic(), while a job waits because one must run alone; else 0.
         self.kept_waiting_since = shared_numbers(1)
 
@@ -156,7 +188,8 @@ class Slot:
 
     def restart(self, retired: bool = False) -> None:
         """Before a new thread or process runs the slot. A `retired` one takes no job."""
-        self.retires[0] = retired
+        if not retired:
+            self.retires[0] = 0
         self._free_seats()
         self.leftovers.keep_only([])
         self.kept_waiting_since[0] = 0
@@ -198,6 +231,7 @@ class Slot:
                                 min(order["max_attempts"], task._retries + 1))
 
     def start_report(self, seat: int, order: Message, task: Task[Any, Any]) -> bytes:
+        self.crew.count_job()
         if self.crew.in_processes:
             _LABEL.pack_into(self.crew.labels, seat * _LABEL.size,
                              f"job {order['job_id']} ({task.name})".encode())
@@ -205,6 +239,21 @@ class Slot:
             _RUN.pack_into(self.crew.unannounced, seat * _RUN.size, order["job_id"].encode(),
                            time.time() * 1000)
         return _report("started", order, task._terms(order["attempt"]))
+
+    @contextlib.contextmanager
+    def reporting(self, order: Message) -> Iterator[Reporter]:
+        """The heartbeats carry the run's progress meanwhile."""
+        self.reporters[order["execution_id"]] = reporter = Reporter()
+        try:
+            yield reporter
+        finally:
+            del self.reporters[order["execution_id"]]
+
+    def heartbeats(self) -> list[bytes]:
+        """One for each run that has made progress, or else a plain one."""
+        return [frame("heartbeat", progress={"execution_id": execution_id, **vars(news)})
+                for execution_id, reporter in self.reporters.copy().items()
+                if (news := reporter.take_news())] or [_HEARTBEAT]
 
     def end_reports(self, seat: int, order: Message, outcome: Outcome) -> list[bytes]:
         """Only the server knows whether the report ends the job, and how. It holds the job until
@@ -261,7 +310,9 @@ class Slot:
         for pause in self.crew.turn(self, self.seats[0], order["alone"], seconds):
             time.sleep(pause)
         connection.send([self.start_report(self.seats[0], order, task)])
-        return run(task, job, order["args"], Runner(self._complete, self.crew.watch_for_ctrl_c()))
+        with self.reporting(order) as reporter:
+            return run(task, job, order["args"],
+                       Runner(self._complete, self.crew.watch_for_ctrl_c()), reporter)
 
     def _execute_and_release(self, connection: Connection, order: Message) -> tuple[Outcome, int]:
         """Lets `beat` release earlier runs meanwhile, and also returns how many reports it sent.
@@ -281,7 +332,8 @@ class Slot:
         """For the heartbeat thread."""
         with self._lending:
             if connection := self._connection:
-                connection.beat()
+                for heartbeat in self.heartbeats():
+                    connection.beat(heartbeat)
                 if self._lends_leftovers and (reports := self.leftovers.releases()):
                     self._released += len(reports)
                     with contextlib.suppress(OSError):  # the slot's thread finds that too
@@ -289,17 +341,19 @@ class Slot:
 
     def _must_leave(self, connection: Connection, output: list[bytes]) -> bool:
         """Waits for that, or until there is something to read or in `output`."""
-        while self.leftovers:
-            output += self.leftovers.releases()
-            self.retires[0] = self.crew.in_processes and self.leftovers.are_overdue()
-            if self.retires[0] or self.crew.stops_within(0):
+        while True:
+            if self.leftovers:
+                output += self.leftovers.releases()
+                if self.crew.in_processes and self.leftovers.are_overdue():
+                    self.crew.retire(Retirement.HUNG_WORK)
+            if self.retires[0]:
                 return True
-            waiting = select.poll()
-            waiting.register(connection.socket, select.POLLIN)
-            if output or connection.unread or waiting.poll(_LEFTOVER_POLL_MS):
-                return False
-        return (self.crew.stops_within(0) if output
-                else not connection.unread and self.crew.stops_within(None, connection))
+            if output or connection.unread:
+                return bool(output) and self.crew.stops_within(0)
+            stops, is_readable = self.crew.wait(
+                _LEFTOVER_POLL_SECONDS if self.leftovers else BEAT_SECONDS, connection)
+            if stops or is_readable:
+                return stops
 
     def _converse(self, connection: Connection) -> None:
         crew, error = self.crew, None

@@ -17,10 +17,11 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ._calls import Call, SharedLoop, tracking
-from ._client import QueueError
+from ._client import QueueError, unframe
 from ._contexts import aenter_lifespans, enter_lifespans
-from ._handle import ENDED
+from ._info import ENDED
 from ._log import log
+from ._progress import Reporter
 from ._run import CurrentJob, LoopRunner, Outcome, Runner, arun, current_job, run
 from ._values import Message
 
@@ -38,16 +39,22 @@ def _stored(value: Any) -> Any:
     return json.loads(json.dumps(value, sort_keys=True))
 
 
-def _running_loop() -> asyncio.AbstractEventLoop | None:
+def running_loop() -> asyncio.AbstractEventLoop | None:
     try:
         return asyncio.get_running_loop()
     except RuntimeError:
         return None
 
 
-async def _run_on_loop(task: Task[Any, Any], job: CurrentJob, arguments: Message) -> Outcome:
-    return await arun(task, job, arguments, LoopRunner(
-        asyncio.get_running_loop().create_future(), time.monotonic() + task._timeout_ms / 1000))
+def _now_ms() -> int:
+    return time.time_ns() // 1_000_000
+
+
+async def _run_on_loop(task: Task[Any, Any], job: CurrentJob, arguments: Message,
+                       reporter: Reporter) -> Outcome:
+    runner = LoopRunner(asyncio.get_running_loop().create_future(),
+                        time.monotonic() + task._timeout_ms / 1000)
+    return await arun(task, job, arguments, runner, reporter)
 
 
 @dataclasses.dataclass
@@ -68,9 +75,21 @@ class MemoryJob:
     traceback: str = ""
 
 
-def _described(job: MemoryJob) -> Message:
-    last = {"last_error": {"message": job.error, "traceback": job.traceback}} if job.error else {}
-    return {**vars(job), **last}
+@dataclasses.dataclass
+class _Details:
+    """What the server knows of a job, besides the fields of a MemoryJob."""
+
+    max_attempts: int
+    attempted_at: int | None = None
+    ended_at: int | None = None
+    reporter: Reporter = dataclasses.field(default_factory=Reporter)  # of the latest run
+
+
+def _is_selected(job: MemoryJob, request: Message) -> bool:
+    return (job.state in (request["states"] or [job.state])
+            and job.queue in (request["queues"] or [job.queue])
+            and request["task"] in (None, job.task)
+            and (request["error"] or "").lower() in job.error.lower())
 
 
 class MemoryQueue:
@@ -84,6 +103,7 @@ class MemoryQueue:
         self._starting = threading.Lock()
         self._test_loop: asyncio.AbstractEventLoop | None = None  # within `async with`
         self._calls: dict[str, Sequence[Call]] = {}  # that each job's last run has left running
+        self._details: dict[str, _Details] = {}
         self._deferred: list[MemoryJob] = []  # eager ones, which an async job has enqueued
         self._blocked: list[asyncio.AbstractEventLoop | None] = []  # by the callers of running jobs
 
@@ -102,10 +122,10 @@ class MemoryQueue:
 
     def _defers(self) -> bool:
         """Whether the caller is a job that blocks the jobs' loop."""
-        return current_job() is not None and self._is_jobs_loop(_running_loop())
+        return current_job() is not None and self._is_jobs_loop(running_loop())
 
     def _free_loop(self) -> asyncio.AbstractEventLoop:
-        blocked = [_running_loop(), *self._blocked]
+        blocked = [running_loop(), *self._blocked]
         if (loop := self._test_loop or _loop.get()) not in blocked:
             return loop
         log.warning("a blocking call on the jobs' event loop makes a job run on another loop; "
@@ -121,13 +141,15 @@ class MemoryQueue:
     def _attempt(self, task: Task[Any, Any], job: MemoryJob) -> Outcome:
         current = CurrentJob(job.id, job.queue, job.attempt, job.inserted_at, False, task.name,
                              task._retries + 1)
-        complete = self._completer()
-        self._blocked.append(caller := _running_loop())
+        complete, details = self._completer(), self._details[job.id]
+        details.attempted_at, details.reporter = _now_ms(), Reporter()
+        self._blocked.append(caller := running_loop())
         try:
             if task._is_async and task._app._async_jobs:
-                outcome: Outcome = complete(_run_on_loop(task, current, _stored(job.args)))
+                outcome: Outcome = complete(
+                    _run_on_loop(task, current, _stored(job.args), details.reporter))
                 return outcome
-            return run(task, current, _stored(job.args), Runner(complete))
+            return run(task, current, _stored(job.args), Runner(complete), details.reporter)
         finally:
             self._blocked.remove(caller)
 
@@ -167,17 +189,19 @@ class MemoryQueue:
                 job.traceback = report["error"]["traceback"]
                 job.state = "discarded" if report["last"] else "available"
             if job.state in ENDED:
-                task._ends_in_memory(_described(job), error)
+                self._details[job.id].ended_at = _now_ms()
+                task._ends_in_memory(self._described(job), error)
 
     def _enqueue(self, request: Message) -> MemoryJob:
         task, key, options = request["task"], request["unique"], request["options"]
         for job in self.jobs if key is not None else ():
             if (job.task, job.unique) == (task, key) and job.state not in ENDED:
                 return job
-        now = time.time_ns() // 1_000_000
+        now = _now_ms()
         due = now + options["delay_ms"] if options.get("delay_ms") else options.get("run_at")
         job = MemoryJob(options["id"], task, request["args"], options["queue"], key, now, due,
                         "scheduled" if (due or 0) > now else "available")
+        self._details[job.id] = _Details(options["retries"] + 1)
         self.jobs.append(job)
         if self._eager and self._defers():
             self._deferred.append(job)
@@ -185,21 +209,45 @@ class MemoryQueue:
             self._run(job)
         return job
 
+    def _described(self, job: MemoryJob) -> Message:
+        details = self._details[job.id]
+        waits = job.state not in (*ENDED, "executing")
+        described: Message = {
+            **vars(job), "max_attempts": details.max_attempts,
+            "eligible_at": (job.scheduled_at or job.inserted_at) if waits else None,
+            "attempted_at": details.attempted_at, "ended_at": details.ended_at}
+        if job.error:
+            described["last_error"] = {"message": job.error, "traceback": job.traceback}
+        if job.state == "executing" and details.reporter.latest:
+            described["progress"] = vars(details.reporter.latest)
+        return described
+
+    def _list(self, request: Message) -> Message:
+        """All in one page. `after` begins with the id of a job."""
+        older: Iterator[MemoryJob] = reversed(self.jobs)
+        if after := request["after"]:
+            older = itertools.dropwhile(lambda job: not after.startswith(job.id), older)
+            next(older, None)
+        return {"type": "reply", "next": None,
+                "jobs": [self._described(job) for job in older if _is_selected(job, request)]}
+
     def _answer(self, request: Message) -> Message:
+        if request["type"] == "jobs":
+            return self._list(request)
         found = ([self._enqueue(request)] if request["type"] == "enqueue"
                  else [one for one in self.jobs if one.id == request["job_id"]])
         if not found:
             raise QueueError(f"the store has no job {request['job_id']}", "unknown_job")
         (job,) = found
         if request["type"] == "cancel" and job.state not in ENDED:
-            job.state = "cancelled"
+            job.state, self._details[job.id].ended_at = "cancelled", _now_ms()
         elif request.get("awaited"):
             self._run(job)
         return {"type": "reply", "job_id": job.id, "status": job.state, "result": job.result,
-                "job": _described(job)}
+                "job": self._described(job)}
 
     def _exchange(self, frames: Sequence[bytes]) -> list[Message]:
-        return [self._answer(json.loads(one[4:])) for one in frames]
+        return [self._answer(unframe(one)) for one in frames]
 
 
 class Testing(contextlib.ContextDecorator):

@@ -3,7 +3,8 @@
 
 Slots (_slot.py, _loop.py) run the jobs, each in a thread or a process (_process.py). The main
 thread runs no task: it replaces slots, kills those past their timeout, reports problems
-(_health.py), and keeps a temporary server on standby."""
+(_health.py), and keeps a temporary server on standby. With threads, the worker is itself the
+process that runs the jobs, and is replaced by executing its command again."""
 from __future__ import annotations
 
 import argparse
@@ -15,20 +16,27 @@ import signal
 import sys
 import threading
 import time
-from typing import Any
+from typing import Any, NoReturn
 
 from ._app import MAX_ASYNC_JOBS, App
 from ._client import RECONNECT_SECONDS, Connection, QueueError, TemporaryServer, accepted, frame
 from ._health import Health
 from ._log import PrintableFormatter, log
 from ._loop import LoopSlot
-from ._process import SIGNALS, WATCH_SECONDS, Child, Life
-from ._slot import Crew, Framework, Slot
+from ._process import SIGNALS, WATCH_SECONDS, Child, Command, Life, reset_signals
+from ._slot import Crew, Framework, Retirement, Slot
 from ._values import Message
 
 _RETRY_SECONDS = 2  # between the starts of a process whose lifespan fails
 _FAILING = "a process cannot start, because its lifespan fails; the log has the error"
+_LOST = "a process is being replaced, because its lifespan has ended; the log has the error"
 _SCHEDULE_PREFIX = "varve.tasks:"
+
+
+def _positive(text: str) -> int:
+    if not text.isdecimal() or int(text) == 0:
+        raise argparse.ArgumentTypeError("expected a positive integer")
+    return int(text)
 
 
 def _count(text: str) -> int:
@@ -46,6 +54,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--async-jobs", type=_count, metavar="N",
                         help="also run N jobs of async tasks at once, on one event loop for each "
                              "process")
+    parser.add_argument("--max-jobs", type=_positive, metavar="N",
+                        help="replace a process after it has run N jobs")
     parser.add_argument("--queue", action="append", dest="queues", metavar="NAME",
                         help="run only the jobs of this queue (may be repeated)")
     parser.add_argument("--no-server", action="store_true",
@@ -53,11 +63,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--status-file", metavar="PATH",
                         help="keep `ok`, or the reason why jobs do not run, in this file")
     parser.add_argument("--quiet", action="store_true", help="log only failures")
-
-
-def _reset_signals() -> None:
-    for number in SIGNALS:
-        signal.signal(number, signal.SIG_DFL)
 
 
 class Worker:
@@ -74,7 +79,8 @@ class Worker:
         loops = (options.processes or 1) if True in kinds and app._async_jobs else 0
         size = app._async_jobs or 1
         seats = plain + loops * size * (2 if options.processes else 1)  # each loop has a spare
-        self._crew = crew = Crew(app, framework, options.queues, seats, bool(options.processes))
+        self._crew = crew = Crew(app, framework, options.queues, seats, bool(options.processes),
+                                 options.max_jobs)
         # Plain tasks get processes of their own, so that their timeouts kill no async job.
         self._slots = [Slot(crew, range(seat, seat + 1)) for seat in range(plain)]
         self._slots += [LoopSlot(crew, range(seat, seat + size))
@@ -82,10 +88,12 @@ class Worker:
         self._slots, self._spares = self._slots[:plain + loops], self._slots[plain + loops:]
         self._running: dict[Slot, Any] = {}  # the thread or process of each
         self._failing: set[Slot] = set()  # those whose last process did not get past its lifespan
+        self._relieved: set[Slot] = set()  # retiring loops, whose successors have started
+        self._command, self._started_at = Command(), time.monotonic()
         self._life = Life(crew, [] if options.processes else self._slots)
         self._health = Health(app, [] if framework else list(app._tasks), options.queues,
                               options.status_file)
-        self._stopping = False
+        self._stopping = self._was_signalled = False
         self._server: TemporaryServer | None = None
         # Its server may run the jobs of other workers too, and must outlast them.
         self._drain_ms = max([3_600_000, *(task._timeout_ms for task in app._tasks.values())])
@@ -103,7 +111,8 @@ class Worker:
         return thread
 
     def _start_all(self) -> None:
-        """Returns when every process has entered the lifespan, and exits if one cannot."""
+        """Returns when every process has entered the lifespan. If one cannot, a worker that has
+        worked before tries again, and any other exits."""
         if self._app._lifespans:
             self._health.check([])
         failed = not self._options.processes and not self._life.begin()
@@ -115,34 +124,52 @@ class Worker:
                 self._health.check([])
             failed = any(not one.is_alive() and not one.has_begun() for one in starting)
             starting = [one for one in starting if not one.has_begun()]
-        if failed and not self._stopping:
+        if failed and self._command.is_successor:
+            self._failing.update(self._slots)
+            self._crew.retire(Retirement.LOST_LIFESPAN)
+        elif failed and not self._stopping:
             sys.exit("varve.tasks: the lifespan failed to start")
+
+    def _is_too_soon(self, slot: Slot) -> bool:
+        """A lifespan that keeps failing must not make the worker fork without a pause."""
+        has_failed = slot in self._failing or slot.retires[0] == Retirement.LOST_LIFESPAN
+        child: Child = self._running[slot]
+        return bool(has_failed) and time.monotonic() < child.started_at + _RETRY_SECONDS
 
     def _replace_ended(self) -> None:
         for slot, one in list(self._running.items()):
             if isinstance(one, Child) and one.has_begun():
                 self._failing.discard(slot)
-            if one.is_alive() or self._stopping:
+            if one.is_alive() or self._stopping or self._crew.retirement:
                 continue
             if isinstance(one, Child) and not one.has_begun():
                 self._failing.add(slot)
-                if time.monotonic() < one.started_at + _RETRY_SECONDS:
-                    continue
-            has_successor = slot.is_async and bool(slot.retires[0])
+            if isinstance(one, Child) and self._is_too_soon(slot):
+                continue
+            has_successor = slot in self._relieved
             if has_successor and not slot.owes_announcements():
                 del self._running[slot]
+                self._relieved.remove(slot)
+                self._failing.discard(slot)
                 self._spares.append(slot)
             else:
                 self._running[slot] = self._start(slot, retired=has_successor)
 
-    def _retire_hung_loops(self) -> None:
+    def _relieve_loops(self) -> None:
         """A busy loop never runs out of jobs. So a spare takes over, while it finishes its own."""
         for slot in list(self._running):
-            if (self._spares and isinstance(slot, LoopSlot) and not slot.retires[0]
-                    and slot.has_hung_work()):
-                slot.retires[0] = 1
+            if (self._spares and isinstance(slot, LoopSlot) and slot not in self._relieved
+                    and (slot.retires[0] or slot.has_hung_work()) and not self._is_too_soon(slot)):
+                slot.retires[0] = slot.retires[0] or Retirement.HUNG_WORK
+                self._relieved.add(slot)
                 spare = self._spares.pop()
                 self._running[spare] = self._start(spare)
+
+    def _lifespan_problems(self) -> list[str]:
+        if self._failing:
+            return [_FAILING]
+        reasons = [self._crew.retirement, *(slot.retires[0] for slot in self._running)]
+        return [_LOST] if Retirement.LOST_LIFESPAN in reasons else []
 
     def _tend_server(self) -> None:
         if self._server is not None:
@@ -181,12 +208,31 @@ class Worker:
             self._health.check([])
             time.sleep(RECONNECT_SECONDS)
 
-    def _stop(self, number: int = 0, _: object = None) -> None:
-        if self._stopping and number == signal.SIGINT:
-            os._exit(128 + number)
+    def _stop(self) -> None:
         self._stopping = True
-        self._crew.got_ctrl_c |= number == signal.SIGINT
         os.write(self._crew.stop_writer, b"x")
+
+    def _handle_signal(self, number: int, _: object) -> None:
+        if self._was_signalled and number == signal.SIGINT:
+            os._exit(128 + number)
+        self._was_signalled = True
+        self._crew.got_ctrl_c |= number == signal.SIGINT
+        self._stop()
+
+    def _is_being_replaced(self) -> bool:
+        return bool(self._crew.retirement) and not self._was_signalled
+
+    def _replace_self(self) -> NoReturn:
+        while (self._crew.retirement == Retirement.LOST_LIFESPAN and not self._was_signalled
+               and time.monotonic() < self._started_at + _RETRY_SECONDS):
+            time.sleep(WATCH_SECONDS)
+        self._life.clean_up()
+        # A signal now stays pending until the successor can handle it.
+        signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
+        reset_signals()
+        if self._was_signalled:
+            os._exit(0)
+        self._command.run_again()
 
     def _enforce_timeouts(self) -> bool:
         """Returns whether a slot is alive and within its time."""
@@ -223,18 +269,31 @@ class Worker:
         self._prepare()
         if not self._stopping:
             self._start_all()
-        if not self._stopping:
+        if not self._stopping and not self._crew.retirement:
             log.info("running the jobs of %s %s; queues: %s; tasks: %s", self._app._path,
                      self._describe_slots(), ", ".join(self._options.queues or ["all"]),
                      "all" if self._takes_all else ", ".join(self._app._tasks))
         self._health.started()
-        while not self._crew.stops_within(WATCH_SECONDS):
+        while not self._crew.retirement and not self._crew.stops_within(WATCH_SECONDS):
             self._enforce_timeouts()
             self._replace_ended()
-            self._retire_hung_loops()
+            self._relieve_loops()
             self._tend_server()
-            self._health.check(list(self._running), known=[_FAILING] if self._failing else [])
-        log.info("stopping after the running jobs; Ctrl-C stops at once")
+            self._health.check(list(self._running), known=self._lifespan_problems())
+        if not self._is_being_replaced():
+            log.info("stopping after the running jobs; Ctrl-C stops at once")
+        elif self._crew.retirement == Retirement.MAX_JOBS:
+            log.info("process %d has reached --max-jobs, and is replaced", os.getpid())
+
+    def _finish_jobs(self) -> None:
+        self._stop()
+        known = self._lifespan_problems() if self._is_being_replaced() else []
+        if not self._is_being_replaced():  # after this, systemd would wait for the exit
+            self._health.notify("STOPPING=1")
+        while self._enforce_timeouts():
+            self._health.check([], stopping=True, known=known)
+            time.sleep(RECONNECT_SECONDS)
+        self._health.check([], stopping=True, known=known)
 
     def run(self) -> None:
         """Returns after SIGTERM or SIGINT. Exits the process if the queue cannot be used."""
@@ -246,23 +305,21 @@ class Worker:
         if isinstance(sys.stdout, io.TextIOWrapper):  # else a task's output waits in a buffer
             sys.stdout.reconfigure(line_buffering=True)
         for number in SIGNALS:
-            signal.signal(number, self._stop)
-        os.register_at_fork(after_in_child=_reset_signals)  # for the processes that tasks start
+            signal.signal(number, self._handle_signal)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
+        os.register_at_fork(after_in_child=reset_signals)  # for the processes that tasks start
         try:
             self._supervise()
         except QueueError as error:
             sys.exit(f"varve.tasks: {error}")
         finally:
-            self._stop()
-            self._health.notify("STOPPING=1")
-            while self._enforce_timeouts():
-                self._health.check([], stopping=True)
-                time.sleep(RECONNECT_SECONDS)
-            self._health.check([], stopping=True)
+            self._finish_jobs()
             self._life.end()
             # The server would wait for a thread that hangs, which ends only with this process.
             if self._server is not None:
                 hangs = any(self._crew.deadlines) or self._life.has_hung_work()
                 self._server.stop(0 if hangs else self._drain_ms / 1000)
+        if self._is_being_replaced():
+            self._replace_self()
         if self._life.has_hung_work():
             self._life.exit()

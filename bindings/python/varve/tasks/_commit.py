@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Jobs that are stored when a database transaction has committed.
+
+By then the caller's work is durable, and an exception would only keep other callbacks from running.
+So whatever the server would refuse is refused beforehand, and a later failure is logged."""
+from __future__ import annotations
+
+import datetime
+import json
+import shlex
+from typing import Any
+
+from ._client import Exchange, QueueError, accepted, unframe
+from ._log import log
+from ._values import Message
+
+# The server's limits.
+_MAX_ARGUMENT_NODES = 9_966  # 10,000, less those of the record around the arguments
+_MAX_NAME_BYTES = 255
+
+
+def _nodes(value: Any) -> int:
+    if isinstance(value, dict):
+        return 1 + len(value) + sum(map(_nodes, value.values()))
+    return 1 + sum(map(_nodes, value)) if isinstance(value, list) else 1
+
+
+class Commit:
+    """What the jobs of one transaction share. Once the server has not answered for one, the others
+    do not each wait for it again."""
+
+    def __init__(self) -> None:
+        self.outage: QueueError | None = None
+
+
+class DeferredJob:
+    """The `enqueue` request of a job of the store at `path`. Raises ValueError if the server would
+    refuse the job itself."""
+
+    def __init__(self, path: str, exchange: Exchange, request: bytes) -> None:
+        self._path, self._exchange, self._frame = path, exchange, request
+        self._request = unframe(request)
+        self.id: str = self._request["options"]["id"]
+        task = self._request["task"]
+        if _nodes(self._request["args"]) > _MAX_ARGUMENT_NODES:
+            raise ValueError(f"the arguments of {task} exceed the limit of about 10,000 values and "
+                             "keys")
+        for name in task, self._request["options"]["queue"]:
+            if (not isinstance(name, str) or not 0 < len(name.encode()) <= _MAX_NAME_BYTES
+                    or "\0" in name):
+                raise ValueError(f"the name of a task or queue has 1 to 255 bytes, unlike {name!r}")
+
+    def described(self) -> Message:
+        """The members of the server's description that are known already."""
+        options = self._request["options"]
+        return {"id": self.id, "task": self._request["task"], "queue": options["queue"],
+                "args": unframe(self._frame)["args"], "scheduled_at": options.get("run_at"),
+                "inserted_at": None}
+
+    def _command(self) -> str:
+        """With the job's id, it adds no second job if the first was stored after all."""
+        options = self._request["options"]
+        words = ["varve", "job", "add", self._path, "--id", self.id,
+                 "--worker", self._request["task"], "--queue", options["queue"],
+                 "--max-attempts", str(options["retries"] + 1),
+                 "--timeout-ms", str(options["timeout_ms"])]
+        if options.get("delay_ms"):
+            words += ["--at", f"+{options['delay_ms']}ms"]
+        elif options.get("run_at") is not None:
+            at = datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=options["run_at"])
+            words += ["--at", at.isoformat(timespec="milliseconds") + "Z"]
+        return shlex.join([*words, "--args", json.dumps(self._request["args"])])
+
+    def store(self, commit: Commit) -> Message | None:
+        """Returns the server's reply, or None after logging why the job is not stored."""
+        problem: Exception | None = commit.outage
+        try:
+            if problem is None:
+                return accepted(*self._exchange([self._frame]))
+        except Exception as error:
+            problem = error
+            if isinstance(error, QueueError) and error.reason in ("no_listener", "unknown_outcome"):
+                commit.outage = error
+        log.error("job %s (%s) could not be stored after its transaction committed (%s); to "
+                  "enqueue it again, run: %s", self.id, self._request["task"], problem,
+                  self._command())
+        return None

@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Jobs that wait for the commit of a SQLAlchemy session. See `web`."""
+import asyncio
+import datetime
+import shlex
+import unittest
+
+from application import Application
+from sqlalchemy import create_engine, event, orm
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+
+# isort: split
+import pages
+from varve.tasks import QueueError
+
+SHOP = """
+from varve.tasks import App
+app = App("jobs", timeout=TIMEOUT, start_server=False)
+
+@app.task(retries=2, timeout=5)
+def send(to):
+    return to
+"""
+
+
+class Sessions(Application):
+    def setUp(self):
+        super().setUp()
+        self.shop = self.load("TIMEOUT = 120" + SHOP)
+        self.engine = create_engine("sqlite://")
+        self.addCleanup(self.engine.dispose)
+        self.session = self.enterContext(orm.Session(self.engine))
+        self.send = self.shop.send.using(on_commit=self.session)
+
+    def stored(self):
+        return {job.args["to"] for job in self.shop.app.jobs()}
+
+    def test_the_example_of_the_guide(self):
+        program, shown = (one.text for one in pages.Page("docs/queue/transactions.md").blocks
+                          if one.heading == "SQLAlchemy")
+        self.assertEqual(self.script("-c", program), shown)
+
+    def test_only_the_jobs_of_committed_work_are_stored(self):
+        self.serve("--create")
+        session, send = self.session, self.send
+        for end in session.rollback, session.close:
+            with session.begin_nested():
+                send.enqueue("rolled back")
+            end()
+        handle = send.enqueue("outer")
+        with session.begin_nested():
+            send.enqueue_many([("released",)])
+        with self.assertRaises(KeyError), session.begin_nested():
+            with session.begin_nested():
+                send.enqueue("inside a failed savepoint")
+            raise KeyError
+        session.begin_nested()
+        send.enqueue("still open")
+        self.assertEqual(self.stored(), set())
+        session.commit()
+        session.commit()
+        self.assertEqual(self.stored(), {"outer", "released", "still open"})
+        self.assertEqual(handle.info().args, {"to": "outer"})
+
+    def test_async_and_scoped_sessions(self):
+        async def order():
+            engine = create_async_engine("sqlite+aiosqlite://")
+            async with AsyncSession(engine) as session, session.begin():
+                await self.shop.send.using(on_commit=session).aenqueue("async")
+                self.assertEqual(self.stored(), set())
+            await engine.dispose()
+
+        self.serve("--create")
+        asyncio.run(order())
+        scoped = orm.scoped_session(orm.sessionmaker(self.engine))
+        self.shop.send.using(on_commit=scoped).enqueue("scoped")
+        self.assertEqual(self.stored(), {"async"})
+        scoped.commit()
+        self.assertEqual(self.stored(), {"async", "scoped"})
+
+    def test_what_the_server_would_refuse_is_refused_at_once(self):
+        self.serve("--create")
+        most = [0] * 9963
+        self.assertRaises(QueueError, self.shop.send.enqueue, [*most, 0])
+        self.assertRaisesRegex(ValueError, "10,000", self.send.enqueue, [*most, 0])
+        self.assertRaisesRegex(ValueError, "255", self.send.using(queue="").enqueue, 1)
+        self.assertRaises(TypeError, self.send.enqueue, object())
+        self.assertRaises(ValueError, self.send.using, unique="key")
+        self.assertRaises(TypeError, self.shop.send.using(on_commit=True).enqueue, 1)
+        handle = self.send.enqueue(most)
+        self.session.commit()
+        self.assertEqual(handle.state(), "available")
+
+    def test_a_job_that_cannot_be_stored_is_logged_with_its_command(self):
+        send, called = self.load("TIMEOUT = 0.1" + SHOP).send.using(on_commit=self.session), []
+        event.listen(self.session, "after_commit", called.append)
+        at = datetime.datetime(2999, 1, 1, 0, 0, 0, 7000, datetime.UTC)
+        timed = send.using(at=at, queue="mail").enqueue("it's \x1b é")
+        delayed = send.using(delay=3600).enqueue("later")
+        with self.assertLogs("varve.tasks", "ERROR") as logged:
+            self.session.commit()
+        self.assertEqual(called, [self.session])
+        self.serve("--create")
+        for line in logged.output + logged.output[:1]:
+            self.varve(*shlex.split(line.partition("run: varve ")[2]))
+        self.assertEqual(len(self.shop.app.jobs(state="scheduled")), 2)
+        info = self.shop.app.job(timed.id).info()
+        self.assertEqual((info.args, info.queue, info.max_attempts, info.eligible_at),
+                         ({"to": "it's \x1b é"}, "mail", 3, round(at.timestamp() * 1000)))
+        self.assertEqual(self.shop.app.job(delayed.id).info().args, {"to": "later"})
+
+    def test_a_job_of_a_test_stays_in_memory_after_the_block(self):
+        with self.shop.app.testing() as queue:
+            self.send.enqueue("test")
+        self.session.commit()
+        self.assertEqual([job.args for job in queue.jobs], [{"to": "test"}])
+
+
+if __name__ == "__main__":
+    unittest.main()

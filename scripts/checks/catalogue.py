@@ -229,6 +229,14 @@ def tools() -> list[Part]:
             TOOL,
             DATA_PYTHON,
         ),
+        tool(
+            "wagtail",
+            f"tests/queue/wagtail {VARVE}",
+            "tests/queue/wagtail tests/queue/environment tests/queue/test_wagtail.py "
+            "bindings/python/varve/tasks docs/queue/django.md",
+            3,
+            TOOL,
+        ),
         tool("browser", f"tests/browser/run {VARVE}", "tests/browser src/explorer", 3, TOOL, PAGES),
         tool(
             "exports",

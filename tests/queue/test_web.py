@@ -143,7 +143,8 @@ for unknown in "x", "1" * 32:
 class Django(Web):
     def setUp(self):
         super().setUp()
-        guide = pages.block("docs/queue/django.md", "Settings", "python")
+        guide = "".join(pages.block("docs/queue/django.md", heading, "python")
+                        for heading in ("Settings", "Queues, retries and schedules"))
         guide = guide.replace('"backoff": 10', '"backoff": 0').replace("0 8 * * *", "0 8 29 2 *")
         self.write("settings.py", SETTINGS + guide)
         self.write("shop/tasks.py", TASKS)

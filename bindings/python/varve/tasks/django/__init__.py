@@ -4,6 +4,7 @@
 A job has the path of its Django task as its name, and the arguments `args` and `kwargs`."""
 from __future__ import annotations
 
+import asyncio
 import datetime
 import functools
 import importlib
@@ -13,19 +14,23 @@ from collections.abc import Sequence
 from typing import Any
 
 import django
-from asgiref.sync import ThreadSensitiveContext, iscoroutinefunction, sync_to_async
+from asgiref.sync import ThreadSensitiveContext, async_to_sync, iscoroutinefunction, sync_to_async
 from django.conf import settings
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 from django.db import close_old_connections, connections
 from django.utils.module_loading import import_string
 
-from .._app import App, Task
+from .._app import Task
 from .._client import QueueError, accepted
+from .._commit import DeferredJob
 from .._contexts import check_factory
 from .._log import log
 from .._run import RetryLater, current_job
+from .._testing import running_loop
 from .._values import Message
+from ._site_app import shared_app, tests_are_running
+from ._transactions import find_waiting, open_transactions, wait_for_commit
 
 _PACKAGE = ("django_tasks" if django.VERSION < (6,) or any(
     name.split(".")[0] == "django_tasks" for name in settings.INSTALLED_APPS) else "django.tasks")
@@ -33,20 +38,12 @@ framework, _base, _signals, _exceptions = (
     importlib.import_module(_PACKAGE + part) for part in ("", ".base", ".signals", ".exceptions"))
 _BaseTaskBackend: Any = import_string(f"{_PACKAGE}.backends.base.BaseTaskBackend")
 
-_APP_OPTIONS = ("path", "retention", "start_server", "socket", "async_jobs", "lifespan")
+_APP_OPTIONS = ("path", "retention", "start_server", "socket", "async_jobs", "lifespan",
+                "isolate_tests")
 _TASK_OPTIONS = ("retries", "backoff", "max_backoff", "timeout")
 _MISSING_TASK_SECONDS = 10
 _STATUS = {"executing": "RUNNING", "completed": "SUCCESSFUL", "discarded": "FAILED",
            "cancelled": "FAILED"}
-
-
-@functools.cache
-def _shared_app(_settings: str, /, lifespan: str | None = None, **options: Any) -> App:
-    """Django makes a backend for each thread. Those with equal settings share connections."""
-    app = App(**options)
-    if lifespan is not None:  # imported late, because its module may declare tasks
-        app.lifespan(lambda: import_string(lifespan)())
-    return app
 
 
 def _time(ms: float | None) -> datetime.datetime | None:
@@ -91,11 +88,14 @@ class Backend(_BaseTaskBackend):
 
     def __init__(self, alias: str, params: Message) -> None:
         super().__init__(alias, params)
-        known = {*_APP_OPTIONS, *_TASK_OPTIONS, "queues", "tasks"}
+        known = {*_APP_OPTIONS, *_TASK_OPTIONS, "on_commit", "queues", "tasks"}
         if "path" not in self.options or not known.issuperset(self.options):
             raise ImproperlyConfigured(f'TASKS["{alias}"]["OPTIONS"] needs "path", and may have '
                                        f"only {', '.join(sorted(known))}")
-        self.app = _shared_app(repr((alias, params)), **self._given(_APP_OPTIONS))
+        for name in "on_commit", "isolate_tests":
+            if not isinstance(self.options.get(name, False), bool):
+                raise ImproperlyConfigured(f'"{name}" in TASKS["{alias}"] must be True or False')
+        self.app = shared_app(repr((alias, params)), **self._given(_APP_OPTIONS))
         for name, policy in self.options.get("queues", {}).items():
             if self.queues and name not in self.queues:
                 raise ImproperlyConfigured(f'"{name}" is not in TASKS["{alias}"]["QUEUES"]')
@@ -133,9 +133,10 @@ class Backend(_BaseTaskBackend):
                 log.warning("this worker cannot import the task %s (%s); its jobs wait for a "
                             "worker that can", path, error)
                 raise RetryLater(_MISSING_TASK_SECONDS) from None
-            if self.app._async_jobs and iscoroutinefunction(task.func):
-                return self._arun(task, list(args), kwargs or {})
-            close_old_connections()
+            if iscoroutinefunction(task.func) and (self.app._async_jobs
+                                                   or self.app._has_async_lifespan):
+                return self._run_on_shared_loop(task, list(args), kwargs or {})
+            self._close_old_connections()
             try:
                 running, positional = self._start(task, list(args), kwargs or {})
                 return task.call(*positional, **running.kwargs)
@@ -143,7 +144,7 @@ class Backend(_BaseTaskBackend):
                 self._check_fit(task, args, kwargs or {})
                 raise
             finally:
-                close_old_connections()
+                self._close_old_connections()
 
         if path not in self.app._tasks:
             options = {**self._given(_TASK_OPTIONS), **self.options.get("tasks", {}).get(path, {})}
@@ -192,17 +193,38 @@ class Backend(_BaseTaskBackend):
         self.find_task(task.module_path)._check_fit(
             task.func, [*[None] * task.takes_context, *args], kwargs)
 
+    def _close_old_connections(self) -> None:
+        if self.app._test_queue() is None:  # a test's connection has the test's transaction
+            close_old_connections()
+
+    async def _acall(self, task: Any, args: list[Any], kwargs: Message) -> Any:
+        try:
+            running, positional = await sync_to_async(self._start)(task, args, kwargs)
+            return await task.acall(*positional, **running.kwargs)
+        except TypeError:
+            self._check_fit(task, args, kwargs)
+            raise
+
     async def _arun(self, task: Any, args: list[Any], kwargs: Message) -> Any:
         # As in a request under ASGI, the job's queries get a thread and connections of their own.
         async with ThreadSensitiveContext():
             try:
-                running, positional = await sync_to_async(self._start)(task, args, kwargs)
-                return await task.acall(*positional, **running.kwargs)
-            except TypeError:
-                self._check_fit(task, args, kwargs)
-                raise
+                return await self._acall(task, args, kwargs)
             finally:
                 await sync_to_async(connections.close_all)()
+
+    def _run_on_shared_loop(self, task: Any, args: list[Any], kwargs: Message) -> Any:
+        """Returns a coroutine for that loop. In a test it returns the result instead, because the
+        queries must come back to the calling thread, whose connection sees the test's rows."""
+        if (memory := self.app._test_queue()) is None or running_loop() is not None:
+            return self._arun(task, args, kwargs)
+        loop, seconds = memory._free_loop(), self.find_task(task.module_path)._timeout_ms / 1000
+
+        async def relay() -> Any:
+            return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(
+                asyncio.wait_for(self._acall(task, args, kwargs), seconds), loop))
+
+        return async_to_sync(relay)()
 
     def announce_end(self, job: Message, error: BaseException | None) -> None:
         send = functools.partial(_signals.task_finished.send_robust, type(self),
@@ -215,19 +237,55 @@ class Backend(_BaseTaskBackend):
         else:
             send()
         finally:
-            close_old_connections()
+            self._close_old_connections()
+
+    def _awaited_databases(self, path: str) -> list[Any]:
+        """Those whose transactions a new job of this task waits for."""
+        if (waits := self.options.get("on_commit")) is False:
+            return []
+        databases, has_manual = open_transactions()
+        if databases and not waits:
+            self.app._warn_once(
+                '%s was enqueued inside a transaction, so its job may run before the commit, and '
+                'despite a rollback; set "on_commit": True in TASKS["%s"]["OPTIONS"] to store jobs '
+                "at the commit, or False to keep storing them at once", path, self.alias)
+        elif has_manual:
+            self.app._warn_once(
+                "%s was enqueued while autocommit is off, so its job cannot wait for that "
+                "transaction; use transaction.atomic, or enqueue it after the commit", path)
+        return databases if waits else []
 
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Message) -> Any:
         self.validate_task(task)
         arguments = _storable({"args": args, "kwargs": kwargs})
         own = self.find_task(task.module_path).using(queue=task.queue_name, at=task.run_after)
-        job = accepted(*self.app._exchange([own._request((), arguments, full=True)]))["job"]
+        request = own._request((), arguments, full=True)
+        if ("isolate_tests" not in self.options and tests_are_running()
+                and self.app._test_queue() is None):
+            self.app._warn_once(
+                'a test has enqueued %s in the real queue; set "isolate_tests": True in '
+                'TASKS["%s"]["OPTIONS"] to keep the jobs of tests in memory, or False to allow it',
+                own.name, self.alias)
+        if databases := self._awaited_databases(own.name):
+            return self._enqueue_on_commit(task, self.app._deferred(request), databases)
+        job = accepted(*self.app._exchange([request]))["job"]
         result = self._result(task, {"id": job["id"], "inserted_at": job["inserted_at"],
                                      "args": arguments})
         _signals.task_enqueued.send(type(self), task_result=result)
         return result
 
+    def _enqueue_on_commit(self, task: Any, job: DeferredJob, databases: Sequence[Any]) -> Any:
+        def announce(stored: Message) -> None:
+            object.__setattr__(result, "enqueued_at", _time(stored["inserted_at"]))
+            _signals.task_enqueued.send_robust(type(self), task_result=result)
+
+        result = self._result(task, job.described())
+        wait_for_commit(job, databases, announce)
+        return result
+
     def get_result(self, result_id: str) -> Any:
+        if waiting := find_waiting(str(result_id)):
+            return self._stored_result(waiting.described(), None)
         handle = self.app.job(str(result_id))
         try:
             job = handle._ask("status", full=True)["job"]

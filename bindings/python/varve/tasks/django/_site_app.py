@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The App behind a backend, which knows when Django's tests are running."""
+from __future__ import annotations
+
+import functools
+import sys
+from typing import Any
+
+from django.utils.module_loading import import_string
+
+from .._app import App
+from .._log import log
+from .._testing import MemoryQueue, Testing
+from ._transactions import follow_test_cases
+
+
+def tests_are_running() -> bool:
+    """Django's runner and pytest-django both call setup_test_environment, which leaves this mark.
+    `mail.outbox` would not do, since the locmem backend also creates it outside tests."""
+    utils = sys.modules.get("django.test.utils")
+    return hasattr(getattr(utils, "_TestState", None), "saved_data")
+
+
+class SiteApp(App):
+    """With `isolate_tests`, the jobs of tests stay in memory outside `testing` blocks too."""
+
+    def __init__(self, *, lifespan: str | None = None, isolate_tests: bool | None = None,
+                 **options: Any) -> None:
+        super().__init__(**options)
+        self._isolates_tests = isolate_tests
+        self._unwatched_jobs = MemoryQueue(self._tasks.__getitem__, eager=False)
+        self._warnings: set[str] = set()
+        if lifespan is not None:  # imported late, because its module may declare tasks
+            self.lifespan(lambda: import_string(lifespan)())
+
+    def _test_queue(self) -> MemoryQueue | None:
+        if self._memory is None and self._isolates_tests and tests_are_running():
+            return self._unwatched_jobs
+        return self._memory
+
+    def testing(self, *, eager: bool = False) -> Testing:
+        follow_test_cases()
+        return super().testing(eager=eager)
+
+    def _warn_once(self, text: str, *arguments: object) -> None:
+        if text not in self._warnings:
+            self._warnings.add(text)
+            log.warning(text, *arguments)
+
+
+@functools.cache
+def shared_app(_settings: str, /, **options: Any) -> SiteApp:
+    """Django makes a backend for each thread. Those with equal settings share connections."""
+    return SiteApp(**options)

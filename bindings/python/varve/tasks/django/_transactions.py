@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Jobs that wait for Django's open transactions.
+
+A job has a commit callback in each database that has one, and is stored when all have run. Django
+drops the callback of a transaction or savepoint that rolls back, and with it the job.
+
+The blocks that a TestCase puts around each test do not count as a transaction."""
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+from django.db import connections, transaction
+
+from .._commit import Commit, DeferredJob
+from .._values import Message
+
+
+def _own_blocks(connection: Any) -> list[Any]:
+    return [block for block in connection.atomic_blocks if not block._from_testcase]
+
+
+def _is_manual(connection: Any) -> bool:
+    """Whether the program has turned autocommit off. Django then calls nothing at a commit."""
+    if connection.in_atomic_block:
+        return not connection.commit_on_exit
+    return connection.connection is not None and not connection.autocommit
+
+
+def open_transactions() -> tuple[list[Any], bool]:
+    """The calling thread's connections whose commit can be awaited, and whether another one has a
+    transaction too."""
+    used = connections.all(initialized_only=True)
+    return ([one for one in used if _own_blocks(one) and not _is_manual(one)],
+            any(map(_is_manual, used)))
+
+
+class _Waiting:
+    def __init__(self, job: DeferredJob, databases: Sequence[Any],
+                 stored: Callable[[Message], None]) -> None:
+        self.job, self._stored = job, stored
+        self.awaited = {connection.alias for connection in databases}
+
+    def committed(self, alias: str, commit: Commit) -> None:
+        if alias in self.awaited:
+            self.awaited.remove(alias)
+            if not self.awaited and (reply := self.job.store(commit)):
+                self._stored(reply["job"])
+
+
+class _Callback:
+    """A second call has no effect."""
+
+    def __init__(self, waiting: _Waiting, alias: str, commit: Commit) -> None:
+        self.waiting, self._alias, self.commit = waiting, alias, commit
+
+    def __call__(self) -> None:
+        self.waiting.committed(self._alias, self.commit)
+
+
+def _callbacks(connection: Any) -> Iterator[_Callback]:
+    return (entry[1] for entry in connection.run_on_commit if isinstance(entry[1], _Callback))
+
+
+def wait_for_commit(job: DeferredJob, databases: Sequence[Any],
+                    stored: Callable[[Message], None]) -> None:
+    """`stored` gets the job as the server describes it."""
+    waiting = _Waiting(job, databases, stored)
+    for connection in databases:
+        in_test_case = connection.atomic_blocks[0]._from_testcase
+        earlier = None if in_test_case else next(_callbacks(connection), None)
+        connection.on_commit(_Callback(waiting, connection.alias,
+                                       earlier.commit if earlier else Commit()))
+        if in_test_case:  # captureOnCommitCallbacks relies on the order
+            continue
+        # A callback that raises makes Django drop the later ones, so the jobs go first.
+        entries, position = connection.run_on_commit, len(connection.run_on_commit) - 1
+        while position and not isinstance(entries[position - 1][1], _Callback):
+            position -= 1
+        entries.insert(position, entries.pop())
+
+
+def find_waiting(job_id: str) -> DeferredJob | None:
+    """Among the jobs that wait for the calling thread's transactions."""
+    return next((callback.waiting.job for connection in connections.all(initialized_only=True)
+                 for callback in _callbacks(connection)
+                 if callback.waiting.job.id == job_id and callback.waiting.awaited), None)
+
+
+@functools.cache
+def follow_test_cases() -> None:
+    """A TestCase never commits. From now on, the end of the outermost block inside one counts as
+    the commit for the jobs, but not for other callbacks. Django has no signal for that."""
+    leave = transaction.Atomic.__exit__
+
+    @functools.wraps(leave)
+    def leave_and_store(block: Any, *details: Any) -> None:
+        leave(block, *details)
+        connection = transaction.get_connection(block.using)
+        if not (block._from_testcase or _own_blocks(connection) or connection.needs_rollback):
+            for callback in list(_callbacks(connection)):
+                callback()
+
+    transaction.Atomic.__exit__ = leave_and_store

@@ -1,0 +1,240 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""A Django site: its transactions, its own tests, and its async lifespan. See `web`."""
+import os
+import shlex
+import unittest
+
+import django
+from application import Application
+
+# isort: split
+import pages
+
+FRAMEWORK = "django.tasks" if django.VERSION >= (6,) else "django_tasks"
+GUIDE = "docs/queue/django.md"
+SETTINGS = f"""
+import pathlib
+BASE_DIR = pathlib.Path(__file__).parent
+SECRET_KEY = "test"
+INSTALLED_APPS = ["django.contrib.contenttypes", *{[] if django.VERSION >= (6,) else [FRAMEWORK]}]
+DATABASES = {{name: {{"ENGINE": "django.db.backends.sqlite3", "NAME": name + ".db",
+                     "TEST": {{"NAME": name + "-test.db"}}}} for name in ("default", "other")}}
+"""
+TASKS = f"""
+import asyncio, contextlib
+from django.contrib.contenttypes.models import ContentType
+from django.db import transaction
+from {FRAMEWORK} import task
+
+@task(queue_name="mail")
+def send(to):
+    return f"sent to {{to}}"
+
+@task
+def report():
+    with transaction.atomic():
+        send.enqueue(ContentType.objects.get(app_label="row").model)
+
+loops = []
+@contextlib.asynccontextmanager
+async def lifespan():
+    loops.append(asyncio.get_running_loop())
+    yield
+
+@task
+async def count():
+    assert asyncio.get_running_loop() is loops[-1]
+    return await ContentType.objects.filter(app_label="row").acount()
+"""
+IMPORTS = f"""
+import asyncio, contextlib, time, unittest
+from asgiref.sync import async_to_sync, sync_to_async
+from django.contrib.contenttypes.models import ContentType
+from django.db import connection, transaction
+from django.db.transaction import atomic
+from {FRAMEWORK} import default_task_backend, exceptions, signals
+from shop.tasks import count, report, send
+app, check = default_task_backend.app, unittest.TestCase()
+
+def stored():
+    return {{job.args["args"][0] for job in app.jobs(task="shop.tasks.send")}}
+
+@contextlib.contextmanager
+def rolled_back(using=None):
+    with contextlib.suppress(KeyError), atomic(using):
+        yield
+        raise KeyError
+"""
+TESTS = IMPORTS + """
+from django import test
+
+class Rolled(test.TestCase):
+    databases = "__all__"
+
+    @classmethod
+    def setUpTestData(cls):
+        ContentType.objects.create(app_label="row", model="of the test")
+        send.enqueue("outside any block")
+
+    def test_outside_a_block(self):
+        with self.captureOnCommitCallbacks(execute=True), atomic():
+            result = send.enqueue("unwatched")
+        result.refresh()
+        self.assertEqual(result.status, "READY")
+
+    def test_jobs_see_the_rows_and_cause_further_jobs(self):
+        with app.testing() as queue:
+            with rolled_back():
+                with atomic():
+                    send.enqueue("never")
+            with atomic("other"), atomic(savepoint=False):
+                report.enqueue()
+                self.assertEqual(queue.jobs, [])
+            count.enqueue()
+            queue.run()
+        self.assertEqual([job.result for job in queue.jobs], [None, 1, "sent to of the test"])
+        self.assertTrue(ContentType.objects.filter(app_label="row").exists())
+
+    def test_captured_callbacks_store_a_job_once(self):
+        with app.testing(eager=True) as queue, self.captureOnCommitCallbacks(execute=True):
+            with atomic():
+                send.enqueue("once")
+        self.assertEqual([job.state for job in queue.jobs], ["completed"])
+
+    async def test_async(self):
+        async with app.testing() as queue:
+            await count.aenqueue()
+            await sync_to_async(queue.run)()
+        self.assertEqual([job.result for job in queue.jobs], [1])
+
+class Committed(test.TransactionTestCase):
+    def test_a_real_commit(self):
+        with app.testing(eager=True) as queue, atomic():
+            send.enqueue("committed")
+            self.assertEqual(queue.jobs, [])
+        self.assertEqual(queue.jobs[0].result, "sent to committed")
+"""
+
+
+class Site(Application):
+    def setUp(self):
+        super().setUp()
+        self.write("settings.py", SETTINGS + pages.block(GUIDE, "Settings", "python")
+                   + pages.block(GUIDE, "Queues, retries and schedules", "python"))
+        self.write("shop/__init__.py", "")
+        self.write("shop/tasks.py", TASKS)
+        self.configure('["start_server"] = False')
+
+    def configure(self, text):
+        with open("settings.py", "a") as settings:
+            settings.write(f'TASKS["default"]["OPTIONS"]{text}\n')
+
+    def manage(self, *arguments):
+        return self.script("-m", "django", *arguments, "--settings=settings")
+
+    def shell(self, text):
+        self.write("script.py", IMPORTS + text)
+        return self.manage("shell", "-v0", "-c", "import script")
+
+    def test_a_job_is_stored_when_its_transactions_have_committed(self):
+        self.serve("--create")
+        self.shell("""
+announced = []
+signals.task_enqueued.connect(lambda task_result, **_: announced.extend(task_result.args),
+                              weak=False)
+send.enqueue("at once")
+with atomic("other"):
+    with atomic():
+        result = send.enqueue("both")
+        check.assertRaises(TypeError, send.enqueue, object())
+        check.assertRaises(ValueError, send.enqueue, [0] * 10_000)
+    with rolled_back("other"):
+        dropped = send.enqueue("savepoint")
+    async_to_sync(send.aenqueue)("async")
+    result.refresh()
+    check.assertEqual((result.status, result.enqueued_at, stored()), ("READY", None, {"at once"}))
+check.assertEqual(send.get_result(result.id).enqueued_at, result.enqueued_at)
+check.assertRaises(exceptions.TaskResultDoesNotExist, dropped.refresh)
+with rolled_back(), atomic("other"):
+    send.enqueue("outer rolls back")
+with atomic(), rolled_back("other"):
+    send.enqueue("inner rolls back")
+with check.assertRaises(ZeroDivisionError), atomic():
+    send.enqueue("first")
+    transaction.on_commit(lambda: 1 / 0)
+    send.enqueue("after a failing callback")
+check.assertEqual(announced, ["at once", "both", "async", "first", "after a failing callback"])
+check.assertEqual(stored(), set(announced))
+
+transaction.set_autocommit(False)
+with check.assertLogs("varve.tasks") as logged, atomic():
+    send.enqueue("manual")
+check.assertIn("autocommit is off", logged.output[0])
+check.assertIn("manual", stored())
+""")
+
+    def test_only_a_missing_option_warns_and_only_once(self):
+        self.serve("--create")
+        for change, warnings in ('["on_commit"] = False', 0), ('.pop("on_commit")', 1):
+            self.configure(change)
+            self.assertEqual(self.shell(f"""
+import logging, sys
+logging.basicConfig(stream=sys.stdout)
+with rolled_back():
+    send.enqueue("first"), send.enqueue({warnings})
+check.assertIn({warnings}, stored())
+""").count("enqueued inside a transaction"), warnings)
+
+    def test_jobs_that_cannot_be_stored_are_logged_and_stop_no_callback(self):
+        commands = self.shell("""
+app._timeout, called, exchanges = 0.1, [], []
+exchange = app._exchange
+app._exchange = lambda frames: exchanges.append(1) or exchange(frames)
+with check.assertLogs("varve.tasks", "ERROR") as logged, atomic():
+    send.enqueue("Ada"), send.enqueue("Bob")
+    transaction.on_commit(lambda: called.append(1))
+check.assertEqual((called, exchanges), ([1], [1]))
+for line in logged.output:
+    print(line.partition("run: varve ")[2])
+""")
+        self.serve("--create")
+        for command in commands.splitlines():
+            self.varve(*shlex.split(command))
+        self.shell('check.assertEqual(stored(), {"Ada", "Bob"})')
+
+    def test_the_tests_of_a_site_run_their_jobs_and_leave_the_queue_alone(self):
+        self.configure('.update(lifespan="shop.tasks.lifespan", start_server=True)')
+        guide = pages.block(GUIDE, "Tests", "python").replace("django.tasks", FRAMEWORK)
+        self.write("shop/tests.py", guide + TESTS)
+        self.manage("test")
+        self.configure('["async_jobs"] = 2')
+        self.assertIn("6 passed", self.script("-m", "pytest", "--ds=settings", "shop/tests.py"))
+        self.assertFalse(os.path.exists(self.store))
+
+    def test_without_the_option_a_test_reaches_the_queue_with_a_warning(self):
+        self.serve("--create")
+        self.configure('.pop("isolate_tests")')
+        self.write("shop/tests.py", IMPORTS + """
+from django import test
+class Real(test.TestCase):
+    def test_it(self):
+        with self.assertLogs("varve.tasks") as logged:
+            send.enqueue("a"), send.enqueue("b")
+        self.assertEqual(["isolate_tests" in line for line in logged.output], [True])
+""")
+        self.manage("test")
+        self.assertEqual(len(self.listed("list")), 2)
+
+    def test_async_tasks_run_on_the_loop_of_the_lifespan(self):
+        self.serve("--create")
+        self.configure('["lifespan"] = "shop.tasks.lifespan"')
+        self.manage("migrate")
+        worker = self.python("-m", "django", "varve_worker", "--settings=settings", "--threads=1",
+                             "--max-jobs=1")
+        self.shell("check.assertEqual([app.job(count.enqueue().id).result(120) for _ in 'ab'], "
+                   "[0, 0])")
+        self.stop(worker)
+
+
+if __name__ == "__main__":
+    unittest.main()

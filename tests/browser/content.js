@@ -71,12 +71,16 @@ function makeEmbedded() {
   place.run(["append", "pantry"], JSON.parse(fs.readFileSync(`${__dirname}/pantry.json`)));
 }
 
+let reportProgress;
+
 async function makeQueue() {
-  const ask = await servedQueue(place, { "mail.send": () => ({ sent: true }), report: () => {
+  const endless = (args, report) => new Promise(() => { reportProgress = report; });
+  const ask = await servedQueue(place, { "mail.send": () => ({ sent: true }), export: endless, report: () => {
     throw { type: "ValueError", message: `the printer is empty ${markup}`,
       traceback: `Traceback (most recent call last):\n  File "report.py", line 7, in report\n    print_page("${markup}")` };
   } });
   await ask("schedule", { declaration_id: "nightly", task: "backup", args: {}, cron: "0 3 * * *" });
+  await ask("enqueue", { task: "export", args: {}, options: { timeout: 3600 } });
   await ask("enqueue", { task: "resize", args: {}, options: { queue: markup } });
   place.run(["job", "add", "jobs", "--worker", "report", "--max-attempts", "1", "--args",
     `{"month":7,"${markup}":9007199254740993}`]);
@@ -226,6 +230,26 @@ async function useQueue(page) {
   assert.match(await page.textContent(".grid tbody"), /\d ssucceeded$/);
 }
 
+async function useWorkers(page) {
+  await page.getByText("All jobs").click();
+  await page.locator(".workers tbody tr").waitFor();
+  assert.match(await page.textContent(".workers tbody"), /^browserexecuting\d of 8allexport, mail.send, report$/);
+  const notice = await page.textContent(".unserved");
+  assert(notice.includes(`1 job of resize in the queue ${markup}`) && notice.startsWith("No worker takes"), notice);
+  await page.click(".unserved a");
+  await page.waitForURL(/task=resize/);
+  await settled(page);
+  assert.deepStrictEqual(await page.locator(".jobs tbody a").allTextContents(), ["resize"]);
+  await reportProgress({ done: 1500, total: 4000, message: markup });
+  await page.click(".tile.executing");
+  await page.locator(".jobs .job-progress", { hasText: `1,500 of 4,000: ${markup}` }).waitFor();
+  await page.getByRole("link", { name: "export", exact: true }).click();
+  await page.locator(".facts progress[max='4000'][value='1500']").waitFor();
+  await look(page, "progress");
+  await reportProgress({ done: 1 / 3 });
+  await page.locator(".facts .job-progress", { hasText: /^0.33$/ }).waitFor();
+}
+
 async function useOutbox(page) {
   const listed = () => page.locator(".grid.log :is(a, code)").allTextContents();
   const opened = async (number) => {
@@ -276,6 +300,7 @@ async function main() {
   await useArchive(page);
   await page.selectOption("#store", "jobs");
   await useQueue(page);
+  await useWorkers(page);
   await page.selectOption("#store", "pantry");
   assert((await look(page, "document")).includes(`${markup}: 18446744073709551615`));
   await page.selectOption("#store", "outbox");

@@ -27,8 +27,8 @@ function workplace(varve) {
     } };
 }
 
-// Serves the new queue "jobs", with a worker for `tasks`: functions of a job's arguments. Resolves to a
-// function that makes a request.
+// Serves the new queue "jobs", with a worker for `tasks`: functions of a job's arguments and of one that
+// reports its progress. Resolves to a function that makes a request.
 async function servedQueue(place, tasks) {
   place.run(["init", "--format", "tay", "--format-version", "2", "jobs"]);
   await place.start("job", "serve", "jobs", "--socket", `${place.cwd}/socket`);
@@ -42,8 +42,9 @@ async function servedQueue(place, tasks) {
     socket.write(Buffer.concat([head, body]));
   });
   const execute = async ({ task, args, execution_id, reservation_id }) => {
+    const report = (progress) => ask("heartbeat", { progress: { execution_id, ...progress } });
     try {
-      ask("succeeded", { execution_id, reservation_id, result: await tasks[task](args) });
+      ask("succeeded", { execution_id, reservation_id, result: await tasks[task](args, report) });
     } catch (error) {
       ask("failed", { execution_id, reservation_id, error });
     }

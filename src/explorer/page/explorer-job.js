@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // One job: why it failed or what it returned, its arguments, its attempts, and how to retry it.
-import { card, chip, clockText, copyButton, durationText, el, empty, grid, notice, problem, relative }
+import { card, chip, clockText, copyButton, durationText, el, empty, grid, grouped, notice, problem, relative }
   from "./explorer-dom.js";
 import { jsonView } from "./explorer-json.js";
 
@@ -12,13 +12,36 @@ export const hasFailed = (one) => one.state === "retryable" || one.state === "di
 export const errorOf = (one) => one.last_error?.message || failures[one.diagnostic];
 export const incomplete = (told) => (told.problem ? notice(el("b", {}, "Some data could not be read. "), told.problem) : "");
 
+// What a running job last reported.
+export function progressOf({ progress }) {
+  if (!progress) return null;
+  const { done, total, message } = JSON.parse(JSON.stringify(progress)); // rounds integers beyond 53 bits
+  const amount = (n) => grouped(Math.round(n * 100) / 100);
+  return el("span", { class: "job-progress" },
+    total > 0 && el("progress", { max: total, value: done, "aria-label": "progress" }),
+    `${amount(done)}${total === null ? "" : ` of ${amount(total)}`}${message ? `: ${message}` : ""}`);
+}
+
+// Returns a function that asks for jobs. The explorer reuses an answer while the store is unchanged, but workers,
+// progress and the server's own death do not change it. So an answer of the job server is only used in its round.
+export function jobAsker({ api, signal }) {
+  let roundMs;
+  return async function ask(parameters) {
+    const round = roundMs && `${roundMs}-${Math.floor(Date.now() / roundMs)}`;
+    const told = await api.ask("jobs", { ...parameters, round }, { signal });
+    if (!told.served) return told;
+    roundMs = told.jobs.jobs.some((one) => one.state === "executing") ? 2e3 : 10e3;
+    return round ? told : ask(parameters);
+  };
+}
+
 const shellWord = (text) => (/^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
 export function jobDetails(context, one, attempts) {
   const link = (name) => el("a", { href: context.address("content", { [name]: one[name] }) }, one[name]);
   const time = (ms) => clockText(ms) && [`${clockText(ms)} UTC, `, relative(ms)];
   const facts = [["id", el("code", {}, one.id)], ["task", link("task")], ["queue", link("queue")],
-    ["attempt", `${one.attempt} of ${one.max_attempts}`], ["timeout", `${one.timeout_ms / 1000} s`],
+    ["attempt", `${one.attempt} of ${one.max_attempts}`], ["progress", progressOf(one)], ["timeout", `${one.timeout_ms / 1000} s`],
     ["added", time(one.inserted_at)], ["started", time(one.attempted_at)], ["ended", time(one.ended_at)],
     ["due", time(one.eligible_at)]].filter(([, value]) => value);
   const command = `varve job retry ${shellWord(context.store.path.replace(/^-/, "./-"))} ${one.id}`;
@@ -58,12 +81,12 @@ async function attemptsOf(context, id) {
 }
 
 export async function job(context) {
-  const { panel, api, signal, parameters: { id } } = context;
+  const { panel, signal, parameters: { id } } = context;
   document.addEventListener("step-up", () => context.go("content"), { signal });
-  let shown, round;
+  const ask = jobAsker(context);
+  let shown;
   const update = async () => {
-    const told = await api.ask("jobs", { id, round }, { signal });
-    if (told.served) round = Math.floor(Date.now() / 10e3);
+    const told = await ask({ id });
     const [one] = told.jobs.jobs;
     if (!id || !one) {
       if (!shown) panel.replaceChildren(incomplete(told));

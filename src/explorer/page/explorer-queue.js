@@ -3,7 +3,8 @@
 import { chart } from "./explorer-chart.js";
 import { card, chip, clockText, counted, durationText, el, empty, filterForm, grid, grouped, relative, textField }
   from "./explorer-dom.js";
-import { errorOf, failures, hasFailed, incomplete } from "./explorer-job.js";
+import { errorOf, failures, hasFailed, incomplete, jobAsker, progressOf } from "./explorer-job.js";
+import { unserved, workers } from "./explorer-workers.js";
 
 const states = ["scheduled", "available", "executing", "retryable", "discarded", "completed", "cancelled"];
 
@@ -56,6 +57,7 @@ function dashboard(context, { summary, schedules: stored }) {
   return [el("div", { class: "columns even" }, outcomes(summary), errors(context, summary.failures)),
     ...section("Queues", summary.queues, queues),
     summary.cut ? el("p", { class: "soft" }, "Only the 100 largest queues and groups of errors are shown.") : "",
+    ...workers(summary),
     ...section("Schedules", active, schedules)];
 }
 
@@ -67,7 +69,7 @@ function jobList(context, { jobs, matches, next }) {
   return [grid(["task", "state", "queue", "attempt", "added", "arguments"], jobs.map((one) => [
     el("a", { href: context.address("job", { id: one.id }) }, one.task), chip(one.state), one.queue,
     `${one.attempt} of ${one.max_attempts}`, relative(one.inserted_at),
-    [el("code", { class: "clamp" }, JSON.stringify(one.args).slice(0, 400)),
+    [el("code", { class: "clamp" }, JSON.stringify(one.args).slice(0, 400)), progressOf(one),
       (hasFailed(one) || one.state === "cancelled") && el("span", { class: "failure clamp" }, errorOf(one))]]), "jobs"),
   el("div", { class: "pager" }, turn("Newest", "p", undefined, !parameters.after), turn("Older", "n", next, !next),
     el("span", { class: "soft" }, next && !parameters.q ? counted(matches - jobs.length, "older job") : ""))];
@@ -84,13 +86,11 @@ function filters(context) {
 }
 
 export async function queue(context) {
-  const { panel, api, signal, parameters } = context;
+  const { panel, signal, parameters } = context;
   const top = el("div"), list = el("div");
-  let round;
+  const ask = jobAsker(context);
   const update = async () => {
-    const told = await api.ask("jobs", { ...parameters, summary: 1, round }, { signal });
-    // A server can die without changing the store, so its answer must not be reused for long.
-    if (told.served) round = Math.floor(Date.now() / 10e3);
+    const told = await ask({ ...parameters, summary: 1 });
     // Drawing again would take away the focus or the selection.
     if ([top, list].some((part) => part.querySelector(":focus-visible, :active") ||
       (!getSelection().isCollapsed && part.contains(getSelection().anchorNode)))) return;
@@ -98,7 +98,7 @@ export async function queue(context) {
     const scrolled = top.querySelector(".error-groups")?.scrollTop;
     top.replaceChildren(incomplete(told),
       told.served || parameters.q ? "" : el("p", { class: "soft" }, "No job server answers, so this was read from the log."),
-      tiles(context, told.summary), ...(Object.keys(parameters).length ? [] : dashboard(context, told)));
+      unserved(context, told.summary), tiles(context, told.summary), ...(Object.keys(parameters).length ? [] : dashboard(context, told)));
     top.querySelector(".error-groups")?.scrollTo(0, scrolled);
     list.replaceChildren(...jobList(context, told.jobs));
   };

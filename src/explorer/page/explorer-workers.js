@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The workers of a queue, and the jobs that none of them takes. Only a job server knows these, and a summary from the
+// log or from a server of an earlier release has neither.
+import { chip, counted, durationText, el, empty, grid, grouped } from "./explorer-dom.js";
+
+const names = (list, more) => list.join(", ") + (more ? ", and more" : "");
+
+function stateOf({ frozen, slots, running }) {
+  if (frozen) return "frozen";
+  if (slots === 0) return "stopping";
+  return running ? "executing" : "idle";
+}
+
+const row = (one) => [
+  one.process ? `process ${one.process}${one.host ? ` on ${one.host}` : ""}` : one.runtime, chip(stateOf(one)),
+  one.slots ? `${grouped(one.running)} of ${grouped(one.slots)}` : grouped(one.running),
+  one.slots ? names(one.queues, one.more_queues) || "all" : "",
+  one.any_task ? "any" : names(one.tasks, one.more_tasks)];
+
+export function workers({ workers: list, worker_count: count }) {
+  if (!list) return [];
+  return [el("h2", { class: "apart" }, "Workers"),
+    list.length ? grid(["worker", "state", "running jobs", "queues", "tasks"], list.map(row), "workers")
+      : empty("No worker is connected."),
+    count > list.length ? el("p", { class: "soft" }, `Only ${list.length} of ${counted(count, "worker")} are shown.`) : ""];
+}
+
+// A notice, if jobs cannot run for lack of a worker.
+export function unserved(context, { unserved: waits, worker_count: count, counts }) {
+  if (!waits || (waits.length === 0 && (count > 0 || counts.available === 0))) return "";
+  const item = ({ task, queue, jobs, waiting_since: since, frozen }) => el("li", {},
+    el("a", { href: context.address("content", { task, queue, state: "available" }) }, `${counted(jobs, "job")} of ${task}`),
+    ` in the queue ${queue}, for ${durationText(Math.max(0, Date.now() - since))}`,
+    frozen && "; the workers for this task do not answer");
+  return el("div", { class: "problem mild unserved" },
+    el("p", {}, el("b", {}, count ? "No worker takes these jobs. " : "No worker is connected. "),
+      count ? "Start one that has the task and the queue." : "Jobs wait until you start one."),
+    waits.length > 0 && el("ul", {}, waits.map(item)));
+}

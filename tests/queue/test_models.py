@@ -13,6 +13,7 @@ import uuid
 import pydantic
 from application import Application
 from pydantic import BaseModel, Field, ImportString
+from pydantic.alias_generators import to_camel
 from served import PATIENCE_S
 
 # isort: split
@@ -129,6 +130,23 @@ class Models(Application):
             re.findall(r"a job of shop\.(\w+) has the field (\S+),", self.log.read_text()),
             [("bill", "orders[].coupon"), *(("ship", f"order.{field}") for field in fields)])
         self.assertNotIn("hunter2", self.log.read_text())
+
+    def test_a_field_under_an_inherited_alias_is_not_taken_for_dropped(self):
+        @dataclasses.dataclass
+        class Line:
+            unit_price: int
+
+        class Address(typing.TypedDict):
+            zip_code: int
+            first_line: Line
+
+        class Order(BaseModel, alias_generator=to_camel, populate_by_name=True):
+            sent_to: Address
+            type: str = "fields"
+
+        value = Order(sent_to={"zip_code": 1, "first_line": Line(2)})
+        with self.assertNoLogs("varve.tasks", "WARNING"):
+            self.assertEqual(through(Order, value), value)
 
     def test_defaults_that_do_not_fit_their_annotations_arrive_intact(self):
         changed = Loose(price="1.5")

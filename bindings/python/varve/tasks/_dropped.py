@@ -9,73 +9,19 @@ import collections
 import dataclasses
 import hashlib
 import mmap
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 import pydantic
 
 from ._log import log
 
+_SCHEMAS_WITH_FIELDS = ("model-fields", "dataclass-args", "typed-dict")
 _MAX_REPORTS = 4096
 _DIGEST_BYTES = 16
 _MAX_PATH_LENGTH = 200
 # The digests of what was reported, and then zeros. The forked processes of a worker share them.
 _reported = mmap.mmap(-1, _MAX_REPORTS * _DIGEST_BYTES)
-
-
-def _alias_paths(field: Any) -> Iterator[list[Any]]:
-    """Where pydantic looks for a field's value, apart from its name."""
-    alias = getattr(field, "validation_alias", None) or getattr(field, "alias", None)
-    for choice in getattr(alias, "choices", [alias]):
-        if choice is not None:
-            yield getattr(choice, "path", [choice])
-
-
-def _in_fields(stored: Mapping[str, Any], value: Any, fields: Mapping[str, Any],
-               path: str) -> Iterator[str]:
-    parts: dict[str, Any] = {}  # by stored key
-    for name, field in fields.items():
-        for key, *deeper in [name], *_alias_paths(field):
-            parts[key] = None if deeper else getattr(value, name, None)
-    extra = getattr(value, "__pydantic_extra__", None) or getattr(value, "__dict__", {})
-    for key, part in stored.items():
-        if key in parts:
-            yield from _dropped(part, parts[key], f"{path}.{key}")
-        elif key not in extra:
-            yield f"{path}.{key}"
-
-
-def _in_mapping(stored: Mapping[str, Any], value: Mapping[Any, Any], path: str) -> Iterator[str]:
-    """Only a TypedDict drops keys. Those of any other mapping are data, which no path shows."""
-    if value.keys() <= stored.keys():
-        yield from (f"{path}.{key}" for key in stored if key not in value)
-        pairs = [(stored[key], part) for key, part in value.items()]
-    else:  # the keys were converted, in sorted order
-        pairs = list(zip((stored[key] for key in sorted(stored)), value.values()))
-    for stored_part, part in pairs:
-        yield from _dropped(stored_part, part, f"{path}[]")
-
-
-def _dropped(stored: Any, value: Any, path: str) -> Iterator[str]:
-    if isinstance(value, pydantic.RootModel):
-        yield from _dropped(stored, value.root, path)
-    elif isinstance(stored, list) and isinstance(value, (list, tuple, collections.deque)):
-        for stored_item, item in zip(stored, value):
-            yield from _dropped(stored_item, item, f"{path}[]")
-    elif isinstance(stored, list) and isinstance(value, (set, frozenset)):
-        if len(set(map(type, value))) == 1:  # their order is lost, so one stands for all
-            yield from _dropped(stored, [next(iter(value))] * len(stored), path)
-    elif not isinstance(stored, dict):
-        return
-    elif isinstance(value, pydantic.BaseModel):
-        yield from _in_fields(stored, value, type(value).model_fields, path)
-    elif dataclasses.is_dataclass(value):
-        # In a plain dataclass, pydantic.Field is the default.
-        fields = {name: field.default for name, field in value.__dataclass_fields__.items()}
-        yield from _in_fields(stored, value,
-                              {**fields, **getattr(value, "__pydantic_fields__", {})}, path)
-    elif isinstance(value, Mapping):
-        yield from _in_mapping(stored, value, path)
 
 
 def _is_first_report(task: str, path: str) -> bool:
@@ -89,10 +35,82 @@ def _is_first_report(task: str, path: str) -> bool:
     return False
 
 
-def report_dropped_fields(task: str, name: str, stored: Any, value: Any) -> None:
-    """Logs each once. It names no value, which may be a secret."""
-    for path in dict.fromkeys(_dropped(stored, value, name)):
-        if _is_first_report(task, path):
-            log.warning("a job of %s has the field %s, which this process's type lacks and "
-                        "ignores; if the field is new, restart this process with the new code",
-                        task, path[:_MAX_PATH_LENGTH])
+def _aliases(schemas: Iterable[Any]) -> dict[str, list[list[Any]]]:
+    """Where else pydantic looks for the value of a field with each name. Only the schema knows,
+    since a plain dataclass inherits the alias generator of the model around it."""
+    found = collections.defaultdict(list)
+    for schema in schemas:
+        if not isinstance(schema, Mapping) or schema.get("type") not in _SCHEMAS_WITH_FIELDS:
+            continue
+        fields = schema["fields"]
+        for name, field in fields.items() if isinstance(fields, dict) else (
+                (field["name"], field) for field in fields):
+            if isinstance(alias := field.get("validation_alias"), str):
+                found[name].append([alias])
+            elif alias:  # a path, or a choice of paths
+                found[name] += alias if isinstance(alias[0], list) else [alias]
+    return dict(found)
+
+
+class DroppedFields:
+    """For one annotation, whose schema consists of `schemas`."""
+
+    def __init__(self, schemas: Iterable[Any]) -> None:
+        self._aliases = _aliases(schemas)
+
+    def _by_stored_key(self, parts: Mapping[Any, Any]) -> dict[Any, Any]:
+        """The parts under every key that may have supplied them."""
+        aliased = {key: None if deeper else part for name, part in parts.items()
+                   for key, *deeper in self._aliases.get(name, ())}
+        return {**aliased, **parts}
+
+    def _in_fields(self, stored: Mapping[str, Any], value: Any, names: Iterable[str],
+                   path: str) -> Iterator[str]:
+        parts = self._by_stored_key({name: getattr(value, name, None) for name in names})
+        extra = getattr(value, "__pydantic_extra__", None) or getattr(value, "__dict__", {})
+        for key, part in stored.items():
+            if key in parts:
+                yield from self._find(part, parts[key], f"{path}.{key}")
+            elif key not in extra:
+                yield f"{path}.{key}"
+
+    def _in_mapping(self, stored: Mapping[str, Any], value: Mapping[Any, Any],
+                    path: str) -> Iterator[str]:
+        """Only a TypedDict drops keys. Those of other mappings are data, which no path shows."""
+        if all(key in stored or key in self._aliases for key in value):
+            parts = self._by_stored_key(value)
+            yield from (f"{path}.{key}" for key in stored if key not in parts)
+            pairs = [(part, parts[key]) for key, part in stored.items() if key in parts]
+        else:  # the keys were converted, in sorted order
+            pairs = list(zip((stored[key] for key in sorted(stored)), value.values()))
+        for stored_part, part in pairs:
+            yield from self._find(stored_part, part, f"{path}[]")
+
+    def _in_items(self, stored: list[Any], value: Any, path: str) -> Iterator[str]:
+        if isinstance(value, (set, frozenset)) and len(set(map(type, value))) == 1:
+            value = [next(iter(value))] * len(stored)  # their order is lost, so one stands for all
+        if isinstance(value, (list, tuple, collections.deque)):
+            for stored_item, item in zip(stored, value):
+                yield from self._find(stored_item, item, f"{path}[]")
+
+    def _find(self, stored: Any, value: Any, path: str) -> Iterator[str]:
+        if not isinstance(stored, (list, dict)):
+            return
+        if isinstance(value, pydantic.RootModel):
+            yield from self._find(stored, value.root, path)
+        elif isinstance(stored, list):
+            yield from self._in_items(stored, value, path)
+        elif isinstance(value, pydantic.BaseModel):
+            yield from self._in_fields(stored, value, type(value).model_fields, path)
+        elif dataclasses.is_dataclass(value):  # `fields` would leave out an InitVar
+            yield from self._in_fields(stored, value, value.__dataclass_fields__, path)
+        elif isinstance(value, Mapping):
+            yield from self._in_mapping(stored, value, path)
+
+    def report(self, task: str, name: str, stored: Any, value: Any) -> None:
+        """Logs each once. It names no value, which may be a secret."""
+        for path in dict.fromkeys(self._find(stored, value, name)):
+            if _is_first_report(task, path):
+                log.warning("a job of %s has the field %s, which this process's type lacks and "
+                            "ignores; if the field is new, restart this process with the new code",
+                            task, path[:_MAX_PATH_LENGTH])

@@ -38,7 +38,7 @@ except ImportError as error:
 if pydantic.VERSION.startswith("1."):
     raise ImportError("typed=True needs pydantic 2: pip install 'varve[pydantic]'")
 
-from ._dropped import report_dropped_fields
+from ._dropped import DroppedFields
 
 _UNSET, _VALUE = "varve:unset", "varve:value"  # the second wraps a value that is not an object
 _RESULT = "return"  # its key among the annotations
@@ -187,16 +187,15 @@ def _explain(error: Exception) -> str:
                      for one in error.errors()[:3])
 
 
-def _imports_by_name(schema: Any) -> bool:
-    """Reading the schema of a type with `defer_build` or a forward reference, which is a Mapping
-    but no dict, makes pydantic build it."""
+def _schema_parts(schema: Any) -> Iterator[Any]:
+    """All of them, except default values. The schema of a type with `defer_build` or a forward
+    reference is a Mapping but no dict, and reading it makes pydantic build it."""
+    yield schema
     if isinstance(schema, Mapping):
         has_value = schema.get("type") == "default"  # elsewhere, that key may be a field's name
-        return any(_imports_by_name(part) for key, part in schema.items()
-                   if not (has_value and key == "default"))
-    if isinstance(schema, (list, tuple)):
-        return any(map(_imports_by_name, schema))
-    return inspect.isfunction(schema) and schema.__name__ == "import_string"
+        schema = [part for key, part in schema.items() if not (has_value and key == "default")]
+    for part in schema if isinstance(schema, (list, tuple)) else ():
+        yield from _schema_parts(part)
 
 
 def _is_wrapped(stored: Any) -> bool:
@@ -212,8 +211,10 @@ class _Codec:
 
     def __init__(self, annotation: Any) -> None:
         self._adapter: pydantic.TypeAdapter[Any] = pydantic.TypeAdapter(annotation)
-        if _imports_by_name(self._adapter.core_schema):
+        parts = list(_schema_parts(self._adapter.core_schema))
+        if any(inspect.isfunction(part) and part.__name__ == "import_string" for part in parts):
             raise TypeError("ImportString would let a stored job choose what is imported")
+        self.dropped = DroppedFields(parts)
 
     def _validate(self, name: str, stored: Any) -> Any:
         try:
@@ -356,7 +357,7 @@ class Signature:
         value = codec.decode(f"the result does not fit {self._task}" if name == _RESULT else name,
                              stored)
         content = _content(stored) if _is_wrapped(stored) and any(_models(value)) else stored
-        report_dropped_fields(self._task, "result" if name == _RESULT else name, content, value)
+        codec.dropped.report(self._task, "result" if name == _RESULT else name, content, value)
         return value
 
     def decode_arguments(self, named: Message) -> Message:

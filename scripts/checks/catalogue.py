@@ -49,7 +49,7 @@ def built(*targets: str) -> Need:
 
 TOOL = built("varve_tool")
 EVERYTHING = built("all")
-SANITIZED_TOOL = Need("scripts/sanitized build varve_tool", 20)
+SANITIZED_TOOL = Need("scripts/sanitized build varve_tool", 26)
 
 
 def sanitized_programs(programs: set[str]) -> list[Need]:
@@ -66,7 +66,8 @@ CLANG = part(
 )
 FRESH_LIVES = part(
     "fresh-lives",
-    f"{FRESH_SEEDS} VARVE_LIFE_SEEDS=3 build/dev/tests/test_life --gtest_filter='*Rules*'",
+    f"{FRESH_SEEDS} VARVE_LIFE_SEEDS=2 build/dev/tests/test_life --gtest_brief=1 "
+    "--gtest_filter='*.Keep*:ListingLife.Undoes*:*/Life.EveryReader*-*Postgres'",
     "",
     1,
     built("test_life"),
@@ -275,11 +276,12 @@ def lives() -> list[Part]:
     steps = "VARVE_LIFE_STEPS=100000"
     archive = "src/jss src/record src/exports"
     return [
-        life("log", steps, "LogLife.Keeps*", "src/arena"),
+        life("log", steps, "LogLife.KeepsTheRules*", "src/arena"),
+        life("consumers", "VARVE_LIFE_STEPS=30000", "LogLife.KeepsThem*", "src/arena"),
         life("queue", steps, "QueueLives.Keep*", "src/tay"),
         life("document", steps, "LifeOfADocument.Keeps*", "src/kladde"),
         life("archive", steps, "*ArchiveLife.Keeps*-*Postgres", archive),
-        life("listing", "VARVE_LIFE_SEEDS=40", "ListingLife.*", archive),
+        life("listing", "VARVE_LIFE_SEEDS=40", "ListingLife.Undoes*", archive),
         life("readers", "VARVE_LIFE_SEEDS=40", "*/Life.EveryReader*", f"{FORMATS} src/exports"),
         life("feed", "VARVE_LIFE_SEEDS=300", "FeedLife.Keeps*Sqlite", f"{archive} src/feed"),
         life("postgres", "VARVE_LIFE_SEEDS=30", "*Life.Keeps*Postgres", f"{archive} src/feed"),

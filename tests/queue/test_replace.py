@@ -49,9 +49,16 @@ def outlast(name):
             time.sleep(0.02)
     return plain()
 
-@app.task
+@app.task(retries=1, backoff=0.01)
 def long():
     return outlast("long")
+
+@app.task(retries=1, backoff=0.01)
+def culprit():
+    open(f"outage-{os.getpid()}", "w").close()
+    while app.state.life:
+        time.sleep(0.02)
+    raise RuntimeError("no client")
 
 @app.task(at_most_once=True)
 def pay():
@@ -99,7 +106,15 @@ class Replace(Application):
         self.assertEqual(self.log.read_text().count("ConnectionError: the token has expired"), 2)
         self.stop(worker)
 
-    def test_running_jobs_keep_their_attempts_and_the_worker_keeps_trying(self):
+    def test_a_job_that_ends_the_lifespan_is_not_repeated_for_ever(self):
+        worker = self.worker("--processes", "1")
+        culprit = self.shop.culprit.enqueue()
+        self.assertIn("no client; the lifespan", self.failure(culprit).error)
+        self.assertTrue(self.shop.plain.enqueue().result(PATIENCE_S))
+        self.assertEqual(self.log.read_text().count("has ended by itself"), 2)
+        self.stop(worker)
+
+    def test_running_jobs_use_their_attempts_and_the_worker_keeps_trying(self):
         worker = self.worker("--threads", "3", "--status-file", "status")
         long, pay = self.shop.long.enqueue(), self.shop.pay.enqueue()
         until(lambda: os.path.exists("long") and os.path.exists("pay"))
@@ -109,8 +124,8 @@ class Replace(Application):
         until(lambda: "because its lifespan fails" in self.status())
         os.remove("broken")
         self.assertEqual(long.result(PATIENCE_S), waiting.result(PATIENCE_S))
-        self.assertEqual(long.info().attempt, 1)
-        self.assertIn("AssertionError", self.failure(pay).error)
+        self.assertEqual(long.info().attempt, 2)
+        self.assertRegex(self.failure(pay).error, "AssertionError.*lifespan .* had ended")
         until(lambda: self.status() == "ok")
         self.stop(worker)
 

@@ -153,7 +153,9 @@ async def _fail(task: Task[Any, Any], job: CurrentJob, arguments: Message, runne
     in_test = task._app._test_queue() is not None
     if (in_test or not task._app._async_jobs) and _OTHER_LOOP.search(described["traceback"]):
         advice = f"; {_TEST_LOOP_ADVICE if in_test else _ONE_LOOP_ADVICE}"
-        described["message"] += advice
+    elif task._app._has_lost_lifespan:
+        advice = "; the lifespan of its process had ended"
+    described["message"] += advice
     # With the attempt's context variables, the record has its trace and its tracker's scope.
     variables.run(log.exception, "job %s (%s) failed in attempt %d of %d, %s%s", job.id, task.name,
                   job.attempt, job.max_attempts,
@@ -167,15 +169,6 @@ async def _fail(task: Task[Any, Any], job: CurrentJob, arguments: Message, runne
         except BaseException:  # the job keeps its own error
             log.exception("an on_failure hook failed for job %s (%s)", job.id, task.name)
     return Outcome("failed", {"error": described, "last": last}, error)
-
-
-def _excuse(task: Task[Any, Any], runner: Runner, error: BaseException) -> str | None:
-    """What has happened to the worker that explains a failure."""
-    if task._app._has_lost_lifespan:
-        return f"the lifespan of its process had ended ({type(error).__name__})"
-    if runner.is_interruption(error):
-        return "Ctrl-C, which also reached the programs that it ran"
-    return None
 
 
 def _postpone(delay_ms: int) -> Outcome:
@@ -272,9 +265,9 @@ async def _outcome(task: Task[Any, Any], job: CurrentJob, arguments: Message,
         raise
     except BaseException as error:
         gives_up = attempt.has_bad_result or isinstance(error, GiveUp)
-        if not gives_up and not task._at_most_once and (cause := _excuse(task, runner, error)):
-            log.warning("job %s (%s) failed after %s; it runs again without using an attempt",
-                        job.id, task.name, cause)
+        if not gives_up and not task._at_most_once and runner.is_interruption(error):
+            log.warning("job %s (%s) failed after Ctrl-C, which also reached the programs that it "
+                        "ran; it runs again without using an attempt", job.id, task.name)
             return _postpone(_INTERRUPTED_DELAY_MS)
         return await _fail(task, job, arguments, runner, error,
                            gives_up or job.attempt >= job.max_attempts,

@@ -2,6 +2,7 @@
 """What an application and an operator can see of jobs, their progress and the workers."""
 import asyncio
 import dataclasses
+import decimal
 import json
 import socket
 import unittest
@@ -101,6 +102,7 @@ class Show(Application):
         for error, arguments in ((TypeError, ["half"]), (TypeError, [1, 2, 3]), (ValueError, [-1]),
                                  (ValueError, [1, float("nan")])):
             self.assertRaises(error, report_progress, *arguments)
+        self.assertIsNone(report_progress(decimal.Decimal("0.5"), decimal.Decimal(2)))
 
     def test_the_server_keeps_only_valid_progress_of_the_senders_current_run(self):
         handle = self.shop.export.enqueue(1)

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """A Django site: its transactions, its own tests, and its async lifespan. See `web`."""
 import os
-import shlex
+import subprocess
 import unittest
 
 import django
 from application import Application
+from served import VARVE
 
 # isort: split
 import pages
@@ -67,6 +68,8 @@ def rolled_back(using=None):
 """
 TESTS = IMPORTS + """
 from django import test
+
+send.enqueue("while the tests are imported")
 
 class Rolled(test.TestCase):
     databases = "__all__"
@@ -164,6 +167,19 @@ with check.assertRaises(ZeroDivisionError), atomic():
     transaction.on_commit(lambda: 1 / 0)
     send.enqueue("after a failing callback")
 check.assertEqual(announced, ["at once", "both", "async", "first", "after a failing callback"])
+with atomic():
+    outer = connection.savepoint()
+    send.enqueue("after the first manual savepoint")
+    connection.savepoint_rollback(outer)
+    send.enqueue("before a manual savepoint")
+    inner = connection.savepoint()
+    with atomic():
+        send.enqueue("after the second manual savepoint")
+    connection.savepoint_rollback(inner)
+    send.enqueue("after its rollback")
+    with rolled_back():
+        send.enqueue("in a later block")
+check.assertEqual(announced[5:], ["before a manual savepoint", "after its rollback"])
 check.assertEqual(stored(), set(announced))
 
 transaction.set_autocommit(False)
@@ -191,16 +207,17 @@ app._timeout, called, exchanges = 0.1, [], []
 exchange = app._exchange
 app._exchange = lambda frames: exchanges.append(1) or exchange(frames)
 with check.assertLogs("varve.tasks", "ERROR") as logged, atomic():
-    send.enqueue("Ada"), send.enqueue("Bob")
+    send.enqueue("Ada"), send.enqueue("Bob's" * 30_000)
     transaction.on_commit(lambda: called.append(1))
 check.assertEqual((called, exchanges), ([1], [1]))
 for line in logged.output:
-    print(line.partition("run: varve ")[2])
+    print(line.partition("run: ")[2])
 """)
         self.serve("--create")
-        for command in commands.splitlines():
-            self.varve(*shlex.split(command))
-        self.shell('check.assertEqual(stored(), {"Ada", "Bob"})')
+        path = os.pathsep.join([os.path.dirname(VARVE), os.environ["PATH"]])
+        subprocess.run(["sh", "-e"], input=commands, text=True, check=True,
+                       stdout=subprocess.DEVNULL, env=os.environ | {"PATH": path})
+        self.shell("""check.assertEqual(stored(), {"Ada", "Bob's" * 30_000})""")
 
     def test_the_tests_of_a_site_run_their_jobs_and_leave_the_queue_alone(self):
         self.configure('.update(lifespan="shop.tasks.lifespan", start_server=True)')

@@ -401,7 +401,8 @@ class App:
         name or several, and `error` is text that the last error contains, in either case. For the
         next page, pass the last job as `before`."""
         if not (task is None or isinstance(task, (Task, str))):
-            raise TypeError(f"task must be a task of an App or a task's name, not {task!r}")
+            raise TypeError("task must be a task of an App or a task's name, which in Django is "
+                            f"its module_path, not {task!r}")
         return list_jobs(self._exchange, state=state, queue=queue, error=error, before=before,
                          task=task.name if isinstance(task, Task) else task, limit=limit)
 

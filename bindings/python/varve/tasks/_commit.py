@@ -17,6 +17,7 @@ from ._values import Message
 # The server's limits.
 _MAX_ARGUMENT_NODES = 9_966  # 10,000, less those of the record around the arguments
 _MAX_NAME_BYTES = 255
+_MAX_WORD_BYTES = 100_000  # Linux passes a program no word of more than 128 KiB
 
 
 def _nodes(value: Any) -> int:
@@ -69,7 +70,10 @@ class DeferredJob:
         elif options.get("run_at") is not None:
             at = datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=options["run_at"])
             words += ["--at", at.isoformat(timespec="milliseconds") + "Z"]
-        return shlex.join([*words, "--args", json.dumps(self._request["args"])])
+        arguments = json.dumps(self._request["args"])
+        if len(arguments) > _MAX_WORD_BYTES:
+            return f"printf %s {shlex.quote(arguments)} | {shlex.join([*words, '--args', '-'])}"
+        return shlex.join([*words, "--args", arguments])
 
     def store(self, commit: Commit) -> Message | None:
         """Returns the server's reply, or None after logging why the job is not stored."""

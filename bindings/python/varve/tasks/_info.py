@@ -62,6 +62,8 @@ def list_jobs(exchange: Exchange, *, state: str | Iterable[str] | None,
         raise ValueError(f"{unknown[0]!r} is not a state; choose among {', '.join(_STATES)}")
     if limit is not None and (type(limit) is not int or limit < 0):
         raise ValueError(f"limit must be None or an integer from 0, not {limit!r}")
+    if error is not None and not isinstance(error, str):
+        raise TypeError(f"error must be text, such as 'ValueError', not {error!r}")
     if before is not None and not isinstance(before, JobInfo):
         raise TypeError(f"before must be a JobInfo, such as app.job(id).info(), not {before!r}")
     if [] in (states, queues):  # to the server, an empty list means all

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextvars
 import dataclasses
+import decimal
 import numbers
 
 _MAX_MESSAGE_LENGTH = 200
@@ -38,8 +39,8 @@ current_reporter: contextvars.ContextVar[Reporter | None] = contextvars.ContextV
 
 
 def _amount(name: str, value: object) -> float:
-    """Also takes the numbers of NumPy, which JSON does not."""
-    if not isinstance(value, numbers.Real):
+    """Also takes a Decimal and the numbers of NumPy, which JSON does not."""
+    if not isinstance(value, (numbers.Real, decimal.Decimal)):
         raise TypeError(f"{name} must be a number, not {value!r}")
     if not 0 <= float(value) < 2**63:
         raise ValueError(f"{name} must be from 0 to 2**63, not {value!r}")

@@ -89,9 +89,11 @@ class Backend(_BaseTaskBackend):
     def __init__(self, alias: str, params: Message) -> None:
         super().__init__(alias, params)
         known = {*_APP_OPTIONS, *_TASK_OPTIONS, "on_commit", "queues", "tasks"}
-        if "path" not in self.options or not known.issuperset(self.options):
-            raise ImproperlyConfigured(f'TASKS["{alias}"]["OPTIONS"] needs "path", and may have '
-                                       f"only {', '.join(sorted(known))}")
+        if unknown := [name for name in self.options if name not in known]:
+            raise ImproperlyConfigured(f'TASKS["{alias}"]["OPTIONS"] has "{unknown[0]}", but may '
+                                       f"have only {', '.join(sorted(known))}")
+        if "path" not in self.options:
+            raise ImproperlyConfigured(f'TASKS["{alias}"]["OPTIONS"] needs "path"')
         for name in "on_commit", "isolate_tests":
             if not isinstance(self.options.get(name, False), bool):
                 raise ImproperlyConfigured(f'"{name}" in TASKS["{alias}"] must be True or False')

@@ -15,8 +15,11 @@ from ._transactions import follow_test_cases
 
 
 def tests_are_running() -> bool:
-    """Django's runner and pytest-django both call setup_test_environment, which leaves this mark.
-    `mail.outbox` would not do, since the locmem backend also creates it outside tests."""
+    """Django's runner calls setup_test_environment, which leaves this mark. `mail.outbox` would not
+    do, since the locmem backend also creates it outside tests. pytest-django makes that call only
+    after it has imported the tests."""
+    if "pytest_django.plugin" in sys.modules:
+        return True
     utils = sys.modules.get("django.test.utils")
     return hasattr(getattr(utils, "_TestState", None), "saved_data")
 

@@ -2,12 +2,13 @@
 """Jobs that wait for Django's open transactions.
 
 A job has a commit callback in each database that has one, and is stored when all have run. Django
-drops the callback of a transaction or savepoint that rolls back, and with it the job.
+drops the callback of a transaction or `atomic` block that rolls back, and with it the job.
 
 The blocks that a TestCase puts around each test do not count as a transaction."""
 from __future__ import annotations
 
 import functools
+import itertools
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
@@ -15,6 +16,9 @@ from django.db import connections, transaction
 
 from .._commit import Commit, DeferredJob
 from .._values import Message
+
+
+_moments = itertools.count()  # orders callbacks and savepoints
 
 
 def _own_blocks(connection: Any) -> list[Any]:
@@ -54,6 +58,7 @@ class _Callback:
 
     def __init__(self, waiting: _Waiting, alias: str, commit: Commit) -> None:
         self.waiting, self._alias, self.commit = waiting, alias, commit
+        self.number = next(_moments)
 
     def __call__(self) -> None:
         self.waiting.committed(self._alias, self.commit)
@@ -63,11 +68,37 @@ def _callbacks(connection: Any) -> Iterator[_Callback]:
     return (entry[1] for entry in connection.run_on_commit if isinstance(entry[1], _Callback))
 
 
+def _follow_savepoints(connection: Any) -> None:
+    """Django keeps callbacks through the rollback of a savepoint that is not an `atomic` block's.
+    From now on, this connection drops the jobs that were enqueued after such a savepoint."""
+    if "savepoint_rollback" in vars(connection):
+        return
+    create, roll_back = connection.savepoint, connection.savepoint_rollback
+    created: dict[str, int] = {}  # a savepoint that is missing here precedes all waiting jobs
+
+    def savepoint() -> Any:
+        sid = create()
+        if connection.run_on_commit:
+            created[sid] = next(_moments)
+        else:
+            created.clear()
+        return sid
+
+    def savepoint_rollback(sid: str) -> None:
+        roll_back(sid)
+        connection.run_on_commit = [
+            entry for entry in connection.run_on_commit
+            if not isinstance(entry[1], _Callback) or entry[1].number < created.get(sid, -1)]
+
+    connection.savepoint, connection.savepoint_rollback = savepoint, savepoint_rollback
+
+
 def wait_for_commit(job: DeferredJob, databases: Sequence[Any],
                     stored: Callable[[Message], None]) -> None:
     """`stored` gets the job as the server describes it."""
     waiting = _Waiting(job, databases, stored)
     for connection in databases:
+        _follow_savepoints(connection)
         in_test_case = connection.atomic_blocks[0]._from_testcase
         earlier = None if in_test_case else next(_callbacks(connection), None)
         connection.on_commit(_Callback(waiting, connection.alias,

@@ -68,6 +68,8 @@ class Runner:
         if not outcome.failure and not self.execute(part.command, outcome, shows, niceness):
             outcome.failure = "FAILED"
         self.outcomes.append(outcome)
+        times = f"{outcome.seconds:.0f} s, {outcome.processor_seconds:.0f} s of processor time"
+        print(f"--- {part.name}: {outcome.failure or 'passed'} ({times})", flush=True)
         if is_recorded and is_as_committed(part, commit):
             today = datetime.date.today().isoformat()
             passed = passes.Pass(commit, today, round(outcome.seconds))

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Every step of CI and every part of a slow check: its command, its files and its cost.
 
-Costs are processor minutes on a 2.0 GHz Xeon without any cache. Each run prints the real ones.
+Costs are processor minutes on a 2.0 GHz Xeon without any cache. They are estimates, and each run
+prints the real ones.
 """
 
 import dataclasses
@@ -33,7 +34,7 @@ WITH_RCLONE = "PATH=$PWD/build/data-python/rclone/bin:$PATH"
 PAGES = Need("scripts/packages pages", 1)
 WARM = Need("scripts/warm", 6)
 # What each test program adds to the sanitized library.
-SANITIZED_PROGRAM_MINUTES = {"test_life": 3.0, "test_kladde": 2.0, "test_serve": 1.5}
+SANITIZED_PROGRAM_MINUTES = {"test_life": 3.0, "test_kladde": 2.0, "test_serve": 2.0}
 OTHER_PROGRAM_MINUTES = 1.0
 
 
@@ -60,7 +61,7 @@ def sanitized_programs(programs: set[str]) -> list[Need]:
     return needs
 
 
-SUITE = part("suite", "scripts/test", "", 60)
+SUITE = part("suite", "scripts/test", "", 66)
 CLANG = part(
     "clang", "build/sanitized/build/asan/tools/varve/varve --version", "", 0, SANITIZED_TOOL
 )
@@ -74,11 +75,11 @@ FRESH_LIVES = part(
 )
 FIXED = [
     part("format", "scripts/format --check", "", 0.5),
-    part("lint", "scripts/lint", "", 1),
+    part("lint", "scripts/lint", "", 0.5),
     SUITE,
     FRESH_LIVES,
     CLANG,
-    part("corpora", "scripts/fuzz --check --sanitized --seconds 0", "", 5, SANITIZED_TOOL),
+    part("corpora", "scripts/fuzz --check --sanitized --seconds 0", "", 3.5, SANITIZED_TOOL),
 ]
 # A change to one of these makes clang-tidy read all files again.
 TIDY_SETTINGS = {".clang-tidy", "scripts/tidy", "scripts/baseline.py"}
@@ -87,7 +88,7 @@ TIDY = part(
     "tidy",
     "GLIBC_TUNABLES=glibc.malloc.hugetlb=1 scripts/tidy --since-last-pass",
     f"{PRODUCT} tests bench fuzz examples {' '.join(sorted(TIDY_SETTINGS))}",
-    25,
+    28,
 )
 # The checks that use a build with a sanitizer.
 SANITIZED_CHECKS = ("corpora", "sanitizers", "mutants")
@@ -103,41 +104,41 @@ class Folder:
 
 
 SANITIZED_FOLDERS = {
-    "base": Folder(1, ("test_base",)),
-    "io": Folder(1, ("test_io",)),
-    "sim": Folder(1, ("test_io",)),
-    "model": Folder(1, ("test_model",), "include"),
-    "engine": Folder(1, ("test_model",)),
-    "arena": Folder(1, ("test_arena",)),
-    "kladde": Folder(1, ("test_kladde",), "include"),
-    "tay": Folder(1, ("test_tay",)),
-    "jss": Folder(1, ("test_jss",)),
-    "store": Folder(1, ("test_store",)),
-    "backup": Folder(1, ("test_store",), "src/store/backup src/engine/backup"),
+    "base": Folder(0.3, ("test_base",)),
+    "io": Folder(0.3, ("test_io",)),
+    "sim": Folder(0.4, ("test_io",)),
+    "model": Folder(0.2, ("test_model",), "include"),
+    "engine": Folder(0.2, ("test_model",)),
+    "arena": Folder(4.5, ("test_arena",)),
+    "kladde": Folder(10, ("test_kladde",), "include"),
+    "tay": Folder(3, ("test_tay",)),
+    "jss": Folder(4.5, ("test_jss",)),
+    "store": Folder(5, ("test_store",)),
+    "backup": Folder(5, ("test_store",), "src/store/backup src/engine/backup"),
     "encoders": Folder(1, ("test_store",)),
-    "exports": Folder(1, ("test_store", "test_life")),
-    "serve": Folder(1, ("test_serve",)),
-    "http": Folder(1, ("test_serve",)),
-    "remote": Folder(1, ("test_serve",)),
-    "mirror": Folder(1, ("test_serve",)),
-    "record": Folder(1, ("test_serve",)),
-    "accounts": Folder(1, ("test_serve",), "src/record"),
-    "feed": Folder(1, ("test_serve", "test_life")),
+    "exports": Folder(9, ("test_store", "test_life")),
+    "serve": Folder(2, ("test_serve",)),
+    "http": Folder(0.5, ("test_serve",)),
+    "remote": Folder(2, ("test_serve",)),
+    "mirror": Folder(2, ("test_serve",)),
+    "record": Folder(7, ("test_serve",)),
+    "accounts": Folder(2, ("test_serve",), "src/record"),
+    "feed": Folder(2, ("test_serve", "test_life")),
     "explorer": Folder(1, ("test_serve",)),
-    "cli": Folder(1, ("test_cli",), "tools/varve src/query"),
-    "damage": Folder(1, ("test_damage",), f"src/engine {FORMATS}"),
-    "repair": Folder(1, ("test_damage",), "src/store/repair src/engine/replace src/engine/fill"),
-    "exhaustive": Folder(1, ("test_exhaustive",), "tests/sim"),
-    "metamorphic": Folder(1, ("test_metamorphic",), "src/store"),
-    "process": Folder(1, ("test_process",), "src/base src/io include"),
-    "life": Folder(1, ("test_life",), "src/store src/record src/feed"),
-    "docs": Folder(1, ("test_docs",), "tools/varve"),
-    "queue": Folder(1, (), "src/tay/queue"),
-    "aged": Folder(1, (), "tools/varve"),
-    "capi": Folder(1, (), "bindings/c"),
+    "cli": Folder(8, ("test_cli",), "tools/varve src/query"),
+    "damage": Folder(4, ("test_damage",), f"src/engine {FORMATS}"),
+    "repair": Folder(9, ("test_damage",), "src/store/repair src/engine/replace src/engine/fill"),
+    "exhaustive": Folder(0.3, ("test_exhaustive",), "tests/sim"),
+    "metamorphic": Folder(0.5, ("test_metamorphic",), "src/store"),
+    "process": Folder(2, ("test_process",), "src/base src/io include"),
+    "life": Folder(10, ("test_life",), "src/store src/record src/feed"),
+    "docs": Folder(4, ("test_docs",), "tools/varve"),
+    "queue": Folder(3, (), "src/tay/queue"),
+    "aged": Folder(12, (), "tools/varve"),
+    "capi": Folder(0.5, (), "bindings/c"),
     "python": Folder(1, (), "tools/varve/terminal"),
-    "engines": Folder(1),
-    "handing_on": Folder(1, (), "src/encoders/clickhouse"),
+    "engines": Folder(5),
+    "handing_on": Folder(0.3, (), "src/encoders/clickhouse"),
 }
 
 
@@ -151,8 +152,8 @@ def sanitizers() -> list[Part]:
         parts.append(part(f"sanitizers:{name}", command, paths, folder.minutes, *needs))
     threaded = f"{THREADED} scripts/checks/races"
     return [
+        part("sanitizers:threads", "scripts/checks/races --quick", threaded, 16),
         *parts,
-        part("sanitizers:threads", "scripts/checks/races --quick", threaded, 14),
         part("sanitizers:races", "scripts/checks/races", threaded, None),
     ]
 
@@ -415,7 +416,8 @@ def recorded_parts() -> list[Part]:
         None,
         TOOL,
     )
-    checks = (sanitizers, mutants, fuzz, lives, scale, prove, released, install, tools)
+    # Among the parts that one commit has changed, CI prefers the earlier ones.
+    checks = (sanitizers, tools, mutants, fuzz, lives, scale, prove, released, install)
     return [*(part for check in checks for part in check()), accounts, TIDY]
 
 

@@ -22,10 +22,6 @@ class Change:
     age: int  # of the newest change: 0 is uncommitted, 1 is the last commit
     last: Pass | None  # None if it never passed, or at a commit that this clone lacks
 
-    @property
-    def share(self) -> float:
-        return min(1.0, sum(self.lines.values()) / max(1, sum(self.sizes.values())))
-
 
 def head() -> str:
     return git("rev-parse", "--short=12", "HEAD").strip()

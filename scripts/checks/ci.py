@@ -24,7 +24,7 @@ from checks.part import Part
 from checks.runner import Runner, log_of
 
 # In processor minutes on a slow machine, which has two cores and must be done within 90 minutes.
-BUDGET_MINUTES = 120
+BUDGET_MINUTES = 136
 BUILDING_NICENESS = 19
 
 

@@ -2,7 +2,8 @@
 """Chooses the parts that CI runs besides its fixed steps, before anything runs.
 
 1. Parts whose files have changed since they last passed fill most of the budget. The newest change
-   comes first, because earlier runs had their chance at the older ones.
+   comes first, because earlier runs had their chance at the older ones. Among changes of one age,
+   the order of the catalogue decides.
 2. The other parts fill the rest in an order that the commit's hash decides, the changed ones first.
    So every part has its turn, although CI records nothing.
 """
@@ -42,15 +43,12 @@ def choose(
     def fits(part: Part, limit: float) -> bool:
         return minutes_of([*fixed, *plan.chosen, part]) <= limit
 
-    def urgency(part: Part) -> tuple[int, float]:
-        return changes[part.name].age, -changes[part.name].share
-
     def turn(part: Part) -> tuple[bool, bytes]:
         lot = hashlib.sha256(f"{commit} {part.name}".encode()).digest()
         return not changes[part.name].lines, lot
 
     for_changes = budget - ROTATION_SHARE * (budget - minutes_of(fixed))
-    for part in sorted(parts, key=urgency):
+    for part in sorted(parts, key=lambda part: changes[part.name].age):
         if changes[part.name].lines and fits(part, for_changes):
             plan.changed.append(part)
     for part in sorted(parts, key=turn):

@@ -67,9 +67,12 @@ TEST(ExplorerStores, AServerThatHangsHoldsNoAnswer) {
   ASSERT_TRUE(files) << files.error().text();
   io::FixedEnvironment clock;
   std::uint64_t lists = 0;
+  // An answer that takes longer than this outlives its generation, and is computed again later.
+  AnswerCache::Limits limits;
+  limits.wait = std::chrono::seconds(30);
   {
     Explorer explorer(io::posix_file_system(),
-                      {{&jss::format(), server.url(), "there", {}, files->get()}}, {}, clock);
+                      {{&jss::format(), server.url(), "there", {}, files->get()}}, limits, clock);
     EXPECT_EQ(ask_checked(explorer, "there").at("/check/report/verdict"), "clean");
     server.tamper([](const Asked&, Answer& answer) { answer.stall = std::chrono::hours(1); });
     lists = server.requests("listSegments");

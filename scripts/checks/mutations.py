@@ -32,6 +32,7 @@ class Mutant:
     code: str
     mutated: str
     killer: str
+    survives: str = ""  # why no test kills it
 
     @property
     def program(self) -> str:

@@ -6,9 +6,9 @@
 #include "fuzz/require.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/identifiers.hpp"
-#include "record/account_answers.hpp"
-#include "record/account_rule.hpp"
-#include "record/missing_accounts.hpp"
+#include "record/accounts/account_answers.hpp"
+#include "record/accounts/missing_accounts.hpp"
+#include "record/stream/account_rule.hpp"
 #include "remote/address_rule.hpp"
 
 namespace {

@@ -124,7 +124,7 @@ endif()
 
 # The server, and the clients that keep local copies, belong to the program, not to the library.
 if(VARVE_BUILD_TOOL)
-  file(GLOB remote_sources CONFIGURE_DEPENDS mirror/*.cpp record/*.cpp feed/*.cpp)
+  file(GLOB_RECURSE remote_sources CONFIGURE_DEPENDS mirror/*.cpp record/*.cpp feed/*.cpp)
   add_library(varve_remote STATIC ${remote_sources})
   target_include_directories(varve_remote PUBLIC "${PROJECT_SOURCE_DIR}/src")
   target_link_libraries(varve_remote PUBLIC varve PRIVATE varve_settings wslay)

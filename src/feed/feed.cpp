@@ -14,8 +14,8 @@
 #include "feed/round.hpp"
 #include "feed/tables.hpp"
 #include "jss/read/note_file.hpp"
-#include "record/account_search.hpp"
-#include "record/stream_address.hpp"
+#include "record/accounts/account_search.hpp"
+#include "record/stream/stream_address.hpp"
 #include "varve/repair.hpp"
 
 namespace varve::feed {

@@ -13,7 +13,7 @@
 #include "jss/format.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "model/gap_list.hpp"
-#include "record/stream_address.hpp"
+#include "record/stream/stream_address.hpp"
 
 namespace varve::feed {
 

@@ -28,7 +28,7 @@
 #include "exports/database/archive_keeper.hpp"
 #include "feed/archive_home.hpp"
 #include "feed/segment_check.hpp"
-#include "record/repair_orders.hpp"
+#include "record/history/repair_orders.hpp"
 
 namespace varve::feed {
 

@@ -15,7 +15,7 @@
 #include "jss/read/gap_notes.hpp"
 #include "jss/write/cut_tail.hpp"
 #include "jss/write/record_note.hpp"
-#include "record/retention.hpp"
+#include "record/archive/retention.hpp"
 
 namespace varve::feed {
 

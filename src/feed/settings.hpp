@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "record/history_scope.hpp"
+#include "record/history/history_scope.hpp"
 #include "record/record.hpp"
 
 namespace varve::feed {

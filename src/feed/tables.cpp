@@ -9,9 +9,9 @@
 #include "jss/format.hpp"
 #include "jss/payload/table_spec.hpp"
 #include "model/typed_tables.hpp"
-#include "record/account_options.hpp"
-#include "record/feed_filter.hpp"
-#include "record/history_keeper.hpp"
+#include "record/accounts/account_options.hpp"
+#include "record/history/history_keeper.hpp"
+#include "record/stream/feed_filter.hpp"
 
 namespace varve::feed {
 

@@ -9,7 +9,7 @@
 #include "base/interrupt.hpp"
 #include "io/disk_reserve.hpp"
 #include "jss/codec/layout.hpp"
-#include "record/account_options.hpp"
+#include "record/accounts/account_options.hpp"
 #include "record/recorder.hpp"
 
 namespace varve::serve {

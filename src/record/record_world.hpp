@@ -7,7 +7,7 @@
 #include <memory>
 #include <vector>
 
-#include "record/web_socket_client.hpp"
+#include "record/stream/web_socket_client.hpp"
 #include "remote/remote_archive.hpp"
 #include "varve/store.hpp"
 

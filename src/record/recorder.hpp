@@ -16,10 +16,10 @@
 
 #include "model/continuity.hpp"
 #include "record/decisions.hpp"
-#include "record/feed_position.hpp"
-#include "record/history_keeper.hpp"
-#include "record/host_pool.hpp"
-#include "record/source_archive.hpp"
+#include "record/history/history_keeper.hpp"
+#include "record/history/source_archive.hpp"
+#include "record/stream/feed_position.hpp"
+#include "record/stream/host_pool.hpp"
 
 namespace varve::serve {
 

@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "record/download_signs.hpp"
+#include "record/history/download_signs.hpp"
 #include "record/recorder.hpp"
 
 namespace varve::serve {

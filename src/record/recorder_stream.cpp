@@ -7,7 +7,7 @@
 
 #include "base/json_writer.hpp"
 #include "jss/commands/set_aside.hpp"
-#include "record/download_signs.hpp"
+#include "record/history/download_signs.hpp"
 #include "record/recorder.hpp"
 
 namespace varve::serve {

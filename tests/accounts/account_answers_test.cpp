@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Hostile and odd answers of directories, relays and accounts' servers.
-#include "record/account_answers.hpp"
+#include "record/accounts/account_answers.hpp"
 
 #include <gmock/gmock.h>
 

@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 
 #include "base/words.hpp"
-#include "record/account_options.hpp"
+#include "record/accounts/account_options.hpp"
 #include "tests/remote/archive_server.hpp"
 
 namespace varve::serve::test {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The pace of requests, without a network.
-#include "record/host_queue.hpp"
+#include "record/accounts/host_queue.hpp"
 
 #include <gmock/gmock.h>
 

@@ -2,9 +2,9 @@
 // How the rest of the recorder treats the rows that a listing has appended.
 #include <gmock/gmock.h>
 
-#include "record/account_history.hpp"
-#include "record/feed_position.hpp"
-#include "record/history_diff.hpp"
+#include "record/accounts/account_history.hpp"
+#include "record/history/history_diff.hpp"
+#include "record/stream/feed_position.hpp"
 #include "tests/record/simulated_network.hpp"
 
 namespace varve::serve::test {

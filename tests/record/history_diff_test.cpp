@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What a history appends, and which times a limited one reads.
-#include "record/history_diff.hpp"
+#include "record/history/history_diff.hpp"
 
 #include <gmock/gmock.h>
 

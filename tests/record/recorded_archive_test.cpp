@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The local side of `record` on the simulated file system: sealing, retention and crashes.
-#include "record/recorded_archive.hpp"
+#include "record/archive/recorded_archive.hpp"
 
 #include <gmock/gmock.h>
 
+#include "record/archive/retention.hpp"
 #include "record/record_states.hpp"
-#include "record/retention.hpp"
 #include "tests/jss/crash_support.hpp"
 
 namespace varve::serve::test {

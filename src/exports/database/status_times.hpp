@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The table varve_status_times: the latest status that the database has read for each account.
 //
-// Retention appends a takedown again before it expires (record/takedown_watch.hpp). If the archive
-// has lost a later status that the database has read, only their times show which is the newer.
-// The time in `accounts` cannot, because a new handle also changes it.
+// Retention appends a takedown again before it expires (record/archive/takedown_watch.hpp). If the
+// archive has lost a later status that the database has read, only their times show which is the
+// newer. The time in `accounts` cannot, because a new handle also changes it.
 #pragma once
 
 #include <cstdint>

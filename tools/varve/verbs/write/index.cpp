@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve index`: builds or removes the side index of an archive.
-#include "record/index_archive.hpp"
+#include "record/archive/index_archive.hpp"
 #include "verbs/write/write_report.hpp"
 
 namespace varve::cli {

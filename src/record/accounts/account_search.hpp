@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Finds the accounts that a history must ask.
+//
+// If the scope does not name them, they are those that the relay lists for its collections. A relay
+// omits dormant accounts and those that have deleted all their records, so the accounts of the
+// archive and of its reader are added.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "record/accounts/host_queue.hpp"
+#include "record/background_step.hpp"
+#include "record/history/history_scope.hpp"
+#include "record/history/repair_orders.hpp"
+
+namespace varve::serve {
+
+inline constexpr const char* k_max_accounts_reason = "max-accounts";
+
+using AccountSet = std::set<std::string, std::less<>>;
+
+// Not thread-safe.
+class AccountSearch {
+ public:
+  struct Terms {
+    HistoryScope scope;
+    NameSet recorded_collections;    // the archive's accounts are those with a record in these
+    RepairOrders* reader = nullptr;  // null unless it may have records that the archive lacks
+  };
+
+  // The references outlive the object.
+  AccountSearch(RecordWorld& world, RecordedArchive& archive, const AccountOptions& options,
+                const RemoteOptions& remote, Terms terms);
+
+  // Nullopt until all are found; it never waits. Errors: those of the relay, the archive and the
+  // reader; invalid_argument if no relay can list the scope, and with k_max_accounts_reason.
+  Result<std::optional<AccountSet>> poll();
+
+ private:
+  class RelayListing;
+
+  Result<void> add(std::string_view did);
+  Result<void> find_known(const BackgroundStep::Stop& stop);
+
+  RecordedArchive& archive_;
+  const AccountOptions& options_;
+  const Terms terms_;
+  AccountSet found_;  // it belongs to `known_`, then to `relay_`, and then to the caller
+  bool has_asked_relay_ = false;
+  HostQueue relay_;
+  BackgroundStep known_;
+};
+
+}  // namespace varve::serve

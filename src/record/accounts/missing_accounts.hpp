@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The accounts whose own servers have yet to supply their records, and the file that keeps them.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "record/history/history_scope.hpp"
+#include "record/history/history_spans.hpp"
+
+namespace varve::serve {
+
+class AccountListing;
+
+// After so many failures, nobody waits for an account any longer.
+inline constexpr unsigned k_attempts_until_settled = 3;
+
+struct MissingAccount {
+  std::shared_ptr<const NameSet> collections;  // most accounts share one set
+  std::string reason;                          // of the last failure; empty if it has had none
+  bool is_inactive = false;
+  bool keeps_gap_open = false;
+
+  // The rest is not stored, so each run begins with an attempt.
+  std::shared_ptr<AccountListing> listing;  // the current attempt
+  bool has_news = false;                    // the stream has had its event since that began
+  unsigned failures = 0;
+  std::int64_t due_us = 0;  // a steady time
+};
+
+struct MissingAccounts {
+  std::map<std::string, MissingAccount, std::less<>> accounts;
+  std::set<std::uint64_t> order;  // a hash of each span that the listings are to repair
+  std::vector<TimeSpan> unread;   // as in RepairOrder
+
+  // Nullopt if the text is not understood, or relies on rows after `last_seq`, as after a restore.
+  static std::optional<MissingAccounts> parse(std::string_view text, std::uint64_t last_seq);
+  // `history_seq` is the last row that a history has appended.
+  std::string text(std::uint64_t history_seq) const;
+};
+
+}  // namespace varve::serve

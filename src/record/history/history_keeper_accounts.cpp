@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Hands the keeper's work to the accounts' own servers. It counts as done once its accounts are
+// durably missing, but an order is answered only after each has had its attempts.
+#include <algorithm>
+#include <utility>
+
+#include "record/accounts/account_history.hpp"
+#include "record/history/history_keeper.hpp"
+
+namespace varve::serve {
+
+Result<void> HistoryKeeper::load_accounts(const RemoteOptions& remote) {
+  if (options_.accounts) {
+    accounts_ = std::make_unique<AccountHistory>(AccountHistory::Parts{
+        world_, archive_, position_, filter_, wanted_, options_, remote, counters_});
+    return accounts_->load();
+  }
+  VARVE_ASSIGN(const std::string text, archive_.read_file(jss::k_accounts_note_name));
+  const auto missing = MissingAccounts::parse(text, counters_.last_seq);
+  if (missing && !missing->accounts.empty()) {
+    options_.notify("warning: the history of " + counted_accounts(missing->accounts.size()) +
+                    " is still missing; pass " +
+                    (options_.orders != nullptr ? "--history" : "--history-from accounts") +
+                    " to continue it");
+  }
+  return {};
+}
+
+Result<void> HistoryKeeper::begin_search(const RecordHost& host, Work work) {
+  VARVE_ASSIGN(RepairOrders* const reader,
+               accounts_->reader_to_compare(work.is_order && !order_.unread.empty()));
+  if (work.adds) {
+    VARVE_TRY(
+        position_.change_note([](jss::RecordNote& note) { note.refetch.insert(k_added_scope); }));
+  }
+  search_ = std::make_unique<AccountSearch>(
+      world_, archive_, *options_.accounts, host.subscriber.remote(),
+      AccountSearch::Terms{work.scope, wanted_.collections, reader});
+  searched_ = std::move(work);
+  return {};
+}
+
+Result<void> HistoryKeeper::continue_search() {
+  VARVE_ASSIGN(const auto found, search_->poll());
+  if (!found) {
+    return {};
+  }
+  VARVE_TRY(
+      accounts_->add(*found, searched_.scope.collections, searched_.is_order ? &order_ : nullptr));
+  search_.reset();
+  search_failures_ = 0;
+  if (searched_.is_order) {
+    is_order_listed_ = true;
+    return {};
+  }
+  if (searched_.widens_coverage) {
+    VARVE_TRY(widen_coverage(searched_.scope));
+  } else if (options_.history) {
+    repaired_seq_ = searched_.last_seq;
+  }
+  return position_.change_note([this](jss::RecordNote& note) {
+    note.has_history = note.has_history || searched_.widens_coverage;
+    forget_refetches(note, searched_.refetched);
+  });
+}
+
+Result<void> HistoryKeeper::find_accounts(const RecordHost& host) {
+  if (search_) {
+    return continue_search();
+  }
+  if (unfilled_ && !is_order_listed_) {
+    VARVE_ASSIGN(is_order_listed_, accounts_->has_taken(order_));
+    if (!is_order_listed_) {
+      return begin_search(host, {.scope = wanted_, .refetched = {}, .is_order = true});
+    }
+  }
+  if (has_due_work()) {
+    return begin_search(host, choose_work());
+  }
+  return {};
+}
+
+Flow<> HistoryKeeper::retry_search(const RecordHost& host, Error error) {
+  const bool was_order = search_ && searched_.is_order;
+  const bool is_usage = search_ && error.code == ErrorCode::invalid_argument;
+  search_.reset();
+  const bool gives_up = ++search_failures_ >= k_max_history_failures || !is_transient(error);
+  if (gives_up && was_order) {
+    options_.notify(
+        "warning: the accounts cannot be asked for a missing time, which stays a gap: " +
+        error.text());
+    search_failures_ = 0;
+    VARVE_TRY(answer_order(unfilled_.value_or(RepairResult{.complete_since_us = INT64_MAX})));
+    return {};
+  }
+  error.message = "the history cannot be fetched: " + error.message;
+  if (is_usage) {
+    // The request is refused, so a later run without it must not fail too.
+    VARVE_TRY(position_.change_note([this](jss::RecordNote& note) {
+      note.refetch.erase(k_added_scope);
+      if (!options_.refetch.empty()) {
+        forget_refetches(note, searched_.refetched);
+      }
+    }));
+  }
+  if (is_usage || (gives_up && options_.ends_by_itself())) {
+    return turn(Cause::fatal, std::move(error));
+  }
+  search_not_before_us_ = world_.steady_us() + retry_pause_us(host, search_failures_);
+  options_.notify("warning: " + error.text() + "; retrying");
+  return {};
+}
+
+Result<void> HistoryKeeper::finish_listed_order() {
+  VARVE_ASSIGN(const bool is_complete, accounts_->close_order(order_));
+  RepairResult result = *unfilled_;
+  if (is_complete) {
+    result.complete_since_us = INT64_MIN;
+    result.was_listed = true;
+  } else {
+    options_.notify("warning: a missing time stays a gap until the missing accounts are listed");
+  }
+  return answer_order(result);
+}
+
+Flow<> HistoryKeeper::advance_accounts(const RecordHost& host) {
+  if (world_.steady_us() >= search_not_before_us_) {
+    if (Result<void> found = find_accounts(host); !found) {
+      VARVE_TRY(retry_search(host, std::move(found).error()));
+    }
+  }
+  const std::uint64_t listed_before = counters_.listed_accounts;
+  if (Result<void> done = accounts_->advance(); !done) {
+    const bool was_appending = accounts_->is_appending();
+    accounts_->cancel();
+    if (was_appending) {
+      return std::unexpected(std::move(done).error());  // a rewind may have lost its index
+    }
+    return retry(host, std::move(done).error());
+  }
+  if (counters_.listed_accounts != listed_before) {
+    failures_ = 0;
+  }
+  if (unfilled_ && is_order_listed_ && !accounts_->is_pending()) {
+    VARVE_TRY(finish_listed_order());
+  }
+  counters_.history_pending = is_pending() ? 1 : 0;
+  return {};
+}
+
+}  // namespace varve::serve

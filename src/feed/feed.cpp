@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/interrupt.hpp"
+#include "feed/app_defaults.hpp"
 #include "feed/damaged_bytes.hpp"
 #include "feed/round.hpp"
 #include "feed/tables.hpp"
@@ -239,6 +240,7 @@ Result<void> run(serve::RecordWorld& world, FeedOptions options,
     VARVE_TRY(serve::StreamAddress::parse(url, unused));
   }
   VARVE_TRY(choose_tables(options.database, options.asked.collections));
+  VARVE_TRY(apply_app_defaults(options));
   std::erase_if(options.record.filters, [](const FilterTerm& term) { return term.name != "did"; });
   options.asked.database_lists_accounts = !options.record.filters.empty();
   options.asked.lists_accounts =

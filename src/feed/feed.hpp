@@ -33,6 +33,10 @@ struct FeedOptions {
   // Without tables, it has all that its lexicons define.
   exports::DatabaseOptions database;
   bool accepts_gaps = false;  // each counts as closed after one more attempt
+  // The lexicons are those of --app (app_defaults.hpp). `record.accounts` must then be set.
+  bool is_app = false;
+  // Set by run(): the table `authors` is kept, for the rows that are not of Bluesky's own types.
+  bool wants_authors = false;
 };
 
 // Any thread may read these during a run.

@@ -69,6 +69,8 @@ struct RecordOptions {
   // If set, `history` and `refetch` ask the accounts' servers, and so does an order that the
   // stream's server cannot fill.
   std::optional<AccountOptions> accounts;
+  // If it is not empty, the accounts' servers are asked only for these collections of the filter.
+  std::vector<std::string> listed_collections;
   bool compress = false;
   std::string dictionary_file;  // replaces the server's dictionary
 

@@ -42,14 +42,14 @@ FORMAT_FOLDERS = {"codec", "payload", "read", "state", "write", "commands"}
 PRODUCT_FOLDERS = {"tay": {"queue"}, "kladde": {"document"}}
 ABOVE_WRITE = {"commands"}.union(*PRODUCT_FOLDERS.values())
 # The bare log's numbers are part of reading and of writing, so both may include its folder.
-# The same is true of the side index.
-OTHER_FOLDERS = {**PRODUCT_FOLDERS, "arena": {"log"}, "jss": {"index"}}
+# The same is true of the side index, and of the lexicons.
+OTHER_FOLDERS = {**PRODUCT_FOLDERS, "arena": {"log"}, "jss": {"index", "lexicon"}}
 COMMANDS = {"view", "verify", "scan", "get", "stats", "explain", "salvage", "backup", "append"}
 # The folders of a format that each of its folders may not include.
 NOT_INCLUDED = {
     **{folder: {"write", *ABOVE_WRITE} for folder in ("codec", "payload", "read")},
     **{folder: ABOVE_WRITE for folder in ("state", "write")},
-    **{folder: {"commands"} for folder in ("queue", "document", "log", "index")},
+    **{folder: {"commands"} for folder in ("queue", "document", "log", "index", "lexicon")},
 }
 # Public headers that name a format, by their prefix: varve/tay.hpp, varve/tay_store.hpp...
 PUBLIC_BASE = {"result.hpp"}

@@ -45,7 +45,7 @@ Result<void> check_listable(const RecordOptions& options) {
         "the accounts' servers list records without times, so --since, --until and --refetch gaps "
         "do not apply; --refetch all repairs a gap");
   }
-  const HistoryScope scope = HistoryScope::of(options.filters);
+  const HistoryScope scope = HistoryScope::of(options.filters).listed(options.listed_collections);
   const bool asks_for_all =
       options.history || std::ranges::count(options.refetch, jss::k_all_accounts) != 0;
   if (asks_for_all && scope.accounts.is_all && options.did_file.empty()) {

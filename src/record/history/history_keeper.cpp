@@ -118,14 +118,15 @@ bool HistoryKeeper::has_due_work() const {
 
 Result<void> HistoryKeeper::load(const RemoteOptions& remote) {
   const HistoryScope everything = HistoryScope::of({});
-  wanted_ = HistoryScope::of(filter_.terms());
+  recorded_ = HistoryScope::of(filter_.terms());
+  wanted_ = recorded_.listed(options_.listed_collections);
   VARVE_ASSIGN(const auto stored, read_covered_scope(archive_, counters_.last_seq));
   HistoryScope scope = covered_ = stored ? stored->scope : everything;
   covered_after_seq_ = stored ? stored->after_seq : 0;
   const jss::RecordNote& note = position_.note();
   if (counters_.last_seq == 0) {
     const bool begins_with_history = options_.history && options_.from.empty() && !note.from_seq;
-    scope = begins_with_history && wanted_ != everything ? HistoryScope() : wanted_;
+    scope = begins_with_history && wanted_ != everything ? HistoryScope() : recorded_;
     if (begins_with_history && wanted_ == everything) {
       options_.notify(
           "warning: --history needs --did, --did-file or --collection; for all earlier events, "
@@ -172,7 +173,7 @@ void HistoryKeeper::request_refetch(jss::RecordNote& note) const {
 }
 
 Result<void> HistoryKeeper::set_covered(HistoryScope scope) {
-  scope.narrow(wanted_);
+  scope.narrow(recorded_);
   if (scope != covered_) {
     VARVE_TRY(write_covered_scope(archive_, scope, counters_.last_seq));
     covered_ = std::move(scope);
@@ -185,9 +186,10 @@ Result<void> HistoryKeeper::set_covered(HistoryScope scope) {
 }
 
 Result<void> HistoryKeeper::follow_filter() {
-  wanted_ = HistoryScope::of(filter_.terms());
+  recorded_ = HistoryScope::of(filter_.terms());
+  wanted_ = recorded_.listed(options_.listed_collections);
   if (job_) {
-    job_->scope.narrow(wanted_);
+    job_->scope.narrow(recorded_);
   }
   searched_.scope.narrow(wanted_);
   VARVE_TRY(set_covered(covered_));

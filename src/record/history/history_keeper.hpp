@@ -116,8 +116,9 @@ class HistoryKeeper {
   const FeedFilter& filter_;
   const RecordOptions& options_;
   RecordCounters& counters_;
-  HistoryScope wanted_;
-  HistoryScope covered_;  // a part of it; as in the file
+  HistoryScope recorded_;  // the filter
+  HistoryScope wanted_;    // the part of it that gets a history
+  HistoryScope covered_;   // a part of the filter; as in the file
   std::uint64_t covered_after_seq_ = 0;
   bool is_covered_ = true;
   std::uint64_t repaired_seq_ = 0;  // the resyncs up to this row have had their fetch in this run

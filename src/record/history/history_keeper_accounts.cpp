@@ -114,7 +114,11 @@ Flow<> HistoryKeeper::retry_search(const RecordHost& host, Error error) {
 Result<void> HistoryKeeper::finish_listed_order() {
   VARVE_ASSIGN(const bool is_complete, accounts_->close_order(order_));
   RepairResult result = *unfilled_;
-  if (is_complete) {
+  if (is_complete && wanted_ != recorded_) {
+    options_.notify("warning: a missing time stays a gap for " +
+                    names_text(recorded_.collections.without(wanted_.collections), "collections") +
+                    ", for which only --history asks the accounts");
+  } else if (is_complete) {
     result.complete_since_us = INT64_MIN;
     result.was_listed = true;
   } else {

@@ -40,10 +40,10 @@ Result<void> HistoryKeeper::begin_order(const RecordHost& host) {
     return finish_order({.complete_since_us = INT64_MAX});
   }
   const std::int64_t until_us = std::ranges::max(order.spans, {}, &TimeSpan::until_us).until_us;
-  const SpanRequest request{{}, false, covered_after(wanted_), host.name, std::move(order.spans)};
+  const SpanRequest request{{}, false, covered_after(recorded_), host.name, std::move(order.spans)};
   VARVE_ASSIGN(const auto first_segment, first_segment_of(archive_));
   VARVE_ASSIGN(auto spans, plan_spans(archive_, position_.note(), options_, request));
-  HistoryDiff::Terms terms{.scope = wanted_,
+  HistoryDiff::Terms terms{.scope = recorded_,
                            .last_seq = counters_.last_seq,
                            .incomplete = position_.note().incomplete,
                            .is_partial = !spans.front().is_everything(),
@@ -53,7 +53,7 @@ Result<void> HistoryKeeper::begin_order(const RecordHost& host) {
                            .unplaced = position_.note().unplaced,
                            .listed = position_.note().listed};
   terms.first_segment = first_segment;
-  job_ = std::make_unique<Job>(archive_, Work{wanted_, {}}, std::move(terms));
+  job_ = std::make_unique<Job>(archive_, Work{recorded_, {}}, std::move(terms));
   job_->host = host.name;
   job_->spans = std::move(spans);
   job_->ordered_until_us = until_us;

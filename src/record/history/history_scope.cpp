@@ -76,6 +76,14 @@ HistoryScope HistoryScope::of(const std::vector<FilterTerm>& terms) {
   return scope;
 }
 
+HistoryScope HistoryScope::listed(const std::vector<std::string>& listed_collections) const {
+  HistoryScope part = *this;
+  if (!listed_collections.empty()) {
+    part.collections.narrow({false, {listed_collections.begin(), listed_collections.end()}});
+  }
+  return part;
+}
+
 Predicate HistoryScope::predicate() const {
   Predicate rows;
   for (const std::string& name : accounts.names) {

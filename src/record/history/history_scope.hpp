@@ -41,6 +41,8 @@ struct HistoryScope {
   NameSet collections = {};
 
   static HistoryScope of(const std::vector<FilterTerm>& terms);
+  // The part that RecordOptions::listed_collections leaves.
+  HistoryScope listed(const std::vector<std::string>& listed_collections) const;
   // Only for a scope that is not empty.
   Predicate predicate() const;
   bool empty() const { return accounts.empty() || collections.empty(); }

@@ -3,6 +3,7 @@
 #include "feed/feed.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <optional>
@@ -12,6 +13,7 @@
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
 #include "cli/remote_session.hpp"
+#include "model/table_options.hpp"
 #include "record/record_world.hpp"
 #include "remote/remote_view.hpp"
 #include "terminal/numbers.hpp"
@@ -137,7 +139,11 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
     return usage_error(
         "--accept-gaps needs --catch-up, because a service would hide all later gaps");
   }
-  if (options.record.history) {
+  options.is_app = session.has("app");
+  if (options.is_app && session.has("lexicon")) {
+    return usage_error("pass either --app or --lexicon; both may be repeated");
+  }
+  if (options.record.history || options.is_app) {
     VARVE_ASSIGN(options.record.accounts, account_options(session));
   }
   VARVE_ASSIGN(options.asked, asked_settings(session, options.record));
@@ -147,6 +153,10 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   VARVE_ASSIGN(const Format* const format, archive_format(session));
   VARVE_ASSIGN(const Target target, target_of(session, *format, options.archive));
   options.database.source.open = open_options(target);
+  if (options.is_app) {
+    options.database.source.open.options["lexicon"] = fmt::to_string(
+        fmt::join(session.arguments().values("app"), {&model::k_value_separator, 1}));
+  }
   VARVE_ASSIGN(options.database.source.scan, scan_request(session, target, Face::log));
   return options;
 }
@@ -220,6 +230,10 @@ std::vector<Option> options_of_feed() {
   std::vector<Option> options{
       {"output", "DATABASE", "a SQLite file, or a PostgreSQL address such as postgresql:///app",
        'o'},
+      {"app", "DIR",
+       "an application's lexicons: a table of validated records for each of its own types, with "
+       "their history and authors",
+       0, true},
       {"table", "TABLE", "a table such as posts, or its NSID (default: all tables of --lexicon)", 0,
        true},
       {"columns", "A,B...", "the tables' columns; * stands for the default ones"},

@@ -386,7 +386,7 @@ Result<std::vector<serve::ReadAccount>> GapKeeper::read_accounts(
   std::vector<serve::ReadAccount> accounts;
   accounts.reserve(states.size());
   for (const auto& [did, state] : states) {
-    accounts.push_back({did, state.rev, state.is_hidden});
+    accounts.push_back({did, state.rev, state.hiding, state.collections});
   }
   return accounts;
 }

@@ -92,9 +92,10 @@ Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,
 
 struct StoredAccountState {
   std::string rev;  // the highest that the database has read; empty if it is unknown
-  bool is_hidden = false;
+  std::string hiding;  // the status that hides it, or "inactive"; empty if none does
+  std::vector<std::string> collections;  // of its rows
 };
-// Those of `dids` that have a revision or are hidden, on the same terms.
+// Those of `dids` that have rows or a revision, or are hidden, on the same terms.
 Result<std::map<std::string, StoredAccountState>> account_states(io::FileSystem& files,
                                                                  const DatabaseOptions& options,
                                                                  std::span<const std::string> dids);

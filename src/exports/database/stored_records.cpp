@@ -65,26 +65,36 @@ Result<std::map<std::string, StoredAccountState>> account_states(
   }
   VARVE_ASSIGN(const auto database, open_as_reader(files, options));
   const SqlDialect& dialect = database->dialect();
-  const std::string revisions = own_table_name(options.prefix, k_revisions_table);
-  VARVE_ASSIGN(const auto columns, database->run(std::string(dialect.columns_of), {revisions}));
-  if (columns.empty()) {
-    return states;
-  }
-  VARVE_ASSIGN(const auto rows,
-               database->for_keys(fmt::format("select did || ' ' || rev from {} where did {}",
-                                              base::in_quotes(revisions), dialect.is_key),
-                                  dids));
-  for (const std::string& row : rows) {
-    states[row.substr(0, row.find(' '))].rev = row.substr(row.find(' ') + 1);
-  }
-  VARVE_ASSIGN(
-      const auto hidden,
-      database->for_keys(
-          fmt::format("select did from {} where hidden and did {}",
-                      base::in_quotes(own_table_name(options.prefix, "accounts")), dialect.is_key),
-          dids));
-  for (const std::string& did : hidden) {
-    states[did].is_hidden = true;
+  // Sets one member to the second word of each row, if the table exists.
+  const auto read = [&](std::string_view name, std::string_view value, std::string_view condition,
+                        std::string StoredAccountState::* member) -> Result<void> {
+    const std::string table = own_table_name(options.prefix, name);
+    VARVE_ASSIGN(const auto columns, database->run(std::string(dialect.columns_of), {table}));
+    if (columns.empty()) {
+      return {};
+    }
+    VARVE_ASSIGN(
+        const auto rows,
+        database->for_keys(fmt::format("select did || ' ' || {} from {} where {} and did {}", value,
+                                       base::in_quotes(table), condition, dialect.is_key),
+                           dids));
+    for (const std::string& row : rows) {
+      states[row.substr(0, row.find(' '))].*member = row.substr(row.find(' ') + 1);
+    }
+    return {};
+  };
+  VARVE_TRY(read(k_revisions_table, "rev", "1 = 1", &StoredAccountState::rev));
+  VARVE_TRY(read("accounts", "coalesce(status, 'inactive')", "hidden", &StoredAccountState::hiding));
+  VARVE_ASSIGN(const StoredTables tables, read_stored_tables(*database, options.prefix));
+  for (const auto& [table, collection] : tables) {
+    base::interruption_point();
+    VARVE_ASSIGN(const auto authors,
+                 database->for_keys(fmt::format("select distinct did from {} where did {}",
+                                                base::in_quotes(table), dialect.is_key),
+                                    dids));
+    for (const std::string& did : authors) {
+      states[did].collections.push_back(collection);
+    }
   }
   return states;
 }

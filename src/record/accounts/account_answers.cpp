@@ -11,9 +11,11 @@
 #include "base/cursor.hpp"
 #include "base/json_parsed.hpp"
 #include "base/reasons.hpp"
+#include "jss/payload/cbor_item.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/json_strings.hpp"
+#include "jss/payload/marker_body.hpp"
 #include "jss/payload/stream_line.hpp"
 #include "jss/read/note_json.hpp"
 
@@ -22,6 +24,7 @@ namespace varve::serve {
 namespace {
 
 constexpr std::size_t k_max_revision_chars = 15;  // all that a Revision holds
+constexpr std::size_t k_max_status_chars = 32;
 constexpr std::size_t k_max_cursor_bytes = 4096;
 constexpr std::size_t k_max_page_records = 10'000;  // a hundred times what is requested
 constexpr std::size_t k_max_described_collections = 10'000;
@@ -31,6 +34,14 @@ constexpr unsigned k_max_empty_pages = 100;
 using PageValue = simdjson::ondemand::value;
 
 std::unexpected<Error> malformed_page() { return wrong_answer("the list of records is malformed"); }
+
+std::unexpected<Error> foreign_document() {
+  return wrong_answer("the answer is not the account's DID document");
+}
+
+bool is_revision(std::string_view text) {
+  return !text.empty() && text.size() <= k_max_revision_chars && is_visible_ascii(text);
+}
 
 bool read_page_text(PageValue value, std::string_view& out) {
   return value.get_string().get(out) == simdjson::SUCCESS;
@@ -109,11 +120,29 @@ std::string error_name_of(const RemoteAnswer& answer) {
   return json ? (*json)["error"].text() : std::string();
 }
 
+bool is_plain_not_found(const RemoteAnswer& answer) {
+  const std::size_t first = answer.body.find_first_not_of(" \t\r\n");
+  return answer.status == 404 && (first == std::string::npos || answer.body[first] != '<');
+}
+
+bool is_absent_record(const RemoteAnswer& answer) {
+  return error_name_of(answer) == "RecordNotFound" || is_plain_not_found(answer);
+}
+
+Result<void> check_did_document(std::string_view body, std::string_view did) {
+  jss::NoteJson reader;
+  const auto json = reader.parse(body);
+  if (!json || (*json)["id"].text() != did) {
+    return foreign_document();
+  }
+  return {};
+}
+
 Result<RemoteAddress> parse_did_document(std::string_view body, std::string_view did) {
   jss::NoteJson reader;
   const auto json = reader.parse(body);
   if (!json || (*json)["id"].text() != did) {
-    return wrong_answer("the answer is not the account's DID document");
+    return foreign_document();
   }
   for (const jss::NoteValue& service : (*json)["service"].items()) {
     const std::string id = service["id"].text();
@@ -131,11 +160,32 @@ Result<RemoteAddress> parse_did_document(std::string_view body, std::string_view
   return wrong_answer("the DID document names no server");
 }
 
+Result<RepoStatus> parse_repo_status(std::string_view body, std::string_view did) {
+  jss::NoteJson reader;
+  const auto json = reader.parse(body);
+  const auto active = json ? (*json)["active"].as<bool>() : std::nullopt;
+  if (!json || !active || (*json)["did"].text() != did) {
+    return wrong_answer("the answer is not the account's status");
+  }
+  RepoStatus found;
+  if (std::string rev = (*json)["rev"].text(); is_revision(rev)) {
+    found.rev = std::move(rev);
+  }
+  const std::string status = (*json)["status"].text();
+  const jss::MarkerBody event{active, status, {}, {}};
+  if (event.is_hidden() || event.is_deleted()) {
+    const bool is_word = !status.empty() && status.size() <= k_max_status_chars &&
+                         status.find_first_not_of("abcdefghijklmnopqrstuvwxyz-") == status.npos;
+    found.hiding = is_word ? status : "inactive";
+  }
+  return found;
+}
+
 Result<std::string> parse_latest_commit(std::string_view body) {
   jss::NoteJson reader;
   const auto json = reader.parse(body);
   std::string rev = json ? (*json)["rev"].text() : std::string();
-  if (rev.empty() || rev.size() > k_max_revision_chars || !is_visible_ascii(rev)) {
+  if (!is_revision(rev)) {
     return wrong_answer("the server states no valid revision");
   }
   return rev;
@@ -232,6 +282,28 @@ Result<base::ByteSpan> find_record_block(std::string_view body, std::string_view
     }
   }
   return wrong_answer("the server does not supply a record that matches its listed CID");
+}
+
+bool shows_no_record(std::string_view body) {
+  constexpr std::size_t k_cid_bytes = 36;  // of every block in a repository
+  base::ByteCursor file(base::as_bytes(body));
+  bool has_commit = false;
+  for (bool is_header = true; file.remaining() != 0; is_header = false) {
+    const auto section = file.bytes(file.varint().value_or(UINT64_MAX));
+    if (!section || (!is_header && section->size() <= k_cid_bytes)) {
+      return false;
+    }
+    if (is_header) {
+      continue;
+    }
+    const jss::CborItem block(section->subspan(k_cid_bytes));
+    const bool is_commit = block.member("did") && block.member("version");
+    if (block.member("$type") || !(is_commit || block.member("e"))) {
+      return false;
+    }
+    has_commit = has_commit || is_commit;
+  }
+  return has_commit;
 }
 
 std::string PageCursor::parameter() const {

@@ -19,8 +19,20 @@ std::unexpected<Error> wrong_answer(std::string message);
 // The name of the error in a refusal, such as "RepoNotFound"; empty if it has none.
 std::string error_name_of(const RemoteAnswer& answer);
 
+// Whether the answer is a 404 of the server's program, and not a web server's page.
+bool is_plain_not_found(const RemoteAnswer& answer);
+// Whether it refuses getRecord because there is no such record.
+bool is_absent_record(const RemoteAnswer& answer);
+
+Result<void> check_did_document(std::string_view body, std::string_view did);
 // The account's server, from its DID document.
 Result<RemoteAddress> parse_did_document(std::string_view body, std::string_view did);
+struct RepoStatus {
+  std::string hiding;  // the status for which its records must not be shown; empty if they may
+  std::string rev;     // empty if it states no valid one
+};
+// From getRepoStatus.
+Result<RepoStatus> parse_repo_status(std::string_view body, std::string_view did);
 // The revision, from getLatestCommit.
 Result<std::string> parse_latest_commit(std::string_view body);
 // The collections, from describeRepo.
@@ -48,6 +60,8 @@ Result<RecordPage> parse_record_page(std::string_view body, std::string_view did
 
 // The record with this CID, from the CAR file of sync.getRecord. The result points into `body`.
 Result<base::ByteSpan> find_record_block(std::string_view body, std::string_view cid);
+// Whether such a file is complete, and has only the commit and nodes of its tree.
+bool shows_no_record(std::string_view body);
 
 // Follows the cursors of one list, and notices if they lead nowhere.
 class PageCursor {

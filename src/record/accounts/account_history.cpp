@@ -15,27 +15,14 @@ namespace varve::serve {
 
 namespace {
 
-// An account's pause is multiplied by four after each failure.
-constexpr unsigned k_max_pause_quadruplings = 10;
-constexpr std::int64_t k_max_account_pause_us = in_us(std::chrono::hours(24));
 // Surveys, merges and saves cost as much for few accounts as for many, so each rests this many
 // times as long as it took.
 constexpr std::int64_t k_rest_factor = 3;
 constexpr std::int64_t k_max_rest_us = in_us(std::chrono::minutes(10));
 constexpr std::int64_t k_progress_interval_us = in_us(std::chrono::seconds(10));
-constexpr unsigned k_max_reported_accounts = 10;
-constexpr std::size_t k_max_reason_bytes = 400;
 constexpr std::size_t k_max_filtered_survey = 1000;  // more accounts would rule out no block
 // Of all listings. One may take half, which is also the limit of its answers.
 constexpr std::uint64_t k_max_listing_scratch_bytes = std::uint64_t{16} << 30;
-
-// It may quote a stranger, and ends up in a JSON file and on terminals.
-std::string reason_text(const Error& error) {
-  std::string text = (error.path.empty() ? "" : error.path + ": ") + error.message;
-  text.resize(std::min(text.size(), k_max_reason_bytes));
-  std::ranges::replace_if(text, [](char c) { return c < ' ' || c > '~'; }, '?');
-  return text;
-}
 
 Result<void> survey_reader(
     RepairOrders& reader,
@@ -48,7 +35,7 @@ Result<void> survey_reader(
   }
   VARVE_ASSIGN(const auto known, reader.read_accounts(dids, stop));
   for (const ReadAccount& account : known) {
-    listings.at(account.did)->add_read(account.rev, account.is_hidden);
+    listings.at(account.did)->add_read(account);
   }
   return {};
 }
@@ -106,9 +93,18 @@ Result<void> AccountHistory::load() {
     }));
     is_unsaved_ = true;
   }
+  // An earlier release did not note whom it had asked. Each account is asked at its next write.
+  missing_.watched_seq =
+      std::min(missing_.watched_seq.value_or(UINT64_MAX), counters_.last_seq.load());
+  has_unwatched_rows_ = *missing_.watched_seq < counters_.last_seq;
+  for (const std::string& did : missing_.known) {
+    if (!missing_.accounts.contains(did)) {
+      resolved_.add(did);
+    }
+  }
   VARVE_TRY(follow_filter());
-  if (!missing_.accounts.empty()) {
-    options_.notify("continuing the history of " + counted_accounts(missing_.accounts.size()));
+  if (const std::size_t awaited = missing_.count_awaited(); awaited != 0) {
+    options_.notify("continuing the history of " + counted_accounts(awaited));
     progress_.is_announced = true;
     next_report_us_ = world_.steady_us() + k_progress_interval_us;
   }
@@ -124,10 +120,34 @@ Result<void> AccountHistory::follow_filter() {
       unwanted.push_back(did);
     }
   }
+  std::erase_if(missing_.known,
+                [this](const std::string& did) { return !wanted_.accounts.includes(did); });
   for (const std::string& did : unwanted) {
     remove_account(did);
   }
   return save();
+}
+
+void AccountHistory::add_accounts(const AccountSet& accounts, const NameSet& collections,
+                                  bool is_for_gap) {
+  SharedSetChange widened([&](NameSet& names) { names.add(collections); });
+  for (const std::string& did : accounts) {
+    MissingAccount& account = missing_.accounts[did];
+    end_attempt(account);
+    account.collections = widened.of(account.collections);
+    account.keeps_gap_open |= is_for_gap;
+    account.is_forgotten = false;
+    account.failures = 0;
+    account.due_us = 0;
+  }
+  if (wanted_.collections.without(collections).empty()) {
+    missing_.known.insert(accounts.begin(), accounts.end());
+  } else {
+    // The others may have records of an added collection, although the relay omits them.
+    std::erase_if(missing_.known, [&](const std::string& did) { return !accounts.contains(did); });
+  }
+  is_unsaved_ = true;
+  next_due_us_ = 0;
 }
 
 Result<void> AccountHistory::add(const AccountSet& accounts, const NameSet& collections,
@@ -140,20 +160,11 @@ Result<void> AccountHistory::add(const AccountSet& accounts, const NameSet& coll
       }
     }
   }
-  SharedSetChange widened([&](NameSet& names) { names.add(collections); });
-  for (const std::string& did : accounts) {
-    MissingAccount& account = missing_.accounts[did];
-    end_attempt(account);
-    account.collections = widened.of(account.collections);
-    account.keeps_gap_open |= order != nullptr;
-    account.failures = 0;
-    account.due_us = 0;
-  }
+  add_accounts(accounts, collections, order != nullptr);
   options_.notify(fmt::format("asking the servers of {} for the history of {}",
                               counted_accounts(accounts.size()),
                               names_text(collections, "collections")));
-  progress_.is_announced = is_unsaved_ = true;
-  next_due_us_ = 0;
+  progress_.is_announced = true;
   next_report_us_ = world_.steady_us() + k_progress_interval_us;
   return follow_filter();
 }
@@ -273,8 +284,9 @@ void AccountHistory::begin_survey() {
       continue;
     }
     account.has_news = false;
-    account.listing = std::make_shared<AccountListing>(*options_.accounts, archive_, spool_, did,
-                                                       account.collections, counters_.last_seq);
+    account.listing = std::make_shared<AccountListing>(
+        AccountListing::Parts{*options_.accounts, archive_, spool_, resolved_}, did,
+        account.collections, counters_.last_seq);
     ++attempts_;
     survey->listings.emplace(account.listing->did, account.listing);
   }
@@ -342,48 +354,19 @@ Result<void> AccountHistory::continue_survey() {
 
 Result<void> AccountHistory::collect_listings() {
   VARVE_ASSIGN(const auto ended, hosts_.poll());
+  std::vector<std::shared_ptr<AccountListing>> failed;
   for (const auto& inquiry : ended) {
     auto listing = std::static_pointer_cast<AccountListing>(inquiry);
     if (listing->is_dropped) {
       continue;
     }
-    if (listing->outcome) {
+    if (listing->outcome || listing->has_partial_result()) {
       complete_.push_back(std::move(listing));
     } else {
-      note_failure(*listing);
+      failed.push_back(std::move(listing));
     }
   }
-  return {};
-}
-
-void AccountHistory::note_failure(const AccountListing& listing) {
-  const Error& error = listing.outcome.error();
-  MissingAccount& account = missing_.accounts.at(listing.did);
-  end_attempt(account);
-  const bool was_settled = account.failures >= k_attempts_until_settled;
-  account.reason = reason_text(error);
-  account.is_inactive = error.reason == k_inactive_account_reason;
-  std::int64_t pause_us = first_pause_us_
-                          << (2 * std::min(account.failures++, k_max_pause_quadruplings));
-  if (account.has_news) {
-    pause_us = first_pause_us_;
-  } else if (account.is_inactive || error.code == ErrorCode::unsupported) {
-    // Only an event of the account is likely to change that, unless a gap hides the event.
-    account.failures = std::max(account.failures, k_attempts_until_settled);
-    pause_us = k_max_account_pause_us;
-  }
-  const RecordedAccount& recorded = listing.recorded();
-  if (account.is_inactive && (recorded.is_hidden || (!recorded.has_records && !compares_reader_))) {
-    account.keeps_gap_open = false;  // no reader shows a record of it
-  }
-  account.due_us = world_.steady_us() + std::min(pause_us, k_max_account_pause_us);
-  next_due_us_ = std::min(next_due_us_, account.due_us);
-  is_unsaved_ = true;
-  if (!was_settled && account.failures >= k_attempts_until_settled && !account.is_inactive &&
-      ++reported_failures_ <= k_max_reported_accounts) {
-    options_.notify(
-        fmt::format("warning: the history of {} is missing: {}", listing.did, account.reason));
-  }
+  return conclude(failed);
 }
 
 std::int64_t AccountHistory::rest_after(std::int64_t began_us) const {
@@ -392,11 +375,14 @@ std::int64_t AccountHistory::rest_after(std::int64_t began_us) const {
 }
 
 Result<void> AccountHistory::save() {
-  if (missing_.accounts.empty()) {
+  if (missing_.count_awaited() == 0) {
     missing_.unread.clear();
   }
   if (is_unsaved_) {
     const std::int64_t began_us = world_.steady_us();
+    if (follows_writers() && writers_.empty() && !has_unwatched_rows_) {
+      missing_.watched_seq = counters_.last_seq;
+    }
     const std::uint64_t seq = std::min(position_.note().history_seq, counters_.last_seq.load());
     VARVE_TRY(archive_.write_file(jss::k_accounts_note_name, missing_.text(seq)));
     is_unsaved_ = false;

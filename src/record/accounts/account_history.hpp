@@ -10,7 +10,9 @@
 //    A listing that would delete a record goes back to step 3 first, for a confirmation.
 // 5. Once the rows are durable, the accounts are no longer missing.
 //
-// A failed attempt changes nothing, and begins again at step 2 after a growing pause.
+// A failed attempt begins again at step 2 after a growing pause. It deletes nothing, but the records
+// that it has listed are merged, and the status that it has learned is appended (account_status.hpp).
+// An account that writes, and has never been asked, joins at step 1.
 #pragma once
 
 #include <deque>
@@ -57,7 +59,11 @@ class AccountHistory {
   // The reader of the orders, if it may have records that the archive lacks; otherwise null.
   Result<RepairOrders*> reader_to_compare(bool has_missed_rows) const;
 
-  // Takes each row of the stream, once it is appended.
+  // Adds the accounts that have written, and were never asked. It never waits. Call it only while
+  // no search for accounts is due.
+  Result<void> add_writers();
+
+  // Takes each row that is not from a listing, once it is appended.
   void watch(const jss::Event& row);
   // Takes the next steps, and never waits. Call it only while the stream has caught up. After an
   // error, call cancel().
@@ -65,7 +71,7 @@ class AccountHistory {
   // Drops all running attempts.
   void cancel();
   // False once each missing account is inactive, or has failed a few times in this run.
-  bool is_pending() const { return unsettled_ != 0; }
+  bool is_pending() const { return unsettled_ != 0 || has_writers(); }
   bool is_appending() const { return is_appending_; }
 
  private:
@@ -86,17 +92,32 @@ class AccountHistory {
     BackgroundStep step;
   };
 
+  struct WriterScan {
+    AccountSet found;
+    BackgroundStep step;
+  };
+
+  void add_accounts(const AccountSet& accounts, const NameSet& collections, bool is_for_gap);
   Result<std::set<std::uint64_t>> keys_of(const RepairOrder& order) const;
   void begin_survey();
   Result<void> continue_survey();
   Result<void> collect_listings();
-  void note_failure(const AccountListing& listing);
   void end_attempt(MissingAccount& account);
   void remove_account(const std::string& did);
   std::int64_t rest_after(std::int64_t began_us) const;
   Result<void> save();
   void count();
   void report();
+
+  // account_history_outcome.cpp
+  Result<void> conclude(const std::vector<std::shared_ptr<AccountListing>>& listings);
+  void note_failure(const AccountListing& listing);
+
+  // account_history_writers.cpp
+  bool follows_writers() const;
+  bool has_writers() const;
+  void watch_writer(std::string_view did);
+  Result<bool> scan_for_writers();
 
   // account_history_merge.cpp
   Result<void> begin_merge();
@@ -123,12 +144,18 @@ class AccountHistory {
   Result<void> watched_;
   bool is_appending_ = false;
 
+  AccountSet writers_;  // they are not known yet
+  bool has_unwatched_rows_ = false;  // of earlier runs
+  bool has_too_many_writers_ = false;
+  std::unique_ptr<WriterScan> writer_scan_;
+
   // Steady times.
   std::int64_t next_due_us_ = 0;  // no account is due earlier
   std::int64_t next_survey_us_ = 0;
   std::int64_t next_merge_us_ = 0;
   std::int64_t next_save_us_ = 0;
   std::int64_t next_report_us_ = 0;
+  std::int64_t next_watch_note_us_ = 0;
 
   struct Progress {
     bool is_announced = false;
@@ -140,12 +167,15 @@ class AccountHistory {
   unsigned reported_failures_ = 0;
 
   BlockSpool spool_;
-  std::deque<std::shared_ptr<AccountListing>> complete_;
+  ResolvedDids resolved_;
+  std::deque<std::shared_ptr<AccountListing>> complete_;  // or with a partial result
   std::unique_ptr<Survey> survey_;
   std::unique_ptr<Merge> merge_;
   HostQueue hosts_;  // last, so that its tasks end first
 };
 
+// The error in printable ASCII, and of bounded length.
+std::string reason_text(const Error& error);
 // "1 account", "2 accounts"
 std::string counted_accounts(std::uint64_t count);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// How complete listings become rows, without undoing anything that the stream has recorded.
+// How listings become rows, without undoing anything that the stream has recorded.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -20,6 +20,9 @@ constexpr unsigned k_blocks_between_chunks = 4;  // of the stream, which waits m
 }  // namespace
 
 void AccountHistory::watch(const jss::Event& row) {
+  if (jss::is_commit(row.kind) && wanted_.collections.includes(row.collection)) {
+    watch_writer(row.did);
+  }
   const auto found = missing_.accounts.find(row.did);
   if (found == missing_.accounts.end()) {
     return;
@@ -28,6 +31,7 @@ void AccountHistory::watch(const jss::Event& row) {
   if (!jss::is_commit(row.kind) || account.is_inactive) {
     // It may have returned, or moved.
     account.has_news = true;
+    is_unsaved_ |= std::exchange(account.is_forgotten, false);
     account.due_us = next_due_us_ = 0;
     if (account.failures >= k_attempts_until_settled) {
       account.failures = 0;
@@ -37,6 +41,8 @@ void AccountHistory::watch(const jss::Event& row) {
   if (!account.listing || !watched_) {
     return;
   }
+  account.listing->has_later_event = true;
+  account.listing->has_later_status |= is_kind(row.kind, jss::Kind::account);
   if (jss::is_commit(row.kind)) {
     watched_ = touched_->raise(path_hash(row), {row.seq, 0});
   } else if (jss::ends_account(row.kind, row.payload)) {
@@ -59,7 +65,8 @@ Result<void> AccountHistory::Merge::compare(std::int64_t cut_us, const Backgroun
     // A deleted account was not asked, and the archive may have lost its return.
     const RecordedAccount& recorded = listing->recorded();
     resync.witnessed_at = recorded.is_deleted ? recorded.status_us : cut_us;
-    VARVE_TRY(add(resync));
+    // Without it, the comparison takes no absence for a deletion.
+    VARVE_TRY(listing->outcome ? add(resync) : Result<void>());
     for (const SpooledBlock& block : listing->blocks()) {
       VARVE_ASSIGN(const auto rows, reader.read(block));
       VARVE_TRY(each_row_until(stop, add)(rows));
@@ -78,7 +85,7 @@ Result<void> AccountHistory::begin_merge() {
   HistoryScope scope;
   for (; !complete_.empty() && listings.size() < k_max_merged_accounts; complete_.pop_front()) {
     if (const auto& listing = complete_.front(); !listing->is_dropped) {
-      VARVE_ENSURE(listing->outcome && !listing->has_doubts());
+      VARVE_ENSURE(!listing->has_doubts());
       scope.accounts.names.insert(listing->did);
       scope.collections.add(*listing->collections);
       listings.emplace(listing->did, listing);
@@ -154,6 +161,7 @@ Result<void> AccountHistory::continue_merge() {
 
 Result<void> AccountHistory::finish_merge() {
   const std::unique_ptr<Merge> merge = std::move(merge_);
+  std::vector<std::shared_ptr<AccountListing>> ended;
   Listings done;
   for (const auto& [did, listing] : merge->listings) {
     if (listing->is_dropped) {
@@ -163,6 +171,10 @@ Result<void> AccountHistory::finish_merge() {
       hosts_.add(listing);
       continue;
     }
+    ended.push_back(listing);
+    if (!listing->outcome) {
+      continue;
+    }
     if (const std::uint64_t overlong = listing->overlong_records(); overlong != 0) {
       counters_.overlong_records += overlong;
       options_.notify(fmt::format(
@@ -170,8 +182,8 @@ Result<void> AccountHistory::finish_merge() {
           overlong, did));
     }
     done.emplace(did, listing);
-    remove_account(listing->did);
   }
+  VARVE_TRY(conclude(ended));
   progress_.accounts += done.size();
   counters_.listed_accounts += done.size();
   next_merge_us_ = rest_after(merge->began_us);

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/ensure.hpp"
+#include "base/reasons.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/marker_body.hpp"
 
@@ -25,9 +26,25 @@ constexpr std::size_t k_max_row_key_bytes = 255;
 // How far the clock of an account's server may be ahead.
 constexpr std::int64_t k_max_revision_lead_us = in_us(std::chrono::minutes(10));
 
-constexpr std::array k_inactive_errors{std::pair("RepoDeactivated", "deactivated"),
-                                       std::pair("RepoSuspended", "suspended"),
-                                       std::pair("RepoTakendown", "taken down")};
+constexpr const char* k_listing_size_reason = "listing-size";
+
+// The status that a refusal states; empty if it states none.
+std::string refused_status(const RemoteAnswer& answer) {
+  constexpr std::array k_errors{
+      std::pair("RepoDeactivated", "deactivated"), std::pair("RepoSuspended", "suspended"),
+      std::pair("RepoTakendown", "takendown"), std::pair("RepoNotFound", k_gone_status)};
+  const std::string name = error_name_of(answer);
+  for (const auto& [error, status] : k_errors) {
+    if (name == error) {
+      return status;
+    }
+  }
+  return {};
+}
+
+bool has_wildcard(const NameSet& names) {
+  return names.is_all || std::ranges::any_of(names.names, jss::is_collection_wildcard);
+}
 
 // The first TID of that time. Unlike a time, it also bounds the revisions that are no TIDs.
 Revision revision_at(std::int64_t time_us) {
@@ -42,59 +59,35 @@ Revision revision_at(std::int64_t time_us) {
   return revision_of(text);
 }
 
-std::unexpected<Error> unresolvable(const char* message) {
-  return fail(ErrorCode::unsupported, "did", message);
-}
-
-Result<RemoteAddress> host_of_web_did(std::string authority) {
-  const bool has_path = authority.contains(':');
-  std::ranges::transform(authority, authority.begin(), ascii_lower);
-  constexpr std::string_view k_escaped_colon = "%3a";
-  if (const std::size_t port = authority.find(k_escaped_colon); port != authority.npos) {
-    authority.replace(port, k_escaped_colon.size(), ":");
-  }
-  if (has_path || !is_host_pattern(authority)) {
-    return unresolvable("a did:web must name only a host");
-  }
-  // The protocol's exception for development. That host must still be trusted.
-  const bool is_local = is_this_machine(authority.substr(0, authority.find(':')));
-  return RemoteAddress::parse((is_local ? "http://" : "https://") + authority);
-}
-
 }  // namespace
+
+void AccountListing::add_collection(std::string_view name) {
+  recorded_.has_records = true;
+  if (!recorded_.collections.contains(name) && collections->includes(name)) {
+    recorded_.collections.emplace(name);
+  }
+}
 
 void AccountListing::add_recorded(const jss::Event& row) {
   if (jss::is_commit(row.kind) || is_sync(row.kind)) {
     recorded_.rev = std::max(recorded_.rev, revision_of(row.rev));
   }
   if (jss::is_materialization(row.kind)) {
-    recorded_.has_records = true;
     recorded_.is_deleted = false;  // a gap may hide its return
-    if (!collections->names.contains(row.collection) && collections->includes(row.collection)) {
-      recorded_.collections.emplace(row.collection);
-    }
+    add_collection(row.collection);
   } else if (is_kind(row.kind, jss::Kind::account)) {
-    const jss::MarkerBody status = jss::MarkerBody::read(row.payload);
-    recorded_.is_deleted = status.is_deleted();
-    recorded_.is_hidden = status.is_hidden();
+    recorded_.is_deleted = jss::MarkerBody::read(row.payload).is_deleted();
     recorded_.status_us = clamped_time(row.display_time());
+    recorded_.statuses.add_recorded(row.payload);
   }
 }
 
-Result<Inquiry::Question> AccountListing::resolution() const {
-  constexpr std::string_view k_web = "did:web:";
-  if (did.starts_with(k_web)) {
-    VARVE_ASSIGN(RemoteAddress host, host_of_web_did(did.substr(k_web.size())));
-    return Question{std::move(host), "/.well-known/did.json"};
+void AccountListing::add_read(const ReadAccount& read) {
+  recorded_.rev = std::max(recorded_.rev, revision_of(read.rev));
+  recorded_.statuses.read = read.hiding;
+  for (const std::string& name : read.collections) {
+    add_collection(name);
   }
-  if (!did.starts_with("did:plc:") || did.contains('%')) {
-    return unresolvable("only a did:plc or a did:web can be resolved");
-  }
-  if (options_.plc.empty()) {
-    return unresolvable("no directory is known; pass --plc");
-  }
-  VARVE_ASSIGN(RemoteAddress directory, RemoteAddress::parse(options_.plc));
-  return Question{std::move(directory), '/' + did, true};
 }
 
 Result<Inquiry::Question> AccountListing::question() const {
@@ -106,6 +99,8 @@ Result<Inquiry::Question> AccountListing::question() const {
     return "&collection=" + encode_in_query(collection) + "&rkey=" + encode_in_query(rkey);
   };
   switch (step_) {
+    case Step::read_status:
+      return call("sync.getRepoStatus?did");
     case Step::read_revision:
       return call("sync.getLatestCommit?did");
     case Step::describe:
@@ -118,11 +113,14 @@ Result<Inquiry::Question> AccountListing::question() const {
       return call("sync.getRecord?did", path(unlisted_.back(), mismatched_.back().rkey));
     case Step::confirm_absence:
       return call("repo.getRecord?repo", path(doubts_.begin()->first, doubts_.begin()->second));
+    case Step::prove_absence:
+      return call("sync.getRecord?did", path(doubts_.begin()->first, doubts_.begin()->second));
     case Step::resolve:
+    case Step::confirm_status:
     case Step::resolve_again:
       break;
   }
-  return resolution();
+  return resolution_.question();
 }
 
 bool AccountListing::ask_for_less() {
@@ -133,54 +131,129 @@ bool AccountListing::ask_for_less() {
   return true;
 }
 
+bool AccountListing::skip_question(const Error& error) {
+  switch (step_) {
+    case Step::read_status:
+      step_ = Step::read_revision;
+      return true;
+    case Step::describe:
+      return !has_wildcard(*collections) &&
+             take_collections({collections->names.begin(), collections->names.end()});
+    case Step::list:
+    case Step::fetch_block:
+      return skip_fault(error);
+    case Step::confirm_absence:
+      step_ = Step::prove_absence;
+      was_record_served_ = false;
+      return true;
+    default:
+      return false;
+  }
+}
+
+bool AccountListing::has_partial_result() const {
+  const std::string& reason = outcome.error().reason;
+  return !blocks_.empty() && reason != k_listing_size_reason && reason != k_listing_time_reason &&
+         reason != k_scratch_space_reason;
+}
+
 Result<bool> AccountListing::take(const RemoteAnswer& answer) {
   answer_bytes_ += answer.body.size();
   if (++answers_ > k_max_listing_answers || answer_bytes_ > k_max_listing_bytes) {
-    return fail(ErrorCode::unsupported, "listing-size",
+    return fail(ErrorCode::unsupported, k_listing_size_reason,
                 fmt::format("the listing exceeds {} pages or {}", k_max_listing_answers,
                             size_in_words(k_max_listing_bytes)));
   }
-  if (step_ != Step::read_revision && step_ != Step::confirm_absence) {
-    VARVE_TRY(check_status(answer));
-  }
   switch (step_) {
-    case Step::resolve: {
-      VARVE_ASSIGN(server_, parse_did_document(answer.body, did));
-      step_ = Step::read_revision;
-      return true;
-    }
+    case Step::read_status:
+      return take_status(answer);
     case Step::read_revision:
-      return take_revision(answer);
-    case Step::describe: {
-      VARVE_ASSIGN(auto described, parse_repo_description(answer.body));
-      return take_collections(std::move(described));
-    }
+      return take_latest_commit(answer);
+    case Step::describe:
+      return take_description(answer);
     case Step::list:
-      return take_page(answer.body);
     case Step::fetch_block:
-      return take_block(answer.body);
+      return take_records(answer);
     case Step::confirm_absence:
+    case Step::prove_absence:
       return take_absence(answer);
+    case Step::resolve:
+    case Step::confirm_status:
     case Step::resolve_again:
       break;
   }
-  return take_second_resolution(answer.body);
+  return take_resolution(answer);
 }
 
-Result<bool> AccountListing::take_revision(const RemoteAnswer& answer) {
-  const std::string refusal = error_name_of(answer);
-  for (const auto& [name, words] : k_inactive_errors) {
-    if (refusal == name) {
-      inactivity_ = words;
-      step_ = Step::resolve_again;  // a server says the same of an account that has left it
-      return true;
-    }
+Result<bool> AccountListing::take_resolution(const RemoteAnswer& answer) {
+  VARVE_ASSIGN(const auto found, resolution_.take(answer));
+  if (found == DidResolution::Outcome::asks_again) {
+    return true;
   }
-  if (refusal == "RepoNotFound") {
-    return wrong_answer("the server does not have the account, which may have been deleted");
+  if (found == DidResolution::Outcome::absent) {
+    blocks_.clear();
+    status_ = {k_gone_status, "", resolution_.uses_directory()};
+    return status_->error();
+  }
+  VARVE_ASSIGN(RemoteAddress current, parse_did_document(answer.body, did));
+  if (step_ == Step::resolve) {
+    server_ = std::move(current);
+    step_ = Step::read_status;
+    return true;
+  }
+  if (current.origin != server_.origin) {
+    blocks_.clear();
+    status_.reset();
+    return wrong_answer("the account has moved to another server meanwhile");
+  }
+  if (step_ == Step::resolve_again) {
+    return false;
+  }
+  status_ = unconfirmed_status_;
+  if (!status_->hiding.empty()) {
+    return status_->error();
+  }
+  return choose_collections();
+}
+
+// A server also calls an account inactive or unknown that has moved to another one.
+bool AccountListing::doubt_status(std::string hiding, bool is_certain) {
+  unconfirmed_status_ = {hiding == "deleted" ? k_gone_status : std::move(hiding), server_.origin,
+                         is_certain};
+  step_ = Step::confirm_status;
+  return true;
+}
+
+// Not every server has this method, or states the revision in it.
+Result<bool> AccountListing::take_status(const RemoteAnswer& answer) {
+  RepoStatus stated{refused_status(answer), {}};
+  if (answer.status == 200) {
+    stated = parse_repo_status(answer.body, did).value_or(RepoStatus());
+  }
+  if (!stated.hiding.empty()) {
+    return doubt_status(std::move(stated.hiding), true);
+  }
+  if (stated.rev.empty()) {
+    step_ = Step::read_revision;
+    return true;
+  }
+  return take_revision(std::move(stated.rev));
+}
+
+Result<bool> AccountListing::take_latest_commit(const RemoteAnswer& answer) {
+  if (std::string hiding = refused_status(answer); !hiding.empty()) {
+    return doubt_status(std::move(hiding), true);
+  }
+  if (error_name_of(answer) == "NotFound" || is_plain_not_found(answer)) {
+    return doubt_status(k_gone_status, answer.status != 404);
   }
   VARVE_TRY(check_status(answer));
-  VARVE_ASSIGN(rev_, parse_latest_commit(answer.body));
+  VARVE_ASSIGN(std::string rev, parse_latest_commit(answer.body));
+  return take_revision(std::move(rev));
+}
+
+Result<bool> AccountListing::take_revision(std::string rev) {
+  rev_ = std::move(rev);
   if (revision_of(rev_) < recorded_.rev) {
     return wrong_answer(fmt::format("the server is stale: it has revision {}, and the archive {}",
                                     rev_, revision_text(recorded_.rev)));
@@ -190,16 +263,37 @@ Result<bool> AccountListing::take_revision(const RemoteAnswer& answer) {
     return wrong_answer(fmt::format(
         "the server's revision {} is in the future, unless this machine's clock is behind", rev_));
   }
-  if (collections->is_all || std::ranges::any_of(collections->names, jss::is_collection_wildcard)) {
+  const ReportedStatus active{"", server_.origin};
+  if (recorded_.statuses.are_changed_by(active)) {
+    return doubt_status("", true);
+  }
+  status_ = active;
+  return choose_collections();
+}
+
+// The description of a single collection would cost as much as its empty page.
+bool AccountListing::choose_collections() {
+  if (has_wildcard(*collections) || collections->names.size() > 1) {
     step_ = Step::describe;
     return true;
   }
-  return take_collections({});
+  return take_collections({collections->names.begin(), collections->names.end()});
 }
 
-Result<bool> AccountListing::take_collections(std::vector<std::string> described) {
+Result<bool> AccountListing::take_description(const RemoteAnswer& answer) {
+  const auto described = answer.status == 200 ? parse_repo_description(answer.body)
+                                              : std::unexpected(check_status(answer).error());
+  if (described) {
+    return take_collections(*described);
+  }
+  if (skip_question(described.error())) {
+    return true;
+  }
+  return std::unexpected(described.error());
+}
+
+bool AccountListing::take_collections(const std::vector<std::string>& described) {
   std::set<std::string, std::less<>> names = recorded_.collections;
-  names.insert(collections->names.begin(), collections->names.end());
   names.insert(described.begin(), described.end());
   std::erase_if(names, [this](const std::string& name) {
     return !jss::is_nsid(name) || !collections->includes(name);
@@ -207,6 +301,39 @@ Result<bool> AccountListing::take_collections(std::vector<std::string> described
   unlisted_.assign(names.rbegin(), names.rend());
   step_ = Step::list;
   return !unlisted_.empty();
+}
+
+Result<bool> AccountListing::take_records(const RemoteAnswer& answer) {
+  // A server may refuse a whole page for one of its records.
+  if (answer.status == 400 && ask_for_less()) {
+    return true;
+  }
+  Result<bool> has_more = answer.status != 200  ? std::unexpected(check_status(answer).error())
+                          : step_ == Step::list ? take_page(answer.body)
+                                                : take_block(answer.body);
+  const bool is_servers_fault =
+      !has_more && (answer.status != 200 || has_more.error().reason == reasons::k_remote_answer);
+  if (is_servers_fault) {
+    has_more = skip_fault(std::move(has_more).error());
+  }
+  if (has_more && !*has_more && first_fault_) {
+    return std::unexpected(*first_fault_);
+  }
+  return has_more;
+}
+
+// Gives up the record that was being fetched, or else the rest of the collection.
+bool AccountListing::skip_fault(Error error) {
+  if (!first_fault_) {
+    first_fault_ = std::move(error);
+  }
+  if (step_ == Step::fetch_block) {
+    mismatched_.pop_back();
+  } else {
+    cursor_ = {};
+    has_more_pages_ = false;
+  }
+  return choose_next_page();
 }
 
 // A repeated record needs no care, because the comparison takes only its last copy.
@@ -269,6 +396,9 @@ Result<void> AccountListing::store(const std::vector<ListedRecord>& records) {
 }
 
 bool AccountListing::confirms_absence(const jss::Event& record) {
+  if (!outcome) {
+    return false;
+  }
   if (recorded_.is_deleted || confirmed_.contains(record.collection)) {
     return true;
   }
@@ -279,7 +409,18 @@ bool AccountListing::confirms_absence(const jss::Event& record) {
 
 Result<bool> AccountListing::take_absence(const RemoteAnswer& answer) {
   const std::string& collection = doubts_.begin()->first;
-  if (error_name_of(answer) != "RecordNotFound") {
+  // Some servers pass repo.getRecord for an absent record on to another service.
+  if (step_ == Step::confirm_absence && !is_absent_record(answer)) {
+    was_record_served_ = answer.status == 200;
+    step_ = Step::prove_absence;
+    return true;
+  }
+  // A 404 may also mean that the server lacks this method.
+  const bool is_absent =
+      step_ == Step::confirm_absence || error_name_of(answer) == "RecordNotFound" ||
+      (answer.status == 200 ? shows_no_record(answer.body)
+                            : is_plain_not_found(answer) && !was_record_served_);
+  if (!is_absent) {
     return wrong_answer(fmt::format(
         "the server omits a record of {} from its list, but does not confirm that it is gone",
         collection));
@@ -288,18 +429,6 @@ Result<bool> AccountListing::take_absence(const RemoteAnswer& answer) {
   doubts_.erase(doubts_.begin());
   step_ = doubts_.empty() ? Step::resolve_again : Step::confirm_absence;
   return true;
-}
-
-Result<bool> AccountListing::take_second_resolution(std::string_view body) {
-  VARVE_ASSIGN(const RemoteAddress current, parse_did_document(body, did));
-  if (current.origin != server_.origin) {
-    return wrong_answer("the account has moved to another server meanwhile");
-  }
-  if (inactivity_ != nullptr) {
-    return fail(ErrorCode::io, k_inactive_account_reason,
-                fmt::format("the account is {}", inactivity_), server_.origin);
-  }
-  return false;
 }
 
 }  // namespace varve::serve

@@ -8,10 +8,10 @@
 
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "record/accounts/host_queue.hpp"
+#include "record/accounts/missing_accounts.hpp"
 #include "record/background_step.hpp"
 #include "record/history/history_scope.hpp"
 #include "record/history/repair_orders.hpp"
@@ -19,8 +19,6 @@
 namespace varve::serve {
 
 inline constexpr const char* k_max_accounts_reason = "max-accounts";
-
-using AccountSet = std::set<std::string, std::less<>>;
 
 // Not thread-safe.
 class AccountSearch {

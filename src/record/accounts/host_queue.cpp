@@ -177,7 +177,7 @@ void HostQueue::enqueue(Entry entry, Place place) {
   // The limits of size would let a slow and endless server keep a gap's repair waiting for years.
   if (entry.spent_us > in_us(k_max_inquiry_time)) {
     end(std::move(entry),
-        fail(ErrorCode::unsupported, "listing-time",
+        fail(ErrorCode::unsupported, k_listing_time_reason,
              fmt::format("the listing takes more than {} hours", k_max_inquiry_time.count()),
              question->server.origin));
     return;
@@ -295,6 +295,11 @@ void HostQueue::take_reply(Host& host, Entry entry, Reply reply, bool is_service
     return;
   }
   pace(host, entry, *reply.answer, is_service);
+  if (!reply.was_taken && entry.failures + 1 == k_attempts_per_question &&
+      entry.inquiry->skip_question(reply.has_more.error())) {
+    reply.was_taken = true;
+    reply.has_more = true;
+  }
   if (!reply.was_taken) {
     retry(std::move(entry), std::move(reply.has_more).error());
   } else if (!reply.has_more) {

@@ -39,10 +39,15 @@ class Inquiry {
   virtual Result<bool> take(const RemoteAnswer& answer) = 0;
   // After an answer that was too long. Returns whether the question now asks for less.
   virtual bool ask_for_less() { return false; }
+  // After a server has failed at each attempt of a question. Returns whether another one follows.
+  virtual bool skip_question(const Error& /*error*/) { return false; }
 
   Result<void> outcome;                  // once the queue has returned it
   std::atomic<bool> is_dropped = false;  // any thread may set it, and the inquiry then fails
 };
+
+// The error of an inquiry that has taken too long.
+inline constexpr const char* k_listing_time_reason = "listing-time";
 
 // The error of any other status than 200.
 Result<void> check_status(const RemoteAnswer& answer);

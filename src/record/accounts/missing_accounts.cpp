@@ -32,7 +32,18 @@ std::optional<MissingAccounts> MissingAccounts::parse(std::string_view text,
     account.reason = one["reason"].text();
     account.is_inactive = one["inactive"].as<bool>().value_or(false);
     account.keeps_gap_open = one["gap"].as<bool>().value_or(false);
+    if (one["forgotten"].as<bool>() == true) {
+      account.is_forgotten = true;
+      account.failures = k_attempts_until_settled;
+      account.due_us = INT64_MAX;
+    }
   }
+  for (const jss::NoteValue& one : (*json)["known"].items()) {
+    if (std::string did = one.text(); jss::is_did(did)) {
+      missing.known.insert(missing.known.end(), std::move(did));
+    }
+  }
+  missing.watched_seq = (*json)["watched_seq"].number();
   for (const jss::NoteValue& one : (*json)["order"].items()) {
     missing.order.insert(one.number().value_or(0));
   }
@@ -41,6 +52,11 @@ std::optional<MissingAccounts> MissingAccounts::parse(std::string_view text,
                               one["until_us"].as<std::int64_t>().value_or(INT64_MAX)});
   }
   return missing;
+}
+
+std::size_t MissingAccounts::count_awaited() const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(accounts, [](const auto& one) { return !one.second.is_forgotten; }));
 }
 
 std::string MissingAccounts::text(std::uint64_t history_seq) const {
@@ -60,6 +76,9 @@ std::string MissingAccounts::text(std::uint64_t history_seq) const {
     if (account.keeps_gap_open) {
       one.set("gap", true);
     }
+    if (account.is_forgotten) {
+      one.set("forgotten", true);
+    }
     listed.push(std::move(one));
   }
   Json times = Json::array();
@@ -72,7 +91,11 @@ std::string MissingAccounts::text(std::uint64_t history_seq) const {
       .set("order", Json::Array(order.begin(), order.end()))
       .set("unread", std::move(times))
       .set("scopes", std::move(scopes))
-      .set("accounts", std::move(listed));
+      .set("accounts", std::move(listed))
+      .set("known", Json::Array(known.begin(), known.end()));
+  if (watched_seq) {
+    json.set("watched_seq", *watched_seq);
+  }
   return json.text() + '\n';
 }
 

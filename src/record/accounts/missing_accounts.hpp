@@ -16,13 +16,16 @@ namespace varve::serve {
 
 class AccountListing;
 
+using AccountSet = std::set<std::string, std::less<>>;
+
 // After so many failures, nobody waits for an account any longer.
 inline constexpr unsigned k_attempts_until_settled = 3;
 
 struct MissingAccount {
   std::shared_ptr<const NameSet> collections;  // most accounts share one set
   std::string reason;                          // of the last failure; empty if it has had none
-  bool is_inactive = false;
+  bool is_inactive = false;  // or gone
+  bool is_forgotten = false;  // it is gone, and has no rows; only an event or a gap has it asked
   bool keeps_gap_open = false;
 
   // The rest is not stored, so each run begins with an attempt.
@@ -36,7 +39,13 @@ struct MissingAccounts {
   std::map<std::string, MissingAccount, std::less<>> accounts;
   std::set<std::uint64_t> order;  // a hash of each span that the listings are to repair
   std::vector<TimeSpan> unread;   // as in RepairOrder
+  // The accounts that have been missing with all wanted collections. Each one that has written up
+  // to `watched_seq` is among them, unless there were too many.
+  AccountSet known;
+  std::optional<std::uint64_t> watched_seq;
 
+  // Those that are not forgotten.
+  std::size_t count_awaited() const;
   // Nullopt if the text is not understood, or relies on rows after `last_seq`, as after a restore.
   static std::optional<MissingAccounts> parse(std::string_view text, std::uint64_t last_seq);
   // `history_seq` is the last row that a history has appended.

@@ -156,6 +156,9 @@ Result<void> HistoryKeeper::append_block() {
     if (change.high == 0 && survivor.high == 0 && (end.high == 0 || !jss::is_commit(row.kind)) &&
         job.scope.includes(row) && filter_.rows().wants_kind(row.kind)) {
       rows.push_back(row);
+      if (accounts_) {
+        accounts_->watch(row);  // an account may have returned, or begun to write
+      }
       job.records += jss::is_materialization(row.kind) ? 1U : 0U;
       job.deletes += is_kind(row.kind, jss::Kind::remove) ? 1U : 0U;
     }

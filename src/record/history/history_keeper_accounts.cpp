@@ -17,8 +17,8 @@ Result<void> HistoryKeeper::load_accounts(const RemoteOptions& remote) {
   }
   VARVE_ASSIGN(const std::string text, archive_.read_file(jss::k_accounts_note_name));
   const auto missing = MissingAccounts::parse(text, counters_.last_seq);
-  if (missing && !missing->accounts.empty()) {
-    options_.notify("warning: the history of " + counted_accounts(missing->accounts.size()) +
+  if (missing && missing->count_awaited() != 0) {
+    options_.notify("warning: the history of " + counted_accounts(missing->count_awaited()) +
                     " is still missing; pass " +
                     (options_.orders != nullptr ? "--history" : "--history-from accounts") +
                     " to continue it");
@@ -77,7 +77,7 @@ Result<void> HistoryKeeper::find_accounts(const RecordHost& host) {
   if (has_due_work()) {
     return begin_search(host, choose_work());
   }
-  return {};
+  return accounts_->add_writers();
 }
 
 Flow<> HistoryKeeper::retry_search(const RecordHost& host, Error error) {

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// A relay omits dormant accounts, so an account that was never asked is listed when it writes.
+//
+// The note says up to which row the writers are known. A start reads the later rows, so neither a
+// crash nor a run without a history loses a writer.
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "jss/payload/identifiers.hpp"
+#include "record/accounts/account_history.hpp"
+
+namespace varve::serve {
+
+namespace {
+
+// It bounds what a start reads.
+constexpr std::int64_t k_watch_note_interval_us = in_us(std::chrono::hours(1));
+
+}  // namespace
+
+bool AccountHistory::follows_writers() const { return options_.history && wanted_.accounts.is_all; }
+
+// Until the first history, the writers wait for its search.
+bool AccountHistory::has_writers() const {
+  return follows_writers() && position_.note().has_history &&
+         (has_unwatched_rows_ || !writers_.empty());
+}
+
+void AccountHistory::watch_writer(std::string_view did) {
+  if (follows_writers() && writers_.size() <= options_.accounts->max_accounts &&
+      !missing_.known.contains(did) && jss::is_did(did)) {
+    writers_.emplace(did);
+  }
+}
+
+// Returns whether the scan has ended.
+Result<bool> AccountHistory::scan_for_writers() {
+  if (!writer_scan_) {
+    writer_scan_ = std::make_unique<WriterScan>();
+    Predicate rows = wanted_.predicate();
+    rows.seq_first = missing_.watched_seq.value_or(0) + 1;
+    const auto take = [&found = writer_scan_->found, listed = position_.note().listed,
+                       limit = options_.accounts->max_accounts](const jss::Event& row) {
+      if (jss::is_commit(row.kind) && found.size() <= limit && !found.contains(row.did) &&
+          !jss::ranges_include(listed, row.seq)) {
+        found.emplace(row.did);
+      }
+      return Result<void>();
+    };
+    writer_scan_->step.start(world_, [this, rows, take](const BackgroundStep::Stop& stop) {
+      return archive_.read(rows, each_row_until(stop, take));
+    });
+  }
+  Result<bool> is_done = writer_scan_->step.is_done();
+  if (is_done && !*is_done) {
+    return false;
+  }
+  const std::unique_ptr<WriterScan> scan = std::move(writer_scan_);
+  VARVE_TRY(is_done);
+  for (const std::string& did : scan->found) {
+    watch_writer(did);
+  }
+  has_unwatched_rows_ = false;
+  return true;
+}
+
+Result<void> AccountHistory::add_writers() {
+  if (!follows_writers() || !position_.note().has_history) {
+    return {};
+  }
+  if (has_unwatched_rows_) {
+    VARVE_ASSIGN(const bool has_scanned, scan_for_writers());
+    if (!has_scanned) {
+      return {};
+    }
+  }
+  AccountSet added;
+  for (const std::string& did : std::exchange(writers_, {})) {
+    if (missing_.known.contains(did)) {
+      continue;
+    }
+    if (missing_.known.size() + added.size() < options_.accounts->max_accounts) {
+      added.insert(did);
+    } else if (!std::exchange(has_too_many_writers_, true)) {
+      options_.notify(fmt::format(
+          "warning: the history has reached {}, so further ones are not asked for their earlier "
+          "records; raise the limit with --max-accounts",
+          counted_accounts(options_.accounts->max_accounts)));
+    }
+  }
+  if (!added.empty()) {
+    add_accounts(added, wanted_.collections, false);
+    return save();
+  }
+  if (missing_.watched_seq < counters_.last_seq.load() &&
+      world_.steady_us() >= next_watch_note_us_) {
+    next_watch_note_us_ = world_.steady_us() + k_watch_note_interval_us;
+    is_unsaved_ = true;
+  }
+  return {};
+}
+
+}  // namespace varve::serve

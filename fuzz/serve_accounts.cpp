@@ -7,6 +7,7 @@
 #include "jss/payload/cid.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "record/accounts/account_answers.hpp"
+#include "record/accounts/author_inquiries.hpp"
 #include "record/accounts/missing_accounts.hpp"
 #include "record/stream/account_rule.hpp"
 #include "remote/address_rule.hpp"
@@ -66,6 +67,14 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto rev = serve::parse_latest_commit(text)) {
     require(serve::revision_text(serve::revision_of(*rev)) == *rev);
   }
+  if (const auto status = serve::parse_repo_status(text, k_did)) {
+    require(status->hiding.size() <= 32 && !status->hiding.contains('"'));
+  }
+  require(serve::parse_claimed_handle(text).find_first_of("&#/ %") == std::string::npos);
+  if (const auto profile = serve::parse_profile(text, k_did)) {
+    require(!profile->display_name.contains('\0') && !profile->description.contains('\0'));
+  }
+  require(!serve::shows_no_record(text) || text.contains("version"));
   if (const auto collections = serve::parse_repo_description(text)) {
     require(collections->size() < size);
   }

@@ -77,6 +77,11 @@ Round::Round(const Parts& parts)
   record_.orders = &gaps_;
   record_.tick = [this] { watch_recorder(); };
   database_.keeper = &gaps_;
+  if (options_.wants_authors && record_.accounts) {
+    record_.accounts->share = std::make_shared<serve::HostShare>();
+    database_.authors =
+        &authors_.emplace(world_, *record_.accounts, options_.remote, record_.notify);
+  }
   counters_.record.last_time_us = 0;  // it may be that of a lost archive
 }
 
@@ -158,6 +163,13 @@ void Round::do_upkeep() {
   expire_damaged_bytes_if_due();
 }
 
+Result<std::shared_ptr<void>> Round::look_up_authors() {
+  if (!authors_) {
+    return nullptr;
+  }
+  return world_.repeat([this, &lookup = *authors_] { note_fault(Part::exporter, lookup.advance()); });
+}
+
 Result<void> Round::run_recorder() {
   try {
     serve::RemoteOptions remote = options_.remote;
@@ -191,6 +203,10 @@ std::optional<PartFault> Round::run() {
   exports::DatabaseOptions last_pass = database_;
   last_pass.source.idle_exit = std::chrono::seconds(0);
   gaps_.read_gaps_if_changed();
+  const auto author_task = look_up_authors();
+  if (!author_task) {
+    return PartFault{Part::preparation, author_task.error()};
+  }
   for (bool has_work = true; has_work;) {
     note_fault(Part::recorder, record_with_tasks());
     record_.refetch.clear();

@@ -8,6 +8,7 @@
 
 #include "base/mutex.hpp"
 #include "feed/archive_home.hpp"
+#include "feed/author_lookup.hpp"
 #include "feed/gap_keeper.hpp"
 #include "feed/segment_check.hpp"
 
@@ -35,6 +36,7 @@ class Round {
   std::optional<PartFault> run();
 
  private:
+  Result<std::shared_ptr<void>> look_up_authors();
   Result<void> run_recorder();
   Result<void> record_with_tasks();
   void watch_recorder();
@@ -53,6 +55,7 @@ class Round {
   exports::DatabaseOptions database_;
   SegmentCheck check_;
   GapKeeper gaps_;
+  std::optional<AuthorLookup> authors_;
 
   // The recorder has created or recovered the archive, so that the others may read it.
   std::atomic<bool> is_open_ = false;

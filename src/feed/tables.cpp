@@ -46,13 +46,13 @@ std::vector<FilterTerm> filter_terms(const serve::NameSet& collections) {
   return serve::HistoryScope{{true}, collections}.predicate().terms;
 }
 
-Result<void> check_filter(serve::RecordWorld& world, const FeedOptions& options) {
+Result<void> check_filter(serve::RecordWorld& world, FeedOptions& options) {
   serve::RecordOptions silent = options.record;  // the recorder gives the warnings
   silent.notify = [](const std::string&) {};
   std::ranges::copy(filter_terms(options.asked.collections), std::back_inserter(silent.filters));
   serve::FeedFilter filter(world, silent);
   VARVE_TRY(filter.load());
-  VARVE_TRY(serve::check_account_options(options.urls, silent));
+  VARVE_ASSIGN(options.record.accounts, serve::settled_account_options(options.urls, silent));
   return serve::check_refetch(silent, filter);
 }
 

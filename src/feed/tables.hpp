@@ -16,7 +16,8 @@ Result<void> choose_tables(exports::DatabaseOptions& database, serve::NameSet& c
 
 std::vector<FilterTerm> filter_terms(const serve::NameSet& collections);
 
-// Fails if the recorder would refuse the collections, the file of accounts or the history.
-Result<void> check_filter(serve::RecordWorld& world, const FeedOptions& options);
+// Fails if the recorder would refuse the collections, the file of accounts or the history. Gives
+// `options.record.accounts` its defaults.
+Result<void> check_filter(serve::RecordWorld& world, FeedOptions& options);
 
 }  // namespace varve::feed

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -19,6 +20,7 @@
 
 namespace varve::serve {
 
+class HostShare;
 class RecordWorld;
 class RepairOrders;
 
@@ -52,6 +54,8 @@ struct AccountOptions {
   std::vector<std::string> trusted_hosts;  // as in AddressRule
   bool only_trusted = false;               // record() sets it if a stream is on loopback
   std::uint64_t max_accounts = 100'000;    // of one request
+  std::string handle_resolver = {};        // for a feed's authors; its default is like that of `plc`
+  std::shared_ptr<HostShare> share = {};   // may be null
 };
 
 struct RecordOptions {

@@ -5,6 +5,8 @@
 #include <gmock/gmock.h>
 
 #include "jss/payload/cid.hpp"
+#include "record/accounts/account_options.hpp"
+#include "record/accounts/author_inquiries.hpp"
 
 namespace varve::serve::test {
 namespace {
@@ -118,6 +120,60 @@ TEST(AccountAnswers, ADocumentNamesOnlyAHostAndOnlyForItsAccount) {
                           "https://a.example?", "https://u@a.example", R"(https://a\r\nX: y)"}) {
     EXPECT_FALSE(parse_did_document(document(url), "did:plc:a")) << url;
   }
+}
+
+TEST(AccountAnswers, OnlyAStatedInactivityHides) {
+  const auto hiding = [](const std::string& members) {
+    const auto status = parse_repo_status(R"({"did":"did:plc:a",)" + members + '}', "did:plc:a");
+    return status ? status->hiding : "no status";
+  };
+  EXPECT_EQ(hiding(R"("active":true,"status":"takendown")"), "");
+  EXPECT_EQ(hiding(R"("active":false,"status":"throttled")"), "");
+  EXPECT_EQ(hiding(R"("active":false,"status":"suspended")"), "suspended");
+  EXPECT_EQ(hiding(R"("active":false,"status":"\u001b[2J")"), "inactive");
+  EXPECT_EQ(hiding(R"("active":"false")"), "no status");
+  EXPECT_FALSE(parse_repo_status(R"({"did":"did:plc:b","active":false})", "did:plc:a"));
+}
+
+TEST(AccountAnswers, OnlyACompleteFileWithoutARecordShowsAnAbsence) {
+  const auto section = [](const std::string& block) {
+    return static_cast<char>(36 + block.size()) + std::string(36, 'c') + block;
+  };
+  const std::string proof = "\x01\xA0" + section("\241\141e\200") +
+                            section("\242\143did\140\147version\003");
+  EXPECT_TRUE(shows_no_record(proof));
+  EXPECT_FALSE(shows_no_record(proof + section("\xA0")));
+  EXPECT_FALSE(shows_no_record(proof + section("\242\141e\200\145$type\140")));
+  for (std::size_t size = 0; size < proof.size(); ++size) {
+    EXPECT_FALSE(shows_no_record(proof.substr(0, size))) << size;
+  }
+}
+
+TEST(AccountAnswers, TheFirstValidHandleIsTheClaim) {
+  const std::string long_label = "at://" + std::string(64, 'a') + ".org";
+  for (const char* other : {"https://x.org", "at://handle.invalid", "at://x", "at://x..org",
+                            "at://-x.org", "at://x.org.", "at://x.4a", "at://x.org/a",
+                            "at://é.org", "at://", long_label.c_str()}) {
+    EXPECT_EQ(parse_claimed_handle(R"({"alsoKnownAs":[1,")" + std::string(other) +
+                                   R"(","at://Ada-1.Example.org","at://b.org"]})"),
+              "ada-1.example.org")
+        << other;
+  }
+  EXPECT_FALSE(parse_profile(R"({"uri":"at://did:plc:b/app.bsky.actor.profile/self"})", "did:plc:a"));
+}
+
+// It opens no connection.
+TEST(AccountOptions, OnlyAPublicStreamHasADefaultResolver) {
+  RecordOptions options;
+  options.accounts.emplace();
+  const auto resolver = [&](const char* url) {
+    const auto settled = settled_account_options({url}, options);
+    return settled ? settled->value().handle_resolver : "refused";
+  };
+  EXPECT_EQ(resolver("https://jetstream.example.org"), "https://public.api.bsky.app");
+  EXPECT_EQ(resolver("http://127.0.0.1:8480"), "");
+  options.accounts->handle_resolver = "https://resolver.example.org";
+  EXPECT_EQ(resolver("http://127.0.0.1:8480"), "refused");
 }
 
 }  // namespace

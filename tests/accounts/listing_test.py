@@ -17,7 +17,7 @@ from recording import PATIENCE_S, RecordTest, self_signed, varve, wait_until
 NOTE, TAG = "org.example.note", "org.example.tag"
 NOTES = ("--collection", NOTE)
 AGAIN = (*NOTES, "--refetch", "all")
-LIST = "repo.listRecords"
+LIST, STATUS = "repo.listRecords", "sync.getRepoStatus"
 
 
 def on(method, act):
@@ -182,7 +182,7 @@ class Listings(RecordTest):
         self.record(other.url, *NOTES, "--switch-source", "--catch-up")
         self.assertEqual(self.live(), self.network.records())
 
-    def test_no_fault_becomes_a_change(self):
+    def test_no_fault_becomes_a_deletion(self):
         victim, outsider = self.account(), self.network.add_server()
         numbers = map(str, itertools.count())
         forged = listed_record(victim.did, NOTE, "forged", {})
@@ -191,7 +191,8 @@ class Listings(RecordTest):
             return on(LIST, lambda _: Answer({"records": []} | members))
 
         def revision(rev):
-            return on("sync.getLatestCommit", lambda _: Answer({"rev": rev}))
+            return on(STATUS, lambda one: Answer({"did": one.query["did"], "active": True,
+                                                  "rev": rev}))
 
         def mismatch(request):
             record = listed_record(request.query["repo"], NOTE, "k1", {}) | {"value": {"n": 9}}
@@ -225,7 +226,13 @@ class Listings(RecordTest):
                 account.put(NOTE, "new", {})
         accounts["is not asked"].endpoint = outsider.url
         report = self.fetch(*AGAIN, code=75)
-        self.assertEqual((report["recorded"], report["listed_accounts"]), (0, 1))
+        self.assertEqual(report["listed_accounts"], 1)
+        self.assertCountEqual(
+            [(row["did"], row["kind"], row.get("rkey") or None)
+             for row in self.rows()[-report["recorded"]:]],
+            [(accounts["answered 400"].did, "create_resync", "new"),
+             (accounts["may have been deleted"].did, "account", None),
+             (accounts["taken down"].did, "account", None)])
         reasons = self.reasons()
         for reason, account in accounts.items():
             self.assertIn(reason, reasons[account.did])
@@ -267,7 +274,7 @@ class Listings(RecordTest):
             else:
                 bob.move_to(new).status = "deactivated"
 
-        self.server.hook = on("sync.getLatestCommit", migrate)
+        self.server.hook = on(STATUS, migrate)
         report = self.fetch(*AGAIN)
         self.assertEqual((report["recorded"], report["missing_accounts"]), (0, 0))
         self.assertEqual(asked(new), {ada.did, bob.did})

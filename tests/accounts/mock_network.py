@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Accounts' servers, their directory and a relay, on loopback.
+"""Accounts' servers, their directory, a relay and a resolver of handles, on loopback.
 
     with Network() as network:
         ada = network.add_account(network.add_server())
         ada.put("org.example.note", "a", {"text": "hello"})
         ...  # give Varve network.options(), and stream network.events to it
 
-A server answers like Bluesky's PDS unless its `hook` does otherwise."""
+A server answers like Bluesky's PDS unless its `hook` does otherwise. mock_quirks.py has those of
+other programs."""
 
 import base64
 import bisect
@@ -168,17 +169,29 @@ class Directory(Service):
     def answer(self, did, _):
         if did not in self.network.accounts:
             return Answer({"message": f"DID not registered: {did}"}, 404)
+        if self.network.accounts[did].has_ended:
+            return Answer({"message": f"DID not available: {did}"}, 404)
         return Answer(self.network.accounts[did].document())
 
 
+class Resolver(Service):
+    def answer(self, method, query):
+        did = self.network.handles.get(query.get("handle"))
+        if method != "identity.resolveHandle" or not did:
+            return refusal("InvalidRequest")
+        return Answer({"did": did})
+
+
 class Relay(Service):
+    """Its index never removes an account."""
+
     page_size = 1000
 
     def answer(self, method, query):
         if method != "sync.listReposByCollection":
             return refusal("MethodNotImplemented", 501)
         dids = sorted(did for did, account in self.network.accounts.items()
-                      if account.records[query["collection"]] and not account.is_dormant
+                      if query["collection"] in account.used and not account.is_dormant
                       and did > query.get("cursor", ""))
         page = dids[:min(self.page_size, int(query.get("limit", 500)))]
         cursor = {"cursor": page[-1]} if page != dids else {}
@@ -198,7 +211,11 @@ class Server(Service):
         if method == ".well-known/did.json" and self.web_did in self.accounts:
             return Answer(self.accounts[self.web_did].document())
         account = self.accounts.get(query.get("did") or query.get("repo"))
-        if status := account.status if account else "deleted":
+        status = account.status if account else "deleted"
+        if method == "sync.getRepoStatus" and status != "deleted":
+            details = {"status": status} if status else {"rev": account.rev}
+            return Answer({"did": account.did, "active": not status} | details)
+        if status:
             tells_why = method not in ("repo.listRecords", "repo.getRecord")
             return refusal(INACTIVE_ERRORS[status] if tells_why else "InvalidRequest")
         commit = {"did": account.did, "rev": account.rev, "version": 3}
@@ -239,12 +256,16 @@ class Account:
         self.endpoint = server.url
         self.records = collections.defaultdict(dict)  # by collection and key
         self.rev = network.next_revision()
+        self.used = set()  # the collections in which it has ever written
         self.status = None
+        self.handle = None  # as its document claims
+        self.has_ended = False  # in the directory
         self.is_dormant = False  # the relay omits it
         server.accounts[did] = self
 
     def document(self):
-        return {"id": self.did, "service": [{
+        names = [f"at://{self.handle}"] if self.handle else []
+        return {"id": self.did, "alsoKnownAs": names, "service": [{
             "id": "#atproto_pds", "type": "AtprotoPersonalDataServer",
             "serviceEndpoint": self.endpoint}]}
 
@@ -261,6 +282,7 @@ class Account:
 
     def commit(self, operation, collection, rkey, **more):
         self.rev = self.network.next_revision()
+        self.used.add(collection)
         self.network.emit({"did": self.did, "operation": operation, "collection": collection,
                            "rkey": rkey, "rev": self.rev} | more)
 
@@ -268,9 +290,22 @@ class Account:
         """None, or a key of INACTIVE_ERRORS."""
         with self.network.lock:
             self.status = status
+            self.announce(status)
+
+    def announce(self, status):
+        """Alone, it is the decision of a relay, of which the account's server knows nothing."""
+        with self.network.lock:
             body = {"did": self.did, "active": not status, "time": self.network.next_revision()}
             body |= {"status": status} if status else {}
             self.network.emit({"did": self.did, "account": body})
+
+    def set_handle(self, handle, is_owner=True):
+        with self.network.lock:
+            self.handle = handle
+            if is_owner:
+                self.network.handles[handle.lower()] = self.did
+            body = {"did": self.did, "handle": handle, "time": self.network.next_revision()}
+            self.network.emit({"did": self.did, "identity": body})
 
     def move_to(self, server):
         """Returns the stale copy that the old server keeps."""
@@ -291,10 +326,11 @@ class Network(contextlib.AbstractContextManager):
         self.accounts, self.servers, self.events = {}, [], []
         self.emit = self.events.append
         self.clock_us = 0
-        self.directory, self.relay = Directory(self), Relay(self)
+        self.handles = {}  # the DID of each
+        self.directory, self.relay, self.resolver = Directory(self), Relay(self), Resolver(self)
 
     def __exit__(self, *_):
-        for service in (self.directory, self.relay, *self.servers):
+        for service in (self.directory, self.relay, self.resolver, *self.servers):
             service.close()
 
     def next_revision(self):

@@ -36,7 +36,7 @@ class Stream(Mock):
             fresh = self.events[self.taken:]
             self.taken += len(fresh)
             for event in fresh or [NOISE]:
-                kind = "account" if "account" in event else "commit"
+                kind = next((key for key in ("account", "identity") if key in event), "commit")
                 self.times.append(time.time_ns() // 1000)
                 self.messages.append(json.dumps({"$type": "message", "payload": event | {
                     "$type": f"network.bsky.jetstream.subscribeEvents#{kind}",

@@ -137,7 +137,7 @@ class History(RecordTest):
         self.addCleanup(release.set)
         self.ada.server.hook = hold
         self.ada.server.requests.clear()
-        self.bob.server.hook = lambda _: refusal("RepoDeactivated")  # the gap stays open
+        self.bob.server.hook = lambda _: refusal("InvalidRequest")  # the gap stays open
 
         feed = start_before_the_database("asking the servers")
         feed.wait_for("(?s)asking the servers.*asking the servers")

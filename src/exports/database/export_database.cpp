@@ -82,9 +82,15 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       run_.observer.warn(
           "the archive ends in a recent resync, which may continue; a later run deletes "
           "the rows that it did not send again, or pass --resync-wait 0");
-      return commit({});
+      VARVE_TRY(commit({}));
+    } else {
+      VARVE_TRY(commit(take_resyncs({})));
     }
-    return commit(take_resyncs({}));
+    while (session_.writer.authors.finish()) {
+      sleep_interruptibly(base::k_interrupt_interval);
+      VARVE_TRY(session_.writer.authors.has_news() ? commit({}) : share_session());
+    }
+    return {};
   }
 
  private:
@@ -242,7 +248,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       missed_->end_at_complete_time(reached_);
     }
     const bool is_due =
-        !ended.empty() || has_news_of_gaps() || now - committed_at_ >= k_quiet_commit_interval;
+        !ended.empty() || has_news_of_gaps() || session_.writer.authors.has_news() || now - committed_at_ >= k_quiet_commit_interval;
     if ((is_due && !continues_after(commit(ended), State::failed)) ||
         !continues_after(share_session(), State::failed)) {
       return false;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "exports/database/archive_keeper.hpp"
+#include "exports/database/author_source.hpp"
 #include "exports/database/gaps.hpp"
 #include "exports/export.hpp"
 #include "store/change_feed.hpp"
@@ -35,6 +36,7 @@ struct DatabaseOptions {
   // It outlives the run.
   ArchiveKeeper* keeper = nullptr;
   bool notes_deliveries = false;  // create the table of delivered_records.hpp
+  AuthorSource* authors = nullptr;  // if set, keep author_table.hpp; it outlives the run
 };
 
 // Any thread may read these during a run.

@@ -12,6 +12,7 @@
 //   varve_status_times   see status_times.hpp
 //   varve_missed, varve_reached   only with a keeper; see missed_times.hpp
 //   varve_delivered, varve_revisions   only after a history; see delivered_records.hpp
+//   authors, varve_author_checks   only with --app; see author_table.hpp
 //
 // A table is Varve's if it has Varve's index, which goes with the table if that is dropped.
 #pragma once

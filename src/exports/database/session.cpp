@@ -141,7 +141,9 @@ Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   if (missed) {
     VARVE_TRY(missed->write(cursor));
   }
+  VARVE_TRY(writer.authors.write());
   VARVE_TRY(database.run("commit"));
+  writer.authors.committed();
   run.committed = cursor;
   if (missed) {
     run.options.keeper->awaits_first_row = !cursor.last;
@@ -152,6 +154,11 @@ Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
     run.observer.warn(
         fmt::format("the database rejected {} change(s), which {} lists; the last was {}",
                     writer.rejected, run.layout.own("varve_rejected"), writer.last_rejection));
+  }
+  if (!writer.authors.refusal.empty()) {
+    run.observer.warn(fmt::format("the database rejected a change of {}: {}",
+                                  run.layout.own("authors"),
+                                  std::exchange(writer.authors.refusal, {})));
   }
   const auto replaced = static_cast<std::int64_t>(database.take_replaced());
   if (counters.replaced.fetch_add(replaced) == 0 && replaced != 0) {

@@ -101,6 +101,7 @@ class DatabaseSetUp final : private FindingSink {
                                                : session_.writer.start(layout_.tables[at]));
     }
     VARVE_TRY(loads ? load() : Result<void>());
+    VARVE_TRY(session_.writer.authors.open(options_.authors, loads));
     VARVE_TRY(database_.run("delete from " + place_table_));
     VARVE_ASSIGN(const auto version,
                  database_.run(fmt::format("insert into {} values ($1, $2, 1) returning {}",

@@ -224,6 +224,7 @@ Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> row
                    how));
   std::uint64_t& in_a_row = rejections_.in_a_row[table.name];
   in_a_row = rejected - before < kept.size() ? 0 : in_a_row + kept.size();
+  authors.see_records(table, kept);
   return delivered.add(table, kept);
 }
 
@@ -250,6 +251,7 @@ Result<void> DatabaseWriter::remove(const Table& table, std::span<const std::str
   const std::string statement =
       fmt::format("delete from {} where uri {} returning 1", base::in_quotes(table.name),
                   database_.dialect().is_key);
+  authors.see_removals(table, uris);
   VARVE_TRY(delivered.remove_records(uris));
   return attempt(table, "delete", uris, [&](std::size_t first, std::size_t count) -> Result<void> {
     VARVE_ASSIGN(const auto rows, database_.for_keys(statement, uris.subspan(first, count)));
@@ -292,6 +294,7 @@ Result<void> DatabaseWriter::put_accounts(const SqlTable& table, const PendingCh
     VARVE_ASSIGN(outdated, status_times.outdated(changes.accounts));
   }
   VARVE_TRY(status_times.add(changes.accounts));
+  authors.see_accounts(changes.accounts);
   BatchBuilder builder(database_account_schema());
   Batch batch;
   std::vector<SqlRow> rows;

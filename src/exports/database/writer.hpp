@@ -10,6 +10,7 @@
 #include <map>
 #include <unordered_map>
 
+#include "exports/database/author_table.hpp"
 #include "exports/database/delivered_records.hpp"
 #include "exports/database/layout.hpp"
 #include "exports/database/status_times.hpp"
@@ -65,6 +66,7 @@ class DatabaseWriter {
   DatabaseWriter(Database& database, const DatabaseLayout& layout, Rejections& rejections)
       : delivered(database, layout),
         status_times(database, layout),
+        authors(database, layout),
         database_(database),
         layout_(layout),
         rejections_(rejections) {}
@@ -96,6 +98,7 @@ class DatabaseWriter {
   // The caller opens these.
   DeliveredRecords delivered;
   StatusTimes status_times;
+  AuthorTable authors;
 
   // The caller may reset these.
   std::uint64_t rejected = 0;

@@ -15,6 +15,7 @@ namespace {
 
 constexpr const char* k_default_plc = "https://plc.directory";
 constexpr const char* k_default_relay = "https://relay1.us-east.bsky.network";
+constexpr const char* k_default_handle_resolver = "https://public.api.bsky.app";
 
 std::unexpected<Error> account_usage(std::string message) {
   return fail(ErrorCode::invalid_argument, "usage", std::move(message));
@@ -97,15 +98,18 @@ Result<void> settle_account_options(std::span<const StreamAddress> streams,
       streams, [](const StreamAddress& stream) { return is_this_machine(stream.server.host); });
   VARVE_TRY(settle_service("plc", k_default_plc, accounts, accounts.plc));
   VARVE_TRY(settle_service("relay", k_default_relay, accounts, accounts.relay));
+  VARVE_TRY(settle_service("handle-resolver", k_default_handle_resolver, accounts,
+                           accounts.handle_resolver));
   if (options.history || !options.refetch.empty()) {
     return check_listable(options);
   }
   return {};
 }
 
-Result<void> check_account_options(const std::vector<std::string>& urls, RecordOptions options) {
+Result<std::optional<AccountOptions>> settled_account_options(const std::vector<std::string>& urls, RecordOptions options) {
   VARVE_ASSIGN(const auto streams, StreamAddress::parse_all(urls, options));
-  return settle_account_options(streams, options);
+  VARVE_TRY(settle_account_options(streams, options));
+  return std::move(options.accounts);
 }
 
 }  // namespace varve::serve

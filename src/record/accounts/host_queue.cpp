@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <new>
 #include <utility>
 
@@ -93,7 +94,8 @@ Result<void> check_status(const RemoteAnswer& answer) {
 }
 
 HostQueue::HostQueue(RecordWorld& world, const AccountOptions& options, const RemoteOptions& remote)
-    : world_(world), rule_{options.trusted_hosts, options.only_trusted, https_proxy()} {
+    : world_(world), rule_{options.trusted_hosts, options.only_trusted, https_proxy()},
+ share_(options.share ? options.share : std::make_shared<HostShare>()) {
   remote_.ca_file = remote.ca_file;
   remote_.first_pause = remote.first_pause;
   remote_.connect_timeout = remote.connect_timeout;
@@ -188,6 +190,7 @@ void HostQueue::enqueue(Entry entry, Place place) {
     return;
   }
   host.long_limit.reset();
+  host.is_service = question->is_service;
   std::deque<Entry>& waiting = host.waiting;
   waiting.insert(place == Place::first ? waiting.begin() : waiting.end(), std::move(entry));
 }
@@ -214,8 +217,10 @@ HostQueue::Host* HostQueue::next_host() {
   for (std::size_t left = hosts_.size(); left != 0; --left, ++at) {
     at = at == hosts_.end() ? hosts_.begin() : at;
     Host& host = at->second;
+    // Each queue has its own requests to a service, or a history would starve all others.
+    const unsigned shared_slots = host.is_service ? UINT_MAX : k_requests_per_host;
     if (!host.waiting.empty() && host.active < host.slots && now_us >= host.not_before_us &&
-        (admits_slow || !host.is_slow)) {
+        (admits_slow || !host.is_slow) && share_->try_begin(at->first, shared_slots, now_us)) {
       last_host_ = at->first;
       return &host;
     }
@@ -249,6 +254,7 @@ bool HostQueue::send_next() {
   const Inquiry::Question question = entry.inquiry->question().value();  // as in enqueue()
   const Result<HttpCall> call = host->call ? host->call : connect(question);
   if (!call) {
+    share_->end(host_key(question), world_.steady_us(), 0);
     end(std::move(entry), std::unexpected(call.error()));
     return true;
   }
@@ -278,6 +284,7 @@ bool HostQueue::send_next() {
   } else {
     take_reply(*host, std::move(entry), std::move(reply), question.is_service);
   }
+  share_->end(host_key(question), host->used_us, host->not_before_us);
   if (host->active == 0 && hosts_.size() > k_max_connected_hosts &&
       (host->waiting.empty() || hosts_.size() > 2 * k_max_open_requests)) {
     host->call = nullptr;

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "base/mutex.hpp"
+#include "record/accounts/host_share.hpp"
 #include "record/record.hpp"
 #include "record/record_world.hpp"
 #include "remote/address_rule.hpp"
@@ -76,6 +77,7 @@ class HostQueue {
   struct Host {
     std::deque<Entry> waiting;
     HttpCall call;  // null while the host rests, so that its connections are closed
+    bool is_service = false;
     unsigned slots = 1;
     unsigned active = 0;
     unsigned silences = 0;  // requests without an answer, in a row
@@ -118,6 +120,7 @@ class HostQueue {
 
   RecordWorld& world_;
   const AddressRule rule_;
+  const std::shared_ptr<HostShare> share_;
   RemoteOptions remote_;
   std::size_t unfinished_ = 0;
   std::atomic<bool> is_closing_ = false;

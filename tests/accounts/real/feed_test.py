@@ -69,6 +69,19 @@ class Stream:
             self.open()
         return sealed
 
+    def forget(self, network, outsider):
+        """Removes all events so far."""
+        mark = str(time.time_ns())[-12:]
+        for number, host in enumerate(network.hosts):
+            last = Account(host, f"last{number}{mark}")
+            last.write("create", "org.example.noise", {"last": {"n": 1}})
+            wait_until(lambda did=last.did: self.has(did), "a server's last event")
+        sealed = self.seal()
+        outsider.write("create", "org.example.noise", {f"after-{mark}": {"n": 1}})
+        wait_until(lambda: self.has(f"after-{mark}"))
+        for segment in sealed:
+            segment.unlink()
+
 
 class Member(Account):
     def __init__(self, host, number):
@@ -192,17 +205,6 @@ class Feed(RecordTest):
         print(f"{len(wanted)} rows are equal, after {self.deletions_between_pages} deletions "
               "between pages")
 
-    def forget_the_stream(self):
-        for number, host in enumerate(self.network.hosts):
-            last = Account(host, f"last{number}")
-            last.write("create", "org.example.noise", {"last": {"n": 1}})
-            wait_until(lambda did=last.did: self.stream.has(did), "a server's last event")
-        sealed = self.stream.seal()
-        self.outsider.write("create", "org.example.noise", {"after-the-gap": {"n": 1}})
-        wait_until(lambda: self.stream.has("after-the-gap"))
-        for segment in sealed:
-            segment.unlink()
-
     def test_tables_equal_the_listings(self):
         self.kill_repeatedly(2)
         self.network.migrate(self.members[40])
@@ -222,7 +224,7 @@ class Feed(RecordTest):
             member.change("delete", TABLES["posts"], 2)
             member.change("update", TABLES["status"])
         self.members[4].change("delete", TABLES["status"], 1000)
-        self.forget_the_stream()
+        self.stream.forget(self.network, self.outsider)
         self.kill_repeatedly(10)
         feed = self.download()
         self.check_tables(feed)

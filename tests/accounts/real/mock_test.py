@@ -29,6 +29,7 @@ def observe(host, did):
         return answer
 
     ask("sync.getLatestCommit", lambda commit: {key: len(text) for key, text in commit.items()})
+    ask("sync.getRepoStatus", lambda status: status | {"rev": len(status.get("rev", ""))})
     ask("repo.describeRepo", lambda description: description["collections"])
     ask("repo.listRecords", collection="org.example.absent", limit=100)
     # The last page is full with the first limit, and short with the second.
@@ -82,3 +83,6 @@ class Mock(unittest.TestCase):
         real.take_down(account)
         twin.set_status("takendown")
         self.check_alike("taken down", *new)
+        real.delete(account)
+        twin.set_status("deleted")
+        self.check_alike("deleted", *new)

@@ -126,10 +126,20 @@ class RealNetwork:
     def host_of(self, did):
         return request(f"{self.plc}/{did}")[1]["service"][0]["serviceEndpoint"]
 
-    def take_down(self, account):
+    def claim_handle(self, account, handle):
+        """Only in the directory, where anyone can claim any handle."""
+        print(json.dumps({"did": account.did, "handle": handle}), file=self.process.stdin,
+              flush=True)
+        wait_until(lambda: request(f"{self.plc}/{account.did}")[1]["alsoKnownAs"]
+                   == [f"at://{handle}"], "the directory's change")
+
+    def take_down(self, account, is_applied=True):
         subject = {"$type": "com.atproto.admin.defs#repoRef", "did": account.did}
         xrpc(account.host, "admin.updateSubjectStatus",
-             {"subject": subject, "takedown": {"applied": True}}, self.admin)
+             {"subject": subject, "takedown": {"applied": is_applied}}, self.admin)
+
+    def delete(self, account):
+        xrpc(account.host, "admin.deleteAccount", {"did": account.did}, self.admin)
 
     def close(self):
         self.process.stdin.close()

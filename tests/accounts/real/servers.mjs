@@ -110,10 +110,15 @@ for (const name of ["a", "b"]) {
 print({ plc, admin, hosts: hosts.map(({ url }) => url) });
 
 // A line {did, url, key} moves an account in the directory. A person would confirm that by mail.
+// A line {did, handle} changes the handle that it claims there.
 const signer = await Secp256k1Keypair.import(rotationKey);
 const { plcClient } = hosts[0].server.ctx;
 for await (const line of process.stdin) {
-  const { did, url, key } = JSON.parse(line);
+  const { did, url, key, handle } = JSON.parse(line);
+  if (handle) {
+    await plcClient.updateHandle(did, signer, handle);
+    continue;
+  }
   await plcClient.updateAtprotoKey(did, signer, key);
   await plcClient.updatePds(did, signer, url);
 }

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The accounts' own servers, their DID documents and a relay, as functions of the true
 // repositories. Nothing here opens a socket.
+//
+// The servers have the quirks of several programs in turn. The relay never removes an account, so
+// it also lists some without records, and a tenth of its accounts was deleted long ago.
 #pragma once
 
 #include <fmt/format.h>
@@ -10,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.hpp"
@@ -20,6 +24,8 @@ namespace varve::test {
 
 class AccountServers {
  public:
+  static constexpr std::uint64_t k_listed_accounts = 10;  // the last one is gone
+
   AccountServers(ProductLife& life, const Repositories& truth) : life_(life), truth_(truth) {}
 
   static serve::AccountOptions options() {
@@ -27,7 +33,7 @@ class AccountServers {
     chosen.plc = "https://plc.test";
     chosen.relay = "https://relay.test";
     chosen.trusted_hosts = {"plc.test", "relay.test", "pds0.test", "pds1.test"};
-    for (std::uint64_t number = 0; number < Repositories::k_accounts; ++number) {
+    for (std::uint64_t number = 0; number < k_listed_accounts; ++number) {
       chosen.trusted_hosts.push_back(Repositories::did_at(number).substr(k_web_method.size()));
     }
     chosen.only_trusted = true;
@@ -47,6 +53,7 @@ class AccountServers {
   void recover() {
     frozen_.clear();
     is_flaky = false;
+    ++recoveries_;
   }
 
   bool is_flaky = false;  // some requests fail, or are cut
@@ -56,6 +63,12 @@ class AccountServers {
  private:
   static constexpr std::string_view k_web_method = "did:web:";
   static constexpr std::size_t k_page_records = 2;
+
+  enum class Program : std::uint8_t { bluesky, rsky, millipds, cirrus, cocoon, arroba, count };
+  Program program_of(const std::string& did) const {
+    const auto number = static_cast<std::uint64_t>(did.at(k_web_method.size() + 1));
+    return static_cast<Program>((number + recoveries_) % std::to_underlying(Program::count));
+  }
 
   static serve::RemoteAnswer reply(std::string body, int status = 200) {
     serve::RemoteAnswer out;
@@ -83,10 +96,10 @@ class AccountServers {
     }
     return value;
   }
+  static std::string cbor(const std::string& text) {
+    return static_cast<char>(0x60 + text.size()) + text;
+  }
   static std::string record_text(const std::string& uri, const std::string& value) {
-    const auto cbor = [](const std::string& text) {
-      return static_cast<char>(0x60 + text.size()) + text;
-    };
     const std::string block =
         "\xa2" + cbor("text") + cbor(value) + cbor("displayName") + cbor(value);
     std::string cid;
@@ -133,32 +146,55 @@ class AccountServers {
     return texts;
   }
 
-  // It leaves out an account whose last record is gone.
   serve::RemoteAnswer list_accounts(const std::string& collection) const {
     std::set<std::string> accounts;
     for (const auto& [uri, versions] : truth_.versions) {
-      if (uri.contains(collection) && !versions.back().value.empty()) {
+      // It can omit an account that has long been silent.
+      if (uri.contains(collection) && (!versions.back().value.empty() || recoveries_ % 2 == 0)) {
         accounts.insert(fmt::format(R"({{"did":"{}"}})", Repositories::did_of(uri)));
       }
+    }
+    for (std::uint64_t number = Repositories::k_accounts; number < k_listed_accounts; ++number) {
+      accounts.insert(fmt::format(R"({{"did":"{}"}})", Repositories::did_at(number)));
     }
     return reply(fmt::format(R"({{"repos":[{}]}})", fmt::join(accounts, ",")));
   }
 
+  // For getRepoStatus and getLatestCommit.
   serve::RemoteAnswer latest_commit(const std::string& did) {
     const std::string rev = revision(did, known_events(did));
     if (rev != revision(did, truth_.events.size())) {
       life_.note("stale server");
       on_stale_answer(did, rev);
     }
-    return reply(fmt::format(R"({{"rev":"{}"}})", rev));
+    return reply(fmt::format(R"({{"did":"{}","active":true,"rev":"{}"}})", did, rev));
+  }
+
+  serve::RemoteAnswer describe(const std::string& did) const {
+    std::vector<std::string> names;
+    for (const char* const collection : {k_life_posts, k_life_profiles}) {
+      if (!records(did, collection).empty()) {
+        names.push_back(fmt::format(R"("{}")", collection));
+      }
+    }
+    return reply(fmt::format(R"({{"collections":[{}]}})", fmt::join(names, ",")));
   }
 
   serve::RemoteAnswer list_records(const std::string& did, const std::string& target) {
     const auto all = records(did, parameter(target, "collection"));
+    const Program program = program_of(did);
+    const std::string after = parameter(target, "cursor");
+    if (program == Program::arroba && is_flaky && !after.empty()) {
+      life_.note("refused page");
+      return refuse("InvalidRequest");
+    }
     std::vector<std::string> page;
+    if ((program == Program::arroba || program == Program::cirrus) && all.contains(after)) {
+      page.push_back(all.at(after));
+    }
     std::string cursor;
-    for (auto next = all.upper_bound(parameter(target, "cursor"));
-         next != all.end() && page.size() < k_page_records; ++next) {
+    for (auto next = all.upper_bound(after); next != all.end() && page.size() < k_page_records;
+         ++next) {
       page.push_back(next->second);
       cursor = fmt::format(R"(,"cursor":"{}")", next->first);
     }
@@ -168,25 +204,68 @@ class AccountServers {
     return reply(fmt::format(R"({{"records":[{}]{}}})", fmt::join(page, ","), cursor));
   }
 
-  serve::RemoteAnswer answer_for(const std::string& did, const std::string& target) {
-    const bool asks_for_commit = target.contains("sync.getLatestCommit");
-    if (const std::string status = truth_.latest(did); !status.empty() && status != "active") {
-      life_.note("inactive account");
-      const std::map<std::string, std::string> errors{{"deleted", "RepoNotFound"},
-                                                      {"takendown", "RepoTakendown"},
-                                                      {"deactivated", "RepoDeactivated"}};
-      return refuse(asks_for_commit ? errors.at(status) : "InvalidRequest");
+  serve::RemoteAnswer refuse_inactive(const std::string& did, const std::string& status,
+                                      const std::string& target) {
+    life_.note(status == "deleted" ? "gone account" : "inactive account");
+    const Program program = program_of(did);
+    if (status == "deleted" && program == Program::millipds) {
+      return reply("repo not found", 404);
     }
-    if (asks_for_commit) {
+    if (target.contains("sync.getRepoStatus") && (status != "deleted" || program == Program::rsky)) {
+      return reply(fmt::format(R"({{"did":"{}","active":false,"status":"{}"}})", did, status));
+    }
+    if (program == Program::rsky) {
+      return refuse("InternalError", 500);
+    }
+    const std::map<std::string, std::string> errors{{"deleted", "RepoNotFound"},
+                                                    {"takendown", "RepoTakendown"},
+                                                    {"deactivated", "RepoDeactivated"}};
+    return refuse(target.contains("sync.") ? errors.at(status) : "InvalidRequest");
+  }
+
+  serve::RemoteAnswer get_record(const std::string& did, const std::string& target) const {
+    const auto all = records(did, parameter(target, "collection"));
+    const auto found = all.find(parameter(target, "rkey"));
+    if (target.contains("sync.")) {
+      const auto section = [](const std::string& block) {
+        constexpr std::size_t k_cid_bytes = 36;
+        return static_cast<char>(k_cid_bytes + block.size()) + std::string(k_cid_bytes, 'c') + block;
+      };
+      return reply("\x01\xa0" + section("\xa2" + cbor("did") + cbor("") + cbor("version") + '\x03') +
+                   (found == all.end() ? "" : section("\xa1" + cbor("text") + cbor(""))));
+    }
+    if (found != all.end()) {
+      return reply(found->second);
+    }
+    const Program program = program_of(did);
+    return program == Program::cirrus ? reply("Not Found", 404)
+           : program == Program::cocoon || program == Program::millipds
+               ? refuse("InvalidRequest")  // from another service
+               : refuse("RecordNotFound");
+  }
+
+  serve::RemoteAnswer answer_for(const std::string& did, const std::string& target) {
+    const Program program = program_of(did);
+    if ((program == Program::cirrus && target.contains("sync.getLatestCommit")) ||
+        (program == Program::cocoon && target.contains("sync.getRepoStatus"))) {
+      return refuse("MethodNotImplemented", 501);
+    }
+    const std::string status =
+        did == Repositories::did_at(k_listed_accounts - 1) ? "deleted" : truth_.latest(did);
+    if (!status.empty() && status != "active") {
+      return refuse_inactive(did, status, target);
+    }
+    if (target.contains("sync.getLatestCommit") || target.contains("sync.getRepoStatus")) {
       return latest_commit(did);
+    }
+    if (target.contains("repo.describeRepo")) {
+      return describe(did);
     }
     if (target.contains("repo.listRecords")) {
       return list_records(did, target);
     }
-    VARVE_RULE(model, target.contains("repo.getRecord"), "an unexpected request: " + target);
-    const auto all = records(did, parameter(target, "collection"));
-    const auto found = all.find(parameter(target, "rkey"));
-    return found == all.end() ? refuse("RecordNotFound") : reply(found->second);
+    VARVE_RULE(model, target.contains(".getRecord"), "an unexpected request: " + target);
+    return get_record(did, target);
   }
 
   Result<serve::RemoteAnswer> answer(const std::string& host, const std::string& target) {
@@ -211,6 +290,7 @@ class AccountServers {
 
   ProductLife& life_;
   const Repositories& truth_;
+  std::uint64_t recoveries_ = 0;
   std::map<std::string, std::size_t> frozen_;  // as known_events()
 };
 

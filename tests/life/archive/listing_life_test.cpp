@@ -283,7 +283,7 @@ LifePlan listing_plan() {
           .seeds = 12,
           .steps = 40,
           .also = {"kill", "compact", "failover during lag", "stale server", "failed request",
-                   "inactive account", "listed record during lag", "listed deletion during lag",
+                   "inactive account", "gone account", "refused page", "listed record during lag", "listed deletion during lag",
                    "true tables"},
           .depends_on_zstd = true};
 }

@@ -9,7 +9,7 @@
 // - Nothing lies beside the archive, and retention removes all segments and damaged bytes in time.
 //
 // With --history, the accounts have earlier records, and the stream's server often lacks events. No
-// gap may then stay open once all accounts are active and their servers answer.
+// gap may then stay open once the servers answer, although one listed account is gone for ever.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
@@ -161,7 +161,8 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
       }
       const bool is_calm = has_statuses && counters_->database.last_time_us > start_us &&
                            counters_->record.history_pending == 0 &&
-                           counters_->record.missing_accounts == 0 &&
+                           counters_->record.missing_accounts <= 1 &&  // the one that is gone
+                           counters_->record.failed_accounts == 0 &&
                            (counters_->open_gaps == 0 || (network_.reach() != 0 && !lists));
       calm = is_calm ? calm + 1 : 0;
       return calm >= (counters_->open_gaps == 0 ? k_calm_naps : 4 * k_calm_naps);
@@ -432,7 +433,7 @@ TEST(FeedLife, KeepsTheTablesTrueWithSqlite) { run_lives(feed_plan("")); }
 TEST(FeedLife, KeepsAHistoryTrueWithSqlite) {
   LifePlan plan = feed_plan("", true);
   plan.seeds = 6;
-  plan.also.emplace_back("listed account");
+  plan.also.insert(plan.also.end(), {"listed account", "gone account"});
   run_lives(plan);
 }
 

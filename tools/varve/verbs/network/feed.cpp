@@ -145,6 +145,10 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   }
   if (options.record.history || options.is_app) {
     VARVE_ASSIGN(options.record.accounts, account_options(session));
+    options.record.accounts->handle_resolver = session.arguments().value("handle-resolver");
+  }
+  if (session.has("handle-resolver") && !options.is_app) {
+    return usage_error("--handle-resolver needs --app");
   }
   VARVE_ASSIGN(options.asked, asked_settings(session, options.record));
   VARVE_ASSIGN(options.remote, serve::remote_options(credential_options(session)));
@@ -251,6 +255,8 @@ std::vector<Option> options_of_feed() {
       {"all-accounts", "", "record all accounts from now on, although the archive had a list"},
       {"history", "",
        "ask the accounts' own servers for their earlier records, and for those of a gap"},
+      {"handle-resolver", "URL",
+       "--app: the service that confirms an author's handle (default: Bluesky's)"},
       {"index", "", "index each sealed segment for fast lookups (stored)"},
       {"no-index", "", "stop indexing (stored)"},
       {"catch-up", "", "stop once the database has caught up with the server"},

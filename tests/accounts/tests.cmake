@@ -2,5 +2,5 @@
 if(VARVE_PYTHON AND TARGET varve_tool)
   varve_python_cases(accounts accounts/listing_test.py)
   varve_python_cases(accounts accounts/status_test.py)
-  varve_python_cases(accounts accounts/authors_test.py)
+  varve_python_cases(accounts.authors accounts/authors_test.py)
 endif()

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -19,6 +20,7 @@ inline constexpr const char* k_rejected_row = "rejected-row";
 inline constexpr const char* k_lost_transaction = "lost-transaction";
 inline constexpr const char* k_second_exporter = "second-exporter";
 inline constexpr const char* k_database_full = "database-full";
+inline constexpr const char* k_broken_trigger = "broken-trigger";
 inline constexpr const char* k_database_replaced = "database-replaced";
 
 // PostgreSQL may refuse to index a longer key. No valid URI or DID has that length.
@@ -26,7 +28,7 @@ inline constexpr std::size_t k_max_indexed_key_bytes = 2600;
 
 enum class Failure : std::uint8_t {
   lasting,      // such as another exporter, a missing privilege or a wrong schema
-  unavailable,  // a new connection may succeed later
+  unavailable,  // a new connection may succeed later, as after the repair of a trigger
   // Some row caused it, by its value or through a constraint or trigger. If the database has also
   // ended the transaction, Error::offset is the index of that row or key.
   bad_row,
@@ -67,12 +69,22 @@ struct SqlConflict {
   std::string differs = {};
 };
 
+// The row that a foreign key has asked for.
+struct MissingParent {
+  std::string target;  // ForeignKey::target()
+  std::string key;     // its values as text, separated by ", "
+};
+
 struct SqlDialect {
   std::span<const std::string_view> types;  // by SqlType
   std::string_view is_key;                  // after a column: it equals one of for_keys()'s keys
   std::string_view differs;                 // an operator, for which null is a value
   std::string_view create_view;             // so that it has the table's current columns
   std::string_view any_length;              // before the column of an index of long texts
+  std::string_view parameter;               // {0}: its number, {1}: its type
+  // A row for each column of each foreign key, with fields separated by U+001F: the first four of
+  // ForeignKey, the child's and the parent's column, and 1 if that is a text.
+  std::string_view foreign_keys;
   // Formats and statements that take the name of a table or view.
   std::string_view add_key;           // {0}: the table, {1}: the index
   std::string_view columns_of;        // $1; no rows if it does not exist
@@ -103,8 +115,25 @@ class Database {
   // The same for a statement with SqlDialect::is_key. It may run once for each key.
   virtual Result<Texts> for_keys(const std::string& statement,
                                  std::span<const std::string> keys) = 0;
+  // The same, but a foreign key between two of those rows is checked only after the last one.
+  virtual Result<Texts> for_keys_together(const std::string& statement,
+                                          std::span<const std::string> keys) {
+    return for_keys(statement, keys);
+  }
   virtual Result<void> insert(const SqlTable& table, std::span<const SqlRow> rows,
                               const SqlConflict& conflict) = 0;
+  // Runs a statement whose parameters are the columns of one row.
+  virtual Result<Texts> for_row(const std::string& statement, const SqlTable& table,
+                                const SqlRow& row) = 0;
+  // If the last for_row() was refused for lack of a parent. Call it after the rollback.
+  virtual Result<std::optional<MissingParent>> missing_parent() = 0;
+  // Removes rows for which SqlConflict::differs is false, if that is faster than writing them.
+  virtual Result<void> leave_out_unchanged(const SqlTable& /*table*/, std::vector<SqlRow>& /*rows*/,
+                                           const std::string& /*differs*/) {
+    return {};
+  }
+  // Whether a trigger or a foreign key may observe the order of changes to these tables.
+  virtual Result<bool> is_observed(std::span<const std::string> tables) = 0;
   // The number of values since the last call in which U+0000 became U+FFFD.
   virtual std::uint64_t take_replaced() { return 0; }
 };
@@ -112,6 +141,9 @@ class Database {
 // The stored form of a URI or DID: itself, or {"$bytes":...} if it is not UTF-8 or contains U+0000.
 // The result may point into `scratch`.
 std::string_view stored_key(std::string_view key, std::string& scratch);
+
+// Makes the error of a statement that of a trigger, which is given as "NAME on TABLE".
+void blame_trigger(Error& error, std::string_view trigger);
 
 // A reader creates nothing and takes no lock.
 enum class Access : std::uint8_t { exporter, reader };

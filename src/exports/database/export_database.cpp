@@ -39,11 +39,23 @@ constexpr std::chrono::milliseconds k_resume_interval(250);
 // A batch takes about a second. A server that hangs, or a proxy without one, gives no error.
 constexpr std::chrono::seconds k_longest_healthy_commit(30);
 
-void sleep_interruptibly(std::chrono::milliseconds time) {
+// The application's own tables are searched this often for the parents that records wait for.
+constexpr std::chrono::seconds k_parent_search_interval(1);
+// The recorder that has announced the last rows will probably announce the next ones.
+constexpr std::chrono::milliseconds k_least_wait_after_ring(250);
+
+// Returns true, and early, if the bell rings.
+bool sleep_interruptibly(std::chrono::milliseconds time, base::Doorbell* bell = nullptr) {
   for (; time.count() > 0; time -= base::k_interrupt_interval) {
     base::interruption_point();
-    std::this_thread::sleep_for(std::min(time, base::k_interrupt_interval));
+    const auto step = std::min(time, base::k_interrupt_interval);
+    if (bell == nullptr) {
+      std::this_thread::sleep_for(step);
+    } else if (bell->wait_for(step)) {
+      return true;
+    }
   }
+  return false;
 }
 
 class DatabaseFeed final : private store::FollowOutput, private FindingSink {
@@ -72,6 +84,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       return std::unexpected(reason_);
     }
     VARVE_TRY(followed);
+    parent_search_at_ = {};
     if (missed_ != nullptr) {
       missed_->end_at_complete_time(reached_);
     }
@@ -198,8 +211,13 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
                   "the database's cursor has changed, as by a restore");
     }
     session_.place_version = moved.front();
+    VARVE_TRY(session_.writer.begin());
     VARVE_TRY(session_.writer.apply(pending_));
     VARVE_TRY(session_.writer.sweep(ended_resyncs));
+    if (DatabaseClock::now() >= parent_search_at_) {
+      VARVE_TRY(session_.writer.retry(WaitingRecords::Search::next_keys));
+      parent_search_at_ = DatabaseClock::now() + k_parent_search_interval;
+    }
     VARVE_TRY(session_.commit(reached_));
     report_health();
     stored_ = reached_;
@@ -257,7 +275,8 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       warn_of_unrecorded_tables();
       remember_losses(session_, reached_);
     }
-    sleep_interruptibly(time);
+    has_rung_ = sleep_interruptibly(has_rung_ ? std::max(time, k_least_wait_after_ring) : time,
+                                    run_.options.new_rows);
     polled_at_ = DatabaseClock::now();
     return true;
   }
@@ -311,6 +330,8 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   DatabaseClock::time_point filter_checked_at_;
   DatabaseClock::time_point committed_at_ = DatabaseClock::now();
   DatabaseClock::time_point polled_at_ = DatabaseClock::now();
+  DatabaseClock::time_point parent_search_at_;
+  bool has_rung_ = false;       // during the last wait
   bool ends_in_resync_ = true;  // until a change shows otherwise
 };
 
@@ -503,7 +524,9 @@ Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
       continue;  // without the row that caused it
     }
     counters.health = DatabaseCounters::Health::waiting;
-    if (failure != Failure::unavailable) {
+    // Only a person repairs a trigger, so a caller who waits for the run learns of it at once.
+    if (failure != Failure::unavailable ||
+        (error.reason == k_broken_trigger && options.source.idle_exit)) {
       return std::unexpected(error);
     }
     if (counters.transactions > transactions + 1) {  // more than the set-up

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/doorbell.hpp"
 #include "exports/database/archive_keeper.hpp"
 #include "exports/database/author_source.hpp"
 #include "exports/database/gaps.hpp"
@@ -35,6 +36,8 @@ struct DatabaseOptions {
   // If set, the exporter passes every listed gap and a changed archive, and stops only at damage.
   // It outlives the run.
   ArchiveKeeper* keeper = nullptr;
+  // If set, its ring ends the wait between two polls of the archive. It outlives the run.
+  base::Doorbell* new_rows = nullptr;
   bool notes_deliveries = false;  // create the table of delivered_records.hpp
   AuthorSource* authors = nullptr;  // if set, keep author_table.hpp; it outlives the run
 };
@@ -44,6 +47,8 @@ struct DatabaseCounters {
   using Count = std::atomic<std::int64_t>;
   Count loaded, changes, transactions, rejected, replaced, retries, gaps;
   Count connected, loading, open_resyncs, last_seq, last_time_us;
+  Count retried;  // of the rejected changes, the records that were stored once their parent came
+  std::int64_t still_rejected() const { return rejected - retried; }
 
   enum class Health : std::uint8_t { waiting, writing, rejecting };
   std::atomic<Health> health;

@@ -157,12 +157,19 @@ std::uint64_t SqlRow::seq() const {
 }
 
 Failure failure_of(const Error& error) {
-  const bool passes = error.reason == k_database_full ||
+  const bool passes = error.reason == k_database_full || error.reason == k_broken_trigger ||
                       (error.code == ErrorCode::locked && error.reason != k_second_exporter);
   return error.reason == k_rejected_row       ? Failure::bad_row
          : error.reason == k_lost_transaction ? Failure::lost_transaction
          : passes                             ? Failure::unavailable
                                               : Failure::lasting;
+}
+
+void blame_trigger(Error& error, std::string_view trigger) {
+  error.reason = k_broken_trigger;
+  error.message = fmt::format(
+      "the trigger {} is broken: {}; correct or drop it, and the tables catch up from the archive",
+      trigger, error.message);
 }
 
 std::string_view stored_key(std::string_view key, std::string& scratch) {

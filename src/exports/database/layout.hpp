@@ -7,6 +7,7 @@
 //   varve_columns     the columns that Varve fills; all others are the application's
 //   varve_unconfirmed rows that a resync has not sent again yet
 //   varve_rejected    changes that the database refused
+//   varve_waiting     the records among them that lack a parent; see waiting_records.hpp
 //   varve_gaps        what the archive could not supply
 //   varve_gap_bounds  the ranges of those gaps, and whether the database had read them
 //   varve_status_times   see status_times.hpp

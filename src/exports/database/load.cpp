@@ -113,7 +113,7 @@ Result<void> DatabaseLoad::refresh(std::size_t table, const std::function<Result
   return read_live_rows(*this, table, false, [&](Rows some) -> Result<void> {
     std::unordered_map<std::string, std::string> cids;
     if (only_stored || guarded_seq || difference != nullptr) {
-      VARVE_ASSIGN(cids, session.writer.stored_cids(target, some));
+      VARVE_ASSIGN(cids, session.writer.stored_cids(target, some, only_stored));
     }
     std::vector<SqlRow> decided;  // the archive's version is the latest
     std::vector<SqlRow> put;

@@ -21,6 +21,8 @@
 #include <cstdlib>
 #include <functional>
 #include <map>
+#include <optional>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -28,6 +30,8 @@
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
 #include "base/words.hpp"
+#include "exports/database/foreign_keys.hpp"
+#include "exports/database/postgres_catalog.hpp"
 #include "exports/database/postgres_copy.hpp"
 #include "exports/database/postgres_library.hpp"
 
@@ -43,6 +47,8 @@ constexpr SqlDialect k_postgres_dialect{
     .differs = "is distinct from",
     .create_view = "create or replace view",
     .any_length = "using hash",
+    .parameter = "${0}::{1}",
+    .foreign_keys = k_postgres_foreign_keys,
     .add_key = "alter table {0} add constraint {1} primary key (uri)",
     .columns_of =
         "select attname from pg_attribute where attnum > 0 and not attisdropped and "
@@ -63,7 +69,8 @@ constexpr SqlDialect k_postgres_dialect{
 // SQLSTATEs and their classes. The first are about connections, locks and resources, and the second
 // about the schema or the server. Any other is blamed on a row, since a trigger can invent its own.
 constexpr std::string_view k_passing_states = "08 25 40 53 55P03 57 58";
-constexpr std::string_view k_lasting_states = "0A 28 2B 3B 3D 3F 42 55 F0 XX";
+constexpr std::string_view k_lasting_states = "0A 28 2B 2F005 39P01 3B 3D 3F 42 55 F0 XX";
+constexpr std::string_view k_foreign_key_state = "23503";
 constexpr std::string_view k_no_privilege_state = "42501";
 constexpr std::string_view k_disk_full_state = "53100";
 constexpr std::string_view k_setting_exceeded_state = "53400";  // such as temp_file_limit
@@ -110,6 +117,7 @@ class PostgresDatabase final : public Database {
 
   Result<void> begin() override {
     VARVE_TRY(run(is_pooled_ ? "commit" : k_begin, {}));
+    foreign_keys_.reset();
     // A deferred constraint would otherwise fail the commit, where no row can be blamed.
     VARVE_TRY(run("set constraints all immediate", {}));
     return {};
@@ -144,7 +152,37 @@ class PostgresDatabase final : public Database {
   }
 
   Result<Texts> for_keys(const std::string& text, std::span<const std::string> keys) override {
-    return keys.empty() ? Texts() : run(text, {std::string(encoder_.array(keys))});
+    return keys.empty() ? Texts() : name_trigger(run(text, {std::string(encoder_.array(keys))}));
+  }
+
+  Result<Texts> for_row(const std::string& text, const SqlTable& table,
+                        const SqlRow& row) override {
+    violation_.reset();
+    return name_trigger(send_values(text, encoder_.parameters(table, row)));
+  }
+
+  Result<std::optional<MissingParent>> missing_parent() override {
+    if (!violation_) {
+      return std::nullopt;
+    }
+    if (!foreign_keys_) {
+      VARVE_ASSIGN(foreign_keys_, read_foreign_keys(*this));
+    }
+    return violation_->parent_among(*foreign_keys_);
+  }
+
+  Result<bool> is_observed(std::span<const std::string> tables) override {
+    VARVE_ASSIGN(const Texts observers, for_keys(std::string(k_postgres_observers), tables));
+    return !observers.empty();
+  }
+
+  Result<void> leave_out_unchanged(const SqlTable& table, std::vector<SqlRow>& rows,
+                                   const std::string& differs) override {
+    VARVE_ASSIGN(const Texts keys,
+                 use_staged(table, rows, "select excluded." + table.columns[0].name, differs, ""));
+    const std::set<std::string> changed(keys.begin(), keys.end());
+    std::erase_if(rows, [&](const SqlRow& one) { return !changed.contains(one.key()); });
+    return {};
   }
 
   Result<void> insert(const SqlTable& table, std::span<const SqlRow> rows,
@@ -152,6 +190,18 @@ class PostgresDatabase final : public Database {
     if (conflict.clause.empty()) {
       return copy(base::in_quotes(table.name), table, rows);
     }
+    VARVE_TRY(use_staged(table, rows,
+                         fmt::format("insert into {} as t ({}) select *",
+                                     base::in_quotes(table.name), table.column_list()),
+                         conflict.differs, conflict.clause));
+    return {};
+  }
+
+ private:
+  // Runs "`start` from ROWS excluded `end`" for those of the rows that are new or differ.
+  Result<Texts> use_staged(const SqlTable& table, std::span<const SqlRow> rows,
+                           const std::string& start, const std::string& differs,
+                           const std::string& end) {
     const std::string staging =
         fmt::format("pg_temp.varve_{:x}", base::xxh3_64(base::as_bytes(table.name)));
     std::string columns;
@@ -164,34 +214,52 @@ class PostgresDatabase final : public Database {
     VARVE_TRY(copy(staging, table, rows));
     // A scalar subquery always uses the key's index. A join might scan the table for each batch.
     const std::string filter =
-        conflict.differs.empty()
+        differs.empty()
             ? ""
             : fmt::format("where (select {0} from {1} t where t.{2} = excluded.{2}) is not false",
-                          conflict.differs, base::in_quotes(table.name), table.columns[0].name);
-    VARVE_TRY(run(fmt::format("with staged as (delete from {} returning *) "
-                              "insert into {} as t ({}) select * from staged excluded {} {}",
-                              staging, base::in_quotes(table.name), table.column_list(), filter,
-                              conflict.clause),
-                  {}));
+                          differs, base::in_quotes(table.name), table.columns[0].name);
+    VARVE_ASSIGN(Texts found, run(fmt::format("with staged as (delete from {} returning *) "
+                                              "{} from staged excluded {} {}",
+                                              staging, start, filter, end),
+                                  {}));
     // Nothing vacuums a temporary table, and truncating it each time would bloat the catalogue.
     constexpr std::size_t k_max_dead_rows = 10'000;
     if (std::size_t& dead = dead_rows_[staging]; (dead += rows.size()) > k_max_dead_rows) {
       dead = 0;
       VARVE_TRY(run("truncate " + staging, {}));
     }
-    return {};
+    return found;
   }
 
- private:
+  // The transaction has failed, and ends here, if the error comes from a trigger's code.
+  Result<Texts> name_trigger(Result<Texts> done) {
+    if (done || failure_of(done.error()) != Failure::lasting || !context_.contains("()")) {
+      return done;
+    }
+    const std::string context = context_;
+    VARVE_TRY(run("rollback", {}));
+    VARVE_ASSIGN(const Texts triggers, run(std::string(k_postgres_trigger_in), {context}));
+    if (!triggers.empty()) {
+      blame_trigger(done.error(), triggers.front());
+    }
+    return done;
+  }
+
   using Owned = std::unique_ptr<void, void (*)(void*)>;
   static constexpr const char* k_shown_as = "PostgreSQL";
   static constexpr std::chrono::seconds k_ping_interval{30};
   static constexpr const char* k_begin = "begin isolation level read committed";
 
   Result<Texts> send(const std::string& statement, const Texts& parameters) {
+    return send_values(statement, {parameters.begin(), parameters.end()});
+  }
+
+  // A view without data is null.
+  Result<Texts> send_values(const std::string& statement,
+                            const std::vector<std::string_view>& parameters) {
     std::vector<const char*> values;
     std::vector<int> lengths;
-    for (const std::string& parameter : parameters) {
+    for (const std::string_view parameter : parameters) {
       values.push_back(parameter.data());
       lengths.push_back(static_cast<int>(parameter.size()));
     }
@@ -367,11 +435,19 @@ class PostgresDatabase final : public Database {
     return fail(ErrorCode::locked, "connection", text.substr(0, text.find('\n')), k_shown_as);
   }
 
-  std::unexpected<Error> statement_error(PostgresLibrary::Handle result) const {
+  std::unexpected<Error> statement_error(PostgresLibrary::Handle result) {
     const char* const state = pq_.error_field(result, 'C');
     const char* const message = pq_.error_field(result, 'M');
     if (state == nullptr || message == nullptr) {
       return connection_error();
+    }
+    const auto field = [&](char code) {
+      const char* const text = pq_.error_field(result, code);
+      return std::string(text != nullptr ? text : "");
+    };
+    context_ = field('W');
+    if (state == k_foreign_key_state) {
+      violation_ = {field('t'), field('n'), field('D')};
     }
     const auto is_among = [code = std::string_view(state)](std::string_view states) {
       return base::lists_word(states, code) || base::lists_word(states, code.substr(0, 2));
@@ -400,8 +476,11 @@ class PostgresDatabase final : public Database {
   PostgresEncoder encoder_;
   bool copying_ = false;
   bool is_pooled_ = false;
-  std::chrono::steady_clock::time_point taken_at_;  // the session
-  std::map<std::string, std::size_t> dead_rows_;    // by temporary table
+  std::chrono::steady_clock::time_point taken_at_;       // the session
+  std::map<std::string, std::size_t> dead_rows_;         // by temporary table
+  std::string context_;                                  // the calls that led to the last error
+  std::optional<PostgresViolation> violation_;           // of the last for_row()
+  std::optional<std::vector<ForeignKey>> foreign_keys_;  // as of this transaction
 };
 
 }  // namespace

@@ -110,6 +110,20 @@ std::string_view PostgresEncoder::rows(const SqlTable& table, std::span<const Sq
   return out_;
 }
 
+std::vector<std::string_view> PostgresEncoder::parameters(const SqlTable& table,
+                                                          const SqlRow& row) {
+  std::vector<std::string_view> values;
+  for (auto rest = rows(table, {&row, 1}).substr(sizeof(std::uint16_t)); !rest.empty();) {
+    std::int32_t size = 0;
+    std::memcpy(&size, rest.data(), sizeof size);
+    size = in_network_order(size);
+    values.push_back(size < 0 ? std::string_view()
+                              : rest.substr(sizeof size, static_cast<std::size_t>(size)));
+    rest.remove_prefix(sizeof size + values.back().size());
+  }
+  return values;
+}
+
 std::string_view PostgresEncoder::array(std::span<const std::string> elements) {
   out_.clear();
   add_array(elements);

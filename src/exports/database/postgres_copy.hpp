@@ -15,6 +15,8 @@ inline constexpr std::string_view k_copy_end("\377\377");
 class PostgresEncoder {
  public:
   std::string_view rows(const SqlTable& table, std::span<const SqlRow> chosen);
+  // A parameter for each column. That of a null has no data.
+  std::vector<std::string_view> parameters(const SqlTable& table, const SqlRow& row);
   // A parameter of type text[].
   std::string_view array(std::span<const std::string> elements);
 

@@ -47,6 +47,10 @@ class Reconcile {
     if (!removes_absent && load_.has_other_filters && !load_.rows.terms.empty()) {
       VARVE_ASSIGN(excluded, excluded_accounts());
     }
+    // Those that the archive has are put again. Other filters may exclude any of them.
+    if (!run_.options.dry_run && (removes_absent || load_.has_other_filters)) {
+      VARVE_TRY(writer_.waiting.remove_where(load_.has_other_filters ? "1 = 1" : within));
+    }
     for (const std::size_t at : tables_) {
       const Table& table = layout_.tables[at];
       VARVE_TRY(database_.run(doubting(table, removes_absent ? within : "1 = 0")));
@@ -107,6 +111,10 @@ class Reconcile {
       if (last.reset_us > recent_us_) {
         resyncing_.push_back(did);
       }
+    }
+    if (writer_.waiting.exists() && !run_.options.dry_run) {
+      VARVE_TRY(database_.for_keys(
+          fmt::format("delete from {} where did {}", layout_.own(k_waiting_table), is_key_), cut));
     }
     for (const std::size_t at : tables_) {
       const Table& table = layout_.tables[at];
@@ -232,7 +240,7 @@ class Reconcile {
       }
       VARVE_TRY(database_.for_keys("delete" + doubted(table) + " and uri " + is_key_, kept));
       VARVE_TRY(database_.for_keys(doubting(table, "uri " + is_key_), others));
-      return {};
+      return run_.options.dry_run ? Result<void>() : writer_.waiting.remove(table, others);
     };
     DatabaseLoad::Difference difference;
     VARVE_TRY(load_.refresh(at, seen, &difference));

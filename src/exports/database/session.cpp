@@ -166,6 +166,7 @@ Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   }
   ++counters.transactions;
   counters.rejected += static_cast<std::int64_t>(std::exchange(writer.rejected, 0));
+  counters.retried += static_cast<std::int64_t>(writer.committed());
   counters.gaps += new_gaps;
   counters.last_seq = static_cast<std::int64_t>(cursor.last.value_or(0));
   counters.last_time_us = cursor.time_us.value_or(0);

@@ -30,6 +30,7 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_TRY(read_place());
     VARVE_TRY(session_.gaps.read());
     VARVE_TRY(session_.writer.delivered.open());
+    VARVE_TRY(session_.writer.waiting.open());
     if (options_.keeper != nullptr) {
       VARVE_ASSIGN(const bool has_place, resume_with_keeper(session_, place_));
       if (!has_place) {
@@ -96,12 +97,15 @@ class DatabaseSetUp final : private FindingSink {
       VARVE_TRY(database_.run("commit"));
       VARVE_TRY(database_.begin());
     }
+    VARVE_TRY(session_.writer.begin());
     for (std::size_t at = 0; at < needs_.size(); ++at) {
       VARVE_TRY(needs_[at] == Need::first_load ? Result<void>()
                                                : session_.writer.start(layout_.tables[at]));
     }
     VARVE_TRY(loads ? load() : Result<void>());
     VARVE_TRY(session_.writer.authors.open(options_.authors, loads));
+    using Search = WaitingRecords::Search;
+    VARVE_TRY(session_.writer.retry(loads ? Search::all_tables : Search::all_keys));
     VARVE_TRY(database_.run("delete from " + place_table_));
     VARVE_ASSIGN(const auto version,
                  database_.run(fmt::format("insert into {} values ($1, $2, 1) returning {}",

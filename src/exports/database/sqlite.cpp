@@ -2,10 +2,15 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
+#include <map>
+#include <optional>
+#include <set>
 #include <system_error>
 #include <tuple>
+#include <type_traits>
 #include <utility>
 
 #include "base/allocated.hpp"
@@ -13,6 +18,8 @@
 #include "base/interrupt.hpp"
 #include "encoders/sqlite/sqlite_file.hpp"
 #include "exports/database/database.hpp"
+#include "exports/database/foreign_keys.hpp"
+#include "exports/database/sqlite_orphans.hpp"
 #include "io/join.hpp"
 #include "io/take_after.hpp"
 
@@ -28,6 +35,14 @@ constexpr SqlDialect k_sqlite_dialect{
     .differs = "is not",
     .create_view = "create view if not exists",
     .any_length = "",
+    .parameter = "${0}",
+    .foreign_keys =
+        "select printf('%s\x1f%d\x1f%s\x1f\"%w\"\x1f%s\x1f%s\x1f%d', lower(c.name), k.id, "
+        "lower(p.name), p.name, k.\"from\", lower(coalesce(k.\"to\", (select name from "
+        "pragma_table_info(p.name) where pk = k.seq + 1))), 1) "
+        "from sqlite_schema c, pragma_foreign_key_list(c.name) k, sqlite_schema p where c.type = "
+        "'table' and p.type = 'table' and p.name = k.\"table\" collate nocase "
+        "order by c.name, k.id, k.seq",
     .add_key = "create unique index {1} on {0} (uri)",
     .columns_of = "select lower(name) from pragma_table_xinfo($1)",
     .indexes_of = "select name from pragma_index_list($1)",
@@ -98,6 +113,8 @@ class SqliteDatabase final : public Database {
                                          "and -shm, and put the new database in place once more"),
                   path_);
     }
+    // Another client may have broken a trigger, which only a new compilation reports as such.
+    compiled_.clear();
     VARVE_TRY(run("begin immediate", {}));
     return {};
   }
@@ -118,6 +135,14 @@ class SqliteDatabase final : public Database {
     });
   }
 
+  Result<Texts> for_keys_together(const std::string& text,
+                                  std::span<const std::string> keys) override {
+    if (keys.size() < 2 || foreign_keys_.empty()) {
+      return for_keys(text, keys);
+    }
+    return with_deferred_keys([&] { return for_keys(text, keys); });
+  }
+
   Result<void> insert(const SqlTable& table, std::span<const SqlRow> rows,
                       const SqlConflict& conflict) override {
     std::string text = fmt::format("insert into {} as t ({}) values (?",
@@ -125,25 +150,152 @@ class SqliteDatabase final : public Database {
     for (std::size_t i = 1; i < table.columns.size(); ++i) {
       text += ", ?";
     }
-    std::string scratch;
-    const auto bind_row = [&](sqlite3_stmt* statement, std::size_t i) {
-      const auto& [batch, row] = rows[i];
-      int failed = 0;
-      for (int at = 0; const SqlColumn& column : table.columns) {
-        const Column& values = batch->columns[column.field];
-        ++at;
-        failed |= column.type == SqlType::key
-                      ? bind_copy(statement, at, stored_key(values.bytes(row), scratch))
-                      : output::bind_sqlite_value(
-                            statement, at, batch->schema->fields[column.field].type, values, row);
-      }
-      return failed;
-    };
-    VARVE_TRY(repeat(text + ") " + conflict.clause, rows.size(), bind_row));
+    VARVE_TRY(repeat(text + ") " + conflict.clause, rows.size(),
+                     [&](sqlite3_stmt* statement, std::size_t i) {
+                       return bind_row(statement, table, rows[i]);
+                     }));
     return {};
   }
 
+  Result<Texts> for_row(const std::string& text, const SqlTable& table,
+                        const SqlRow& row) override {
+    Result<Texts> written = repeat(text, 1, [&](sqlite3_stmt* statement, std::size_t) {
+      return bind_row(statement, table, row);
+    });
+    const bool lacks_parent = !written && written.error().message == k_foreign_key_failed;
+    refused_ = lacks_parent ? std::optional<Refused>({text, &table, row}) : std::nullopt;
+    return written;
+  }
+
+  // SQLite does not say which key has failed. So the statement runs again with deferred keys, and
+  // the rows that it and its triggers have written are searched.
+  Result<std::optional<MissingParent>> missing_parent() override {
+    if (!refused_) {
+      return std::nullopt;
+    }
+    const Refused refused = *refused_;
+    VARVE_TRY(run("savepoint varve_search", {}));
+    const auto parent = with_deferred_keys([&]() -> Result<std::optional<MissingParent>> {
+      WrittenRows written;
+      sqlite3_update_hook(connection_.get(), note_written_row, &written);
+      const std::unique_ptr<sqlite3, void (*)(sqlite3*)> hook(
+          connection_.get(), [](sqlite3* own) { sqlite3_update_hook(own, nullptr, nullptr); });
+      const auto again = for_row(refused.statement, *refused.table, refused.row);
+      // A trigger that the key had kept from running may end the transaction.
+      if (!again && sqlite3_get_autocommit(connection_.get()) != 0) {
+        return std::unexpected(again.error());
+      }
+      return refused_ ? find_sqlite_orphan(*this, foreign_keys_, written) : std::nullopt;
+    });
+    VARVE_TRY(Result<std::optional<MissingParent>>(parent));
+    VARVE_TRY(run("rollback to varve_search", {}));
+    VARVE_TRY(run("release varve_search", {}));
+    return parent;
+  }
+
+  Result<bool> is_observed(std::span<const std::string> tables) override {
+    VARVE_TRY(read_schema());
+    return std::ranges::any_of(tables, [&](const auto& name) { return observed_.contains(name); });
+  }
+
  private:
+  using Statement = std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)>;
+  struct Refused {
+    std::string statement;
+    const SqlTable* table = nullptr;
+    SqlRow row;
+  };
+  static constexpr const char* k_foreign_key_failed = "FOREIGN KEY constraint failed";
+  static constexpr std::size_t k_max_compiled = 128;
+
+  Result<void> read_schema() {
+    VARVE_ASSIGN(Texts version, run("select schema_version from pragma_schema_version", {}));
+    if (version == schema_version_) {
+      return {};
+    }
+    VARVE_ASSIGN(foreign_keys_, read_foreign_keys(*this));
+    VARVE_ASSIGN(const Texts triggered,
+                 run("select lower(tbl_name) from sqlite_schema where type = 'trigger'", {}));
+    observed_ = {triggered.begin(), triggered.end()};
+    for (const ForeignKey& key : foreign_keys_) {
+      observed_.insert({key.child, key.parent});
+    }
+    schema_version_ = std::move(version);
+    return {};
+  }
+
+  static void note_written_row(void* rows, int action, const char* /*database*/, const char* table,
+                               sqlite3_int64 rowid) {
+    if (action != SQLITE_DELETE) {
+      base::best_effort([&] { (*static_cast<WrittenRows*>(rows))[table].push_back(rowid); });
+    }
+  }
+
+  template <class Step>
+  std::invoke_result_t<Step> with_deferred_keys(const Step& step) {
+    VARVE_TRY(run("pragma defer_foreign_keys = on", {}));
+    auto done = step();
+    VARVE_TRY(run("pragma defer_foreign_keys = off", {}));  // the caller rolls a violation back
+    return done;
+  }
+
+  // A statement compiles its triggers too, and the error names none of them. They are therefore
+  // dropped one by one, on trial, until the error changes. Those on the statement's table come
+  // last, since they may only fire the broken one.
+  std::unexpected<Error> compile_error(const std::string& text) {
+    auto failure = error();
+    const bool writes =
+        text.starts_with("insert") || text.starts_with("update") || text.starts_with("delete");
+    if (!writes || sqlite3_errcode(connection_.get()) != SQLITE_ERROR ||
+        sqlite3_get_autocommit(connection_.get()) != 0) {
+      return failure;
+    }
+    const std::string message = sqlite3_errmsg(connection_.get());
+    const auto names =
+        run("select name || char(31) || tbl_name from sqlite_schema where type = 'trigger' "
+            "order by instr($1, '\"' || lower(tbl_name) || '\"') <> 0",
+            {text});
+    if (!names || !run("savepoint varve_trial", {})) {
+      return failure;
+    }
+    for (const std::string& trigger : *names) {
+      const std::string name = trigger.substr(0, trigger.find('\x1f'));
+      if (!run("drop trigger " + base::in_quotes(name), {})) {
+        break;
+      }
+      if (compile(text) || message != sqlite3_errmsg(connection_.get())) {
+        blame_trigger(failure.error(), name + " on " + trigger.substr(name.size() + 1));
+        break;
+      }
+    }
+    if (!run("rollback to varve_trial", {})) {
+      std::ignore = run("rollback", {});
+    }
+    return failure;
+  }
+
+  // Null after an error.
+  Statement compile(const std::string& text) {
+    sqlite3_stmt* statement = nullptr;
+    sqlite3_prepare_v2(connection_.get(), text.c_str(), -1, &statement, nullptr);
+    return {statement, sqlite3_finalize};
+  }
+
+  static int bind_row(sqlite3_stmt* statement, const SqlTable& table, const SqlRow& one) {
+    const auto& [batch, row] = one;
+    std::string scratch;
+    int failed = 0;
+    for (int at = 0; const SqlColumn& column : table.columns) {
+      const Column& values = batch->columns[column.field];
+      ++at;
+      failed |= column.type == SqlType::key
+                    ? bind_copy(statement, at, stored_key(values.bytes(row), scratch))
+                    : output::bind_sqlite_value(
+                          statement, at, batch->schema->fields[column.field].type, values, row);
+    }
+    return failed;
+  }
+
   // error() throws the interruption again, outside SQLite.
   static int wants_stop(void*) { return base::is_interrupted() ? 1 : 0; }
 
@@ -155,11 +307,15 @@ class SqliteDatabase final : public Database {
   // Runs the statement `times` times. `bind` returns 0 if it succeeded.
   template <class Bind>
   Result<Texts> repeat(const std::string& text, std::size_t times, const Bind& bind) {
-    sqlite3_stmt* statement = nullptr;
-    if (sqlite3_prepare_v2(connection_.get(), text.c_str(), -1, &statement, nullptr) != SQLITE_OK) {
-      return error();
+    if (times == 0) {
+      return Texts();
     }
-    const std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)> owner(statement, sqlite3_finalize);
+    auto known = compiled_.extract(text);
+    Statement owner = known ? std::move(known.mapped()) : compile(text);
+    if (!owner) {
+      return compile_error(text);
+    }
+    sqlite3_stmt* const statement = owner.get();
     Texts found;
     for (std::size_t i = 0; i < times; ++i, sqlite3_reset(statement)) {
       int code = bind(statement, i) == 0 ? sqlite3_step(statement) : SQLITE_TOOBIG;
@@ -179,12 +335,17 @@ class SqliteDatabase final : public Database {
         return failure;
       }
     }
+    // Only statements with parameters come again, and a pragma may act as it is compiled.
+    if (sqlite3_bind_parameter_count(statement) != 0 && compiled_.size() < k_max_compiled) {
+      sqlite3_clear_bindings(statement);
+      compiled_.emplace(text, std::move(owner));
+    }
     // A deferred foreign key would otherwise fail the commit, where no row can be blamed.
     int violated = 0;
     int unused = 0;
     sqlite3_db_status(connection_.get(), SQLITE_DBSTATUS_DEFERRED_FKS, &violated, &unused, 0);
-    if (violated != 0) {
-      return fail(ErrorCode::io, k_rejected_row, "FOREIGN KEY constraint failed", path_);
+    if (violated != 0 && sqlite3_stmt_readonly(statement) == 0) {
+      return fail(ErrorCode::io, k_rejected_row, k_foreign_key_failed, path_);
     }
     return found;
   }
@@ -214,6 +375,11 @@ class SqliteDatabase final : public Database {
   std::string path_;
   std::unique_ptr<io::File> lock_;
   std::unique_ptr<sqlite3, int (*)(sqlite3*)> connection_{nullptr, sqlite3_close_v2};
+  std::map<std::string, Statement> compiled_;  // in this transaction
+  std::optional<Refused> refused_;             // the last for_row(), if a foreign key has failed
+  Texts schema_version_;                       // of the next two
+  std::vector<ForeignKey> foreign_keys_;
+  std::set<std::string> observed_;  // tables
 };
 
 }  // namespace

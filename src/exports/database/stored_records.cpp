@@ -2,6 +2,7 @@
 // What a keeper asks of the database while an exporter writes to it.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <set>
 #include <string>
@@ -11,6 +12,7 @@
 #include "base/interrupt.hpp"
 #include "exports/database/delivered_records.hpp"
 #include "exports/database/export_database.hpp"
+#include "exports/database/waiting_records.hpp"
 
 namespace varve::exports {
 
@@ -30,6 +32,22 @@ bool lacks_sqlite_file(io::FileSystem& files, const DatabaseOptions& options) {
   }
   const auto file = files.identity_of(options.sqlite_path);
   return !file && file.error().system_errno == ENOENT;
+}
+
+// A record that waits for its parent must also learn of its deletion.
+Result<Database::Texts> tables_with_records(Database& database, const std::string& prefix) {
+  VARVE_ASSIGN(const StoredTables tables, read_stored_tables(database, prefix));
+  Database::Texts names;
+  for (const auto& [table, collection] : tables) {
+    names.push_back(table);
+  }
+  const std::string waiting = own_table_name(prefix, k_waiting_table);
+  VARVE_ASSIGN(const auto columns,
+               database.run(std::string(database.dialect().columns_of), {waiting}));
+  if (std::ranges::count(columns, "parent_key") != 0) {
+    names.push_back(waiting);
+  }
+  return names;
 }
 
 Result<void> visit_account_uris(Database& database, const std::string& table, const AccountCut& cut,
@@ -105,9 +123,9 @@ Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,
     return {};
   }
   VARVE_ASSIGN(const auto database, open_as_reader(files, options));
-  VARVE_ASSIGN(const StoredTables tables, read_stored_tables(*database, options.prefix));
+  VARVE_ASSIGN(const auto tables, tables_with_records(*database, options.prefix));
   std::set<std::string> dids;
-  for (const auto& [table, collection] : tables) {
+  for (const std::string& table : tables) {
     VARVE_ASSIGN(const auto found,
                  database->run("select distinct did from " + base::in_quotes(table)));
     dids.insert(found.begin(), found.end());
@@ -122,8 +140,8 @@ Result<void> records_before(io::FileSystem& files, const DatabaseOptions& option
     return {};
   }
   VARVE_ASSIGN(const auto database, open_as_reader(files, options));
-  VARVE_ASSIGN(const StoredTables tables, read_stored_tables(*database, options.prefix));
-  for (const auto& [table, collection] : tables) {
+  VARVE_ASSIGN(const auto tables, tables_with_records(*database, options.prefix));
+  for (const std::string& table : tables) {
     for (const AccountCut& cut : cuts) {
       base::interruption_point();
       VARVE_TRY(visit_account_uris(*database, table, cut, visit, page_size));

@@ -5,6 +5,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -21,19 +22,22 @@ constexpr std::size_t k_max_pending_bytes = std::size_t{32} << 20;
 // One or two rejections may be the fault of their records.
 constexpr std::uint64_t k_max_rejections_in_a_row = 2;
 
-// An event states a handle or a status, and leaves the other as it is.
-std::string account_conflict() {
-  std::string clause =
-      "on conflict (did) do update set handle = coalesce(excluded.handle, t.handle), "
-      "seq = excluded.seq, witnessed_at = excluded.witnessed_at";
-  for (const char* const name : {"active", "status", "hidden"}) {
-    clause += fmt::format(
-        ", {0} = case when excluded.active is null then t.{0} else excluded.{0} end", name);
-  }
-  return clause;
+}  // namespace
+
+model::Change PendingChanges::Arrival::change() const {
+  model::Change whole = numbers;
+  whole.collection = whole.rkey = whole.revision = {};
+  whole.did = did;
+  whole.status = status;
+  whole.handle = handle;
+  return whole;
 }
 
-}  // namespace
+std::string PendingChanges::key_of(const model::Change& change, const store::FeedRow& row) {
+  std::string scratch;
+  return std::string(stored_key(
+      row.batch ? row.batch->columns[store::k_feed_uri].bytes(row.row) : change.did, scratch));
+}
 
 void PendingChanges::add(const model::Change& change, const store::FeedRow& row) {
   using Kind = model::Change::Kind;
@@ -42,9 +46,9 @@ void PendingChanges::add(const model::Change& change, const store::FeedRow& row)
   }
   ++count;
   bytes += change.payload_bytes + change.did.size();
-  std::string scratch;
-  std::string key(stored_key(
-      row.batch ? row.batch->columns[store::k_feed_uri].bytes(row.row) : change.did, scratch));
+  arrivals.push_back({change, row, std::string(row.batch ? "" : change.did),
+                      std::string(change.status), std::string(change.handle)});
+  std::string key = key_of(change, row);
   if (change.is_put()) {
     tables[row.table].puts[std::move(key)] = row;
     return;
@@ -119,6 +123,32 @@ Result<void> DatabaseWriter::unlist(const SqlTable& table, std::span<const std::
   for (const char* const list : {"varve_unconfirmed", "varve_rejected"}) {
     VARVE_TRY(database_.for_keys("delete" + listed(list, table, "uri"), keys));
   }
+  return waiting.remove(table, keys);
+}
+
+Result<void> DatabaseWriter::undo(const std::array<std::string, 3>& change, const Error& error) {
+  if (failure_of(error) != Failure::bad_row) {
+    return std::unexpected(error);
+  }
+  const auto undone = database_.run("rollback to varve");
+  if (undone) {
+    return {};
+  }
+  if (failure_of(undone.error()) == Failure::unavailable) {
+    return std::unexpected(undone.error());
+  }
+  // SQLite's RAISE(ROLLBACK) does this.
+  rejections_.fatal[change] = error.message;
+  return fail(ErrorCode::io, k_lost_transaction, error.message);
+}
+
+Result<void> DatabaseWriter::list_rejected(const SqlTable& table, const std::string& action,
+                                           const std::string& key, const std::string& reason) {
+  ++rejected;
+  last_rejection = fmt::format("{} {:.200}: {}", action, key, reason);
+  VARVE_TRY(database_.run(
+      fmt::format("insert into {} values ($1, $2, $3, $4)", layout_.own("varve_rejected")),
+      {table.name, key, action, reason}));
   return {};
 }
 
@@ -144,18 +174,10 @@ Result<void> DatabaseWriter::isolate(const SqlTable& table, const std::string& a
     reason = rejections_.fatal[{table.name, action, *known}];
   } else {
     VARVE_TRY(database_.run("savepoint varve"));
-    Result<void> done = step(first, keys.size());
-    if (!done && failure_of(done.error()) != Failure::bad_row) {
-      return done;
-    }
-    if (const auto undone = done ? Database::Texts() : database_.run("rollback to varve");
-        !undone) {
-      if (failure_of(undone.error()) == Failure::unavailable) {
-        return std::unexpected(undone.error());
-      }
-      // SQLite's RAISE(ROLLBACK) does this.
-      rejections_.fatal[{table.name, action, keys[done.error().offset]}] = done.error().message;
-      return fail(ErrorCode::io, k_lost_transaction, done.error().message);
+    const Result<void> done = step(first, keys.size());
+    if (!done) {
+      const std::size_t at = std::min<std::size_t>(done.error().offset, keys.size() - 1);
+      VARVE_TRY(undo({table.name, action, keys[at]}, done.error()));
     }
     VARVE_TRY(database_.run("release varve"));
     if (done) {
@@ -167,16 +189,15 @@ Result<void> DatabaseWriter::isolate(const SqlTable& table, const std::string& a
     VARVE_TRY(isolate(table, action, keys.first(half), first, step));
     return isolate(table, action, keys.subspan(half), first + half, step);
   }
-  ++rejected;
-  last_rejection = fmt::format("{} {:.200}: {}", action, keys.front(), reason);
-  VARVE_TRY(database_.run(
-      fmt::format("insert into {} values ($1, $2, $3, $4)", layout_.own("varve_rejected")),
-      {table.name, keys.front(), action, reason}));
-  return {};
+  return list_rejected(table, action, keys.front(), reason);
 }
 
 Result<void> DatabaseWriter::upsert(const SqlTable& table, std::span<const SqlRow> rows,
-                                    const SqlConflict& conflict, Put how) {
+                                    const Upsert& update, Put how) {
+  const SqlConflict conflict{
+      fmt::format("on conflict ({}) do update set {}{}{}", table.columns.front().name,
+                  update.assignments, update.differs.empty() ? "" : " where ", update.differs),
+      how == Put::change ? "" : update.differs};
   Database::Texts keys;
   for (const SqlRow& one : rows) {
     keys.push_back(one.key());
@@ -188,18 +209,37 @@ Result<void> DatabaseWriter::upsert(const SqlTable& table, std::span<const SqlRo
                                                : attempt(table, "put", keys, step);
 }
 
-// An unchanged record keeps its seq and time. Its other columns can still differ, if they are new.
-Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> rows, Put how) {
-  std::vector<SqlRow> kept;
-  Database::Texts others;
-  for (const SqlRow& one : rows) {
-    if (table.keeps(one)) {
-      kept.push_back(one);
-    } else {
-      others.push_back(one.key());
-    }
+Result<void> DatabaseWriter::put_singly(const RowChange& model, std::vector<SqlRow> rows, Put how) {
+  if (how != Put::complete) {
+    Database::Texts keys;
+    std::ranges::transform(rows, std::back_inserter(keys), &SqlRow::key);
+    VARVE_TRY(keys.empty() ? Result<void>() : unlist(*model.table, keys));
   }
-  VARVE_TRY(remove(table, others));
+  if (how != Put::change && !rows.empty()) {
+    VARVE_TRY(database_.leave_out_unchanged(*model.table, rows, upsert_of(*model.records).differs));
+  }
+  for (const SqlRow& one : rows) {
+    queue_.push_back(model);
+    queue_.back().key = one.key();
+    queue_.back().row = one;
+  }
+  return is_collecting_ ? Result<void>() : run_queue();
+}
+
+// An event states a handle or a status, and leaves the other as it is.
+DatabaseWriter::Upsert DatabaseWriter::upsert_of_account() {
+  std::string assignments =
+      "handle = coalesce(excluded.handle, t.handle), "
+      "seq = excluded.seq, witnessed_at = excluded.witnessed_at";
+  for (const char* const name : {"active", "status", "hidden"}) {
+    assignments += fmt::format(
+        ", {0} = case when excluded.active is null then t.{0} else excluded.{0} end", name);
+  }
+  return {assignments};
+}
+
+// An unchanged record keeps its seq and time. Its other columns can still differ, if they are new.
+DatabaseWriter::Upsert DatabaseWriter::upsert_of(const Table& table) const {
   std::vector<std::string> assignments;
   std::vector<std::string> differences;
   for (const SqlColumn& column : table.columns) {
@@ -215,21 +255,35 @@ Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> row
     }
   }
   // A long chain of `or` is too deep for SQLite, in which `true` can also name a column.
-  const std::string differs = fmt::format("(1 = 1) in ({})", fmt::join(differences, ", "));
-  const std::uint64_t before = rejected;
-  VARVE_TRY(upsert(table, kept,
-                   {fmt::format("on conflict (uri) do update set {} where {}",
-                                fmt::join(assignments, ", "), differs),
-                    how == Put::change ? "" : differs},
-                   how));
-  std::uint64_t& in_a_row = rejections_.in_a_row[table.name];
-  in_a_row = rejected - before < kept.size() ? 0 : in_a_row + kept.size();
+  return {fmt::to_string(fmt::join(assignments, ", ")),
+          fmt::format("(1 = 1) in ({})", fmt::join(differences, ", "))};
+}
+
+Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> rows, Put how) {
+  std::vector<SqlRow> kept;
+  Database::Texts others;
+  for (const SqlRow& one : rows) {
+    if (table.keeps(one)) {
+      kept.push_back(one);
+    } else {
+      others.push_back(one.key());
+    }
+  }
+  VARVE_TRY(remove(table, others));
+  if (is_observed_) {
+    VARVE_TRY(put_singly({&table, &table, ""}, kept, how));
+  } else {
+    const std::uint64_t before = rejected;
+    VARVE_TRY(upsert(table, kept, upsert_of(table), how));
+    std::uint64_t& in_a_row = rejections_.in_a_row[table.name];
+    in_a_row = rejected - before < kept.size() ? 0 : in_a_row + kept.size();
+  }
   authors.see_records(table, kept);
   return delivered.add(table, kept);
 }
 
 Result<std::unordered_map<std::string, std::string>> DatabaseWriter::stored_cids(
-    const Table& table, std::span<const SqlRow> rows) {
+    const Table& table, std::span<const SqlRow> rows, bool or_waiting) {
   Database::Texts uris;
   for (const SqlRow& one : rows) {
     uris.push_back(one.key());
@@ -241,20 +295,37 @@ Result<std::unordered_map<std::string, std::string>> DatabaseWriter::stored_cids
                                      database_.dialect().is_key),
                          uris));
   std::unordered_map<std::string, std::string> cids;
+  if (or_waiting && waiting.exists()) {
+    VARVE_ASSIGN(const auto awaited,
+                 database_.for_keys("select uri" + listed(k_waiting_table, table, "uri"), uris));
+    for (const std::string& uri : awaited) {
+      cids[uri] = "";
+    }
+  }
   for (const std::string& one : found) {
     cids[one.substr(one.find(' ') + 1)] = one.substr(0, one.find(' '));
   }
   return cids;
 }
 
+std::string DatabaseWriter::deletion(const SqlTable& table) const {
+  return fmt::format("delete from {} where uri {} returning 1", base::in_quotes(table.name),
+                     database_.dialect().is_key);
+}
+
 Result<void> DatabaseWriter::remove(const Table& table, std::span<const std::string> uris) {
-  const std::string statement =
-      fmt::format("delete from {} where uri {} returning 1", base::in_quotes(table.name),
-                  database_.dialect().is_key);
   authors.see_removals(table, uris);
   VARVE_TRY(delivered.remove_records(uris));
+  if (is_collecting_ && !uris.empty()) {
+    for (const std::string& uri : uris) {
+      queue_.push_back({&table, &table, uri});
+    }
+    return unlist(table, uris);
+  }
+  const std::string statement = deletion(table);
   return attempt(table, "delete", uris, [&](std::size_t first, std::size_t count) -> Result<void> {
-    VARVE_ASSIGN(const auto rows, database_.for_keys(statement, uris.subspan(first, count)));
+    VARVE_ASSIGN(const auto rows,
+                 database_.for_keys_together(statement, uris.subspan(first, count)));
     deleted += rows.size();
     return {};
   });
@@ -268,7 +339,12 @@ std::string DatabaseWriter::doubting(std::string_view list, const Table& table,
 }
 
 Result<void> DatabaseWriter::sweep(std::span<const std::string> dids) {
-  for (const Table& table : layout_.tables) {
+  if (dids.empty()) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto tables, children_first());
+  for (const Table* const each : tables) {
+    const Table& table = *each;
     const std::string next = fmt::format(
         "select uri{} limit {}", listed("varve_unconfirmed", table, "did"), k_max_pending_changes);
     // The limit may apply to each account.
@@ -296,7 +372,7 @@ Result<void> DatabaseWriter::put_accounts(const SqlTable& table, const PendingCh
   VARVE_TRY(status_times.add(changes.accounts));
   authors.see_accounts(changes.accounts);
   BatchBuilder builder(database_account_schema());
-  Batch batch;
+  const auto batch = std::make_shared<Batch>();
   std::vector<SqlRow> rows;
   for (const auto& [did, account] : changes.accounts) {
     const bool is_outdated = outdated.contains(did);
@@ -318,10 +394,13 @@ Result<void> DatabaseWriter::put_accounts(const SqlTable& table, const PendingCh
     builder.add_u64(k_account_seq, account.seq);
     builder.add_i64(k_account_time, account.witnessed_at);
     builder.end_row();
-    rows.push_back({&batch, rows.size()});
+    rows.push_back({batch.get(), rows.size()});
   }
-  batch = builder.finish();
-  return upsert(table, rows, {account_conflict()}, Put::change);
+  *batch = builder.finish();
+  if (is_observed_ && &table == &layout_.accounts) {
+    return put_singly({.table = &table, .key = "", .owner = batch}, rows, Put::change);
+  }
+  return upsert(table, rows, upsert_of_account(), Put::change);
 }
 
 Result<void> DatabaseWriter::merge_accounts(const SqlTable& from, bool only_absent) {
@@ -339,18 +418,19 @@ Result<void> DatabaseWriter::merge_accounts(const SqlTable& from, bool only_abse
                    "select did from {} excluded where "
                    "coalesce((select {} from {} t where t.did = excluded.did), 1 = 1)",
                    from.name, only_absent ? "1 = 0" : replaces, base::in_quotes(accounts.name))));
-  const std::string statement =
-      fmt::format("insert into {0} as t ({1}) select {1} from {2} where did {3} {4}",
-                  base::in_quotes(accounts.name), accounts.column_list(), from.name,
-                  database_.dialect().is_key, account_conflict());
+  const std::string source = fmt::format("select {} from {} where did {}", accounts.column_list(),
+                                         from.name, database_.dialect().is_key);
   return attempt(accounts, "put", dids, [&](std::size_t first, std::size_t count) -> Result<void> {
-    VARVE_TRY(database_.for_keys(statement, std::span(dids).subspan(first, count)));
+    for (const std::string& statement :
+         {upsert_of_account().update(accounts, source), Upsert::insert(accounts, source)}) {
+      VARVE_TRY(database_.for_keys(statement, std::span(dids).subspan(first, count)));
+    }
     return {};
   });
 }
 
 // Whatever ends rows comes first, because the puts that remain are newer.
-Result<void> DatabaseWriter::apply(const PendingChanges& changes) {
+Result<void> DatabaseWriter::apply_net(const PendingChanges& changes) {
   Database::Texts cut_dids;
   for (const auto& [did, last] : changes.cuts) {
     cut_dids.push_back(did);
@@ -360,6 +440,7 @@ Result<void> DatabaseWriter::apply(const PendingChanges& changes) {
                                           fmt::format("did {}", database_.dialect().is_key)),
                                  cut_dids));
   }
+  VARVE_TRY(waiting.remove_accounts(cut_dids));
   VARVE_TRY(put_accounts(layout_.accounts, changes));
   VARVE_TRY(sweep(changes.ends));
   VARVE_TRY(delivered.add_revisions(changes.revisions));

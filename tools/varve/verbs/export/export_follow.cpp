@@ -196,12 +196,13 @@ void add_database_metrics(const Session& session, const DatabaseCounters& counte
 }
 
 std::string database_summary(const DatabaseCounters& counters) {
-  return fmt::format(
-      "loaded {} and applied {}{}; the database is at seq {}",
-      DatabaseService::count(counters.loaded, "row"),
-      DatabaseService::count(counters.changes, "change"),
-      counters.rejected != 0 ? fmt::format(", less {} rejected", counters.rejected.load()) : "",
-      counters.last_seq.load());
+  return fmt::format("loaded {} and applied {}{}; the database is at seq {}",
+                     DatabaseService::count(counters.loaded, "row"),
+                     DatabaseService::count(counters.changes, "change"),
+                     counters.still_rejected() != 0
+                         ? fmt::format(", less {} rejected", counters.still_rejected())
+                         : "",
+                     counters.last_seq.load());
 }
 
 Result<int> follow_into_database(Session& session, const std::string& path) {
@@ -231,7 +232,7 @@ Result<int> follow_into_database(Session& session, const std::string& path) {
       return exit_code(verdict);
     }
     service.say(database_summary(counters));
-    return exit_code(counters.rejected != 0 ? Verdict::damaged : verdict);
+    return exit_code(counters.still_rejected() != 0 ? Verdict::damaged : verdict);
   } catch (const base::Interrupted&) {
     service.notifier.stopping();
     service.say("stopped; the same command continues from the last commit");

@@ -172,7 +172,7 @@ Json feed_report(const FeedCounters& counters, const std::string& url, const std
       .set("record", counters.record.to_json(url, archive))
       .set("loaded", database.loaded.load())
       .set("changes", database.changes.load())
-      .set("rejected", database.rejected.load())
+      .set("rejected", database.still_rejected())
       .set("database_seq", database.last_seq.load())
       .set("repairs", counters.repairs.load())
       .set("open_gaps", counters.open_gaps.load());
@@ -224,7 +224,7 @@ Result<int> keep_feed(Session& session) {
   if (SignalGuard::pending() != 0) {
     return k_done;  // a service that is told to stop has done nothing wrong
   }
-  if (counters.record.rejected != 0 || counters.database.rejected != 0) {
+  if (counters.record.rejected != 0 || counters.database.still_rejected() != 0) {
     return exit_code(Verdict::damaged);
   }
   return counters.record.failed_accounts != 0 ? k_accounts_missing : k_done;

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// What PostgreSQL's catalogue and errors say about an application's triggers and foreign keys.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "exports/database/foreign_keys.hpp"
+
+namespace varve::exports {
+
+// SqlDialect::foreign_keys. A parent in another schema is not the exporter's table of that name.
+inline constexpr std::string_view k_postgres_foreign_keys =
+    "select concat_ws(chr(31), c.relname, k.conname, "
+    "case n.nspname when current_schema then '' else n.nspname || '.' end || p.relname, "
+    "k.confrelid::regclass, ca.attname, pa.attname, "
+    "(pa.atttypid in ('text'::regtype, 'varchar'::regtype))::int) "
+    "from pg_constraint k join pg_class c on c.oid = k.conrelid "
+    "join pg_class p on p.oid = k.confrelid join pg_namespace n on n.oid = p.relnamespace "
+    "cross join unnest(k.conkey, k.confkey) with ordinality u (child, parent, place) "
+    "join pg_attribute ca on ca.attrelid = c.oid and ca.attnum = u.child "
+    "join pg_attribute pa on pa.attrelid = p.oid and pa.attnum = u.parent "
+    "where k.contype = 'f' and has_schema_privilege(n.oid, 'usage') and "
+    "has_table_privilege(p.oid, 'select') order by k.oid, u.place";
+
+// A row if one of the tables $1 has a trigger or a foreign key, or a child that has a trigger or
+// children of its own. The cascades into any other child do not depend on the order. Foreign keys
+// are internal triggers, and bit 8 of a type means `on delete`.
+inline constexpr std::string_view k_postgres_observers =
+    "select 1 from pg_trigger g left join pg_constraint k on k.oid = g.tgconstraint "
+    "where g.tgrelid = any(array(select to_regclass(quote_ident(current_schema) || '.' || "
+    "quote_ident(name))::oid from unnest($1::text[]) name)) and "
+    "(not g.tgisinternal or k.contype = 'f' and (k.conrelid = g.tgrelid or "
+    "exists (select 1 from pg_trigger o where o.tgrelid = k.conrelid and "
+    "(not o.tgisinternal or o.tgtype & 8 <> 0)))) limit 1";
+
+// The triggers, as for blame_trigger(), whose function is the innermost one in the context $1.
+inline constexpr std::string_view k_postgres_trigger_in =
+    "select string_agg(tgname || ' on ' || tgrelid::regclass, ' or ' order by tgname) "
+    "from pg_trigger, strpos($1::text, ' ' || tgfoid::regprocedure) place "
+    "where not tgisinternal and place > 0 group by place order by place limit 1";
+
+// The fields of an error that a foreign key has caused.
+struct PostgresViolation {
+  std::string table;
+  std::string constraint;
+  // In every language, it has "(COLUMNS)=(VALUES)" and then the parent's name. It lacks the values
+  // if the role may not read them.
+  std::string detail;
+
+  std::optional<MissingParent> parent_among(std::span<const ForeignKey> keys) const {
+    const std::size_t begin = detail.find(")=(");
+    const std::size_t end = detail.rfind(')');
+    if (begin == detail.npos || end < begin + 3 ||
+        detail.find("still referenced", end) != detail.npos) {
+      return std::nullopt;
+    }
+    for (const ForeignKey& key : keys) {
+      if (key.child == table && key.name == constraint) {
+        return MissingParent{key.target(), detail.substr(begin + 3, end - begin - 3)};
+      }
+    }
+    return std::nullopt;
+  }
+};
+
+}  // namespace varve::exports

@@ -76,6 +76,8 @@ Round::Round(const Parts& parts)
   }
   record_.orders = &gaps_;
   record_.tick = [this] { watch_recorder(); };
+  record_.synced_early = [this] { new_rows_.ring(); };
+  database_.new_rows = &new_rows_;
   database_.keeper = &gaps_;
   if (options_.wants_authors && record_.accounts) {
     record_.accounts->share = std::make_shared<serve::HostShare>();

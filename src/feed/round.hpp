@@ -6,6 +6,7 @@
 #include <atomic>
 #include <optional>
 
+#include "base/doorbell.hpp"
 #include "base/mutex.hpp"
 #include "feed/archive_home.hpp"
 #include "feed/author_lookup.hpp"
@@ -56,6 +57,7 @@ class Round {
   SegmentCheck check_;
   GapKeeper gaps_;
   std::optional<AuthorLookup> authors_;
+  base::Doorbell new_rows_;
 
   // The recorder has created or recovered the archive, so that the others may read it.
   std::atomic<bool> is_open_ = false;

@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -104,6 +105,10 @@ struct RecordOptions {
   std::function<void(const std::string& message)> notify;
   std::function<void()> tick;
   std::function<bool()> reload;
+  // A reader awaits the records of these collections, so they are synced early
+  // (archive/sync_schedule.hpp). `synced_early` is called after that, and must not wait.
+  std::set<std::string, std::less<>> awaited_collections;
+  std::function<void()> synced_early;
   RepairOrders* orders = nullptr;  // may be null; it outlives the run
 
   // Such a run has a caller who waits for it, so it reports faults that a service would wait out.

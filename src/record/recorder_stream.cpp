@@ -78,8 +78,9 @@ Flow<> Recorder::stream() {
   if (!position_.has_rows()) {
     counters_.state = RecordState::live;
   }
-  return std::unexpected(
-      host().subscriber.read(*messages, [this](StreamChunk& chunk) { return take_chunk(chunk); }));
+  return std::unexpected(host().subscriber.read(
+      *messages, [this](StreamChunk& chunk) { return take_chunk(chunk); },
+      [this] { return archive_.time_to_early_sync(); }));
 }
 
 Flow<> Recorder::take_chunk(StreamChunk& chunk) {
@@ -91,6 +92,9 @@ Flow<> Recorder::take_chunk(StreamChunk& chunk) {
     VARVE_TRY(repeat_takedowns());
   }
   if (chunk.messages.entries.empty()) {
+    if (archive_.time_to_early_sync()) {
+      VARVE_TRY(archive_.maintain());  // its own task comes too seldom
+    }
     VARVE_TRY(take_silence());
     return finished() || has_caught_up() ? turn(Cause::finished) : Flow<>();
   }

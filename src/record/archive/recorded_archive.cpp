@@ -28,8 +28,6 @@ namespace varve::serve {
 
 namespace {
 
-// Half of the promised second; the rest is for the caller's interval and the sync itself.
-constexpr std::int64_t k_sync_delay_us = 500'000;
 constexpr std::chrono::microseconds k_default_seal_age = std::chrono::hours(1);
 // A quarter of the format's usual size, because the writer holds a segment's DIDs in memory.
 constexpr std::uint64_t k_default_seal_bytes = std::uint64_t{64} << 20;
@@ -142,7 +140,7 @@ Result<void> RecordedArchive::resume() {
     writer_.reset();
     failure_.reset();
     failed_ = has_appended_ = false;
-    unsynced_since_us_.reset();
+    syncs_ = {};
     set_aside_keys_.reset();
     counters_.recorded = counters_.durable.load();
   }
@@ -236,7 +234,10 @@ Result<void> RecordedArchive::append(std::span<const jss::Event> events) {
       VARVE_TRY(forget_lost_end(std::max(events.front().seq, writer_->next_seq())));
     }
     const std::int64_t steady_us = world_.steady_us();
-    unsynced_since_us_ = unsynced_since_us_.value_or(steady_us);
+    const auto awaited = std::ranges::count_if(events, [this](const jss::Event& event) {
+      return options_.awaited_collections.contains(event.collection);
+    });
+    syncs_.appended(steady_us, static_cast<std::size_t>(awaited));
     active_since_us_ = active_since_us_.value_or(steady_us);
     for (const jss::Event& event : events) {
       VARVE_TRY(writer_->append(event));
@@ -324,6 +325,18 @@ Result<void> RecordedArchive::maintain() {
   return guarded([this] { return writer_ ? do_due_work() : Result<void>(); });
 }
 
+std::optional<std::chrono::microseconds> RecordedArchive::time_to_early_sync() {
+  if (options_.awaited_collections.empty()) {
+    return std::nullopt;
+  }
+  const std::lock_guard lock(mutex_);
+  if (!syncs_.is_early()) {
+    return std::nullopt;
+  }
+  return std::chrono::microseconds(
+      std::max<std::int64_t>(syncs_.due_us().value_or(0) - world_.steady_us(), 0));
+}
+
 Result<void> RecordedArchive::make_durable() {
   return guarded([this] { return sync(); });
 }
@@ -343,7 +356,7 @@ bool RecordedArchive::may_maintain() const {
 
 Result<void> RecordedArchive::do_due_work() {
   const std::int64_t steady_us = world_.steady_us();
-  if (unsynced_since_us_ && steady_us - *unsynced_since_us_ >= k_sync_delay_us) {
+  if (const auto due_us = syncs_.due_us(); due_us && steady_us >= *due_us) {
     VARVE_TRY(sync());
   }
   if (const std::size_t sealed = writer_->sealed_segments().size(); sealed != sealed_by_writer_) {
@@ -364,11 +377,16 @@ Result<void> RecordedArchive::do_due_work() {
 }
 
 Result<void> RecordedArchive::sync() {
-  if (unsynced_since_us_) {
+  if (syncs_.due_us()) {
+    const bool is_early = syncs_.is_early();
+    const std::int64_t began_us = world_.steady_us();
     VARVE_TRY(writer_->sync());
-    unsynced_since_us_.reset();
+    syncs_.synced(began_us);
     counters_.durable = counters_.recorded.load();
     counters_.disk_full = 0;
+    if (is_early && options_.synced_early) {
+      options_.synced_early();
+    }
   }
   return {};
 }

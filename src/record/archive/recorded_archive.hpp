@@ -17,6 +17,7 @@
 #include "jss/write/record_note.hpp"
 #include "model/log_extent.hpp"
 #include "record/archive/retention.hpp"
+#include "record/archive/sync_schedule.hpp"
 #include "record/archive/takedown_watch.hpp"
 #include "record/record_world.hpp"
 #include "record/stream/row_mark.hpp"
@@ -55,6 +56,8 @@ class RecordedArchive {
   // Syncs, seals and removes whatever is due. Rows are durable within a second if this is called
   // several times per second.
   Result<void> maintain();
+  // How soon maintain() has an early sync to make, if any.
+  std::optional<std::chrono::microseconds> time_to_early_sync();
   // Completes a removal that maintain() has begun to prepare.
   void finish_retention();
   // Gives `append` the takedowns that keep segments from being removed, if there are any
@@ -148,7 +151,7 @@ class RecordedArchive {
   std::unique_ptr<jss::Writer> writer_;  // null before resume() and after close()
   std::size_t sealed_by_writer_ = 0;
   bool has_appended_ = false;
-  std::optional<std::int64_t> unsynced_since_us_;
+  SyncSchedule syncs_;
   std::optional<std::int64_t> active_since_us_;  // when the active segment got its first row
   std::unique_ptr<jss::Archive> snapshot_;  // of the last retention; spares the next one its reads
   RetentionClock clock_{0, 0};

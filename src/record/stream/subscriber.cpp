@@ -145,8 +145,8 @@ bool Subscriber::adapt(const UpgradeFailure& failure, bool dictionary_is_fresh,
   return false;
 }
 
-Turn Subscriber::read(MessageStream& stream,
-                      const std::function<Flow<>(StreamChunk&)>& consume) const {
+Turn Subscriber::read(MessageStream& stream, const std::function<Flow<>(StreamChunk&)>& consume,
+                      const Patience& patience) const {
   using Item = std::unique_ptr<StreamChunk>;
   const unsigned threads = base::thread_count(options_.threads);
   std::deque<ChunkDecoder> decoders;
@@ -168,8 +168,11 @@ Turn Subscriber::read(MessageStream& stream,
         }
         Item chunk = std::move(idle.back());
         idle.pop_back();
-        received = stream.receive(chunk->messages,
-                                  waiting == 0 ? k_receive_wait : std::chrono::milliseconds(0));
+        auto wait = waiting == 0 ? k_receive_wait : std::chrono::milliseconds(0);
+        if (const auto limit = patience ? patience() : std::nullopt) {
+          wait = std::min(wait, std::chrono::ceil<std::chrono::milliseconds>(*limit));
+        }
+        received = stream.receive(chunk->messages, wait);
         waiting += chunk->messages.entries.size();
         return chunk;
       },

@@ -49,9 +49,12 @@ class Subscriber {
                                                std::optional<std::uint64_t> cursor);
   // Later connections are uncompressed.
   void stop_compressing();
+  // How soon the consumer needs its next call, if that matters.
+  using Patience = std::function<std::optional<std::chrono::microseconds>()>;
   // Receives and decodes in parallel. Calls `consume` with each chunk in order, and with an empty
   // one several times per second while nothing arrives, until it or the stream fails.
-  Turn read(MessageStream& stream, const std::function<Flow<>(StreamChunk&)>& consume) const;
+  Turn read(MessageStream& stream, const std::function<Flow<>(StreamChunk&)>& consume,
+            const Patience& patience = {}) const;
   // The first event that the server sends for the cursor without filters; nullopt if the cursor is
   // too old, or none arrives within `wait_us`.
   Result<std::optional<RowMark>> first_event(std::optional<std::uint64_t> cursor,

@@ -6,7 +6,9 @@ The peer is the database's own shell, which loads the same rows from a CSV file 
 with the same settings, and then builds the same indexes.
 
 `varve feed` and the two services that it replaces then follow one server at the same time, each
-into its own database. `--short` leaves out the first load, and takes about two minutes.
+into its own database. `--short` measures only that, and takes about two minutes.
+
+`--only "own records"` selects the measurements of feed_lag.py, which take about three minutes.
 """
 
 import contextlib
@@ -24,6 +26,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from feed_lag import measure_own_records
 from measure import VARVE, Report, options, scratch_directory
 
 DATABASES = runpy.run_path(str(pathlib.Path(__file__).parents[1] / "tests/exports/databases.py"))
@@ -257,14 +260,19 @@ def main() -> None:
     parser = options(__doc__)
     parser.add_argument("--millions", type=float, nargs="+", default=[2, 20])
     parser.add_argument("--short", action="store_true", help="compare only `varve feed`")
+    parser.add_argument("--earlier", metavar="PROGRAM", help="of a release, for the own records")
+    parser.add_argument("--seconds", type=float, default=25, help="of each rate of own records")
     arguments = parser.parse_args()
     report = Report("database")
+    if arguments.only in "own records" and not arguments.short:
+        measure_own_records(report, arguments.earlier, arguments.seconds)
     if arguments.only in "SQLite":
         compare_feed(report, "SQLite", None)
     if arguments.only in "PostgreSQL":
         with contextlib.closing(DATABASES["Server"]("")) as server:
             compare_feed(report, "PostgreSQL", server)
-    for millions in [] if arguments.short else arguments.millions:
+    loads = not arguments.short and (arguments.only in "SQLite" or arguments.only in "PostgreSQL")
+    for millions in arguments.millions if loads else []:
         with scratch_directory() as scratch:
             feed, events = pathlib.Path(scratch, "feed"), str(int(millions * 10**6))
             subprocess.run([VARVE, "init", "--format=jss", feed], check=True, capture_output=True)

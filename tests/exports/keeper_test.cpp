@@ -120,6 +120,32 @@ class KeptDatabase : public testing::Test,
 
 constexpr jss::Kind k_fetched = jss::Kind::create_resync;
 
+TEST_F(KeptDatabase, ARecordWaitsForItsParentUntilItIsDeleted) {
+  append({{1, 10, "a"}});
+  EXPECT_EQ(keys(), "a");
+  sql("alter table posts add column parent as ('at://did:web:a/app.bsky.feed.post/p') "
+      "references posts (uri)");
+  append({{2, 20, "b"}, {3, 20, "", jss::Kind::sync}, {4, 20, "c"}, {5, 20, "d"}});
+  EXPECT_EQ(keys(), "");
+  // A fetch must also end the records that only wait.
+  const exports::AccountCut cut{"did:web:a", keeper_time(30)};
+  std::size_t listed = 0;
+  ASSERT_TRUE(exports::records_before(files_, options_, {&cut, 1}, [&](const auto& uris) {
+    listed += uris.size();
+    return Result<void>();
+  }));
+  EXPECT_EQ(listed, 2U);
+  append({{6, 30, "c", jss::Kind::remove}, {7, 30, "p"}});
+  EXPECT_EQ(keys(), "dp");
+  append({{8, 40, "p", jss::Kind::remove}, {9, 40, "", jss::Kind::sync}});
+  EXPECT_EQ(keys(), "");
+  append({{10, 50, "e"}, {11, 50, "", jss::Kind::sync}, {12, 50, "p"}});
+  sql("create table seen (uri text)");
+  sql("create trigger note after insert on posts begin insert into seen values (new.uri); end");
+  EXPECT_EQ(keys(), "p");
+  EXPECT_THAT(sql("select count(*) from seen"), ElementsAre("1"));
+}
+
 TEST_F(KeptDatabase, TakesOnlyWhatALostArchiveHasMissedAndThenClosesTheGap) {
   append({{1, 10, "a"}, {2, 20, "b"}, {3, 20, "c"}});
   EXPECT_EQ(keys(), "abc");

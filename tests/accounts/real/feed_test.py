@@ -81,6 +81,7 @@ class Stream:
         wait_until(lambda: self.has(f"after-{mark}"))
         for segment in sealed:
             segment.unlink()
+        self.seal()  # or a recorder would wait for the missing events to appear in a segment
 
 
 class Member(Account):

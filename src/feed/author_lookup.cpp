@@ -43,6 +43,13 @@ std::size_t AuthorLookup::capacity() {
 
 void AuthorLookup::ask(const std::string& did, std::int64_t asked_us, bool is_outdated) {
   const base::MutexLock lock(mutex_);
+  const auto waiting = std::ranges::find_if(answers_, [&](const exports::AuthorAnswer& answer) {
+    return answer.kind == AnswerKind::complete && answer.did == did;
+  });
+  if (waiting != answers_.end() && !is_outdated && !lookups_.contains(did)) {
+    waiting->asked_us = asked_us;  // only the database has yet to finish it
+    return;
+  }
   Lookup& lookup = lookups_[did];
   lookup.asked_us = asked_us;
   if (!lookup.running.empty() && !is_outdated && !lookup.has_failed) {

@@ -1,14 +1,19 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """The table `authors` of `varve feed --app`."""
 
+import contextlib
 import pathlib
 import re
 import subprocess
+import sys
 import unittest
 
 from application import NOTE, ApplicationTest
 from mock_network import Answer, refusal
 from recording import PATIENCE_S, varve, wait_until
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "exports"))
+import databases  # noqa: E402
 
 PROFILE = "app.bsky.actor.profile"
 AVATAR = "bafkreibme22gw2h7y2h7tg2fhqotaqjucnbc24deqo72b6mkl2egezxhvy"
@@ -155,6 +160,25 @@ class Authors(ApplicationTest):
         self.sql("drop table authors")
         self.feed()
         self.assertEqual(self.names(ada), ("ada.example.org", "Ada"))
+
+    @unittest.skipUnless(databases.INITDB, "PostgreSQL is not installed")
+    def test_in_postgres(self):
+        database = self.enterContext(contextlib.closing(databases.Server())).database()
+        self.database, self.sql = database.url, database.rows
+        ada, bob, cyd, dan = everyone = list(map(self.author, ("ada", "bob", "cyd", "dan")))
+        self.feed("--archive", self.archive)
+        database.run("create table pins (did text references authors (did));"
+                     f"insert into pins values ('{dan.did}')")
+        self.assertEqual(self.names(cyd), ("cyd.example.org", "Cyd"))
+        cyd.set_status("takendown")
+        dan.set_status("deleted")
+        self.outage()
+        bob.put(PROFILE, "self", {"displayName": "B\0b"})
+        bob.set_handle("ada.example.org")
+        ada.put(NOTE, "more", {"text": "more"})
+        self.feed("--archive", self.archive)
+        self.assertEqual(list(map(self.names, everyone)),
+                         [(None, "Ada"), ("ada.example.org", "B\ufffdb"), None, (None, None)])
 
     def test_the_name_is_not_taken_from_the_application(self):
         self.sql("create table authors (name text)")

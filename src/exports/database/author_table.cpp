@@ -28,8 +28,10 @@ constexpr std::chrono::microseconds k_author_check_interval = std::chrono::days(
 // It doubles with each attempt, to about six hours.
 constexpr std::chrono::microseconds k_first_author_pause = std::chrono::seconds(10);
 constexpr int k_max_author_pause_doublings = 11;
-// Of one transaction, whose rows wait for them.
-constexpr std::size_t k_max_stored_answers = 200;
+// Of one transaction. Records wait for them, but a distant database must still make progress.
+constexpr std::chrono::milliseconds k_answer_storing_time(10);
+constexpr std::size_t k_min_stored_answers = 16;
+constexpr std::size_t k_max_stored_answers = 400;
 
 void note_did(std::set<std::string>& dids, std::string_view did) {
   if (did.starts_with("did:") && did.size() <= k_max_indexed_key_bytes) {
@@ -313,11 +315,14 @@ Result<void> AuthorTable::write() {
   if (source_ == nullptr) {
     return {};
   }
-  const std::vector<AuthorAnswer> answers = source_->answers(k_max_stored_answers);
-  for (const AuthorAnswer& answer : answers) {
+  const auto deadline = std::chrono::steady_clock::now() + k_answer_storing_time;
+  stored_answers_ = 0;
+  for (const AuthorAnswer& answer : source_->answers(k_max_stored_answers)) {
     VARVE_TRY(attempt([&] { return store(answer); }));
+    if (++stored_answers_ >= k_min_stored_answers && std::chrono::steady_clock::now() > deadline) {
+      break;
+    }
   }
-  stored_answers_ = answers.size();
   return ask_due();
 }
 

@@ -21,10 +21,9 @@ Result<void> apply_app_defaults(FeedOptions& options) {
   VARVE_ENSURE(record.accounts.has_value());
   serve::RecordOptions unused = record;
   VARVE_ASSIGN(const auto streams, serve::StreamAddress::parse_all(options.urls, unused));
-  const bool is_on_loopback =
-      std::ranges::any_of(streams, [](const serve::StreamAddress& stream) {
-        return serve::is_this_machine(stream.server.host);
-      });
+  const bool is_on_loopback = std::ranges::any_of(streams, [](const serve::StreamAddress& stream) {
+    return serve::is_this_machine(stream.server.host);
+  });
   const bool lacks_directory = is_on_loopback && record.accounts->plc.empty();
   std::vector<std::string> own;
   for (const std::string& name : options.asked.collections.names) {
@@ -40,7 +39,8 @@ Result<void> apply_app_defaults(FeedOptions& options) {
                   "the table authors; pass --plc to name a directory");
   }
   if (options.wants_authors && is_on_loopback && record.accounts->handle_resolver.empty()) {
-    record.notify("the stream is on loopback, so the authors get no handles; pass --handle-resolver");
+    record.notify(
+        "the stream is on loopback, so the authors get no handles; pass --handle-resolver");
   }
   if (!record.history && options.wants_authors) {
     record.history = true;

@@ -169,7 +169,8 @@ Result<std::shared_ptr<void>> Round::look_up_authors() {
   if (!authors_) {
     return nullptr;
   }
-  return world_.repeat([this, &lookup = *authors_] { note_fault(Part::exporter, lookup.advance()); });
+  return world_.repeat(
+      [this, &lookup = *authors_] { note_fault(Part::exporter, lookup.advance()); });
 }
 
 Result<void> Round::run_recorder() {

@@ -55,8 +55,8 @@ struct AccountOptions {
   std::vector<std::string> trusted_hosts;  // as in AddressRule
   bool only_trusted = false;               // record() sets it if a stream is on loopback
   std::uint64_t max_accounts = 100'000;    // of one request
-  std::string handle_resolver = {};        // for a feed's authors; its default is like that of `plc`
-  std::shared_ptr<HostShare> share = {};   // may be null
+  std::string handle_resolver = {};       // for a feed's authors; its default is like that of `plc`
+  std::shared_ptr<HostShare> share = {};  // may be null
 };
 
 struct RecordOptions {

@@ -139,8 +139,8 @@ TEST(AccountAnswers, OnlyACompleteFileWithoutARecordShowsAnAbsence) {
   const auto section = [](const std::string& block) {
     return static_cast<char>(36 + block.size()) + std::string(36, 'c') + block;
   };
-  const std::string proof = "\x01\xA0" + section("\241\141e\200") +
-                            section("\242\143did\140\147version\003");
+  const std::string proof =
+      "\x01\xA0" + section("\241\141e\200") + section("\242\143did\140\147version\003");
   EXPECT_TRUE(shows_no_record(proof));
   EXPECT_FALSE(shows_no_record(proof + section("\xA0")));
   EXPECT_FALSE(shows_no_record(proof + section("\242\141e\200\145$type\140")));
@@ -151,15 +151,16 @@ TEST(AccountAnswers, OnlyACompleteFileWithoutARecordShowsAnAbsence) {
 
 TEST(AccountAnswers, TheFirstValidHandleIsTheClaim) {
   const std::string long_label = "at://" + std::string(64, 'a') + ".org";
-  for (const char* other : {"https://x.org", "at://handle.invalid", "at://x", "at://x..org",
-                            "at://-x.org", "at://x.org.", "at://x.4a", "at://x.org/a",
-                            "at://é.org", "at://", long_label.c_str()}) {
+  for (const char* other :
+       {"https://x.org", "at://handle.invalid", "at://x", "at://x..org", "at://-x.org",
+        "at://x.org.", "at://x.4a", "at://x.org/a", "at://é.org", "at://", long_label.c_str()}) {
     EXPECT_EQ(parse_claimed_handle(R"({"alsoKnownAs":[1,")" + std::string(other) +
                                    R"(","at://Ada-1.Example.org","at://b.org"]})"),
               "ada-1.example.org")
         << other;
   }
-  EXPECT_FALSE(parse_profile(R"({"uri":"at://did:plc:b/app.bsky.actor.profile/self"})", "did:plc:a"));
+  EXPECT_FALSE(
+      parse_profile(R"({"uri":"at://did:plc:b/app.bsky.actor.profile/self"})", "did:plc:a"));
 }
 
 // It opens no connection.

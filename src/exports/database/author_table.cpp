@@ -199,12 +199,13 @@ Result<void> AuthorTable::remove_absent(const Database::Texts& dids) {
                                      base::in_quotes(table.name)));
     }
   }
-  const std::string remove = with_keys(fmt::format(
-      "delete from {} as c where (not ({}) or "
-      "exists (select 1 from {} a where a.did = c.did and a.hidden)) and",
-      checks_, fmt::join(has_rows, " or "), layout_.own("accounts")));
+  const std::string remove =
+      with_keys(fmt::format("delete from {} as c where (not ({}) or "
+                            "exists (select 1 from {} a where a.did = c.did and a.hidden)) and",
+                            checks_, fmt::join(has_rows, " or "), layout_.own("accounts")));
   VARVE_ASSIGN(const auto absent, database_.for_keys(remove + " returning did", dids));
-  VARVE_ASSIGN(const auto kept, change_each(with_keys("delete from " + authors_ + " where"), absent));
+  VARVE_ASSIGN(const auto kept,
+               change_each(with_keys("delete from " + authors_ + " where"), absent));
   // The application refers to these rows, which must not show the account all the same.
   VARVE_TRY(change_each(with_keys("update " + authors_ +
                                   " set handle = null, display_name = null, description = null, "
@@ -219,11 +220,11 @@ Result<void> AuthorTable::follow_changes() {
   Dids due = std::exchange(writers_, {});
   if (!due.empty()) {
     VARVE_ASSIGN(const auto fresh,
-                 database_.for_keys(
-                     with_keys(fmt::format("select did from {} where (due_us <= 0 or asked_us "
-                                           "between {} and {}) and",
-                                           checks_, time_us - k_author_fresh_time.count(), time_us)),
-                     Database::Texts(due.begin(), due.end())));
+                 database_.for_keys(with_keys(fmt::format(
+                                        "select did from {} where (due_us <= 0 or asked_us "
+                                        "between {} and {}) and",
+                                        checks_, time_us - k_author_fresh_time.count(), time_us)),
+                                    Database::Texts(due.begin(), due.end())));
     for (const std::string& did : fresh) {
       due.erase(did);
     }
@@ -236,10 +237,11 @@ Result<void> AuthorTable::follow_changes() {
   const Database::Texts dids(doubted.begin(), doubted.end());
   VARVE_TRY(add_checks(dids));
   VARVE_TRY(remove_absent(dids));
-  VARVE_TRY(change_each(with_keys(fmt::format("insert into {0} (did) select did from {1} c where "
-                                              "not exists (select 1 from {0} a where a.did = c.did) and",
-                                              authors_, checks_)),
-                        dids));
+  VARVE_TRY(
+      change_each(with_keys(fmt::format("insert into {0} (did) select did from {1} c where "
+                                        "not exists (select 1 from {0} a where a.did = c.did) and",
+                                        authors_, checks_)),
+                  dids));
   VARVE_TRY(database_.for_keys(
       with_keys(fmt::format("update {} set due_us = {}, attempts = 0 where", checks_, -time_us)),
       Database::Texts(due.begin(), due.end())));

@@ -265,8 +265,9 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     if (missed_ != nullptr) {
       missed_->end_at_complete_time(reached_);
     }
-    const bool is_due =
-        !ended.empty() || has_news_of_gaps() || session_.writer.authors.has_news() || now - committed_at_ >= k_quiet_commit_interval;
+    const bool is_due = !ended.empty() || has_news_of_gaps() ||
+                        session_.writer.authors.has_news() ||
+                        now - committed_at_ >= k_quiet_commit_interval;
     if ((is_due && !continues_after(commit(ended), State::failed)) ||
         !continues_after(share_session(), State::failed)) {
       return false;

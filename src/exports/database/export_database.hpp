@@ -38,7 +38,7 @@ struct DatabaseOptions {
   ArchiveKeeper* keeper = nullptr;
   // If set, its ring ends the wait between two polls of the archive. It outlives the run.
   base::Doorbell* new_rows = nullptr;
-  bool notes_deliveries = false;  // create the table of delivered_records.hpp
+  bool notes_deliveries = false;    // create the table of delivered_records.hpp
   AuthorSource* authors = nullptr;  // if set, keep author_table.hpp; it outlives the run
 };
 
@@ -98,7 +98,7 @@ Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,
                                                  const DatabaseOptions& options);
 
 struct StoredAccountState {
-  std::string rev;  // the highest that the database has read; empty if it is unknown
+  std::string rev;     // the highest that the database has read; empty if it is unknown
   std::string hiding;  // the status that hides it, or "inactive"; empty if none does
   std::vector<std::string> collections;  // of its rows
 };

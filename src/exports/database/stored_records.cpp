@@ -102,7 +102,8 @@ Result<std::map<std::string, StoredAccountState>> account_states(
     return {};
   };
   VARVE_TRY(read(k_revisions_table, "rev", "1 = 1", &StoredAccountState::rev));
-  VARVE_TRY(read("accounts", "coalesce(status, 'inactive')", "hidden", &StoredAccountState::hiding));
+  VARVE_TRY(
+      read("accounts", "coalesce(status, 'inactive')", "hidden", &StoredAccountState::hiding));
   VARVE_ASSIGN(const StoredTables tables, read_stored_tables(*database, options.prefix));
   for (const auto& [table, collection] : tables) {
     base::interruption_point();

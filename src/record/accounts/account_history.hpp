@@ -10,9 +10,9 @@
 //    A listing that would delete a record goes back to step 3 first, for a confirmation.
 // 5. Once the rows are durable, the accounts are no longer missing.
 //
-// A failed attempt begins again at step 2 after a growing pause. It deletes nothing, but the records
-// that it has listed are merged, and the status that it has learned is appended (account_status.hpp).
-// An account that writes, and has never been asked, joins at step 1.
+// A failed attempt begins again at step 2 after a growing pause. It deletes nothing, but the
+// records that it has listed are merged, and the status that it has learned is appended
+// (account_status.hpp). An account that writes, and has never been asked, joins at step 1.
 #pragma once
 
 #include <deque>
@@ -144,7 +144,7 @@ class AccountHistory {
   Result<void> watched_;
   bool is_appending_ = false;
 
-  AccountSet writers_;  // they are not known yet
+  AccountSet writers_;               // they are not known yet
   bool has_unwatched_rows_ = false;  // of earlier runs
   bool has_too_many_writers_ = false;
   std::unique_ptr<WriterScan> writer_scan_;

@@ -85,8 +85,8 @@ void AccountHistory::note_failure(const AccountListing& listing) {
     account.reason = reason_text(error);
   }
   account.is_inactive = is_inactive || stays_inactive;
-  account.is_forgotten = is_inactive && status->hiding == k_gone_status && status->is_certain &&
-                         !recorded.has_records;
+  account.is_forgotten =
+      is_inactive && status->hiding == k_gone_status && status->is_certain && !recorded.has_records;
   std::int64_t pause_us = first_pause_us_
                           << (2 * std::min(account.failures++, k_max_pause_quadruplings));
   if (account.has_news) {

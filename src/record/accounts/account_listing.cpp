@@ -416,10 +416,10 @@ Result<bool> AccountListing::take_absence(const RemoteAnswer& answer) {
     return true;
   }
   // A 404 may also mean that the server lacks this method.
-  const bool is_absent =
-      step_ == Step::confirm_absence || error_name_of(answer) == "RecordNotFound" ||
-      (answer.status == 200 ? shows_no_record(answer.body)
-                            : is_plain_not_found(answer) && !was_record_served_);
+  const bool is_absent = step_ == Step::confirm_absence ||
+                         error_name_of(answer) == "RecordNotFound" ||
+                         (answer.status == 200 ? shows_no_record(answer.body)
+                                               : is_plain_not_found(answer) && !was_record_served_);
   if (!is_absent) {
     return wrong_answer(fmt::format(
         "the server omits a record of {} from its list, but does not confirm that it is gone",

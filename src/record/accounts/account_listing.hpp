@@ -139,7 +139,7 @@ class AccountListing final : public Inquiry {
   std::optional<Error> first_fault_;  // the listing is incomplete, but continues
 
   std::map<std::string, std::string> doubts_;     // a key for each collection
-  bool was_record_served_ = false;  // the first doubt's, by repo.getRecord
+  bool was_record_served_ = false;                // the first doubt's, by repo.getRecord
   std::set<std::string, std::less<>> confirmed_;  // collections
 };
 

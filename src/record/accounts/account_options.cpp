@@ -106,7 +106,8 @@ Result<void> settle_account_options(std::span<const StreamAddress> streams,
   return {};
 }
 
-Result<std::optional<AccountOptions>> settled_account_options(const std::vector<std::string>& urls, RecordOptions options) {
+Result<std::optional<AccountOptions>> settled_account_options(const std::vector<std::string>& urls,
+                                                              RecordOptions options) {
   VARVE_ASSIGN(const auto streams, StreamAddress::parse_all(urls, options));
   VARVE_TRY(settle_account_options(streams, options));
   return std::move(options.accounts);

@@ -14,7 +14,8 @@ namespace varve::serve {
 // if the requested history could not be listed.
 Result<void> settle_account_options(std::span<const StreamAddress> streams, RecordOptions& options);
 // The same, for a caller who has yet to create the archive.
-Result<std::optional<AccountOptions>> settled_account_options(const std::vector<std::string>& urls, RecordOptions options);
+Result<std::optional<AccountOptions>> settled_account_options(const std::vector<std::string>& urls,
+                                                              RecordOptions options);
 
 // A usage error unless the relay can list the accounts of this collection or prefix.
 Result<void> check_relay_lists(const AccountOptions& options, std::string_view collection);

@@ -94,8 +94,9 @@ Result<void> check_status(const RemoteAnswer& answer) {
 }
 
 HostQueue::HostQueue(RecordWorld& world, const AccountOptions& options, const RemoteOptions& remote)
-    : world_(world), rule_{options.trusted_hosts, options.only_trusted, https_proxy()},
- share_(options.share ? options.share : std::make_shared<HostShare>()) {
+    : world_(world),
+      rule_{options.trusted_hosts, options.only_trusted, https_proxy()},
+      share_(options.share ? options.share : std::make_shared<HostShare>()) {
   remote_.ca_file = remote.ca_file;
   remote_.first_pause = remote.first_pause;
   remote_.connect_timeout = remote.connect_timeout;

@@ -24,7 +24,7 @@ inline constexpr unsigned k_attempts_until_settled = 3;
 struct MissingAccount {
   std::shared_ptr<const NameSet> collections;  // most accounts share one set
   std::string reason;                          // of the last failure; empty if it has had none
-  bool is_inactive = false;  // or gone
+  bool is_inactive = false;                    // or gone
   bool is_forgotten = false;  // it is gone, and has no rows; only an event or a gap has it asked
   bool keeps_gap_open = false;
 

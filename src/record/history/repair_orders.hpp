@@ -28,7 +28,7 @@ struct RepairResult {
   std::int64_t complete_since_us = INT64_MIN;  // the server had all their events from this time on
   std::uint64_t last_seq = 0;                  // of the archive; all its rows are durable
   bool met_damage = false;                     // of this archive or the server's
-  bool was_listed = false;  // the accounts' servers have supplied the records
+  bool was_listed = false;                     // the accounts' servers have supplied the records
 };
 
 using AccountTimes = std::map<std::string, std::int64_t, std::less<>>;  // by DID
@@ -37,8 +37,8 @@ using UriVisitor = std::function<Result<void>(const std::vector<std::string>& ur
 // What a reader knows of an account, which the archive may have lost.
 struct ReadAccount {
   std::string did;
-  std::string rev;  // the highest; may be empty
-  std::string hiding = {};  // the status that hides it; empty if none does
+  std::string rev;                            // the highest; may be empty
+  std::string hiding = {};                    // the status that hides it; empty if none does
   std::vector<std::string> collections = {};  // of its rows
 };
 

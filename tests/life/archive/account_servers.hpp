@@ -211,7 +211,8 @@ class AccountServers {
     if (status == "deleted" && program == Program::millipds) {
       return reply("repo not found", 404);
     }
-    if (target.contains("sync.getRepoStatus") && (status != "deleted" || program == Program::rsky)) {
+    if (target.contains("sync.getRepoStatus") &&
+        (status != "deleted" || program == Program::rsky)) {
       return reply(fmt::format(R"({{"did":"{}","active":false,"status":"{}"}})", did, status));
     }
     if (program == Program::rsky) {
@@ -229,9 +230,11 @@ class AccountServers {
     if (target.contains("sync.")) {
       const auto section = [](const std::string& block) {
         constexpr std::size_t k_cid_bytes = 36;
-        return static_cast<char>(k_cid_bytes + block.size()) + std::string(k_cid_bytes, 'c') + block;
+        return static_cast<char>(k_cid_bytes + block.size()) + std::string(k_cid_bytes, 'c') +
+               block;
       };
-      return reply("\x01\xa0" + section("\xa2" + cbor("did") + cbor("") + cbor("version") + '\x03') +
+      return reply("\x01\xa0" +
+                   section("\xa2" + cbor("did") + cbor("") + cbor("version") + '\x03') +
                    (found == all.end() ? "" : section("\xa1" + cbor("text") + cbor(""))));
     }
     if (found != all.end()) {

@@ -283,8 +283,8 @@ LifePlan listing_plan() {
           .seeds = 12,
           .steps = 40,
           .also = {"kill", "compact", "failover during lag", "stale server", "failed request",
-                   "inactive account", "gone account", "refused page", "listed record during lag", "listed deletion during lag",
-                   "true tables"},
+                   "inactive account", "gone account", "refused page", "listed record during lag",
+                   "listed deletion during lag", "true tables"},
           .depends_on_zstd = true};
 }
 const LifeRegistration k_listing_life(listing_plan());

@@ -68,8 +68,8 @@ class Authors(ApplicationTest):
                 "$type": "blob", "ref": {"$link": AVATAR}, "mimeType": "image/png", "size": 9}})
             liar.set_handle("ada.example.org", is_owner=False)
             large.set_handle("a&b=c.example.org")
-            large.put(PROFILE, "self", {"displayName": "x" * 65, "description": "e" + "\u0301" * 1280,
-                                        "avatar": {"cid": "<script>"}})
+            large.put(PROFILE, "self", {"displayName": "x" * 65, "avatar": {"cid": "<script>"},
+                                        "description": "e" + "\u0301" * 1280})
             bare.delete(PROFILE, "self")
             self.author("silent").delete(NOTE, "silent")
         self.feed()

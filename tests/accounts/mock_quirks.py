@@ -70,7 +70,7 @@ def cirrus(server):
 
 
 def arroba(server, unsupported=()):
-    """Bridgy Fed's PDS. A record with the member `broken` stands for one that breaks its lexicon."""
+    """Bridgy Fed's PDS. A record with the member `broken` counts as breaking its lexicon."""
     def hook(request):
         if request.method == LIST and request.query["collection"] in unsupported:
             return Answer({"records": []})

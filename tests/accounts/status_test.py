@@ -96,7 +96,8 @@ class Statuses(ApplicationTest):
         leaving[0].has_ended = True
         self.assertEqual(self.after_an_outage(), ["a"] * 56 + ["b"] * 64)
         self.assertEqual(self.gaps(), 0)
-        self.assertEqual(self.sql("select status from note join accounts using (did)"), ["gone"] * 8)
+        self.assertEqual(self.sql("select status from note join accounts using (did)"),
+                         ["gone"] * 8)
         self.assertEqual(set(self.missing()), {account.did for account in left + leaving})
 
         for server in self.network.servers:
@@ -163,7 +164,8 @@ class Statuses(ApplicationTest):
         self.server.requests.clear()
         bob.put(NOTE, "b2", {"text": "b2"})
         self.deliver()
-        varve("feed", self.stream.url, "-o", self.database, "--lexicon", self.lexicons, "--catch-up")
+        varve("feed", self.stream.url, "-o", self.database, "--lexicon", self.lexicons,
+              "--catch-up")
         cyd.put(NOTE, "c2", {"text": "c2"})
         self.feed()
         self.assertEqual(self.shown(), ["a", "b", "b2", "c", "c2"])

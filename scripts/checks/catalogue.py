@@ -250,6 +250,16 @@ def tools() -> list[Part]:
         ),
         dataclasses.replace(kaitai, needs_shared=True),
         tool("clients", f"tests/clients/run {VARVE}", "tests/clients src/serve src/http", 1, TOOL),
+        dataclasses.replace(
+            tool(
+                "validator",
+                f"tests/clients/lexicons/run {VARVE}",
+                "tests/clients/lexicons src/jss/lexicon",
+                1,
+                TOOL,
+            ),
+            needs_shared=True,
+        ),
         tool("site", "scripts/site", "scripts/site docs include", 0.5, PAGES),
         tool("warm", f"{ctest} -R '^engines\\.'", "tests/engines src/arena", 3, EVERYTHING, WARM),
         tool(

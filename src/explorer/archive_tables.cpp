@@ -20,6 +20,7 @@
 #include "explorer/explorer_documents.hpp"
 #include "explorer/record_pages.hpp"
 #include "http/parameters.hpp"
+#include "jss/lexicon/catalog.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/marker_body.hpp"
@@ -29,6 +30,7 @@
 #include "jss/state/wanted_records.hpp"
 #include "model/descriptor.hpp"
 #include "model/snapshot.hpp"
+#include "model/table_names.hpp"
 #include "query/text_search.hpp"
 
 namespace varve::serve {
@@ -212,7 +214,8 @@ class TablePage {
       return bad_parameter("thread", "only posts have threads");
     }
     const bool has_text = schema.find("text") >= 0;
-    const std::string_view media = is_download_ ? "image_alts" : "image_alts video video_alt";
+    const std::string_view media =
+        is_download_ ? "invalid image_alts" : "invalid image_alts video video_alt";
     for (std::size_t i = 0; i < schema.fields.size(); ++i) {
       const Field& field = schema.fields[i];
       if (field.on_request && !base::lists_word(media, field.name)) {
@@ -220,7 +223,8 @@ class TablePage {
       }
       versions_.columns.push_back(field.name);
       if (field.type == ColumnType::text &&
-          (has_text ? field.name == "text" : !base::lists_word("uri did kind", field.name))) {
+          (has_text ? field.name == "text"
+                    : !base::lists_word("uri did kind invalid", field.name))) {
         searched_.push_back(i);
       }
     }
@@ -360,11 +364,44 @@ Result<Json> table_document(const ExploredStore& store, io::FileSystem& files,
                               ? store.open(files)
                               : store.format().open(files, store.path(), options));
   StoreView& archive = *view;
+  options.options[model::k_stored_tables_option] = store.path();
   VARVE_ASSIGN(options.options[model::k_table_option],
                text_parameter(request, "name", k_longest_name));
   VARVE_ASSIGN(const auto table,
                store.format().descriptor().typed_tables.open(std::move(view), options));
   return TablePage(store, archive, *table).read(request);
+}
+
+Result<Json> tables_document(const ExploredStore& store, io::FileSystem& files,
+                             const HttpRequest& request) {
+  VARVE_TRY(require_archive(store));
+  VARVE_ASSIGN(bool wants_first, flag_parameter(request, "first"));
+  VARVE_ASSIGN(const auto catalog,
+               jss::TableCatalog::read({{model::k_stored_tables_option, store.path()}}));
+  // The application's tables follow the built-in ones there, and precede them here.
+  std::vector<jss::TableSpec> specs = catalog->tables;
+  std::ranges::rotate(specs, specs.begin() + std::ssize(jss::builtin_tables()));
+  Json tables = Json::array();
+  std::string first = specs.front().name;
+  for (const jss::TableSpec& table : specs) {
+    tables.push(Json::object()
+                    .set("name", table.name)
+                    .set("type", table.collection)
+                    .set("builtin", table.is_builtin));
+    if (wants_first) {
+      HttpRequest newest;
+      newest.parameters = {{"name", table.name}, {"limit", "10"}, {"resyncs", "1"}};
+      // The page's own request reports an error.
+      const auto page = table_document(store, files, newest);
+      wants_first =
+          page && page->find("rows")->text() == "[]" && page->find("next")->text() == "null";
+      first = wants_first ? first : table.name;
+    }
+  }
+  return Json::object()
+      .set("tables", std::move(tables))
+      .set("first", first)
+      .set("warnings", Json::Array(catalog->warnings.begin(), catalog->warnings.end()));
 }
 
 Result<Json> accounts_document(const ExploredStore& store, io::FileSystem& files,

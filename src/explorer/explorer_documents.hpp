@@ -30,8 +30,9 @@ Result<Json> findings_document(const CheckResult& result, const HttpRequest& req
 using StoreDocument = Result<Json>(const ExploredStore& store, io::FileSystem& files,
                                    const HttpRequest& request);
 StoreDocument record_document, explain_document, stats_document;
-StoreDocument jobs_document;                                         // of a queue
-StoreDocument table_document, accounts_document, activity_document;  // of an archive
+StoreDocument jobs_document;  // of a queue
+StoreDocument tables_document, table_document, accounts_document,
+    activity_document;  // of an archive
 
 // ErrorCode::unsupported for a store of another format.
 Result<void> require_archive(const ExploredStore& store);

@@ -13,6 +13,7 @@
 #include "io/take_after.hpp"
 #include "jss/format.hpp"
 #include "jss/index/index_layout.hpp"
+#include "jss/lexicon/catalog.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/note_file.hpp"
@@ -296,6 +297,15 @@ Result<void> ArchiveHome::settle() {
     stored_text_ = text;
     to = std::move(note);
   });
+}
+
+Result<void> ArchiveHome::store_lexicons(const std::string& text) const {
+  const auto stored = jss::read_note_file(*directory_, jss::k_lexicon_note_name, k_max_note_bytes);
+  if (stored && *stored == text) {
+    return {};
+  }
+  return jss::write_note_file(*directory_, jss::k_lexicon_note_name, text,
+                              newest_segment(*directory_));
 }
 
 Note ArchiveHome::note() const {

@@ -43,6 +43,8 @@ class ArchiveHome {
   Note note() const;
   // Durably stores the changed note. After a failure the change still applies in this run.
   Result<void> change_note(const std::function<void(Note&)>& change);
+  // Durably stores what `sql` and the explorer need to show the tables, unless it is there.
+  Result<void> store_lexicons(const std::string& text) const;
 
   // These are set by open().
   std::vector<std::string> messages;  // for the user

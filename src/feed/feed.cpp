@@ -239,10 +239,7 @@ Result<void> run(serve::RecordWorld& world, FeedOptions options,
     serve::RecordOptions unused = options.record;  // the recorder applies the address's query
     VARVE_TRY(serve::StreamAddress::parse(url, unused));
   }
-  serve::NameSet of_tables;
-  VARVE_TRY(choose_tables(options.database, of_tables));
-  options.asked.collections.add(of_tables);
-  options.record.awaited_collections = of_tables.names;
+  VARVE_TRY(choose_tables(options));
   VARVE_TRY(apply_app_defaults(options));
   std::erase_if(options.record.filters, [](const FilterTerm& term) { return term.name != "did"; });
   options.asked.database_lists_accounts = !options.record.filters.empty();

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <functional>
 #include <iterator>
 #include <new>
 #include <tuple>
@@ -79,6 +80,7 @@ Round::Round(const Parts& parts)
   record_.synced_early = [this] { new_rows_.ring(); };
   database_.new_rows = &new_rows_;
   database_.keeper = &gaps_;
+  database_.report_tables = std::bind_front(&Round::report_tables, this);
   if (options_.wants_authors && record_.accounts) {
     record_.accounts->share = std::make_shared<serve::HostShare>();
     database_.authors =
@@ -128,6 +130,24 @@ void Round::keep_database(exports::DatabaseOptions database, const std::function
     return;  // the database is at its last commit
   } catch (const std::bad_alloc&) {
     note_fault(Part::exporter, fail_errno(ENOMEM, "export", home_.path()));
+  }
+}
+
+// The database has the last word on the tables' names, so the archive learns them only now.
+void Round::report_tables(std::span<const exports::KeptTable> tables, bool have_changed) {
+  // The exporter's start may be interrupted and repeated.
+  if (have_changed && !has_announced_tables_.exchange(true)) {
+    announce_tables(options_, tables);
+  }
+  const auto stored = [&]() -> Result<void> {
+    VARVE_ASSIGN(const std::string text, lexicon_note(options_, tables));
+    return text.empty() ? Result<void>() : home_.store_lexicons(text);
+  }();
+  if (!stored) {
+    record_.notify(
+        "warning: the archive cannot store its lexicons, so `varve sql` may need "
+        "--lexicon: " +
+        stored.error().text());
   }
 }
 

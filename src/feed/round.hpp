@@ -42,6 +42,7 @@ class Round {
   Result<void> record_with_tasks();
   void watch_recorder();
   void keep_database(exports::DatabaseOptions database, const std::function<bool()>& stop);
+  void report_tables(std::span<const exports::KeptTable> tables, bool have_changed);
   void do_upkeep();
   void expire_damaged_bytes_if_due();
   void note_fault(Part part, const Result<void>& outcome);
@@ -63,6 +64,7 @@ class Round {
   std::atomic<bool> is_open_ = false;
   std::atomic<bool> is_ending_ = false;
   std::atomic<bool> has_fault_ = false;
+  std::atomic<bool> has_announced_tables_ = false;
   std::atomic<bool> exporter_has_polled_ = false;
   std::uint64_t recorder_heartbeat_ = 0;  // only for watch_recorder()
 

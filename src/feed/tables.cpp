@@ -1,45 +1,116 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "feed/tables.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <functional>
 #include <iterator>
+#include <set>
 #include <string>
 
-#include "jss/commands/table_view.hpp"
 #include "jss/format.hpp"
-#include "jss/payload/table_spec.hpp"
-#include "model/typed_tables.hpp"
+#include "jss/lexicon/catalog.hpp"
+#include "jss/lexicon/lexicon_table.hpp"
+#include "model/table_names.hpp"
 #include "record/accounts/account_options.hpp"
 #include "record/history/history_keeper.hpp"
 #include "record/stream/feed_filter.hpp"
 
 namespace varve::feed {
 
-Result<void> choose_tables(exports::DatabaseOptions& database, serve::NameSet& collections) {
-  std::vector<std::string>& chosen = database.choice.tables;
-  VARVE_ASSIGN(const auto specs, jss::all_tables(database.source.open.options));
-  if (chosen.empty()) {
-    for (std::size_t at = jss::builtin_tables().size(); at < specs.size(); ++at) {
-      chosen.push_back(specs[at].collection);
-    }
-  }
-  bool has_records = false;
-  for (const std::string& name : chosen) {
-    auto options = database.source.open.options;
-    VARVE_TRY(model::choose_table(jss::format(), name, options));
-    const auto spec = std::ranges::find_if(specs, [&](const jss::TableSpec& one) {
-      return one.name == name || one.collection == name;
+namespace {
+
+// --lexicon gives a table its whole NSID if a type of Bluesky's has taken the short name.
+void accept_whole_names(const jss::TableCatalog& catalog, std::vector<std::string>& given) {
+  for (std::string& name : given) {
+    const auto table = std::ranges::find(catalog.tables, name, [](const jss::TableSpec& one) {
+      return one.is_builtin ? std::string() : jss::snake_case(one.collection);
     });
-    if (spec != specs.end()) {  // every recording has the events of the table `accounts`
-      collections.names.insert(spec->collection);
-      has_records = true;
+    if (!name.empty() && table != catalog.tables.end() && catalog.find(name) == nullptr) {
+      name += "=" + table->collection;
     }
   }
-  if (!has_records) {
-    return fail(ErrorCode::invalid_argument, model::k_table_option,
-                "pass --table with a table of live records, such as posts, or --lexicon");
+}
+
+void warn_of_missing_definitions(const jss::TableCatalog& catalog, const serve::NameSet& types,
+                                 const std::function<void(const std::string&)>& notify) {
+  std::set<std::string> missing;
+  for (const std::string& type : types.names) {
+    for (const std::string& name : catalog.rules->closure(type)) {
+      if (catalog.rules->find(name) == nullptr && missing.insert(name).second) {
+        notify(fmt::format("warning: no lexicon defines {}, so {} not checked", name,
+                           name == type ? "its records are" : "that part of " + type + " is"));
+      }
+    }
   }
+}
+
+}  // namespace
+
+Result<void> choose_tables(FeedOptions& options) {
+  std::vector<std::string>& chosen = options.database.choice.tables;
+  model::TypedTables::Options& definitions = options.database.source.open.options;
+  if (options.is_app) {
+    definitions[model::k_app_option] = "1";
+  }
+  VARVE_ASSIGN(auto catalog, jss::TableCatalog::read(definitions));
+  if (chosen.empty()) {
+    chosen = catalog->types_in("*");
+  } else if (options.is_app) {
+    accept_whole_names(*catalog, chosen);
+  }
+  VARVE_ASSIGN(chosen, model::select_tables(jss::format(), chosen, definitions));
+  VARVE_ASSIGN(catalog, jss::TableCatalog::read(definitions));
+  serve::NameSet types;
+  for (const std::string& name : chosen) {
+    if (const jss::TableSpec* const table = catalog->find(name)) {
+      types.names.insert(table->collection);
+    } else {  // every recording has the events of the table `accounts`
+      auto unused = definitions;
+      VARVE_TRY(model::choose_table(jss::format(), name, unused));
+    }
+  }
+  if (types.empty()) {
+    return fail(ErrorCode::invalid_argument, model::k_table_option,
+                options.is_app && chosen.empty()
+                    ? "the lexicons define only Bluesky's record types; name those that you need "
+                      "with --table"
+                    : "pass --table with a table of live records, such as posts, or --lexicon");
+  }
+  for (const std::string& warning : catalog->warnings) {
+    options.record.notify("warning: " + warning);
+  }
+  if (options.is_app) {
+    warn_of_missing_definitions(*catalog, types, options.record.notify);
+  }
+  options.asked.collections.add(types);
+  options.record.awaited_collections = types.names;
   return {};
+}
+
+void announce_tables(const FeedOptions& options, std::span<const exports::KeptTable> tables) {
+  for (const exports::KeptTable& table : tables) {
+    options.record.notify(fmt::format("the table {}{} has the records of {}",
+                                      options.database.prefix, table.name, table.collection));
+  }
+}
+
+Result<std::string> lexicon_note(const FeedOptions& options,
+                                 std::span<const exports::KeptTable> tables) {
+  VARVE_ASSIGN(const auto catalog, jss::TableCatalog::read(options.database.source.open.options));
+  std::vector<jss::NamedType> names;
+  for (const exports::KeptTable& table : tables) {
+    const jss::TableSpec* const source = catalog->find(table.source);
+    const auto& builtins = jss::builtin_tables();
+    const bool is_known = std::ranges::any_of(builtins, [&](const jss::TableSpec& builtin) {
+      return builtin.name == table.name && builtin.collection == table.collection;
+    });
+    if (source != nullptr && !is_known) {
+      names.push_back({table.name, table.collection, source->is_builtin});
+    }
+  }
+  return names.empty() ? std::string() : catalog->note_text(names);
 }
 
 std::vector<FilterTerm> filter_terms(const serve::NameSet& collections) {

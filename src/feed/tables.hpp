@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The recorder's filter, as the tables need it.
+// The feed's tables, and the recorder's filter as they need it.
 #pragma once
 
+#include <span>
+#include <string>
 #include <vector>
 
 #include "feed/feed.hpp"
@@ -9,10 +11,16 @@
 
 namespace varve::feed {
 
-// Adds the collections of the tables. If none is chosen, it first chooses all that the lexicons
-// define. It needs no archive. Errors: ErrorCode::invalid_argument for an unknown table, for a
-// malformed lexicon, and if no table has records.
-Result<void> choose_tables(exports::DatabaseOptions& database, serve::NameSet& collections);
+// Resolves the values of --table, or chooses the lexicons' tables if there are none, and adds their
+// collections to `asked`. It warns of doubtful lexicons, and needs no archive. Errors:
+// ErrorCode::invalid_argument for an unknown table, for a malformed lexicon, and if no table has
+// records.
+Result<void> choose_tables(FeedOptions& options);
+
+void announce_tables(const FeedOptions& options, std::span<const exports::KeptTable> tables);
+// The text of jss::k_lexicon_note_name; empty if every archive has these tables.
+Result<std::string> lexicon_note(const FeedOptions& options,
+                                 std::span<const exports::KeptTable> tables);
 
 std::vector<FilterTerm> filter_terms(const serve::NameSet& collections);
 

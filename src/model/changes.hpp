@@ -50,6 +50,13 @@ struct Change {
   bool is_of_record() const { return kind <= Kind::remove; }
 };
 
+// How a table's records are checked against their definition.
+struct Validation {
+  std::string column = {};  // on request: why a record is invalid, or null. Empty if there is none
+  std::string digest = {};  // differs whenever the rules do
+  bool hides = false;       // the table always has the column, and such rows are not for the public
+};
+
 // The decoder of one table. Thread-safe, and independent of the view that it came from. Its batches
 // are those of the store's own log, with the default columns.
 class ChangeDecoder {
@@ -59,6 +66,7 @@ class ChangeDecoder {
   // Of the live table. It starts with uri, did, seq and witnessed_at.
   virtual const Schema& schema() const = 0;
   virtual const std::string& cid_column() const = 0;
+  virtual Validation validation() const = 0;
   // The option that the store's recorder needs in order to keep this table's records, such as
   // "--collection NSID". Empty if it keeps them, or if the store does not say.
   virtual std::string missing_filter(io::FileSystem& files, const std::string& path) const = 0;

@@ -13,6 +13,16 @@ namespace varve::model {
 
 // With this option, TypedTables::list gives only the live tables of one collection.
 inline constexpr const char* k_tables_of_option = "tables-of";
+// With these, the names that it gives are instead the NSIDs that match a pattern, or warnings.
+inline constexpr const char* k_types_in_option = "types-in";
+inline constexpr const char* k_table_warnings_option = "table-warnings";
+
+// Options that define tables. The lexicons are an application's, which has its own defaults.
+inline constexpr const char* k_app_option = "app";
+// Each value is NAME=NSID.
+inline constexpr const char* k_fixed_names_option = "fixed-names";
+// The path of a store. Without lexicons, the tables are those that the store itself defines.
+inline constexpr const char* k_stored_tables_option = "stored-tables";
 
 // No short name has a dot.
 inline bool is_collection_name(std::string_view name) { return name.contains('.'); }
@@ -26,5 +36,18 @@ Result<std::vector<std::string>> tables_of_collection(const Format& format,
 // Errors: invalid_argument for an NSID without a table.
 Result<std::string> short_table_name(const Format& format, const std::string& name,
                                      const TypedTables::Options& options);
+
+inline bool is_table_pattern(std::string_view name) { return name == "*" || name.ends_with(".*"); }
+
+// Turns the values of --table into short names and NSIDs. NAME=NSID goes into `options` and leaves
+// NAME. A pattern stands for the record types that match it and have no such name.
+// Errors: invalid_argument for a pattern without a match, and those of the lexicons.
+Result<std::vector<std::string>> select_tables(const Format& format,
+                                               const std::vector<std::string>& given,
+                                               TypedTables::Options& options);
+bool is_fixed_name(const std::string& name, const TypedTables::Options& options);
+
+// What is doubtful about the tables' definitions. Opening a table reports their errors.
+std::vector<std::string> table_warnings(const Format& format, TypedTables::Options options);
 
 }  // namespace varve::model

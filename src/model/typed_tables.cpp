@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "model/typed_tables.hpp"
 
+#include <set>
 #include <utility>
 
 #include "model/descriptor.hpp"
 #include "model/table_names.hpp"
+#include "model/table_options.hpp"
 
 namespace varve::model {
 
@@ -14,10 +16,11 @@ Result<std::vector<TypedTable>> typed_tables(const Format& format,
   return list != nullptr ? list(options) : std::vector<TypedTable>();
 }
 
-Result<std::vector<std::string>> tables_of_collection(const Format& format,
-                                                      const std::string& collection,
-                                                      TypedTables::Options options) {
-  options[k_tables_of_option] = collection;
+namespace {
+
+Result<std::vector<std::string>> listed_names(const Format& format, TypedTables::Options options,
+                                              const char* question, const std::string& value) {
+  options[question] = value;
   VARVE_ASSIGN(auto tables, typed_tables(format, options));
   std::vector<std::string> names;
   names.reserve(tables.size());
@@ -25,6 +28,56 @@ Result<std::vector<std::string>> tables_of_collection(const Format& format,
     names.push_back(std::move(table.name));
   }
   return names;
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> tables_of_collection(const Format& format,
+                                                      const std::string& collection,
+                                                      TypedTables::Options options) {
+  return listed_names(format, std::move(options), k_tables_of_option, collection);
+}
+
+std::vector<std::string> table_warnings(const Format& format, TypedTables::Options options) {
+  return listed_names(format, std::move(options), k_table_warnings_option, "")
+      .value_or(std::vector<std::string>());
+}
+
+Result<std::vector<std::string>> select_tables(const Format& format,
+                                               const std::vector<std::string>& given,
+                                               TypedTables::Options& options) {
+  std::set<std::string> named_types;
+  for (const std::string& one : given) {
+    if (const std::size_t sign = one.find('='); sign != std::string::npos) {
+      std::string& fixed = options[k_fixed_names_option];
+      fixed.append(fixed.empty() ? 0 : 1, k_value_separator).append(one);
+      named_types.insert(one.substr(sign + 1));
+    }
+  }
+  std::vector<std::string> names;
+  for (const std::string& one : given) {
+    if (!is_table_pattern(one) || one.contains('=')) {
+      names.push_back(one.substr(0, one.find('=')));
+      continue;
+    }
+    VARVE_ASSIGN(const auto types, listed_names(format, options, k_types_in_option, one));
+    if (types.empty()) {
+      return fail(ErrorCode::invalid_argument, k_table_option,
+                  "no record type of the lexicons matches --table '" + one + "'");
+    }
+    for (const std::string& type : types) {
+      if (named_types.insert(type).second) {
+        names.push_back(type);
+      }
+    }
+  }
+  return names;
+}
+
+bool is_fixed_name(const std::string& name, const TypedTables::Options& options) {
+  const auto fixed = options.find(k_fixed_names_option);
+  return fixed != options.end() &&
+         (k_value_separator + fixed->second).contains(k_value_separator + name + '=');
 }
 
 Result<std::string> short_table_name(const Format& format, const std::string& name,

@@ -15,6 +15,19 @@
 
 namespace varve::query {
 
+namespace {
+
+StoreSource with_stored_tables(StoreSource source) {
+  source.open.options[model::k_stored_tables_option] = source.path;
+  return source;
+}
+
+}  // namespace
+
+std::vector<std::string> table_warnings(const StoreSource& source) {
+  return model::table_warnings(*source.format, with_stored_tables(source).open.options);
+}
+
 Result<std::vector<NamedTable>> named_tables(const StoreSource& source) {
   std::vector<NamedTable> tables;
   for (const model::NamedQuery& view : source.format->descriptor().sql.queries) {
@@ -24,10 +37,11 @@ Result<std::vector<NamedTable>> named_tables(const StoreSource& source) {
       table.source.takes_filters = false;
     }
   }
-  VARVE_ASSIGN(const auto typed, model::typed_tables(*source.format, source.open.options));
+  const StoreSource own = with_stored_tables(source);
+  VARVE_ASSIGN(const auto typed, model::typed_tables(*source.format, own.open.options));
   for (const model::TypedTable& one : typed) {
     NamedTable& table = tables.emplace_back(
-        NamedTable{one.name, source, one.face == Face::log ? TableKind::log : TableKind::state});
+        NamedTable{one.name, own, one.face == Face::log ? TableKind::log : TableKind::state});
     table.source.open.options[model::k_table_option] = one.name;
   }
   return tables;
@@ -49,8 +63,9 @@ Result<NamedTable> find_table(const StoreSource& source, const std::string& name
     names += (names.empty() ? "" : ", ") + std::string(to_text(kind));
   }
   VARVE_ASSIGN(auto tables, named_tables(source));
-  VARVE_ASSIGN(const std::string wanted,
-               model::short_table_name(*source.format, name, source.open.options));
+  VARVE_ASSIGN(
+      const std::string wanted,
+      model::short_table_name(*source.format, name, with_stored_tables(source).open.options));
   for (NamedTable& table : tables) {
     if (table.name == wanted) {
       return std::move(table);

@@ -17,7 +17,10 @@ struct NamedTable {
   TableKind kind = TableKind::state;
 };
 
+// Without the option `lexicon`, they include those that the store itself defines.
 Result<std::vector<NamedTable>> named_tables(const StoreSource& source);
+// What is doubtful about their definitions.
+std::vector<std::string> table_warnings(const StoreSource& source);
 
 // The source with only those on-request columns of typed tables that `text` names. A statement gets
 // none if it compiles without them, so that a new column never captures a name or makes it

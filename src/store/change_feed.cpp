@@ -27,9 +27,11 @@ Result<void> choose_feed_columns(const std::vector<std::string>& names,
   const bool has_defaults = unused.erase("*") != 0 || names.empty();
   unused.erase("kind");  // every change has one
   for (FeedTable& table : tables) {
+    const model::Validation validation = table.decoder->validation();
     for (const Field& field : table.decoder->schema().fields) {
       bool wanted = table.columns.size() < k_feed_keys ||
                     field.name == table.decoder->cid_column() ||
+                    (validation.hides && field.name == validation.column) ||
                     (has_defaults && !field.on_request);
       for (const std::string& name : {field.name, table.name + "." + field.name,
                                       table.decoder->collection() + "." + field.name}) {
@@ -165,10 +167,16 @@ Result<std::unique_ptr<StoreView>> ChangeFeed::view(model::Snapshot& snapshot,
     return a.name == b.name && a.type == b.type && a.text_list == b.text_list;
   };
   const auto* const now = dynamic_cast<const model::ChangingTable*>(opened.get());
+  const auto has_other_rules = [&] {
+    const model::Validation earlier = table->decoder->validation();
+    return std::ranges::count(table->columns, earlier.column) != 0 &&
+           now->change_decoder()->validation().digest != earlier.digest;
+  };
   if (table != nullptr &&
       (now == nullptr || now->change_decoder()->collection() != table->decoder->collection() ||
        !std::ranges::equal(opened->schema(Face::state).fields, table->decoder->schema().fields,
-                           same))) {
+                           same) ||
+       has_other_rules())) {
     return fail(ErrorCode::io, "lexicon",
                 "the lexicon of " + table->name + " has changed; run the command again");
   }

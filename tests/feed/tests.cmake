@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 if(VARVE_PYTHON AND TARGET varve_tool)
   varve_python_cases(feed.program feed/program_test.py)
+  varve_python_cases(feed.app feed/app_test.py)
   varve_python_cases(feed.history feed/history_test.py)
   varve_python_cases(feed.frontpage feed/frontpage_test.py)
   add_test(NAME feed.postgres_life

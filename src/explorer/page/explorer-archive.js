@@ -6,9 +6,7 @@ import { card, clockText, counted, el, empty, filterForm, grouped, notice, probl
 import { csvOf, post, tableOf, threadOf } from "./explorer-posts.js";
 import { gaps } from "./explorer-records.js";
 
-const tables = new Map([["app.bsky.feed.post", "posts"], ["app.bsky.feed.like", "likes"],
-  ["app.bsky.feed.repost", "reposts"], ["app.bsky.graph.follow", "follows"], ["app.bsky.graph.block", "blocks"],
-  ["app.bsky.actor.profile", "profiles"]]);
+const postType = "app.bsky.feed.post";
 const pageRows = 50;
 const threadRows = 100;
 const maxRowsAfterPost = 1000;
@@ -20,7 +18,19 @@ const threadMarginUs = 3600e6;
 const postAddresses = [/^at:\/\/(?<author>[^/\s]+)\/app\.bsky\.feed\.post\/(?<rkey>[^/\s]+)$/,
   /^(https?:\/\/)?[\w.-]+\/profile\/(?<author>[^/\s]+)\/post\/(?<rkey>[^/\s?#]+)\S*$/];
 
+// The archive's tables, and the one that the address shows: by default, the first that has rows.
+async function tablesOf({ api, parameters: { table, thread, q, account }, signal }) {
+  const wantsPosts = thread || addressedPost(q) || addressedPost(account);
+  const { tables: all, first, warnings } = await api.ask("tables", { first: table || wantsPosts ? undefined : 1 }, { signal });
+  const isPosts = (one) => one.builtin && one.type === postType;
+  const posts = all.findLast(isPosts).name;
+  const name = table ?? (wantsPosts ? posts : first);
+  const shown = all.find((one) => one.name === name) ?? { name, builtin: true };
+  return { all, warnings, posts, shown: { ...shown, isPosts: isPosts(shown) } };
+}
+
 async function activity(context) {
+  const tables = new Map(context.kept.tables.all.toReversed().map(({ type, name }) => [type, name]));
   const told = await context.api.ask("activity", {}, { signal: context.signal });
   const unreadable = Number(told.unreadable_blocks);
   const omission = unreadable ? notice(`The counts leave out ${counted(unreadable, "unreadable block")}. Run varve verify.`) : "";
@@ -56,9 +66,10 @@ const addressedPost = (text = "") => postAddresses.map((form) => form.exec(text.
 
 // The parameters of the request `table` for what the address selects.
 async function selectionOf(context) {
-  const { table = "posts", q, account, thread, since, until, resyncs } = context.parameters;
+  const { q, account, thread, since, until, resyncs } = context.parameters;
+  const { name: table, builtin, isPosts } = context.kept.tables.shown;
   // In another table, the same search finds the post's likes or reposts.
-  const pasted = table === "posts" && (addressedPost(q) ?? addressedPost(account));
+  const pasted = isPosts && (addressedPost(q) ?? addressedPost(account));
   if (pasted) {
     const author = await didOf(context, pasted.author);
     // Most handles are not in the feed, but a post's key is nearly unique by itself.
@@ -70,7 +81,8 @@ async function selectionOf(context) {
     throw { title: "Unknown handle. ", message: `The archive has no identity event for ${account}. Enter the account's DID.` };
   }
   return { name: table, q, did, thread, since, until, now: since || until ? Date.now() * 1000 : undefined,
-    resyncs: q || did || thread ? 1 : resyncs };
+    // An application's history arrives as resyncs.
+    resyncs: q || did || thread || !builtin ? 1 : resyncs };
 }
 
 // The rows of a selection, as far as they have been read.
@@ -102,7 +114,7 @@ class Reader {
   // Looks up a post of the thread that its pages have not reached.
   async readOlderPost(uri) {
     if (!this.next || this.has(uri) || this.olderPosts.has(uri)) return;
-    const lookup = new Reader(this.context, { name: "posts", uri, resyncs: 1 });
+    const lookup = new Reader(this.context, { name: this.context.kept.tables.posts, uri, resyncs: 1 });
     await lookup.readUpTo(1, (told) => this.learn(told));
     this.olderPosts.set(uri, lookup.rows);
   }
@@ -180,14 +192,15 @@ function downloadButton(context, messages) {
 }
 
 function controls(context) {
-  const { table, q, account, thread, since, until, resyncs } = context.parameters;
-  const messages = el("div");
-  const title = thread ? [el("a", { href: context.address("content") }, "Newest posts"), el("h2", {}, "Thread")]
-    : el("div", { class: "segmented tables", role: "group", "aria-label": "Table" }, [...tables.values()].map((name) =>
+  const { q, account, thread, since, until, resyncs } = context.parameters;
+  const { all, warnings, posts, shown: { name: table, builtin } } = context.kept.tables;
+  const messages = el("div", {}, warnings.map((text) => notice(text)));
+  const title = thread ? [el("a", { href: context.address("content", { table: posts }) }, "Newest posts"), el("h2", {}, "Thread")]
+    : el("div", { class: "segmented tables", role: "group", "aria-label": "Table" }, all.map(({ name, type }) =>
       el("a", { href: context.address("content", { table: name, account, since, until, resyncs }),
-        "aria-current": String(name === (table ?? "posts")) }, name)));
+        title: type, "aria-current": String(name === table) }, name)));
   const download = downloadButton(context, messages);
-  const toggle = !q && !account && el("a", { title: "A resync sends an account's old records again.",
+  const toggle = builtin && !q && !account && el("a", { title: "A resync sends an account's old records again.",
     href: context.address("content", { ...context.parameters, resyncs: resyncs ? undefined : 1 }) },
   resyncs ? "Leave out resyncs" : "Include resyncs");
   return [el("div", { class: "head" }, title, el("span", { class: "spring" }), thread ? download : toggle),
@@ -205,15 +218,16 @@ async function showRows(context, list) {
   const reader = context.kept.reader ??= new Reader(context, await selectionOf(context));
   reader.context = context;
   const { name, thread } = reader.selection;
+  const { builtin, isPosts } = context.kept.tables.shown;
   const view = { context, accounts: reader.accounts, get words() { return reader.words; } };
   const body = el("div"), status = el("span", { class: "soft", role: "status" }, "Reading…");
   const more = el("button", { "data-key": "n", hidden: true }, "Show older");
   list.replaceChildren(body, el("div", { class: "pager" }, more, status));
   const draw = ({ rows } = reader) => body.replaceChildren(...reader.notices.values(), rows.length === 0 ? ""
     : thread ? threadOf(view, [...rows, ...reader.olderRows])
-      : name === "posts" ? el("div", { class: "list" }, rows.map((row) => post(view, row))) : tableOf(view, rows));
+      : isPosts ? el("div", { class: "list" }, rows.map((row) => post(view, row))) : tableOf(view, rows));
   const read = async (count, before = reader.rows.length) => {
-    const found = () => counted(reader.rows.length, name.slice(0, -1));
+    const found = () => counted(reader.rows.length, builtin && name.endsWith("s") ? name.slice(0, -1) : "row");
     more.hidden = true;
     await reader.readUpTo(count, (told) => {
       if (reader.rows.length === told.rows.length) context.dated(context.kept.dated = told);
@@ -226,7 +240,7 @@ async function showRows(context, list) {
       draw();
     }
     more.hidden = !reader.next;
-    status.textContent = reader.next ? `The newest ${found()}.` : reader.rows.length ? `${found()} in all.` : `No ${name} match.`;
+    status.textContent = reader.next ? `The newest ${found()}.` : reader.rows.length ? `${found()} in all.` : `No ${builtin ? name : "rows"} match.`;
     const known = JSON.stringify([reader.notices.size, ...reader.accounts]);
     if (before === 0 && !context.kept.scrolled) body.querySelector('.post[aria-current="true"]')?.scrollIntoView({ block: "center" });
     await reader.readAccounts(before);
@@ -243,6 +257,7 @@ async function showRows(context, list) {
 }
 
 export async function archive(context) {
+  context.kept.tables ??= await tablesOf(context);
   const { q, account, thread } = context.parameters;
   const events = context.kept.events ??= el("div", { class: "activity" }, empty("Counting…")), list = el("div", {}, empty("Reading…"));
   const withChart = !q && !account && !thread;

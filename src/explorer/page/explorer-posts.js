@@ -61,7 +61,8 @@ export function threadOf(view, newestFirst) {
 }
 
 export function tableOf(view, rows) {
-  const names = Object.keys(rows[0]).filter((name) => !/^(uri|did|seq|kind|witnessed_at|created_at)$/.test(name));
+  const names = Object.keys(rows[0]).filter((name) => !/^(uri|did|seq|kind|witnessed_at|created_at)$/.test(name))
+    .filter((name) => name !== "invalid" || rows.some((row) => row.invalid !== null));
   const cell = (name, value) => (name.endsWith("_did") && value ? account(view, value) : marked(view, textOf(value)));
   return grid(["account", "created (UTC)", ...names, "record"], rows.map((row) => [account(view, row.did),
     el("time", {}, timeOf(row.created_at ?? row.witnessed_at)), ...names.map((name) => cell(name, row[name])),

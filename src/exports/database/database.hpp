@@ -94,6 +94,7 @@ struct SqlDialect {
   std::string_view lacks_identity;    // a row if a publication would forbid deleting from $1
   std::string_view row_version;       // an expression that differs after another client's write
   bool changes_lock_readers = false;  // `alter table` does, until the commit
+  bool replaces_views = false;        // `create_view` does, so no view needs to be dropped
 
   std::string_view type(SqlType of) const { return types[static_cast<std::size_t>(of)]; }
 };

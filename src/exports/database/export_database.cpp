@@ -18,6 +18,7 @@
 #include "exports/database/session.hpp"
 #include "exports/database/table_binding.hpp"
 #include "exports/export_target.hpp"
+#include "model/table_names.hpp"
 #include "query/text_search.hpp"
 
 namespace varve::exports {
@@ -419,9 +420,14 @@ class DatabaseExporter {
 
  private:
   Result<void> bind(Database& database, const RecordsCollection& records) {
-    VARVE_ASSIGN(const store::TableChoice choice, bind_tables(format_, options_, database));
+    VARVE_ASSIGN(store::TableChoice choice, bind_tables(format_, options_, database));
     if (!run_ || !choice.sources.empty()) {
       VARVE_TRY(start(choice));
+    }
+    if (options_.source.open.options.contains(model::k_app_option)) {
+      VARVE_ASSIGN(const bool has_more, keep_stored_columns(run_->feed, run_->layout,
+                                                            options_.prefix, database, choice));
+      VARVE_TRY(has_more ? start(choice) : Result<void>());
     }
     return check_recorded(records);
   }

@@ -20,6 +20,13 @@
 
 namespace varve::exports {
 
+// A table of records, as the database has it.
+struct KeptTable {
+  std::string name;    // without the prefix
+  std::string source;  // the store's name for it
+  std::string collection;
+};
+
 // docs/archives/database.md describes these.
 struct DatabaseOptions {
   store::FollowRequest source;  // its filters select accounts; the database supplies the start
@@ -40,6 +47,9 @@ struct DatabaseOptions {
   base::Doorbell* new_rows = nullptr;
   bool notes_deliveries = false;    // create the table of delivered_records.hpp
   AuthorSource* authors = nullptr;  // if set, keep author_table.hpp; it outlives the run
+  // If set, each connection calls it once the database has accepted the tables, before any load.
+  // `have_changed`: a table or a column is new, or a table was dropped.
+  std::function<void(std::span<const KeptTable> tables, bool have_changed)> report_tables;
 };
 
 // Any thread may read these during a run.

@@ -59,14 +59,22 @@ SqlColumn sql_column(const Schema& schema, std::string name) {
 std::string column_entry(const DatabaseLayout::Table& table, const SqlColumn& column) {
   constexpr std::array k_types{"key", "text", "integer", "boolean", "time", "list", "json"};
   return fmt::format("{} {}", column.name,
-                     column.name == "uri" ? table.collection.c_str()
-                     : column.name == table.cid
-                         ? "cid"
+                     column.name == "uri"       ? table.collection.c_str()
+                     : column.name == table.cid ? "cid"
+                     : column.name == table.validation.column
+                         ? "invalid"
                          : k_types.at(static_cast<std::size_t>(column.type)));
 }
 
 // The further entry of a column that has only nulls. Release 0.4 skips it, since it has no name.
 std::string unfilled_entry(const std::string& column) { return " unfilled " + column; }
+
+// Further entries without a name: the rules with which all rows were checked, as far as the archive
+// had them, and that the view omits the invalid ones.
+std::string rules_entry(const DatabaseLayout::Table& table) {
+  return " rules " + table.validation.digest;
+}
+constexpr const char* k_hiding_entry = " hides invalid";
 
 std::string column_definitions(const Database& database, std::span<const SqlColumn> columns) {
   std::string text;
@@ -236,8 +244,12 @@ DatabaseLayout::DatabaseLayout(const store::ChangeFeed& feed, std::string prefix
                       sql_name(source.decoder->cid_column())});
     tables.back().cid_field =
         sql_column(source.decoder->schema(), source.decoder->cid_column()).field;
+    const model::Validation validation = source.decoder->validation();
     for (const std::string& column : source.columns) {
       tables.back().columns.push_back(sql_column(source.decoder->schema(), column));
+      if (column == validation.column) {
+        tables.back().validation = validation;
+      }
     }
   }
 }
@@ -345,6 +357,50 @@ Result<bool> DatabaseLayout::has(Database& database, const Table& table) {
   return is_marked(database, table.name);
 }
 
+// The other entries remain, because they show that the table's view is Varve's.
+Result<bool> DatabaseLayout::forget_dropped_tables(Database& database) const {
+  const std::string of_types = own("varve_columns") + " where definition like 'uri %'";
+  VARVE_ASSIGN(const auto names, database.run("select table_name from " + of_types));
+  bool has_dropped = false;
+  for (const std::string& name : names) {
+    if (std::ranges::count(tables, name, &Table::name) == 0) {
+      VARVE_TRY(database.run("delete from " + of_types + " and table_name = $1", {name}));
+      has_dropped = true;
+    }
+  }
+  return has_dropped;
+}
+
+Result<Database::Texts> DatabaseLayout::omitted_fields(Database& database, const Table& table,
+                                                       const Schema& source) const {
+  Database::Texts omitted;
+  VARVE_ASSIGN(const bool exists, has(database, table));
+  if (!exists) {
+    return omitted;
+  }
+  VARVE_ASSIGN(const auto stored, stored_columns(database, table.name));
+  VARVE_ASSIGN(const auto entries, database.run("select definition from " + own("varve_columns") +
+                                                    " where table_name = $1",
+                                                {table.name}));
+  for (const Field& field : source.fields) {
+    const SqlColumn column = sql_column(source, field.name);
+    if (std::ranges::count(table.columns, column.name, &SqlColumn::name) == 0 &&
+        std::ranges::count(stored, column.name) != 0 &&
+        std::ranges::count(entries, column_entry(table, column)) != 0) {
+      omitted.push_back(field.name);
+    }
+  }
+  return omitted;
+}
+
+Result<void> DatabaseLayout::add_entry(Database& database, const Table& table,
+                                       const std::string& entry) const {
+  VARVE_TRY(database.run(
+      fmt::format("insert into {} values ($1, $2) on conflict do nothing", own("varve_columns")),
+      {table.name, entry}));
+  return {};
+}
+
 Result<DatabaseLayout::Need> DatabaseLayout::prepare(Database& database, const Table& table) const {
   const std::string of_table = own("varve_columns") + " where table_name = $1";
   VARVE_ASSIGN(const auto entries,
@@ -403,12 +459,25 @@ Result<DatabaseLayout::Need> DatabaseLayout::prepare(Database& database, const T
       renewed.push_back(unfilled_entry(column.name));
     }
   }
+  const bool had_hiding_view = std::ranges::count(entries, k_hiding_entry) != 0;
+  const ViewChange change = had_hiding_view != table.validation.hides ? ViewChange::condition
+                            : need != Need::nothing                   ? ViewChange::columns
+                                                                      : ViewChange::none;
+  if (table.validation.hides) {
+    renewed.emplace_back(k_hiding_entry);
+  }
+  if (!table.validation.column.empty()) {
+    if (is_new || std::ranges::count(entries, rules_entry(table)) != 0) {
+      renewed.push_back(rules_entry(table));
+    } else {
+      need = Need::new_columns;
+    }
+  }
   VARVE_TRY(database.run("delete from " + of_table, {table.name}));
   for (const std::string& entry : renewed) {
-    VARVE_TRY(database.run(fmt::format("insert into {} values ($1, $2)", own("varve_columns")),
-                           {table.name, entry}));
+    VARVE_TRY(add_entry(database, table, entry));
   }
-  VARVE_TRY(add_view(database, table, need != Need::nothing));
+  VARVE_TRY(add_view(database, table, change));
   return need;
 }
 
@@ -418,7 +487,8 @@ Result<void> DatabaseLayout::mark_filled(Database& database, const Table& table)
         "delete from " + own("varve_columns") + " where table_name = $1 and definition = $2",
         {table.name, unfilled_entry(column.name)}));
   }
-  return {};
+  return table.validation.column.empty() ? Result<void>()
+                                         : add_entry(database, table, rules_entry(table));
 }
 
 Result<void> DatabaseLayout::add_indexes(Database& database, const Table& table) {
@@ -428,10 +498,14 @@ Result<void> DatabaseLayout::add_indexes(Database& database, const Table& table)
   return mark_table(database, table.name, "(did)");
 }
 
-Result<void> DatabaseLayout::add_view(Database& database, const Table& table, bool renew) const {
+Result<void> DatabaseLayout::add_view(Database& database, const Table& table,
+                                      ViewChange change) const {
+  if (change == ViewChange::condition && !database.dialect().replaces_views) {
+    VARVE_TRY(database.run("drop view if exists " + base::in_quotes(table.view)));
+  }
   VARVE_ASSIGN(const auto shown, stored_columns(database, table.view));
   VARVE_ASSIGN(const auto stored, stored_columns(database, table.name));
-  if (!shown.empty() && !renew) {
+  if (!shown.empty() && change == ViewChange::none) {
     return {};
   }
   // PostgreSQL's view keeps the old name of a column that was renamed, and cannot be replaced so.
@@ -445,9 +519,11 @@ Result<void> DatabaseLayout::add_view(Database& database, const Table& table, bo
   VARVE_TRY(database.run(fmt::format(
       "{} {} as select t.* from {} t "
       "where not exists (select 1 from {} a where a.did = t.did and a.hidden) and not exists "
-      "(select 1 from {} r where r.uri = t.uri and r.action = 'delete')",
+      "(select 1 from {} r where r.uri = t.uri and r.action = 'delete'){}",
       database.dialect().create_view, base::in_quotes(table.view), base::in_quotes(table.name),
-      own("accounts"), own("varve_rejected"))));
+      own("accounts"), own("varve_rejected"),
+      table.validation.hides ? " and t." + base::in_quotes(table.validation.column) + " is null"
+                             : "")));
   return {};
 }
 

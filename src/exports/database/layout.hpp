@@ -58,6 +58,7 @@ class DatabaseLayout {
     std::vector<query::TextSearch> searches = {};
     std::size_t text_field = 0;
     std::size_t cid_field = 0;
+    model::Validation validation = {};  // with the column's name here; empty if the table lacks it
 
     bool keeps(const SqlRow& row) const;
     std::string_view cid_of(const SqlRow& row) const;
@@ -84,8 +85,13 @@ class DatabaseLayout {
   // The other schemas in which an exporter with this prefix has tables.
   Result<Database::Texts> other_schemas(Database& database) const;
   static Result<bool> has(Database& database, const Table& table);
+  // True if Varve's table was dropped since the last call.
+  Result<bool> forget_dropped_tables(Database& database) const;
+  // The fields of a table's source that the database has, although this layout omits them.
+  Result<Database::Texts> omitted_fields(Database& database, const Table& table,
+                                         const Schema& source) const;
   // Creates the table, without its indexes, or adds the columns that it lacks; and its view. The
-  // answer stays `new_columns` until mark_filled().
+  // answer stays `new_columns` until mark_filled(), also if only the rules of validation are new.
   Result<Need> prepare(Database& database, const Table& table) const;
   Result<void> mark_filled(Database& database, const Table& table) const;
   static Result<void> add_indexes(Database& database, const Table& table);
@@ -94,8 +100,10 @@ class DatabaseLayout {
   SqlTable accounts;
 
  private:
-  // Creates the view if it is missing, or if `renew` is set.
-  Result<void> add_view(Database& database, const Table& table, bool renew) const;
+  enum class ViewChange : std::uint8_t { none, columns, condition };
+  // Creates the view if it is missing or has changed.
+  Result<void> add_view(Database& database, const Table& table, ViewChange change) const;
+  Result<void> add_entry(Database& database, const Table& table, const std::string& entry) const;
 
   std::string prefix_;
 };

@@ -64,7 +64,8 @@ constexpr SqlDialect k_postgres_dialect{
         "select 1 from pg_class where relreplident = 'd' and pg_has_role(relowner, 'usage') and "
         "oid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
     .row_version = "xmin::text",
-    .changes_lock_readers = true};
+    .changes_lock_readers = true,
+    .replaces_views = true};
 
 // SQLSTATEs and their classes. The first are about connections, locks and resources, and the second
 // about the schema or the server. Any other is blamed on a row, since a trigger can invent its own.

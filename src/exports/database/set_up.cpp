@@ -13,6 +13,7 @@
 
 #include "base/json_writer.hpp"
 #include "exports/database/load.hpp"
+#include "exports/database/validity_changes.hpp"
 #include "exports/export_target.hpp"
 
 namespace varve::exports {
@@ -71,6 +72,7 @@ class DatabaseSetUp final : private FindingSink {
   Result<std::optional<model::Cursor>> prepare_tables() {
     VARVE_TRY(open_status_times());
     VARVE_TRY(prepare_existing_tables());
+    VARVE_TRY(report_tables());
     if (session_.writer.delivered.exists() && !options_.notes_deliveries &&
         run_.counters.transactions == 0) {
       run_.observer.say(
@@ -102,7 +104,9 @@ class DatabaseSetUp final : private FindingSink {
       VARVE_TRY(needs_[at] == Need::first_load ? Result<void>()
                                                : session_.writer.start(layout_.tables[at]));
     }
-    VARVE_TRY(loads ? load() : Result<void>());
+    VARVE_ASSIGN(const auto rechecked, count_validity_changes(session_, needs_, [&] {
+                   return loads ? load() : Result<void>();
+                 }));
     VARVE_TRY(session_.writer.authors.open(options_.authors, loads));
     using Search = WaitingRecords::Search;
     VARVE_TRY(session_.writer.retry(loads ? Search::all_tables : Search::all_keys));
@@ -114,12 +118,30 @@ class DatabaseSetUp final : private FindingSink {
     session_.place_version = version.empty() ? "" : version.front();
     VARVE_TRY(recall_last_events(session_, reached_));
     VARVE_TRY(session_.commit(reached_));
+    for (const std::string& message : rechecked) {
+      run_.observer.say(message);
+    }
     if (run_.must_reconcile && session_.writer.deleted != 0) {
       run_.observer.warn(fmt::format("--reconcile deleted {} row(s)", session_.writer.deleted));
     }
     run_.counters.loading = 0;
     run_.must_reconcile = false;
     return reached_;
+  }
+
+  Result<void> report_tables() {
+    if (!options_.report_tables) {
+      return {};
+    }
+    std::vector<KeptTable> tables;
+    for (const store::FeedTable& table : run_.feed.tables()) {
+      tables.push_back(
+          {stored_table_name("", table.name), table.source, table.decoder->collection()});
+    }
+    VARVE_ASSIGN(const bool has_dropped, layout_.forget_dropped_tables(database_));
+    options_.report_tables(
+        tables, has_dropped || std::ranges::count(needs_, Need::nothing) != std::ssize(needs_));
+    return {};
   }
 
   std::string filters() const {

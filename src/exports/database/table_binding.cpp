@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "exports/database/table_binding.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <cctype>
 #include <string>
 #include <vector>
 
+#include "exports/export_target.hpp"
 #include "model/table_names.hpp"
 
 namespace varve::exports {
@@ -51,7 +55,8 @@ Result<store::TableChoice> bind_tables(const Format& format, const DatabaseOptio
   for (std::string& name : choice.tables) {
     const bool is_nsid = model::is_collection_name(name);
     const auto known = stored.find(stored_table_name(options.prefix, name));
-    if (!is_nsid && known == stored.end()) {
+    if (!is_nsid &&
+        (known == stored.end() || model::is_fixed_name(name, options.source.open.options))) {
       continue;
     }
     VARVE_ASSIGN(const auto sources,
@@ -67,6 +72,42 @@ Result<store::TableChoice> bind_tables(const Format& format, const DatabaseOptio
     choice.sources[bound.name] = bound.source;
   }
   return choice;
+}
+
+Result<bool> keep_stored_columns(const store::ChangeFeed& feed, const DatabaseLayout& layout,
+                                 const std::string& prefix, Database& database,
+                                 store::TableChoice& choice) {
+  VARVE_ASSIGN(const StoredTables stored, read_stored_tables(database, prefix));
+  std::vector<std::string> names;
+  std::string remedy;
+  for (const auto& [name, type] : stored) {
+    // The layout itself refuses a table that the command gives another name.
+    if (std::ranges::count(layout.tables, type, &DatabaseLayout::Table::collection) == 0 &&
+        std::ranges::count(layout.tables, name, &DatabaseLayout::Table::name) == 0) {
+      names.push_back(name);
+      remedy += " --table " + type;
+    }
+  }
+  if (!names.empty()) {
+    return usage_error(fmt::format(
+        "the database also has the table(s) {}, which would go stale; name those that you need, "
+        "as in --table '*'{}, and drop the others with their views",
+        fmt::join(names, ", "), remedy));
+  }
+  bool has_added = false;
+  for (std::size_t at = 0; at < layout.tables.size(); ++at) {
+    const store::FeedTable& source = feed.tables()[at];
+    VARVE_ASSIGN(const auto fields,
+                 layout.omitted_fields(database, layout.tables[at], source.decoder->schema()));
+    for (const std::string& field : fields) {
+      if (choice.columns.empty()) {
+        choice.columns.emplace_back("*");
+      }
+      choice.columns.push_back(source.name + "." + field);
+      has_added = true;
+    }
+  }
+  return has_added;
 }
 
 }  // namespace varve::exports

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cctype>
 #include <functional>
-#include <sstream>
 #include <utility>
 
 #include "base/words.hpp"
@@ -15,6 +14,8 @@
 #include "engine/scan_delivery.hpp"
 #include "jss/commands/deletions.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/lexicon/catalog.hpp"
+#include "jss/lexicon/validator.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/table_rows.hpp"
 #include "jss/read/filter.hpp"
@@ -85,6 +86,14 @@ class TableChanges final : public model::ChangeDecoder {
   const Schema& schema() const override { return schema_; }
   const std::string& cid_column() const override {
     return std::ranges::find(table_.on_request, FieldColumn::Type::cid, &FieldColumn::type)->name;
+  }
+  model::Validation validation() const override {
+    const auto column =
+        std::ranges::find(table_.on_request, FieldColumn::Type::violation, &FieldColumn::type);
+    if (column == table_.on_request.end()) {
+      return {};
+    }
+    return {column->name, rules_digest(*table_.rules, table_.collection), table_.hides_invalid};
   }
   std::string missing_filter(io::FileSystem& files, const std::string& path) const override {
     const auto place = open_place(files, path);
@@ -184,7 +193,8 @@ class TableView final : public ColumnView, public model::ChangingTable {
     log.limit = ScanRequest().limit;
     log.mapper = nullptr;
     log.options.erase("unordered");
-    if (table_.name != "posts") {  // a lexicon's column of the same name may mean anything
+    // A lexicon's column of the same name may mean anything.
+    if (!table_.is_builtin || table_.collection != "app.bsky.feed.post") {
       log.options.erase(model::k_threads_option);
     }
     std::vector<FilterTerm>& terms = log.predicate.terms;
@@ -210,20 +220,18 @@ class TableView final : public ColumnView, public model::ChangingTable {
 
 }  // namespace
 
-Result<std::vector<TableSpec>> all_tables(const model::TypedTables::Options& options) {
-  std::vector<TableSpec> tables = builtin_tables();
-  if (const auto paths = options.find("lexicon"); paths != options.end()) {
-    std::istringstream list(paths->second + model::k_value_separator);
-    for (std::string path; std::getline(list, path, model::k_value_separator);) {
-      VARVE_TRY(add_lexicon_tables(io::posix_file_system(), path, tables));
-    }
-  }
-  return tables;
-}
-
 Result<std::vector<model::TypedTable>> list_tables(const model::TypedTables::Options& options) {
-  VARVE_ASSIGN(const auto specs, all_tables(options));
+  VARVE_ASSIGN(const auto catalog, TableCatalog::read(options));
+  const std::vector<TableSpec>& specs = catalog->tables;
   std::vector<model::TypedTable> tables;
+  if (const auto pattern = options.find(model::k_types_in_option);
+      pattern != options.end() || options.contains(model::k_table_warnings_option)) {
+    for (const std::string& text :
+         pattern != options.end() ? catalog->types_in(pattern->second) : catalog->warnings) {
+      tables.push_back({text});
+    }
+    return tables;
+  }
   if (const auto only = options.find(model::k_tables_of_option); only != options.end()) {
     for (const TableSpec& spec : specs) {
       if (spec.collection == only->second) {
@@ -244,27 +252,27 @@ Result<std::vector<model::TypedTable>> list_tables(const model::TypedTables::Opt
 
 Result<std::unique_ptr<StoreView>> open_table(std::unique_ptr<StoreView> store,
                                               const OpenOptions& options) {
-  VARVE_ASSIGN(auto specs, all_tables(options.options));
+  VARVE_ASSIGN(const auto catalog, TableCatalog::read(options.options));
   std::string_view name = options.options.at(model::k_table_option);
   name.remove_suffix(name.ends_with(k_versions_suffix) ? k_versions_suffix.size() : 0);
-  const auto spec = std::ranges::find(
-      specs, name, model::is_collection_name(name) ? &TableSpec::collection : &TableSpec::name);
-  if (spec == specs.end() && options.options.at(model::k_table_option) == k_accounts_table) {
+  const TableSpec* const found = catalog->find(name);
+  if (found == nullptr && options.options.at(model::k_table_option) == k_accounts_table) {
     return std::make_unique<AccountView>(std::move(store));
   }
-  if (spec == specs.end()) {
+  if (found == nullptr) {
     return fail(ErrorCode::invalid_argument, model::k_table_option,
                 "no such table: " + std::string(name));
   }
+  TableSpec spec = *found;
   if (const auto named = options.options.find(model::k_extra_columns_option);
       named != options.options.end()) {
     std::string words = named->second;
     std::ranges::replace_if(
         words, [](unsigned char c) { return std::isalnum(c) == 0 && c != '_'; }, ' ');
-    std::erase_if(spec->on_request,
+    std::erase_if(spec.on_request,
                   [&](const FieldColumn& column) { return !base::lists_word(words, column.name); });
   }
-  return std::make_unique<TableView>(std::move(store), std::move(*spec));
+  return std::make_unique<TableView>(std::move(store), std::move(spec));
 }
 
 }  // namespace varve::jss

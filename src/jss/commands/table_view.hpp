@@ -2,7 +2,6 @@
 // The format's model::TypedTables: posts, likes and the others, and those of the option `lexicon`.
 #pragma once
 
-#include "jss/payload/table_spec.hpp"
 #include "model/typed_tables.hpp"
 
 namespace varve::jss {
@@ -12,8 +11,6 @@ inline constexpr const char* k_with_deletes_option = "with-deletes";
 // Another one: it delivers the rows of the archive's log that it would have converted.
 inline constexpr const char* k_source_rows_option = "source-rows";
 
-// The built-in tables, and then those of the lexicons.
-Result<std::vector<TableSpec>> all_tables(const model::TypedTables::Options& options);
 Result<std::vector<model::TypedTable>> list_tables(const model::TypedTables::Options& options);
 Result<std::unique_ptr<StoreView>> open_table(std::unique_ptr<StoreView> store,
                                               const OpenOptions& options);

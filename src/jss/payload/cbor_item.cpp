@@ -69,6 +69,14 @@ CborItem CborItem::next() const {
   return rest;
 }
 
+std::string_view CborItem::content() const {
+  Head head;
+  const CborItem content = after_head(head);
+  return head.major == k_text || head.major == k_bytes
+             ? base::as_text(base::ByteSpan(content.at_, head.value))
+             : std::string_view();
+}
+
 std::optional<std::string_view> CborItem::text() const {
   Head head;
   const CborItem content = after_head(head);

@@ -44,7 +44,7 @@ class CborItem {
     return true;
   }
 
- private:
+  // For a caller who visits every item in one pass.
   enum Major : std::uint8_t {
     k_unsigned,
     k_negative,
@@ -61,10 +61,14 @@ class CborItem {
     std::uint64_t value = 0;  // a length or count is at most the number of bytes that follow
   };
 
-  CborItem(const std::byte* at, const std::byte* end) : at_(at), end_(end) {}
   CborItem after_head(Head& head) const;
   // What follows the item; at_ is null if the item is cut off.
   CborItem next() const;
+  // The content of a text or byte string, unchecked; empty for other items.
+  std::string_view content() const;
+
+ private:
+  CborItem(const std::byte* at, const std::byte* end) : at_(at), end_(end) {}
 
   const std::byte* at_ = nullptr;
   const std::byte* end_ = nullptr;

@@ -11,6 +11,7 @@
 #include "base/sha256_each.hpp"
 #include "base/time_text.hpp"
 #include "jss/codec/layout.hpp"
+#include "jss/lexicon/validator.hpp"
 #include "jss/payload/cbor_item.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
@@ -131,6 +132,7 @@ class FieldWriter {
       case FieldColumn::Type::json:
         return !item.is_null() && !append_dag_cbor_json(text_, item.encoded()) && add_text(text_);
       case FieldColumn::Type::cid:
+      case FieldColumn::Type::violation:
         break;
     }
     return false;
@@ -256,14 +258,19 @@ std::vector<std::string> TableRowMaker::log_columns() const {
   if (wanted_[k_table_uri] || wanted_[k_table_did]) {
     names.emplace_back("did");
   }
-  if (wanted_[k_table_uri]) {
+  bool needs_key = wanted_[k_table_uri];
+  bool needs_record = false;
+  for (std::size_t column = 0; column < wanted_.size(); ++column) {
+    if (const FieldColumn* const field = wanted_[column] ? field_at(column) : nullptr) {
+      needs_key = needs_key || field->type == FieldColumn::Type::violation;
+      needs_record = true;
+    }
+  }
+  if (needs_key) {
     names.emplace_back("rkey");
   }
-  for (std::size_t column = 0; column < wanted_.size(); ++column) {
-    if (wanted_[column] && field_at(column) != nullptr) {
-      names.emplace_back("payload");
-      break;
-    }
+  if (needs_record) {
+    names.emplace_back("payload");
   }
   return names;
 }
@@ -298,11 +305,14 @@ Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows)
   BatchBuilder builder(memory->schema);
   std::vector<FieldWriter> fields;
   std::optional<std::size_t> kind_at;
+  std::optional<std::size_t> violation_at;
   std::optional<CidWriter> cids;
   for (std::size_t i = 0; i < built.size(); ++i) {
     const FieldColumn* const field = field_at(built[i]);
     if (field != nullptr && field->type == FieldColumn::Type::cid) {
       cids.emplace(log, rows, i);
+    } else if (field != nullptr && field->type == FieldColumn::Type::violation) {
+      violation_at = i;
     } else if (field != nullptr) {
       fields.emplace_back(*field, i, builder);
     } else if (built[i] >= k_table_first_field) {
@@ -331,6 +341,14 @@ Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows)
     }
     if (cids) {
       cids->add(builder);
+    }
+    if (violation_at && is_materialization(from[k_log_kind].value<std::uint8_t>(row))) {
+      const std::string violation =
+          find_violation(*table_.rules, table_.collection, from[k_log_rkey].bytes(row),
+                         base::as_bytes(from[k_log_payload].bytes(row)));
+      if (!violation.empty()) {
+        builder.add_bytes(*violation_at, violation);
+      }
     }
     if (kind_at) {
       builder.add_bytes(*kind_at, from[k_log_kind].bytes(row));

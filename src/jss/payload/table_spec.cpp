@@ -59,6 +59,7 @@ const std::vector<TableSpec>& builtin_tables() {
                           std::initializer_list<FieldColumn> own) {
       TableSpec spec = plain_table(name, collection);
       spec.columns.insert(spec.columns.end(), own);
+      spec.is_builtin = true;
       return spec;
     };
     const std::string each(k_each_element);

@@ -3,13 +3,14 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "varve/file_system.hpp"
-
 namespace varve::jss {
+
+class Rules;
 
 // A step of a path that stands for every element of an array. No key of a lexicon is empty.
 inline constexpr std::string_view k_each_element;
@@ -26,6 +27,7 @@ struct FieldColumn {
     text_per_item,  // one text or CID for each item that the paths lead to; null if there are none
     blob,           // its CID, stored as a link or as text
     cid,            // of the record itself; it has no paths
+    violation,      // why the record breaks TableSpec::rules; likewise
   };
   using Path = std::vector<std::string>;  // keys from the record down
 
@@ -42,6 +44,9 @@ struct TableSpec {
   // Those that follow uri, did, seq and witnessed_at. The first is created_at.
   std::vector<FieldColumn> columns;
   std::vector<FieldColumn> on_request = {};  // the last columns; see Field::on_request
+  bool is_builtin = false;
+  std::shared_ptr<const Rules> rules = nullptr;  // if it has a column of the type `violation`
+  bool hides_invalid = false;                    // in a database's views
 };
 
 // A table with only the columns that all have.
@@ -57,11 +62,5 @@ TableSpec without_galleries(TableSpec table);
 
 // posts, likes, reposts, follows, blocks and profiles.
 const std::vector<TableSpec>& builtin_tables();
-
-// Adds the tables of a file with a lexicon or a JSON array of them, or of all `.json` files below a
-// directory. A table is named after the last part of its NSID, or after all of it if that name is
-// taken. Errors: invalid_argument if a file is malformed, or if the path defines no record.
-Result<void> add_lexicon_tables(io::FileSystem& files, const std::string& path,
-                                std::vector<TableSpec>& tables);
 
 }  // namespace varve::jss

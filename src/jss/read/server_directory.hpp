@@ -33,6 +33,7 @@ inline constexpr model::EntryRule k_entries[] = {
     model::side_file("varve-record-rejected.jsonl", model::SideRole::evidence,
                      model::SideLifetime::removable),
     model::side_file("varve-feed.json", model::SideRole::intent),
+    model::side_file("varve-lexicons.json", model::SideRole::intent),
     // Directories: the damaged bytes that a feed keeps for a time, and a mirror's work.
     {"varve-damaged", model::EntryKind::saved, model::EntryRule::unchecked},
     model::side_file(".varve-mirror", model::SideRole::disposable),

@@ -12,6 +12,7 @@
 #include "base/text_decoder.hpp"
 #include "cli/remedy.hpp"
 #include "cli/remote_session.hpp"
+#include "model/table_names.hpp"
 #include "model/table_options.hpp"
 #include "remote/remote_view.hpp"
 #include "store/backup/backup_directory.hpp"
@@ -128,7 +129,8 @@ Result<void> take_options(const Session& session, Target& target) {
 bool writes_a_directory(const Session& session, const std::string& store) {
   if (session.command().name != "salvage") {
     return session.command().name == "backup" || session.command().name == "convert" ||
-           session.has("partition-by") || session.arguments().values("table").size() > 1;
+           session.has("partition-by") || session.arguments().values("table").size() > 1 ||
+           model::is_table_pattern(session.arguments().value("table"));
   }
   const auto source = session.context().files.identity_of(store);
   return source && source->type == io::FileType::directory;

@@ -19,6 +19,7 @@
 #include "verbs/export/export_follow.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/read/scan_verb.hpp"
+#include "verbs/read/table_choice.hpp"
 
 namespace varve::cli {
 
@@ -212,11 +213,14 @@ Result<int> export_tables(Session& session, const std::string& path,
     return usage_error(
         "--resume takes one --table, because the files would be of different moments");
   }
-  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  VARVE_ASSIGN(Target target, locate_target(session, path));
+  VARVE_ASSIGN(
+      const auto tables,
+      select_tables(session, *target.format, session.arguments().values("table"), target.options));
   const std::string directory = options.output + (options.output.ends_with('/') ? "" : "/");
   const std::string ending = options.partition_by ? "" : form == "arrow" ? ".arrows" : "." + form;
   std::map<std::string, std::string> outputs;
-  for (const std::string& table : session.arguments().values("table")) {
+  for (const std::string& table : tables) {
     auto unused = target.options;
     VARVE_TRY(model::choose_table(*target.format, table, unused));
     outputs[table].assign(directory).append(table).append(ending);
@@ -256,7 +260,8 @@ Result<int> export_store(Session& session, const std::string& path) {
   }
   VARVE_TRY(refuse_follow_options(session.arguments()));
   VARVE_ASSIGN(exports::ExportOptions options, export_options(session));
-  if (session.arguments().values("table").size() > 1) {
+  if (session.arguments().values("table").size() > 1 ||
+      model::is_table_pattern(session.arguments().value("table"))) {
     return export_tables(session, path, options);
   }
   VARVE_ASSIGN(const std::string form, exports::export_form(options));
@@ -265,7 +270,7 @@ Result<int> export_store(Session& session, const std::string& path) {
     return usage_error("binary output is not written to a terminal; use -o FILE or a pipe");
   }
   VARVE_TRY(max_findings(session));
-  VARVE_ASSIGN(const Target target, locate_target(session, path));
+  VARVE_ASSIGN(Target target, locate_target(session, path));
   // For ClickHouse, --table names the destination.
   const char* const table = session.has("table") && form != "clickhouse" ? "table" : "source-table";
   if (int{session.has("face")} + int{session.has("source-table")} +
@@ -273,9 +278,12 @@ Result<int> export_store(Session& session, const std::string& path) {
       1) {
     return usage_error("give only one of --face, --table and --source-table");
   }
-  return export_table(session, target,
-                      session.arguments().value(session.has(table) ? table : "face", "log"),
-                      std::move(options), nullptr);
+  const std::string given = session.arguments().value(session.has(table) ? table : "face", "log");
+  VARVE_ASSIGN(const auto names, select_tables(session, *target.format, {given}, target.options));
+  if (names.size() != 1) {
+    return usage_error("--source-table takes one table");
+  }
+  return export_table(session, target, names.front(), std::move(options), nullptr);
 }
 
 const Registration k_export({

@@ -238,8 +238,10 @@ std::vector<Option> options_of_feed() {
        "an application's lexicons: a table of validated records for each of its own types, with "
        "their history and authors",
        0, true},
-      {"table", "TABLE", "a table such as posts, or its NSID (default: all tables of --lexicon)", 0,
-       true},
+      {"table", "TABLE",
+       "a table such as posts, its NSID, NAME=NSID, or a pattern such as org.example.* (default: "
+       "*, the tables of --app or --lexicon)",
+       0, true},
       {"columns", "A,B...", "the tables' columns; * stands for the default ones"},
       {"containing", "TEXT", "keep only rows whose text has this, ignoring case", 0, true},
       {"prefix", "TEXT", "put this before the name of every table and view"},
@@ -295,8 +297,7 @@ const Registration k_feed({
                   true}},
     .examples = {{"feed http://127.0.0.1:8480 --table posts --table likes -o app.db",
                   "two tables in SQLite, from now on"},
-                 {"feed http://127.0.0.1:8480 --lexicon lexicons/ -o postgresql:///app --archive "
-                  "feed",
+                 {"feed http://127.0.0.1:8480 --app lexicons/ -o postgresql:///app --archive feed",
                   "your own record types in PostgreSQL"}},
     .options = options_of_feed(),
     .shared = k_json_option | k_progress_option,

@@ -123,10 +123,13 @@ Result<store::FollowRequest> follow_request(const Session& session, const Target
   }
   VARVE_TRY(arguments.read("idle-exit", parse_duration, request.idle_exit));
   if (arguments.has("table")) {
-    VARVE_TRY(store::print_changes(*target.format, session.context().files, table_choice(arguments),
+    store::TableChoice choice = table_choice(arguments);
+    VARVE_ASSIGN(choice.tables,
+                 select_tables(session, *target.format, choice.tables, request.open.options));
+    VARVE_TRY(store::print_changes(*target.format, session.context().files, choice,
                                    /*with_accounts=*/true, request));
-    VARVE_ASSIGN(const auto feed, store::ChangeFeed::open(*target.format, session.context().files,
-                                                          request, table_choice(arguments)));
+    VARVE_ASSIGN(const auto feed,
+                 store::ChangeFeed::open(*target.format, session.context().files, request, choice));
     for (const std::string& warning : feed.unrecorded_tables()) {
       session.warn_once(warning);
     }

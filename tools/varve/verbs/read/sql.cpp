@@ -6,6 +6,7 @@
 #include "exports/export_parquet.hpp"
 #include "exports/result_file.hpp"
 #include "io/unnamed_file.hpp"
+#include "query/named_tables.hpp"
 #include "query/sql_advice.hpp"
 #include "query/temporary_views.hpp"
 #include "query/typed_numbers.hpp"
@@ -52,6 +53,9 @@ Result<std::unique_ptr<query::StoreTables>> open_tables(const Session& session,
   VARVE_TRY(session.arguments().read("duckdb-memory", parse_size, source.duckdb_memory_bytes));
   if (source.duckdb_memory_bytes && !uses_duckdb(session)) {
     return usage_error("--duckdb-memory applies only to --engine duckdb");
+  }
+  for (const std::string& warning : query::table_warnings(source)) {
+    session.warn_once(warning);
   }
   return query::StoreTables::open(std::move(source));
 }
@@ -256,8 +260,8 @@ const Registration k_sql({
     .description =
         "Runs one SQL statement over the tables `log`, `state`, `units`, `segments` and "
         "`findings`; jss stores also have `records`, `posts`, `likes`, `reposts`, `follows`, "
-        "`blocks`, `profiles` and `accounts` (docs/archives/tables.md). `log` has the columns of "
-        "`export`, "
+        "`blocks`, `profiles`, `accounts` and the tables of their feed (docs/archives/tables.md). "
+        "`log` has the columns of `export`, "
         "plus `line`, the row as `cat` prints it. Conditions on seq, times, ids, DIDs, URIs, "
         "collections, kinds, types and jobs use headers, indexes and bloom filters to skip data, "
         "and unused columns are not decoded. varve_time('1h ago') converts any time "

@@ -3,8 +3,11 @@
 
 #include <sstream>
 #include <string>
+#include <vector>
 
 #include "cli/arguments.hpp"
+#include "cli/session.hpp"
+#include "model/table_names.hpp"
 #include "store/change_feed.hpp"
 
 namespace varve::cli {
@@ -17,6 +20,17 @@ inline store::TableChoice table_choice(const Arguments& arguments) {
     choice.columns.push_back(name);
   }
   return choice;
+}
+
+// Resolves patterns and NAME=NSID, which changes `options`, and warns of doubtful lexicons.
+inline Result<std::vector<std::string>> select_tables(const Session& session, const Format& format,
+                                                      const std::vector<std::string>& given,
+                                                      model::TypedTables::Options& options) {
+  VARVE_ASSIGN(auto names, model::select_tables(format, given, options));
+  for (const std::string& warning : model::table_warnings(format, options)) {
+    session.warn_once(warning);
+  }
+  return names;
 }
 
 }  // namespace varve::cli

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "jss/lexicon/lexicon_table.hpp"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "base/words.hpp"
+#include "jss/lexicon/json_parts.hpp"
+#include "model/extra_columns.hpp"
+
+namespace varve::jss {
+
+namespace {
+
+constexpr std::size_t k_max_lexicon_columns = 1000;  // SQLite allows 2,000
+// The columns of every table, and names to which SQL or the exports give a meaning.
+constexpr std::array<std::string_view, 10> k_reserved_columns{
+    "uri",  "did",        "seq",       "witnessed_at", "kind",
+    "line", "collection", "partition", "record",       "day"};
+
+void end_in(FieldColumn& column, std::string_view suffix) {
+  column.name += ("_" + column.name).ends_with(suffix) ? "" : suffix;
+}
+
+// Nullopt unless the type is a string, an integer or a boolean.
+std::optional<FieldColumn> scalar_column(std::string_view key, std::string_view type,
+                                         std::string_view form) {
+  using enum FieldColumn::Type;
+  FieldColumn column{snake_case(key),
+                     type == "integer" ? integer : boolean,
+                     {FieldColumn::Path{std::string(key)}}};
+  if (type == "string") {
+    column.type = form == "datetime" ? time : text;
+    end_in(column, form == "did" ? "_did" : form == "at-uri" ? "_uri" : "");
+    column.name += column.name.ends_with("_json") ? "_text" : "";
+  } else if (type != "integer" && type != "boolean") {
+    return std::nullopt;
+  }
+  return column;
+}
+
+FieldColumn property_column(std::string_view key, const NoteValue& property) {
+  using enum FieldColumn::Type;
+  const std::string type = property["type"].text();
+  if (auto scalar = scalar_column(key, type, property["format"].text())) {
+    return *std::move(scalar);
+  }
+  FieldColumn column{snake_case(key), json, {FieldColumn::Path{std::string(key)}}};
+  if (type == "array" && property["items"]["type"].text() == "string") {
+    column.type = text_list;
+  } else if (type == "ref" && property["ref"].text().starts_with("com.atproto.repo.strongRef")) {
+    column.type = text;
+    column.paths.front().emplace_back("uri");
+    end_in(column, "_uri");
+  } else {
+    column.name += "_json";
+  }
+  return column;
+}
+
+std::optional<FieldColumn> referenced_column(std::string_view key, const Rule& target) {
+  return scalar_column(key,
+                       target.kind == Rule::Kind::string    ? "string"
+                       : target.kind == Rule::Kind::integer ? "integer"
+                       : target.kind == Rule::Kind::boolean ? "boolean"
+                                                            : "",
+                       target.format != nullptr ? target.format->name : "");
+}
+
+void choose_free_name(const TableSpec& table, FieldColumn& column) {
+  while (std::ranges::count(k_reserved_columns, column.name) != 0 ||
+         std::ranges::count(table.columns, column.name, &FieldColumn::name) != 0 ||
+         std::ranges::count(table.on_request, column.name, &FieldColumn::name) != 0) {
+    column.name.insert(0, "record_");
+  }
+}
+
+}  // namespace
+
+std::string snake_case(std::string_view name) {
+  std::string out;
+  bool after_lower = false;
+  for (const char c : name) {
+    const bool upper = c >= 'A' && c <= 'Z';
+    const bool plain = (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
+    out += upper && after_lower ? "_" : "";
+    out += upper ? static_cast<char>(c - 'A' + 'a') : plain ? c : '_';
+    after_lower = plain;
+  }
+  return out;
+}
+
+void add_validation(TableSpec& table, std::shared_ptr<const Rules> rules, bool hides_invalid) {
+  add_on_request(table, {"invalid", FieldColumn::Type::violation, {}});
+  table.rules = std::move(rules);
+  table.hides_invalid = hides_invalid;
+}
+
+Result<TableSpec> lexicon_table(std::string name, const LexiconDocument& document,
+                                const std::shared_ptr<const Rules>& rules, bool is_app) {
+  NoteJson reader;
+  const auto root = reader.parse(document.json);
+  const auto properties =
+      root ? members_of((*root)["defs"]["main"]["record"]["properties"]) : std::nullopt;
+  if (!properties || properties->size() > k_max_lexicon_columns) {
+    return bad_lexicon(document.id +
+                           ": defs.main.record.properties must be an object; the limits are 1,000 "
+                           "properties and 1,000 lexicons",
+                       document.path);
+  }
+  TableSpec table = plain_table(std::move(name), document.id);
+  std::vector<std::pair<std::size_t, FieldColumn>> plain;  // with the index of the JSON column
+  for (const auto& [key, property] : *properties) {
+    if (key == "createdAt" || key == k_each_element) {
+      continue;
+    }
+    FieldColumn column = property_column(key, property);
+    if (property["type"].text() == "ref" && column.type == FieldColumn::Type::json) {
+      if (auto one = referenced_column(key, rules->target(document.id, property["ref"].text()))) {
+        plain.emplace_back(table.columns.size(), *std::move(one));
+      }
+    }
+    choose_free_name(table, column);
+    table.columns.push_back(std::move(column));
+  }
+  add_common_columns(table);
+  add_validation(table, rules, is_app);
+  for (auto& [at, column] : plain) {
+    // Those names are part of the stored identity of an export.
+    column.name.insert(
+        0, base::lists_word(model::k_first_extra_columns, column.name) ? "record_" : "");
+    choose_free_name(table, column);
+    if (is_app) {
+      std::swap(column, table.columns[at]);
+    }
+    table.on_request.push_back(std::move(column));
+  }
+  return table;
+}
+
+}  // namespace varve::jss

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Derives a table from the lexicon of a record type: one column per property.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "jss/lexicon/rules.hpp"
+#include "jss/payload/table_spec.hpp"
+
+namespace varve::jss {
+
+// "displayName" becomes "display_name", and anything but letters and digits an underscore.
+std::string snake_case(std::string_view name);
+
+// A reference to a string, an integer or a boolean has two columns: JSON, and the plain value. The
+// latter is the default only for an application, and the names are the same either way.
+// Errors: invalid_argument if the record has no properties, or too many.
+Result<TableSpec> lexicon_table(std::string name, const LexiconDocument& document,
+                                const std::shared_ptr<const Rules>& rules, bool is_app);
+
+// Appends the column on request that says why a record is invalid.
+void add_validation(TableSpec& table, std::shared_ptr<const Rules> rules, bool hides_invalid);
+
+}  // namespace varve::jss

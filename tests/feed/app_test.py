@@ -1,0 +1,304 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""`varve feed --app`: the choice of tables, validation, and the lexicons in the archive."""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import sqlite3
+import sys
+import unittest
+import urllib.request
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "record"))
+from recording import RecordTest, varve  # noqa: E402
+
+SHARED = os.environ.get("VARVE_SHARED_DIR", pathlib.Path(__file__).resolve().parents[3] / "shared")
+SAMPLES = pathlib.Path(SHARED, "samples/lexicons")
+needs_samples = unittest.skipUnless(SAMPLES.is_dir(), "the shared samples are absent")
+STATUS, POST, TID = "org.example.status", "app.bsky.feed.post", "3kznmn7xqxl22"
+TEXT = {"type": "string"}
+
+
+def ref(name):
+    return {"type": "ref", "ref": name}
+
+
+class AppTest(RecordTest):
+    def setUp(self):
+        super().setUp()
+        varve("init", "--format", "jss", self.source)
+        self.folder = self.directory / "lexicons"
+        self.folder.mkdir()
+        self.database = self.directory / "app.db"
+        self.archive = self.directory / "app.db.archive"
+        self.output = ["-o", self.database]
+        self.url = None
+        self.accounts = 0
+
+    def lexicon(self, name, properties, key="any", required=(), file=None, **defs):
+        record = {"type": "object", "required": list(required), "properties": properties}
+        defs["main"] = {"type": "record", "key": key, "record": record}
+        text = json.dumps({"lexicon": 1, "id": name, "defs": defs})
+        (self.folder / f"{file or name}.json").write_text(text)
+
+    def put(self, collection, *records, rkey=TID, kind="create"):
+        lines = ""
+        for record in records:
+            self.accounts += 1
+            row = {"kind": kind, "did": f"did:web:u{self.accounts}.example.org", "rkey": rkey,
+                   "collection": collection, "rev": TID}
+            row |= ({"record": {"$type": collection} | record} if isinstance(record, dict)
+                    else {"hex": record.hex()})
+            lines += json.dumps(row) + "\n"
+        varve("append", self.source, text=lines)
+
+    def feed(self, *options, how="--app", code=0):
+        if not self.url:
+            varve("seal", self.source)
+            self.url = self.serve(self.source).url
+        return varve("feed", self.url, how, self.folder, *self.output, "--from", 1, "--catch-up",
+                     *options, code=code).stderr
+
+    def sql(self, text):
+        with contextlib.closing(sqlite3.connect(self.database, timeout=120)) as database, database:
+            return [row if len(row) > 1 else row[0] for row in database.execute(text)]
+
+    def tables(self):
+        return self.sql("select substr(name, 8) from sqlite_master where type = 'view' order by 1")
+
+    def ask(self, statement, *options, path=None):
+        done = varve("sql", path or self.archive, "--json", statement, *options)
+        return [tuple(json.loads(line).values()) for line in done.stdout.splitlines()]
+
+    def reasons(self, table="status"):
+        rows = self.ask(f"select invalid from {table} order by seq", "--lexicon", self.folder,
+                        path=self.source)
+        return [reason for (reason,) in rows]
+
+
+class Validation(AppTest):
+    def test_an_invalid_record_stays_in_the_table_and_leaves_the_view(self):
+        self.lexicon(STATUS, {"text": TEXT | {"maxLength": 4}}, "tid", ["text"])
+        self.put(STATUS, {"text": "good"}, {"text": "wrong"}, {})
+        self.put(STATUS, {"text": "key"}, rkey="self")
+        said = self.feed()
+        self.assertIn("skips the history and the table authors", said)
+        self.assertEqual(self.sql("select invalid from status order by seq"),
+                         [None, "text: more than 4 bytes", "text: missing",
+                          "the record key is not a valid tid"])
+        self.assertEqual(self.sql("select text from active_status"), ["good"])
+
+    def test_it_accepts_what_applications_really_write(self):
+        self.lexicon(STATUS, {"at": TEXT | {"format": "datetime"},
+                              "text": TEXT | {"maxGraphemes": 1},
+                              "image": {"type": "blob", "maxSize": 1, "accept": ["image/png"]},
+                              "mood": TEXT | {"default": "fine"}}, required=["mood"])
+        cid = "bafyreiclp443lavogvhj3d2ob2cxbfuscni2k5jk7bebjzg7khl3esabwq"
+        self.put(STATUS, {"at": "2026-07-04T12:00:00"}, {"text": "क्षि"}, {"text": "👩‍👩‍👦"},
+                 {"image": {"cid": cid, "mimeType": "image/gif"}}, {"later": 1},
+                 {"image": {"$type": "blob", "ref": {"$link": cid}, "mimeType": "a/b", "size": 9}},
+                 {"text": "कष"}, {"at": "2026-07-04"})
+        self.assertEqual(self.reasons(),
+                         [None] * 6 + ["text: more than 1 graphemes", "at: not a valid datetime"])
+
+    def test_recursive_definitions_work_up_to_the_limit(self):
+        node = {"type": "object", "properties": {"a": ref("#node"), "n": {"type": "integer"}}}
+        self.lexicon(STATUS, {"a": ref("#node"), "b": ref("#loop"), "c": ref("#any")}, node=node,
+                     loop=ref("#loop"), any={"type": "union", "refs": ["#any"]})
+        type_entry = b"\x65$type\x72" + STATUS.encode()
+        self.put(STATUS, {"a": {"a": {"n": "1"}}}, {"b": 1, "c": {"$type": STATUS + "#any"}},
+                 *(b"\xa2\x61a" + b"\xa1\x61a" * (depth - 2) + b"\xa0" + type_entry
+                   for depth in (128, 129, 200_000)), b"\xa2\x61a")
+        self.assertEqual(self.reasons(), ["a.a.n: not an integer", None, None,
+                                          *["nested more than 128 levels deep"] * 2,
+                                          "the record is not a CBOR object"])
+
+    def test_a_missing_definition_draws_one_warning_and_hides_nothing(self):
+        absent = "org.example.defs#absent"
+        self.lexicon(STATUS, {"a": ref(absent), "b": {"type": "union", "refs": [absent]}})
+        self.lexicon("org.example.other", {"a": ref(absent)})
+        self.put(STATUS, {"a": 1, "b": {"$type": absent}})
+        self.assertEqual(self.feed().count(absent), 1)
+        self.assertEqual(self.sql("select count(*) from active_status"), [1])
+
+    def test_a_changed_lexicon_applies_to_the_rows_that_the_archive_has(self):
+        self.lexicon(STATUS, {"text": TEXT | {"maxLength": 2}})
+        self.put(STATUS, *({"text": text} for text in ("a", "b", "cc", "ddd", "deleted")))
+        self.feed()
+        self.sql("delete from status where text = 'deleted'")
+        for name, reason in (("x", "null"), ("expired", "'old'")):
+            self.sql(f"insert into status (uri, did, seq, text, invalid) "
+                     f"values ('{name}', '{name}', 0, '{name}', {reason})")
+        self.lexicon(STATUS, {"text": TEXT | {"minLength": 2}})
+        self.assertIn("active_status hides 2 more row(s), and shows 1 again", self.feed())
+        self.assertEqual(self.sql("select text from active_status order by 1"), ["cc", "ddd", "x"])
+        self.assertEqual(self.sql("select count(*) from status"), [6])
+        self.assertNotIn("checked the rows", self.feed())
+
+    @needs_samples
+    def test_the_protocols_interop_records(self):
+        self.folder = SAMPLES / "interop/catalog"
+        cases = []
+        for kind in ("valid", "invalid"):
+            text = (SAMPLES / f"interop/record-data-{kind}.json").read_text()
+            # `append` takes only the canonical base64 of these two bytes.
+            cases += json.loads(re.sub(r'("\$bytes": *)"123"', r'\1"120"', text))
+        self.put("example.lexicon.record", *(case["data"] for case in cases), rkey="demo")
+        reasons = self.reasons("record")
+        accepted = [case["name"] for case, why in zip(cases, reasons, strict=True) if not why]
+        self.assertEqual(accepted, ["minimal", "full", "unknown as a type",
+                                    # These are listed as invalid. Bluesky's library accepts them.
+                                    "blob too large", "blob wrong type"])
+
+    @needs_samples
+    def test_the_protocols_interop_lexicons(self):
+        self.lexicon(STATUS, {})
+        for kind in ("valid", "invalid"):
+            for case in json.loads((SAMPLES / f"interop/lexicon-{kind}.json").read_text()):
+                (self.folder / "case.json").write_text(json.dumps(case["lexicon"]))
+                # Varve accepts the other invalid ones, which harm no table.
+                is_refused = case["name"] in ("invalid id field", "invalid NSID")
+                varve("sql", self.source, "--lexicon", self.folder, "select 1", code=64 * is_refused)
+
+
+class Tables(AppTest):
+    def test_blueskys_types_are_only_definitions(self):
+        for name in (POST, "org.example.post", "chat.bsky.actor.declaration"):
+            self.lexicon(name, {"text": TEXT | {"maxLength": 3}})
+            self.put(name, {"text": "one"}, {"text": "three"})
+        said = self.feed()
+        self.assertIn("the table post has the records of org.example.post", said)
+        self.assertNotIn("bsky", said)
+        self.assertEqual(self.ask("select distinct collection from log"), [("org.example.post",)])
+        self.assertNotIn("the table post", self.feed())
+        said = self.feed("--table", "*", "--table", POST)
+        self.assertIn(f"the table posts has the records of {POST}", said)
+        self.assertEqual(self.tables(), ["post", "posts"])
+        self.sql("drop table posts")
+        self.assertIn("the table post has", self.feed())
+        self.assertNotIn("the table post has", self.feed())
+
+    @needs_samples
+    def test_grains_folder(self):
+        self.folder = SAMPLES / "grain"
+        self.put("social.grain.graph.follow", {"subject": "did:web:example.org"})
+        self.assertNotIn("short name", self.feed("--table", "social.grain.*"))
+        self.assertEqual(self.tables(), "block comment exif favorite follow gallery item photo "
+                                        "profile story".split())
+        self.assertEqual(self.sql("select invalid from follow"), ["createdAt: missing"])
+
+    def test_names_can_be_fixed(self):
+        for name in ("org.example.post", "org.example.old.post"):
+            self.lexicon(name, {"text": TEXT})
+            self.put(name, {"text": name})
+        said = self.feed("--table", "posts=org.example.post", "--table", "org.example.*")
+        self.assertNotIn("short name", said)
+        self.assertEqual(self.tables(), ["post", "posts"])
+        self.assertEqual(self.sql("select text from posts"), ["org.example.post"])
+        self.assertEqual(self.ask("select text from posts"), [("org.example.post",)])
+        self.assertEqual(self.ask("select count(*) from app_bsky_feed_post"), [(0,)])
+        swapped = ["--table", "post=org.example.post", "--table", "posts=org.example.old.post"]
+        self.assertIn("the lexicon now gives", self.feed(*swapped, code=64))
+        for wrong in ("log=org.example.post", "A=org.example.post", "a=org.example.none", "a=",
+                      "=org.example.post", "a=post", "org.other.*"):
+            self.feed("--table", wrong, code=64)
+        self.assertEqual(self.ask("select text from posts"), [("org.example.post",)])
+
+    def test_every_command_warns_of_doubtful_lexicons(self):
+        self.lexicon("org.example.post", {})
+        self.lexicon("org.other.post", {})
+        self.lexicon("org.other.post", {"text": TEXT}, file="second")
+        self.lexicon("org.example.post", {}, file="same")
+        self.put("org.example.post", {})
+        chosen = ["--lexicon", self.folder, "--table", "mine=org.example.post"]
+        messages = [self.feed(), varve("sql", self.source, *chosen[:2], "select 1").stderr]
+        for command in (["export", "--to", "csv"], ["follow", "--idle-exit", 0],
+                        ["export", "--follow", "--idle-exit", 0, "-o", self.directory / "b.db"]):
+            messages.append(varve(*command, self.source, *chosen[:3], "post").stderr)
+        for said in messages:
+            self.assertEqual(said.count("org.example.post and org.other.post have the same"), 1)
+            self.assertEqual(said.count("second.json define org.other.post differently"), 1)
+            self.assertNotIn("same.json", said)
+        (self.folder / "same.json").unlink()
+        self.assertNotIn("short name", varve("export", self.source, *chosen, "--to", "csv").stderr)
+
+    def test_it_takes_over_a_database_of_lexicon(self):
+        self.lexicon("app.bsky.actor.status", {})
+        self.lexicon(STATUS, {"mode": ref("#mode")}, mode=TEXT | {"maxLength": 4})
+        self.put(STATUS, {"mode": "good"}, {"mode": "wrong"})
+        self.feed("--columns", "*,record", how="--lexicon")
+        self.assertEqual(self.sql("select count(*) from active_org_example_status"), [2])
+        self.assertEqual(self.ask("select mode from org_example_status"), [("good",), ("wrong",)])
+        self.assertIn("--table '*' --table app.bsky.actor.status", self.feed(code=64))
+        self.sql("drop view active_status")
+        self.sql("drop table status")
+        self.assertIn("hides 1 more row(s)", self.feed())
+        self.put(STATUS, {"mode": "new"})
+        varve("seal", self.source)
+        self.feed("--table", "org_example_status")
+        self.assertEqual(self.sql("select mode, mode_json, record ->> 'mode' "
+                                  "from active_org_example_status order by seq"),
+                         [("good", '"good"', "good"), ("new", '"new"', "new")])
+        self.assertIn("would go stale", self.feed("--table", STATUS, how="--lexicon", code=64))
+
+    def test_a_reference_to_a_scalar_is_a_plain_column(self):
+        self.lexicon(STATUS, {name: ref("#" + name) for name in ("n", "on", "by", "cid")},
+                     n={"type": "integer"}, on={"type": "boolean"}, by=TEXT | {"format": "did"},
+                     cid=TEXT)
+        self.put(STATUS, {"n": 7, "on": True, "by": "did:web:example.org", "cid": "c"})
+        self.feed()
+        plain = 'select n, "on", by_did, record_cid from status'
+        self.assertEqual(self.sql(plain), [(7, 1, "did:web:example.org", "c")])
+        self.assertEqual(self.ask(plain), self.sql(plain))
+        self.assertEqual(self.sql("select name from pragma_table_info('status') "
+                                  "where name like '%json'"), [])
+        header = varve("export", self.archive, "--lexicon", self.folder, "--table", "status",
+                       "--to", "csv").stdout.splitlines()[0]
+        self.assertTrue(header.endswith("created_at,n_json,on_json,by_json,cid_json"), header)
+
+
+class StoredLexicons(AppTest):
+    def setUp(self):
+        super().setUp()
+        self.lexicon("org.example.empty", {})
+        self.lexicon(STATUS, {"text": TEXT})
+        self.put(STATUS, {"text": "hello"})
+        self.feed()
+
+    def test_copies_of_the_archive_know_the_tables(self):
+        shutil.rmtree(self.folder)
+        copies = [self.directory / name for name in ("backup", "restored", "salvaged")]
+        varve("backup", self.archive, "-o", copies[0])
+        varve("restore", copies[0], "-o", copies[1])
+        varve("salvage", self.archive, "-o", copies[2])
+        for path in (self.archive, *copies[1:]):
+            self.assertNotIn("lexicons", varve("verify", path).stdout)
+            self.assertEqual(self.ask("select text from status", path=path), [("hello",)])
+
+    def test_a_damaged_note_costs_only_the_tables_until_the_next_start(self):
+        (self.archive / "varve-lexicons.json").write_text("{")
+        self.assertIn("varve-lexicons.json", varve("sql", self.archive, "select * from log").stderr)
+        self.feed()
+        self.assertEqual(self.ask("select text from status"), [("hello",)])
+
+    def test_the_explorer_opens_on_a_table_with_rows(self):
+        url = self.serve(self.archive).url
+
+        def get(path):
+            opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+            with opener.open(f"{url}/api/{path}") as answer:
+                return json.load(answer)
+
+        store = get("stores")["stores"][0]["id"]
+        told = get(f"{store}/tables?first=1")
+        self.assertEqual([one["name"] for one in told["tables"][:3]], ["empty", "status", "posts"])
+        self.assertEqual(told["first"], "status")
+        (row,) = get(f"{store}/table?name=status")["rows"]
+        self.assertEqual((row["text"], row["invalid"]), ("hello", None))
+
+
+if __name__ == "__main__":
+    unittest.main()

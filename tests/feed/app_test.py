@@ -13,6 +13,8 @@ import unittest
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "record"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "exports"))
+import databases  # noqa: E402
 from recording import RecordTest, varve  # noqa: E402
 
 SHARED = os.environ.get("VARVE_SHARED_DIR", pathlib.Path(__file__).resolve().parents[3] / "shared")
@@ -55,11 +57,12 @@ class AppTest(RecordTest):
             lines += json.dumps(row) + "\n"
         varve("append", self.source, text=lines)
 
-    def feed(self, *options, how="--app", code=0):
+    def feed(self, *options, how="--app", code=0, until=("--idle-exit", "200ms")):
+        """The first run gets the source's rows by a backfill, which no idle time ends."""
         if not self.url:
             varve("seal", self.source)
             self.url = self.serve(self.source).url
-        return varve("feed", self.url, how, self.folder, *self.output, "--from", 1, "--catch-up",
+        return varve("feed", self.url, how, self.folder, *self.output, "--from", 1, *until,
                      *options, code=code).stderr
 
     def sql(self, text):
@@ -238,7 +241,7 @@ class Tables(AppTest):
         self.assertIn("hides 1 more row(s)", self.feed())
         self.put(STATUS, {"mode": "new"})
         varve("seal", self.source)
-        self.feed("--table", "org_example_status")
+        self.feed("--table", "org_example_status", until=["--catch-up"])
         self.assertEqual(self.sql("select mode, mode_json, record ->> 'mode' "
                                   "from active_org_example_status order by seq"),
                          [("good", '"good"', "good"), ("new", '"new"', "new")])
@@ -258,6 +261,22 @@ class Tables(AppTest):
         header = varve("export", self.archive, "--lexicon", self.folder, "--table", "status",
                        "--to", "csv").stdout.splitlines()[0]
         self.assertTrue(header.endswith("created_at,n_json,on_json,by_json,cid_json"), header)
+
+
+class OnPostgres(AppTest):
+    @unittest.skipUnless(databases.INITDB, "PostgreSQL is not installed")
+    def test_postgres_keeps_what_depends_on_a_replaced_view(self):
+        database = self.enterContext(contextlib.closing(databases.Server())).database()
+        self.output = ["-o", database.url, "--archive", self.archive]
+        self.lexicon(STATUS, {"mode": ref("#mode")}, mode=TEXT | {"maxLength": 4})
+        self.put(STATUS, {"mode": "good"}, {"mode": "wrong"})
+        self.feed(how="--lexicon")
+        database.run("create view page as select mode_json from active_status")
+        self.assertIn("hides 1 more row(s), and shows 0", self.feed())
+        self.assertEqual(database.rows("select * from page"), [("good",)])
+        self.lexicon(STATUS, {"mode": ref("#mode")}, mode=TEXT | {"minLength": 5})
+        self.assertIn("hides 1 more row(s), and shows 1", self.feed())
+        self.assertEqual(database.rows("select mode from active_status"), [("wrong",)])
 
 
 class StoredLexicons(AppTest):

@@ -164,7 +164,8 @@ class Validation(AppTest):
                 (self.folder / "case.json").write_text(json.dumps(case["lexicon"]))
                 # Varve accepts the other invalid ones, which harm no table.
                 is_refused = case["name"] in ("invalid id field", "invalid NSID")
-                varve("sql", self.source, "--lexicon", self.folder, "select 1", code=64 * is_refused)
+                varve("sql", self.source, "--lexicon", self.folder, "select 1",
+                      code=64 * is_refused)
 
 
 class Tables(AppTest):

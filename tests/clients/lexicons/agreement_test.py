@@ -17,7 +17,8 @@ import unittest
 from query_support import run, scratch
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-SAMPLES = pathlib.Path(os.environ.get("VARVE_SHARED_DIR", ROOT.parent / "shared"), "samples/lexicons")
+SHARED = os.environ.get("VARVE_SHARED_DIR", ROOT.parent / "shared")
+SAMPLES = pathlib.Path(SHARED, "samples/lexicons")
 SEED = int(os.environ.get("VARVE_LEXICON_SEED", "1"))
 JUDGE = """
 const { documents, records } = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
@@ -62,9 +63,10 @@ FORMATS = {
     "tid": [TID, "kkznmn7xqxl22", TID[1:], TID.upper(), "3kznmn7xqxl21"],
     "record-key": ["self", "a:b~c", ".", "..", "...", "a/b", "a" * 512, "a" * 513],
 }
-CLUSTERS = ["a", "é", "e\u0301", "👩‍👩‍👦", "🇩🇪", "👍🏽", "क्षि", "ন্দ্র", "ន្ត", "각", "\u1100\u1161", "\r\n"]
-CHARACTERS = ("a\r\n\t\u0301\u200d\u200c\u0600\u0903\u0915\u0937\u094d\u093c\u09a8\u09cd\u17d2\u178f"
-              "\u1000\u1039\u1100\u1161\u11a8가각🇩🇪👩🏽❤\ufe0f\u0e33")
+CLUSTERS = ["a", "é", "e\u0301", "👩‍👩‍👦", "🇩🇪", "👍🏽", "क्षि", "ন্দ্র", "ន្ត",
+            "각", "\u1100\u1161", "\r\n"]
+CHARACTERS = ("a\r\n\t\u0301\u200d\u200c\u0600\u0903\u0915\u0937\u094d\u093c\u09a8\u09cd"
+              "\u17d2\u178f\u1000\u1039\u1100\u1161\u11a8가각🇩🇪👩🏽❤\ufe0f\u0e33")
 OTHERS = [None, True, 0, -1, 10**15, "", "text", [], [1], ["a"], [{}], {}, {"a": 1}, {"$type": 1},
           {"$type": "org.example.other"}, {"$bytes": "AAEC"}, {"$link": CID}, BLOB, OLD_BLOB,
           BLOB | {"alt": ""}, BLOB | {"size": "1"}, {"cid": "a", "mimeType": "image/png"}]
@@ -166,15 +168,16 @@ class Agreement(unittest.TestCase):
         run("append", path, text="".join(json.dumps(row) + "\n" for row in rows))
         ours = {}
         for name in dict(records):
-            done = run("export", path, "--lexicon", folder, "--to", "csv", "--columns", "did,invalid",
-                       "--table", TABLES.get(name, name))
+            done = run("export", path, "--lexicon", folder, "--to", "csv", "--columns",
+                       "did,invalid", "--table", TABLES.get(name, name))
             for row in csv.DictReader(done.stdout.splitlines()):
                 ours[row["did"]] = row["invalid"] or None
         differences = [f"{ours[row['did']]!r}, not {new!r}: {json.dumps(row['record'])[:600]}"
                        for row, old, new in zip(rows, *json.loads(judged.stdout), strict=True)
                        if (ours[row["did"]] is None) != (old is None or new is None)]
         if differences:
-            self.fail(f"seed {SEED}: {len(differences)} differences\n" + "\n".join(differences[:20]))
+            self.fail(f"seed {SEED}: {len(differences)} differences\n"
+                      + "\n".join(differences[:20]))
         return collections.Counter(reason is None for reason in ours.values())
 
     @unittest.skipUnless(SAMPLES.is_dir(), "the shared samples are absent")
@@ -186,7 +189,8 @@ class Agreement(unittest.TestCase):
             folder = SAMPLES / name
             documents = [json.loads(path.read_text()) for path in sorted(folder.rglob("*.json"))]
             generator = Generator(documents, rng)
-            types = [name for name, node in generator.definitions.items() if node["type"] == "record"]
+            types = [nsid for nsid, node in generator.definitions.items()
+                     if node["type"] == "record"]
             records = []
             while len(records) < count:
                 try:
@@ -204,7 +208,8 @@ class Agreement(unittest.TestCase):
     def compare_strings(self, properties, values):
         name = "org.example.strings"
         document = {"lexicon": 1, "id": name, "defs": {"main": {
-            "type": "record", "key": "tid", "record": {"type": "object", "properties": properties}}}}
+            "type": "record", "key": "tid",
+            "record": {"type": "object", "properties": properties}}}}
         path = scratch() / "strings.json"
         path.write_text(json.dumps(document))
         records = [(name, {"$type": name, key: value}) for key, value in values]
@@ -213,7 +218,8 @@ class Agreement(unittest.TestCase):
 
     def test_formats(self):
         self.compare_strings({name: {"type": "string", "format": name} for name in FORMATS},
-                             [(name, text) for name, texts in FORMATS.items() for text in (*texts, "")])
+                             [(name, text) for name, texts in FORMATS.items()
+                              for text in (*texts, "")])
 
     def test_graphemes(self):
         rng = random.Random(SEED)

@@ -43,11 +43,11 @@ BUSY_RATE, BUSY_ROW_SHARE = 2000, 0.95
 
 
 class Stream:
-    """Sends each event to all clients at once. The accounts' servers know of no record."""
+    """Sends each event to all clients at once."""
 
     def __init__(self, stack: contextlib.ExitStack) -> None:
         self.network = stack.enter_context(NETWORK.Network())
-        server = self.network.add_server()
+        server = self.server = self.network.add_server()
         self.dids = [self.network.add_account(server).did for _ in range(ACCOUNTS)]
         self.mock = stack.enter_context(contextlib.closing(STREAM.Mock(self.serve)))
         self.lock = threading.Lock()
@@ -76,6 +76,12 @@ class Stream:
                     self.peers.remove(peer)
             return len(self.sent)
 
+    def await_quiet_server(self) -> None:
+        requests = None
+        while requests != len(self.server.requests):
+            requests = len(self.server.requests)
+            time.sleep(3)
+
     def add_event(self, is_row: bool) -> str:
         seq, time_us = len(self.sent) + 1, time.time_ns() // 1000
         event: dict[str, Any] = {"seq": seq, "time": STREAM.stamp(time_us)}
@@ -84,6 +90,9 @@ class Stream:
             record = {"$type": NOTE, "text": " ".join(self.chance.choices(self.words, k=15)),
                       "subject": f"at://{self.chance.choice(self.dids)}/{NOTE}/{key}",
                       "createdAt": event["time"]}
+            account = self.network.accounts[did]
+            with self.network.lock:
+                account.records[NOTE][key], account.rev = record, key
             event |= {"did": did, "operation": "create", "collection": NOTE, "rkey": key,
                       "rev": key, "record": record}
         else:
@@ -192,6 +201,10 @@ def under_load(report: Report, earlier: str | None, seconds: float) -> None:
                      Feed(stack, stream, VARVE, "--app", *stream.network.options())}
         if earlier:
             feeds["earlier release"] = Feed(stack, stream, earlier, "--lexicon")
+        settle(stream, list(feeds.values()))
+        # An account's first record starts its listing and its lookup, which are no steady cost.
+        stream.send([True] * 10 * ACCOUNTS)
+        stream.await_quiet_server()
         settle(stream, list(feeds.values()))
         before = {name: feed.usage() for name, feed in feeds.items()}
         for _ in ticks(BUSY_RATE / 10, seconds):

@@ -36,7 +36,8 @@ class AnyDatabase(Exporting):
         return [what for (what,) in self.db.rows("select what from log order by n")]
 
     def keys(self, table="likes"):
-        return sorted(int(one.rsplit("/k")[-1]) for (one,) in self.db.rows(f"select uri from {table}"))
+        uris = self.db.rows(f"select uri from {table}")
+        return sorted(int(one.rsplit("/k")[-1]) for (one,) in uris)
 
     def test_triggers_see_each_change_in_the_order_of_the_stream(self):
         self.start()

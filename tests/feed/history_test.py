@@ -155,6 +155,17 @@ class History(RecordTest):
         self.assertEqual(self.sql("select count(*) from varve_gaps"), [0])
         self.assertEqual(sum("cursor" in one.query for one in self.ada.server.requests), 1)
 
+    def test_the_recording_continues_while_a_trigger_is_broken(self):
+        self.feed()
+        self.sql("create trigger own after insert on posts begin delete from absent; end")
+        feed = self.start("feed", self.stream.url, "-o", self.database, "--table", "posts")
+        self.ada.put(POST, "d", {"text": "d"})
+        feed.wait_for("the trigger own on posts is broken: no such table")
+        self.ada.put(POST, "later", {"text": "e"})
+        wait_until(lambda: '"later"' in varve("cat", self.archive).stdout)
+        self.sql("drop trigger own")
+        wait_until(lambda: self.posts() == "de" or feed.check_running())
+
     def test_a_new_column_revives_no_row(self):
         self.history("--columns", "text")
         self.sql("delete from posts where text = 'a'")

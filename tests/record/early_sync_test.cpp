@@ -31,9 +31,15 @@ class EarlySync : public testing::Test, protected MonthMachine {
   // Appends a row after that time, and returns how many rows are not durable.
   std::uint64_t append_after(milliseconds time, std::string_view collection) {
     pass(time);
-    const jss::Event event{counters_.last_seq + 1, clock.now_us(), 0,
-                           static_cast<std::uint8_t>(jss::Kind::remove), "did:web:a", collection,
-                           "k", "", {}};
+    const jss::Event event{counters_.last_seq + 1,
+                           clock.now_us(),
+                           0,
+                           static_cast<std::uint8_t>(jss::Kind::remove),
+                           "did:web:a",
+                           collection,
+                           "k",
+                           "",
+                           {}};
     EXPECT_TRUE(archive_->append({&event, 1}));
     return counters_.recorded - counters_.durable;
   }

@@ -143,6 +143,11 @@ class Database {
 // The result may point into `scratch`.
 std::string_view stored_key(std::string_view key, std::string& scratch);
 
+// Whether one of the exporter's statements can fire a trigger.
+inline bool changes_rows(std::string_view statement) {
+  return statement.starts_with("insert") || statement.starts_with("update") ||
+         statement.starts_with("delete");
+}
 // Makes the error of a statement that of a trigger, which is given as "NAME on TABLE".
 void blame_trigger(Error& error, std::string_view trigger);
 

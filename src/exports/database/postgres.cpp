@@ -144,7 +144,7 @@ class PostgresDatabase final : public Database {
       VARVE_TRY(results());
     }
     if (!is_pooled_ || (text != "commit" && text != "rollback")) {
-      return send(text, parameters);
+      return changes_rows(text) ? name_trigger(send(text, parameters)) : send(text, parameters);
     }
     VARVE_TRY(send(text + " and chain", {}));
     VARVE_TRY(apply_settings());
@@ -153,7 +153,7 @@ class PostgresDatabase final : public Database {
   }
 
   Result<Texts> for_keys(const std::string& text, std::span<const std::string> keys) override {
-    return keys.empty() ? Texts() : name_trigger(run(text, {std::string(encoder_.array(keys))}));
+    return keys.empty() ? Texts() : run(text, {std::string(encoder_.array(keys))});
   }
 
   Result<Texts> for_row(const std::string& text, const SqlTable& table,

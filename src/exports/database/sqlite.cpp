@@ -244,9 +244,7 @@ class SqliteDatabase final : public Database {
   // last, since they may only fire the broken one.
   std::unexpected<Error> compile_error(const std::string& text) {
     auto failure = error();
-    const bool writes =
-        text.starts_with("insert") || text.starts_with("update") || text.starts_with("delete");
-    if (!writes || sqlite3_errcode(connection_.get()) != SQLITE_ERROR ||
+    if (!changes_rows(text) || sqlite3_errcode(connection_.get()) != SQLITE_ERROR ||
         sqlite3_get_autocommit(connection_.get()) != 0) {
       return failure;
     }

@@ -122,7 +122,7 @@ class Feed:
         if self.child.poll() is not None:
             raise SystemExit(self.log.read_text(encoding="utf-8"))
         try:
-            rows = self.reader.execute("select uri from note order by rowid desc limit 1").fetchall()
+            rows = list(self.reader.execute("select uri from note order by rowid desc limit 1"))
         except sqlite3.OperationalError:  # the table does not exist yet
             return ""
         return str(rows[0][0].rpartition("/")[2]) if rows else ""
@@ -217,9 +217,9 @@ def under_load(report: Report, earlier: str | None, seconds: float) -> None:
         report.note(f"{title}, processor time", used, "s")
         report.note(f"{title}, archive", size / 2**20, "MiB")
         if earlier and name != "earlier release":
-            base = spent["earlier release"]
-            report.note(f"{title}, processor time over the earlier release", used / base[0], "times")
-            report.note(f"{title}, archive over the earlier release", size / base[1], "times")
+            base, over = spent["earlier release"], "over the earlier release"
+            report.note(f"{title}, processor time {over}", used / base[0], "times")
+            report.note(f"{title}, archive {over}", size / base[1], "times")
 
 
 def measure_own_records(report: Report, earlier: str | None, seconds: float) -> None:

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/ensure.hpp"
-#include "jss/lexicon/bluesky_types.hpp"
+#include "model/bluesky_types.hpp"
 #include "record/stream/stream_address.hpp"
 #include "remote/address_rule.hpp"
 
@@ -28,7 +28,7 @@ Result<void> apply_app_defaults(FeedOptions& options) {
   std::vector<std::string> own;
   for (const std::string& name : options.asked.collections.names) {
     // No relay lists the accounts of a prefix.
-    if (!jss::is_bluesky_type(name) && !name.ends_with('*')) {
+    if (!model::is_bluesky_type(name) && !name.ends_with('*')) {
       own.push_back(name);
     }
   }

@@ -13,7 +13,7 @@
 #include "base/in_quotes.hpp"
 #include "base/whole_number.hpp"
 #include "exports/export_target.hpp"
-#include "jss/lexicon/bluesky_types.hpp"
+#include "model/bluesky_types.hpp"
 
 namespace varve::exports {
 
@@ -44,7 +44,7 @@ void note_did(std::set<std::string>& dids, std::string_view did) {
 
 // Bluesky's own types would make the whole network an author.
 bool AuthorTable::makes_authors(const Table& table) {
-  return !jss::is_bluesky_type(table.collection);
+  return !model::is_bluesky_type(table.collection);
 }
 
 std::int64_t AuthorTable::now_us() const {

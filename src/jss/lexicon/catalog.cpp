@@ -10,11 +10,11 @@
 #include <utility>
 
 #include "base/words.hpp"
-#include "jss/lexicon/bluesky_types.hpp"
 #include "jss/lexicon/json_parts.hpp"
 #include "jss/lexicon/lexicon_table.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/read/segment_directory.hpp"
+#include "model/bluesky_types.hpp"
 #include "model/table_names.hpp"
 #include "model/table_options.hpp"
 #include "varve/json.hpp"
@@ -88,7 +88,7 @@ class CatalogBuilder {
     // Bluesky's types must not take an application's short names.
     for (const bool is_first_pass : {true, false}) {
       for (const LexiconDocument& document : documents_) {
-        const bool is_definition = catalog_.is_app && is_bluesky_type(document.id);
+        const bool is_definition = catalog_.is_app && model::is_bluesky_type(document.id);
         if (document.defines_record && is_definition != is_first_pass &&
             !fixed_documents_.contains(&document)) {
           VARVE_TRY(add_table(choose_name(document.id, !is_definition), document));
@@ -276,8 +276,9 @@ std::vector<std::string> TableCatalog::types_in(std::string_view pattern) const 
   std::vector<std::string> types;
   for (const TableSpec& table : tables) {
     const std::string& type = table.collection;
-    const bool matches = pattern == "*" ? !table.is_builtin && !(is_app && is_bluesky_type(type))
-                                        : type.starts_with(pattern.substr(0, pattern.size() - 1));
+    const bool matches = pattern == "*"
+                             ? !table.is_builtin && !(is_app && model::is_bluesky_type(type))
+                             : type.starts_with(pattern.substr(0, pattern.size() - 1));
     if (matches && std::ranges::count(types, type) == 0) {
       types.push_back(type);
     }

@@ -5,6 +5,8 @@
 
 #include <algorithm>
 
+#include "jss/lexicon/graphemes.hpp"
+#include "jss/lexicon/string_formats.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/read/note_json.hpp"
@@ -21,29 +23,14 @@ constexpr std::size_t k_max_name_graphemes = 64;
 constexpr std::size_t k_max_description_graphemes = 256;
 constexpr std::size_t k_max_avatar_cid_chars = 128;
 
-// For text in lower case.
+// The protocol's placeholder, handle.invalid, has a valid syntax.
 bool is_claimable_handle(std::string_view text) {
-  constexpr std::size_t k_max_handle_chars = 253;
-  constexpr std::size_t k_max_label_chars = 63;
-  const std::size_t last_dot = text.rfind('.');
-  if (text.size() > k_max_handle_chars || last_dot == text.npos || text.ends_with(".invalid") ||
-      text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-.") != text.npos) {
-    return false;
-  }
-  for (std::size_t start = 0; start <= text.size();) {
-    const std::string_view label = text.substr(start, text.find('.', start) - start);
-    if (label.empty() || label.size() > k_max_label_chars || label.starts_with('-') ||
-        label.ends_with('-')) {
-      return false;
-    }
-    start += label.size() + 1;
-  }
-  return text[last_dot + 1] >= 'a';
+  return jss::find_string_format("handle")->accepts(text) && !text.ends_with(".invalid");
 }
 
 std::string profile_text(const jss::NoteValue& member, std::size_t max_graphemes) {
   const std::string_view text = member.as<std::string_view>().value_or("");
-  if (text.size() > 10 * max_graphemes) {
+  if (text.size() > 10 * max_graphemes || jss::count_graphemes(text) > max_graphemes) {
     return {};
   }
   std::string stored;

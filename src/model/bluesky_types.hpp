@@ -5,11 +5,11 @@
 
 #include <string_view>
 
-namespace varve::jss {
+namespace varve::model {
 
 inline bool is_bluesky_type(std::string_view nsid) {
   return nsid.starts_with("app.bsky.") || nsid.starts_with("chat.bsky.") ||
          nsid.starts_with("com.atproto.");
 }
 
-}  // namespace varve::jss
+}  // namespace varve::model

@@ -163,17 +163,25 @@ add_test(NAME lint.damage_table
 # Every mutant of the catalogue still applies. Running them is `scripts/mutants`.
 add_test(NAME lint.mutants COMMAND "${VARVE_PYTHON}" -B "${PROJECT_SOURCE_DIR}/scripts/mutants" --check)
 
-# Makes each test of a long unittest script a ctest entry, so that they wait concurrently.
+# Lets the cases of a long unittest script wait concurrently. Each is a ctest entry of its own. With
+# ONE_ENTRY, which suits a script that mostly waits, run_cases.py runs them instead.
 function(varve_python_cases prefix script)
   set(script "${CMAKE_CURRENT_SOURCE_DIR}/${script}")
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${script}")
   file(STRINGS "${script}" cases REGEX "^    def test_")
   list(TRANSFORM cases REPLACE "^    def test_([A-Za-z0-9_]+).*" "\\1")
   list(REMOVE_DUPLICATES cases)
+  set(environment "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
+  if("ONE_ENTRY" IN_LIST ARGN)
+    add_test(NAME ${prefix}
+             COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/run_cases.py" "${script}" ${cases})
+    set_tests_properties(${prefix} PROPERTIES TIMEOUT 900 ENVIRONMENT "${environment}")
+    return()
+  endif()
   foreach(case ${cases})
     add_test(NAME ${prefix}.${case} COMMAND "${VARVE_PYTHON}" -B "${script}" -k "*.test_${case}")
     set_tests_properties(${prefix}.${case} PROPERTIES TIMEOUT 600 FAIL_REGULAR_EXPRESSION "Ran 0 tests"
-      ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>;VARVE_SHARED_DIR=${VARVE_SHARED_DIR}")
+      ENVIRONMENT "${environment}")
   endforeach()
 endfunction()
 

@@ -33,9 +33,10 @@ class KeptDatabase : public testing::Test,
   struct Row {
     std::uint64_t seq = 0;
     std::int64_t second = 0;
-    const char* key = "";
+    std::string_view key = "";
     jss::Kind kind = jss::Kind::create;
     std::optional<std::int64_t> first_second = {};  // of a fetched row
+    const char* did = "did:web:a";
   };
 
   KeptDatabase() {
@@ -54,12 +55,15 @@ class KeptDatabase : public testing::Test,
     }
     const auto writer = jss::Writer::open(files_, archive_, {}).value();
     for (const Row& row : rows) {
-      const bool is_sync = row.kind == jss::Kind::sync;
+      const bool is_deletion = row.kind == jss::Kind::account;
+      const bool is_marker = is_deletion || row.kind == jss::Kind::sync;
       const std::string_view empty_map = row.kind == jss::Kind::remove ? "" : "\xa0";
+      const std::string_view payload =
+          is_deletion ? "\xa2\146active\xf4\146status\147deleted" : empty_map;
       ASSERT_TRUE(writer->append(
           {row.seq, keeper_time(row.second), row.first_second ? keeper_time(*row.first_second) : 0,
-           static_cast<std::uint8_t>(row.kind), "did:web:a", is_sync ? "" : "app.bsky.feed.post",
-           row.key, "", base::as_bytes(empty_map)}));
+           static_cast<std::uint8_t>(row.kind), row.did, is_marker ? "" : "app.bsky.feed.post",
+           row.key, "", base::as_bytes(payload)}));
     }
     ASSERT_TRUE(writer->seal() && writer->close());
   }
@@ -194,6 +198,21 @@ TEST_F(KeptDatabase, TakesFromAListingOnlyWhatItWasNeverGiven) {
   EXPECT_EQ(keys(), "bf");
   append({{6, 60, "c", jss::Kind::remove}, {7, 61, "c"}});
   EXPECT_EQ(keys(), "bcf");
+}
+
+TEST_F(KeptDatabase, ForgetsWhatItWasGivenOfADeletedAccountAndOfNoOther) {
+  using namespace std::string_view_literals;
+  options_.notes_deliveries = true;
+  append({{1, 1, "a"},
+          {2, 2, "b\0"sv},
+          {.seq = 3, .second = 3, .key = "c", .did = "did:web:a.b"},
+          {.seq = 4, .second = 4, .key = "d", .did = "did:web:a/b"}});
+  ASSERT_TRUE(run());
+  EXPECT_THAT(sql("select count(*) from varve_delivered"), ElementsAre("4"));
+  append({{5, 5, "", jss::Kind::account}});
+  ASSERT_TRUE(run());
+  EXPECT_THAT(sql("select did from varve_delivered order by 1"),
+              ElementsAre("did:web:a.b", "did:web:a/b"));
 }
 
 TEST_F(KeptDatabase, MissesNoRowOfAListingThatIsRepeatedInAnotherOrder) {

@@ -95,6 +95,7 @@ struct SqlDialect {
   std::string_view row_version;       // an expression that differs after another client's write
   bool changes_lock_readers = false;  // `alter table` does, until the commit
   bool replaces_views = false;        // `create_view` does, so no view needs to be dropped
+  bool sorts_bytewise = false;        // texts do, so that those with one prefix form a range
 
   std::string_view type(SqlType of) const { return types[static_cast<std::size_t>(of)]; }
 };

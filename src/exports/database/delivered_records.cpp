@@ -14,6 +14,8 @@ namespace varve::exports {
 namespace {
 
 constexpr std::string_view k_delivered_table = "varve_delivered";
+// Such a URI is one that stored_key() has encoded. Any other begins with its account's DID.
+constexpr std::string_view k_is_encoded_uri = "substr(uri, 1, 5) <> 'at://'";
 
 }  // namespace
 
@@ -27,8 +29,12 @@ Result<void> DeliveredRecords::open() {
 }
 
 Result<void> DeliveredRecords::create() {
+  // A second index of all entries would cost another page for each account in a transaction.
+  const std::string index = database_.dialect().sorts_bytewise
+                                ? fmt::format("(did) where {}", k_is_encoded_uri)
+                                : "(did)";
   VARVE_TRY(layout_.prepare_own(database_, k_delivered_table,
-                                "uri text primary key, did text not null, cid text", "(did)"));
+                                "uri text primary key, did text not null, cid text", index));
   return open();
 }
 
@@ -90,11 +96,11 @@ Result<void> DeliveredRecords::start(const Table& table) {
   return {};
 }
 
-Result<void> DeliveredRecords::remove(std::string_view table, const char* column,
+Result<void> DeliveredRecords::remove(std::string_view table, std::string_view before_keys,
                                       std::span<const std::string> keys) {
   if (exists_ && !keys.empty()) {
     VARVE_TRY(database_.for_keys(fmt::format("delete from {} where {} {}", layout_.own(table),
-                                             column, database_.dialect().is_key),
+                                             before_keys, database_.dialect().is_key),
                                  keys));
   }
   return {};
@@ -106,7 +112,12 @@ Result<void> DeliveredRecords::remove_records(std::span<const std::string> uris)
 
 Result<void> DeliveredRecords::remove_accounts(std::span<const std::string> dids) {
   VARVE_TRY(remove(k_revisions_table, "did", dids));
-  return remove(k_delivered_table, "did", dids);
+  if (!database_.dialect().sorts_bytewise) {
+    return remove(k_delivered_table, "did", dids);
+  }
+  VARVE_TRY(remove(k_delivered_table, fmt::format("{} and did", k_is_encoded_uri), dids));
+  return remove(k_delivered_table,
+                "uri >= 'at://' || $1 || '/' and uri < 'at://' || $1 || '0' and did", dids);
 }
 
 Result<Database::Texts> DeliveredRecords::leave_out_deleted(const Table& table,

@@ -42,7 +42,7 @@ class DeliveredRecords {
   Result<Database::Texts> leave_out_deleted(const Table& table, std::vector<SqlRow>& rows);
 
  private:
-  Result<void> remove(std::string_view table, const char* column,
+  Result<void> remove(std::string_view table, std::string_view before_keys,
                       std::span<const std::string> keys);
 
   Database& database_;

@@ -49,7 +49,8 @@ constexpr SqlDialect k_sqlite_dialect{
     .time_of = "{0}",
     .schemas_with = "select $1 where 0",
     .lacks_identity = "select $1 where 0",
-    .row_version = "0"};
+    .row_version = "0",
+    .sorts_bytewise = true};
 
 class SqliteDatabase final : public Database {
  public:
@@ -73,10 +74,11 @@ class SqliteDatabase final : public Database {
     if (access == Access::reader) {
       return {};
     }
-    // A power cut may lose the last transactions, but each takes its cursor with it.
+    // A power cut may lose the last transactions, but each takes its cursor with it. A busy feed
+    // changes 1,000 pages in each, so that SQLite's default would write all of them twice.
     for (const char* const setting :
          {"journal_mode = wal", "synchronous = normal", "foreign_keys = on", "cache_size = -65536",
-          "journal_size_limit = 67108864"}) {
+          "wal_autocheckpoint = 4000", "journal_size_limit = 67108864"}) {
       VARVE_TRY(run(std::string("pragma ") + setting, {}));
     }
     // Not the database itself: closing any descriptor of it would release SQLite's locks.

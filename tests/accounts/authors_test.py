@@ -162,6 +162,18 @@ class Authors(ApplicationTest):
         self.assertEqual(self.names(ada), ("ada.example.org", "Ada"))
 
     @unittest.skipUnless(databases.INITDB, "PostgreSQL is not installed")
+    def test_a_record_may_have_a_foreign_key_to_its_author(self):
+        self.feed()
+        self.sql("alter table note add column author as (did) references authors (did)")
+        ada, bob = self.account(), self.account()
+        ada.put(NOTE, "a", {"text": "ada's"})
+        bob.put(NOTE, "b", {"text": "bob's"})
+        bob.set_status("deactivated")
+        self.feed()
+        self.assertEqual(self.sql("select count(*) from note"), [2])
+        self.assertEqual(self.shown(), ["ada's"])
+        self.assertEqual(self.sql("select did from authors where pds is not null"), [ada.did])
+
     def test_in_postgres(self):
         database = self.enterContext(contextlib.closing(databases.Server())).database()
         self.database, self.sql = database.url, database.rows

@@ -190,6 +190,30 @@ Result<void> AuthorTable::add_checks(const Database::Texts& dids) {
                           rows, {"on conflict (did) do nothing"});
 }
 
+// For those of the accounts that have a check.
+Result<void> AuthorTable::add_rows(const Database::Texts& dids) {
+  VARVE_TRY(
+      change_each(with_keys(fmt::format("insert into {0} (did) select did from {1} c where "
+                                        "not exists (select 1 from {0} a where a.did = c.did) and",
+                                        authors_, checks_)),
+                  dids));
+  return {};
+}
+
+Result<void> AuthorTable::add_ahead_of(const Table& table, std::span<const SqlRow> rows) {
+  if (!exists_ || !makes_authors(table)) {
+    return {};
+  }
+  Dids writers;
+  for (const SqlRow& one : rows) {
+    note_did(writers, one.batch->columns[store::k_feed_did].bytes(one.row));
+  }
+  const Database::Texts dids(writers.begin(), writers.end());
+  removers_.merge(writers);
+  VARVE_TRY(dids.empty() ? Result<void>() : add_checks(dids));
+  return add_rows(dids);
+}
+
 // Of these accounts, those that are hidden or have no row.
 Result<void> AuthorTable::remove_absent(const Database::Texts& dids) {
   std::vector<std::string> has_rows{"1 = 0"};
@@ -237,11 +261,7 @@ Result<void> AuthorTable::follow_changes() {
   const Database::Texts dids(doubted.begin(), doubted.end());
   VARVE_TRY(add_checks(dids));
   VARVE_TRY(remove_absent(dids));
-  VARVE_TRY(
-      change_each(with_keys(fmt::format("insert into {0} (did) select did from {1} c where "
-                                        "not exists (select 1 from {0} a where a.did = c.did) and",
-                                        authors_, checks_)),
-                  dids));
+  VARVE_TRY(add_rows(dids));
   VARVE_TRY(database_.for_keys(
       with_keys(fmt::format("update {} set due_us = {}, attempts = 0 where", checks_, -time_us)),
       Database::Texts(due.begin(), due.end())));

@@ -38,6 +38,9 @@ class AuthorTable {
   void see_records(const Table& table, std::span<const SqlRow> rows);
   void see_removals(const Table& table, std::span<const std::string> uris);
   void see_accounts(const PendingAccounts& accounts);
+  // Adds the authors ahead of their records, which may have a foreign key to them. The next write()
+  // removes those that turn out to be hidden or to have no row.
+  Result<void> add_ahead_of(const Table& table, std::span<const SqlRow> rows);
 
   // Call them before and after each commit.
   Result<void> write();
@@ -60,6 +63,7 @@ class AuthorTable {
   Result<Database::Texts> change_each(const std::string& statement, const Database::Texts& dids);
   Result<void> add_all();
   Result<void> add_checks(const Database::Texts& dids);
+  Result<void> add_rows(const Database::Texts& dids);
   Result<void> remove_absent(const Database::Texts& dids);
   Result<void> follow_changes();
   Result<Database::Texts> store(const AuthorAnswer& answer);

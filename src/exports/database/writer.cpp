@@ -271,6 +271,7 @@ Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> row
   }
   VARVE_TRY(remove(table, others));
   if (is_observed_) {
+    VARVE_TRY(authors.add_ahead_of(table, kept));
     VARVE_TRY(put_singly({&table, &table, ""}, kept, how));
   } else {
     const std::uint64_t before = rejected;

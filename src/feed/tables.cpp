@@ -9,6 +9,7 @@
 #include <set>
 #include <string>
 
+#include "exports/database/layout.hpp"
 #include "jss/format.hpp"
 #include "jss/lexicon/catalog.hpp"
 #include "jss/lexicon/lexicon_table.hpp"
@@ -46,6 +47,37 @@ void warn_of_missing_definitions(const jss::TableCatalog& catalog, const serve::
   }
 }
 
+// A database that is created again must not give a name to another record type.
+Result<void> recall_names(FeedOptions& options) {
+  VARVE_ASSIGN(const auto stored,
+               jss::TableCatalog::read({{model::k_stored_tables_option, options.archive}}));
+  for (const jss::TableSpec& table : stored->tables) {
+    if (!table.is_builtin) {
+      options.database.earlier_names.emplace(table.collection, table.name);
+    }
+  }
+  return {};
+}
+
+void warn_of_changed_names(const FeedOptions& options, const jss::TableSpec& table) {
+  const std::string stored = exports::stored_table_name("", table.name);
+  if (stored != table.name &&
+      model::is_fixed_name(table.name, options.database.source.open.options)) {
+    options.record.notify(
+        fmt::format("warning: a database cannot use the name {}, so that table is {}{}", table.name,
+                    options.database.prefix, stored));
+  }
+  for (const auto* const columns : {&table.columns, &table.on_request}) {
+    const auto verdict =
+        std::ranges::find(*columns, jss::FieldColumn::Type::violation, &jss::FieldColumn::type);
+    if (options.is_app && verdict != columns->end() && verdict->name != "invalid") {
+      options.record.notify(fmt::format(
+          "{} has its own field `invalid`, so the column {} says why a record is invalid",
+          table.collection, verdict->name));
+    }
+  }
+}
+
 }  // namespace
 
 Result<void> choose_tables(FeedOptions& options) {
@@ -53,6 +85,7 @@ Result<void> choose_tables(FeedOptions& options) {
   model::TypedTables::Options& definitions = options.database.source.open.options;
   if (options.is_app) {
     definitions[model::k_app_option] = "1";
+    VARVE_TRY(recall_names(options));
   }
   VARVE_ASSIGN(auto catalog, jss::TableCatalog::read(definitions));
   if (chosen.empty()) {
@@ -66,17 +99,19 @@ Result<void> choose_tables(FeedOptions& options) {
   for (const std::string& name : chosen) {
     if (const jss::TableSpec* const table = catalog->find(name)) {
       types.names.insert(table->collection);
+      warn_of_changed_names(options, *table);
     } else {  // every recording has the events of the table `accounts`
       auto unused = definitions;
       VARVE_TRY(model::choose_table(jss::format(), name, unused));
     }
   }
   if (types.empty()) {
-    return fail(ErrorCode::invalid_argument, model::k_table_option,
-                options.is_app && chosen.empty()
-                    ? "the lexicons define only Bluesky's record types; name those that you need "
-                      "with --table"
-                    : "pass --table with a table of live records, such as posts, or --lexicon");
+    return fail(
+        ErrorCode::invalid_argument, model::k_table_option,
+        options.is_app && chosen.empty()
+            ? "the lexicons define only Bluesky's record types; name those that you need "
+              "with --table"
+            : "pass --table with a table of live records, such as posts, or --lexicon or --app");
   }
   for (const std::string& warning : catalog->warnings) {
     options.record.notify("warning: " + warning);

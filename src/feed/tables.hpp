@@ -12,7 +12,7 @@
 namespace varve::feed {
 
 // Resolves the values of --table, or chooses the lexicons' tables if there are none, and adds their
-// collections to `asked`. It warns of doubtful lexicons, and needs no archive. Errors:
+// collections to `asked`. It warns of doubtful lexicons. The archive need not exist. Errors:
 // ErrorCode::invalid_argument for an unknown table, for a malformed lexicon, and if no table has
 // records.
 Result<void> choose_tables(FeedOptions& options);

@@ -87,8 +87,10 @@ Result<std::string> short_table_name(const Format& format, const std::string& na
   }
   VARVE_ASSIGN(const auto names, tables_of_collection(format, name, options));
   if (names.empty()) {
-    return fail(ErrorCode::invalid_argument, k_table_option,
-                "no such table: " + name + "; pass the lexicon of that record type with --lexicon");
+    return fail(
+        ErrorCode::invalid_argument, k_table_option,
+        "no such table: " + name +
+            "; pass the lexicon of that record type with --lexicon, or to a feed with --app");
   }
   return names.front();
 }

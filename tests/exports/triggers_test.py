@@ -66,7 +66,7 @@ class AnyDatabase(Exporting):
         self.add_trigger("before insert", "likes", self.refuse_like)
         self.append(commit(0, 0), *(like(key, uri(0, 1)) for key in range(3)), like(3, "bad"),
                     like(4, uri(0, 1), 4), like(5, uri(0, 1), 5), like(6, uri(0, 1), 5))
-        self.assertIn("rejected 7", self.export(code=2))
+        self.assertIn("less 7 rejected, of which 6 wait in varve_waiting", self.export(code=2))
         self.append(commit(9, 1, LIKE, "delete"), like(2, uri(0, 0), kind="update"),
                     status(4, "deleted"), marker(5, "sync"),
                     like(6, uri(0, 1), 5, kind="create_resync"), commit(0, 1))
@@ -75,6 +75,25 @@ class AnyDatabase(Exporting):
                          [(uri(0, 1),), (uri(0, 1),), (uri(0, 0),)])
         self.assertEqual((self.keys(), self.keys("varve_rejected"), self.keys("varve_waiting")),
                          ([0, 2, 6], [3], []))
+
+    def test_a_wait_that_a_later_change_ends_is_no_rejection(self):
+        self.start()
+        self.add_key("likes", "subject_uri", "posts (uri)")
+        self.append(like(0, uri(0, 1)), like(1, uri(0, 1)), like(2, uri(0, 1), 4),
+                    commit(9, 0, LIKE, "delete"), like(1, uri(0, 0), kind="update"),
+                    status(4, "deleted"), commit(0, 0))
+        self.assertNotIn("rejected", self.export())
+        self.assertEqual((self.keys(), self.keys("varve_rejected")), ([1], []))
+
+    def test_the_next_start_stores_the_records_of_a_dropped_key(self):
+        self.start()
+        self.add_key("likes", "subject_uri", "posts (uri)")
+        self.add_key("posts", "reply_parent_uri", "posts (uri)")
+        self.append(like(0, uri(0, 1)), reply(2, 1))
+        self.export(code=2)
+        self.db.run(self.drop_key_of_likes)
+        self.export()
+        self.assertEqual((self.keys(), self.keys("varve_waiting")), ([0], [2]))
 
     def test_a_record_waits_with_all_its_values_after_the_archive_has_lost_it(self):
         self.start()
@@ -162,6 +181,7 @@ class AnyDatabase(Exporting):
 class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
     serial, without_rowid = "integer", "without rowid"
     refuse_like = "select raise(abort, 'no') where new.subject_uri = 'bad'"
+    drop_key_of_likes = "alter table likes drop column parent"
     cost, cost_margin = staticmethod(bytes_read), 150_000  # the lists have 1.5 MB
 
     def add_trigger(self, when, table, body, name=None):
@@ -198,6 +218,7 @@ class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
 class Postgres(AnyDatabase, OnPostgres, ChangingArchive):
     serial, without_rowid = "serial", ""
     refuse_like = "if new.subject_uri = 'bad' then raise 'no'; end if"
+    drop_key_of_likes = "alter table likes drop constraint likes_subject_uri_fkey"
     cost_margin = 100
     functions = 0
 

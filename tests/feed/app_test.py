@@ -211,6 +211,28 @@ class Tables(AppTest):
             self.feed("--table", wrong, code=64)
         self.assertEqual(self.ask("select text from posts"), [("org.example.post",)])
 
+    def test_a_lost_database_gets_its_names_again(self):
+        self.lexicon("org.zz.post", {"text": TEXT})
+        self.put("org.zz.post", {"text": "zz"})
+        self.feed()
+        self.lexicon("org.aa.post", {"text": TEXT})
+        for path in self.directory.glob("app.db*"):
+            if path.is_file():
+                path.unlink()
+        self.feed()
+        self.assertEqual(self.tables(), ["org_aa_post", "post"])
+        self.assertEqual(self.sql("select text from post"), ["zz"])
+
+    def test_it_says_where_a_name_is_not_the_expected_one(self):
+        self.lexicon(STATUS, {})
+        self.put(STATUS, {})
+        table = ["--table", f"active_users={STATUS}"]
+        self.assertIn("so that table is record_active_users", self.feed(*table))
+        self.lexicon(STATUS, {"invalid": {"type": "boolean"}})
+        said = self.feed(*table, code=64)
+        self.assertIn("the column record_invalid says why", said)
+        self.assertIn("move to a new column record_invalid", said)
+
     def test_every_command_warns_of_doubtful_lexicons(self):
         self.lexicon("org.example.post", {})
         self.lexicon("org.other.post", {})
@@ -262,6 +284,20 @@ class Tables(AppTest):
         header = varve("export", self.archive, "--lexicon", self.folder, "--table", "status",
                        "--to", "csv").stdout.splitlines()[0]
         self.assertTrue(header.endswith("created_at,n_json,on_json,by_json,cid_json"), header)
+
+
+class Refusals(AppTest):
+    def test_a_refused_deletion_counts_once(self):
+        self.lexicon(STATUS, {})
+        self.put(STATUS, {})
+        self.feed()
+        self.sql("create trigger keep before delete on status begin select raise(abort, 'no'); end")
+        row = {"kind": "delete", "did": "did:web:u1.example.org", "collection": STATUS,
+               "rkey": TID, "rev": "3kznmn7xqxl23"}
+        varve("append", self.source, text=json.dumps(row) + "\n")
+        said = self.feed(code=2, until=["--catch-up"])
+        self.assertEqual(said.count("the database rejected 1 change"), 1)
+        self.assertIn("less 1 rejected", said)
 
 
 class OnPostgres(AppTest):

@@ -4,11 +4,13 @@
 
 #include <atomic>
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <span>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "base/doorbell.hpp"
@@ -34,6 +36,8 @@ struct DatabaseOptions {
   std::string sqlite_path;  // empty for PostgreSQL
   std::string postgres_url;
   std::string prefix;
+  // By record type, for new tables: the names that a lost database had.
+  std::map<std::string, std::string> earlier_names;
   std::vector<std::string> containing;
   bool reconcile = false;
   bool dry_run = false;  // of the reconcile, after which the run ends
@@ -52,13 +56,20 @@ struct DatabaseOptions {
   std::function<void(std::span<const KeptTable> tables, bool have_changed)> report_tables;
 };
 
+// The refusals that the exporter tries again by itself.
+enum class OpenRefusal : std::uint8_t { none, waiting_record, deletion };
+using OpenRefusals = std::unordered_map<std::uint64_t, OpenRefusal>;  // by a hash of table and key
+
 // Any thread may read these during a run.
 struct DatabaseCounters {
   using Count = std::atomic<std::int64_t>;
   Count loaded, changes, transactions, rejected, replaced, retries, gaps;
   Count connected, loading, open_resyncs, last_seq, last_time_us;
-  Count retried;  // of the rejected changes, the records that were stored once their parent came
-  std::int64_t still_rejected() const { return rejected - retried; }
+  Count settled;  // of the rejected changes, those that have since been applied or superseded
+  Count waiting;  // of the others, the records that wait for their parent
+  std::int64_t still_rejected() const { return rejected - settled; }
+  // Only for the exporter: those that `rejected` includes. A feed runs it several times.
+  OpenRefusals open_refusals;
 
   enum class Health : std::uint8_t { waiting, writing, rejecting };
   std::atomic<Health> health;

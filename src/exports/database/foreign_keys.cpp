@@ -11,7 +11,8 @@
 namespace varve::exports {
 
 std::string ForeignKey::target() const {
-  return fmt::format("{} ({})", parent, fmt::join(parent_columns, ", "));
+  return fmt::format("{} ({}) for {} ({})", parent, fmt::join(parent_columns, ", "), child,
+                     fmt::join(child_columns, ", "));
 }
 
 std::string ForeignKey::value_of(std::string_view alias,

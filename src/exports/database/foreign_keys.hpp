@@ -19,7 +19,8 @@ struct ForeignKey {
   std::vector<std::string> parent_columns = {};
   bool is_text = true;  // all of those are
 
-  // As in "post (uri)". The keys with one target wait for the same rows.
+  // As in "post (uri) for vote (subject)". It names the child, because the application may drop
+  // one of two keys with the same parent.
   std::string target() const;
   bool is_one_text() const { return is_text && parent_columns.size() == 1; }
   // An expression for the value of these columns of the table `alias`, as in MissingParent::key.

@@ -89,10 +89,9 @@ std::string column_definitions(const Database& database, std::span<const SqlColu
 std::string marking_index(const std::string& table) { return sql_name("varve_index_" + table); }
 
 std::unexpected<Error> not_varves(const std::string& what, std::string_view remedy) {
-  auto refusal = fail(ErrorCode::io, "foreign-table",
-                      fmt::format("the database has {}, which `varve export --follow` did not "
-                                  "create; rename it{}",
-                                  what, remedy));
+  auto refusal = fail(
+      ErrorCode::io, "foreign-table",
+      fmt::format("the database has {}, which Varve did not create; rename it{}", what, remedy));
   refusal.error().system_errno = EEXIST;
   return refusal;
 }
@@ -122,11 +121,18 @@ Result<void> check_record_type(const DatabaseLayout::Table& table, const Databas
     if (entry.starts_with("uri ") && entry != wanted) {
       return usage_error(fmt::format(
           "the table {} has `{}`, but the lexicon now gives `{}`; pass the lexicon of its own "
-          "record type with --lexicon, or start new tables with --prefix",
+          "record type with --lexicon or a feed's --app, or start new tables with --prefix",
           table.name, entry, wanted));
     }
   }
   return {};
+}
+
+// A view keeps its table's columns from being dropped.
+std::string column_remedy(const DatabaseLayout::Table& table) {
+  return fmt::format(
+      "drop or rename the column, after dropping the view {}, which the next start creates again",
+      table.view);
 }
 
 // False if Varve's table exists already.
@@ -434,13 +440,20 @@ Result<DatabaseLayout::Need> DatabaseLayout::prepare(Database& database, const T
     if (wanted == table.columns.end()) {
       return usage_error(
           fmt::format("the database also has the column {}.{}, which would go "
-                      "stale; name it with --columns, or drop or rename it",
-                      table.name, name));
+                      "stale; name it with --columns, or {}",
+                      table.name, name, column_remedy(table)));
+    }
+    if (entry == name + " invalid" && !table.validation.column.empty() &&
+        table.validation.column != name) {
+      return usage_error(
+          fmt::format("the lexicon now has its own field `{1}`, so the reasons in {0}.{1} move to "
+                      "a new column {2}; {3}",
+                      table.name, name, table.validation.column, column_remedy(table)));
     }
     if (column_entry(table, *wanted) != entry) {
-      return usage_error(fmt::format(
-          "the table {} has `{}`, but the lexicon now gives `{}`; drop or rename the column",
-          table.name, entry, column_entry(table, *wanted)));
+      return usage_error(fmt::format("the table {} has `{}`, but the lexicon now gives `{}`; {}",
+                                     table.name, entry, column_entry(table, *wanted),
+                                     column_remedy(table)));
     }
   }
   Need need = is_new ? Need::first_load : Need::nothing;

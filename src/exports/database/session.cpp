@@ -150,10 +150,17 @@ Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
     missed->report();
   }
   DatabaseCounters& counters = run.counters;
-  if (writer.rejected != 0) {
+  const DatabaseWriter::Outcome outcome = writer.committed();
+  if (outcome.waiting != 0) {
+    run.observer.say(fmt::format(
+        "a foreign key rejected {} record(s) for now, so they wait in {} for their parent; the "
+        "last was {}",
+        outcome.waiting, run.layout.own(k_waiting_table), writer.last_waiting));
+  }
+  if (outcome.rejected != 0) {
     run.observer.warn(
         fmt::format("the database rejected {} change(s), which {} lists; the last was {}",
-                    writer.rejected, run.layout.own("varve_rejected"), writer.last_rejection));
+                    outcome.rejected, run.layout.own("varve_rejected"), writer.last_rejection));
   }
   if (!writer.authors.refusal.empty()) {
     run.observer.warn(fmt::format("the database rejected a change of {}: {}",
@@ -165,8 +172,9 @@ Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
     run.observer.warn("PostgreSQL cannot store U+0000, so text has U+FFFD in its place");
   }
   ++counters.transactions;
-  counters.rejected += static_cast<std::int64_t>(std::exchange(writer.rejected, 0));
-  counters.retried += static_cast<std::int64_t>(writer.committed());
+  counters.rejected += outcome.rejected + outcome.waiting;
+  counters.settled += outcome.settled;
+  counters.waiting += outcome.waiting - outcome.ended_waits;
   counters.gaps += new_gaps;
   counters.last_seq = static_cast<std::int64_t>(cursor.last.value_or(0));
   counters.last_time_us = cursor.time_us.value_or(0);

@@ -27,7 +27,7 @@ struct DatabaseRun {
 struct DatabaseSession {
   DatabaseRun& run;
   Database& database;
-  DatabaseWriter writer{database, run.layout, run.rejections};
+  DatabaseWriter writer{database, run.layout, run.rejections, run.counters.open_refusals};
   GapLedger gaps{database, run.layout};
   std::set<std::string> reported = {};     // findings
   std::optional<MissedTimes> missed = {};  // with a keeper, once set_up() has begun

@@ -42,7 +42,17 @@ BoundTable bind_collection(const std::string& collection, const std::vector<std:
       return {name.substr(options.prefix.size()), sources.back()};
     }
   }
-  const bool is_taken = stored.contains(stored_table_name(options.prefix, sources.front()));
+  const auto is_chosen = [&](const std::string& name) {
+    return std::ranges::count(options.choice.tables, name) != 0;
+  };
+  bool is_taken = stored.contains(stored_table_name(options.prefix, sources.front()));
+  for (const auto& [type, name] : options.earlier_names) {
+    if (type == collection && !is_chosen(name) &&
+        !stored.contains(stored_table_name(options.prefix, name))) {
+      return {name, sources.back()};
+    }
+    is_taken = is_taken || (name == sources.front() && is_chosen(type));
+  }
   return {is_taken ? whole_table_name(collection) : sources.front(), sources.front()};
 }
 

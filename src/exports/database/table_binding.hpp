@@ -6,7 +6,8 @@
 //   a short name        a table of that name    it keeps its type, if that still has a lexicon
 //   NAME=NSID           anything                that name for that type
 //   an NSID             a table of that type    it keeps its name
-//   an NSID             no such table           the short name, or the whole NSID if that is taken
+//   an NSID             no such table           its earlier name, or else the short name, or the
+//                                               whole NSID if that is taken
 #pragma once
 
 #include "exports/database/export_database.hpp"

@@ -136,6 +136,7 @@ Result<void> WaitingRecords::create_if_allowed() {
 
 Result<void> WaitingRecords::read_parents() {
   awaited_.clear();
+  dropped_targets_.clear();
   if (!exists_) {
     return {};
   }
@@ -154,6 +155,8 @@ Result<void> WaitingRecords::read_parents() {
     }
     if (targets.contains(target)) {
       awaited_.emplace(target, *targets[target]);
+    } else {
+      dropped_targets_.push_back(target);
     }
   }
 }
@@ -186,13 +189,13 @@ bool WaitingRecords::is_exporters(const std::string& table) const {
          std::ranges::count(layout_.tables, table, &Table::name) != 0;
 }
 
-Result<void> WaitingRecords::add_entries(const std::string& target, const std::string& key,
-                                         Entries& entries) {
+Result<void> WaitingRecords::add_entries(const std::string& target,
+                                         const std::optional<std::string>& key, Entries& entries) {
   VARVE_ASSIGN(const auto rows,
                database_.run(fmt::format("select table_name || ' ' || uri from {} where "
-                                         "parent = $1 and parent_key = $2 order by seq",
-                                         name_),
-                             {target, key}));
+                                         "parent = $1{} order by seq",
+                                         name_, key ? " and parent_key = $2" : ""),
+                             key ? Database::Texts{target, *key} : Database::Texts{target}));
   for (const std::string& row : rows) {
     const auto table =
         std::ranges::find(layout_.tables, row.substr(0, row.find(' ')), &Table::name);
@@ -228,6 +231,12 @@ Result<WaitingRecords::Entries> WaitingRecords::children_of(const SqlTable& tabl
 
 Result<WaitingRecords::Entries> WaitingRecords::find_unannounced(Search search) {
   Entries entries;
+  // Not during a run, where a migration may drop a key only to add it again.
+  if (search != Search::next_keys) {
+    for (const std::string& target : dropped_targets_) {
+      VARVE_TRY(add_entries(target, std::nullopt, entries));
+    }
+  }
   const std::string keys = fmt::format(
       "select distinct parent_key from {} where parent = $1 and parent_key >= $2", name_);
   for (const auto& [target, key] : awaited_) {

@@ -9,6 +9,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -29,7 +30,7 @@ class WaitingRecords {
     const Table* table = nullptr;
     std::string uri;
   };
-  using Entries = std::vector<Entry>;  // by ascending seq for each parent
+  using Entries = std::vector<Entry>;  // by ascending seq for each parent and key
 
   WaitingRecords(Database& database, const DatabaseLayout& layout)
       : database_(database), layout_(layout) {}
@@ -47,6 +48,7 @@ class WaitingRecords {
   Result<Entries> children_of(const SqlTable& table, const SqlRow& row);
   // The records whose parent has appeared without the exporter. Each call examines a bounded number
   // of the keys that are awaited in the application's tables, and continues where the last ended.
+  // The searches of a start also return the records whose foreign key no longer exists.
   enum class Search : std::uint8_t { next_keys, all_keys, all_tables };
   Result<Entries> find_unannounced(Search search);
 
@@ -62,13 +64,16 @@ class WaitingRecords {
   Result<void> create();
   Result<void> create_if_allowed();
   bool is_exporters(const std::string& table) const;
-  Result<void> add_entries(const std::string& target, const std::string& key, Entries& entries);
+  // Without a key, all of the target.
+  Result<void> add_entries(const std::string& target, const std::optional<std::string>& key,
+                           Entries& entries);
 
   Database& database_;
   const DatabaseLayout& layout_;
   const std::string name_ = layout_.own(k_waiting_table);
   bool exists_ = false;
   bool is_forbidden_ = false;
+  std::vector<std::string> dropped_targets_;
   std::map<std::string, ForeignKey> awaited_;     // by target
   std::map<std::string, std::string> next_keys_;  // of find_unannounced(), by target
 };

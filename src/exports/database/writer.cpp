@@ -123,6 +123,9 @@ Result<void> DatabaseWriter::unlist(const SqlTable& table, std::span<const std::
   for (const char* const list : {"varve_unconfirmed", "varve_rejected"}) {
     VARVE_TRY(database_.for_keys("delete" + listed(list, table, "uri"), keys));
   }
+  for (const std::string& key : keys) {
+    note_refusal(table, key, OpenRefusal::none);
+  }
   return waiting.remove(table, keys);
 }
 
@@ -143,9 +146,19 @@ Result<void> DatabaseWriter::undo(const std::array<std::string, 3>& change, cons
 }
 
 Result<void> DatabaseWriter::list_rejected(const SqlTable& table, const std::string& action,
-                                           const std::string& key, const std::string& reason) {
-  ++rejected;
-  last_rejection = fmt::format("{} {:.200}: {}", action, key, reason);
+                                           const std::string& key, const std::string& reason,
+                                           bool waits) {
+  if (waits || action == "delete") {
+    note_refusal(table, key, waits ? OpenRefusal::waiting_record : OpenRefusal::deletion);
+  } else {
+    ++final_refusals_;
+  }
+  (waits ? last_waiting : last_rejection) = fmt::format("{} {:.200}: {}", action, key, reason);
+  return insert_rejected(table, action, key, reason);
+}
+
+Result<void> DatabaseWriter::insert_rejected(const SqlTable& table, const std::string& action,
+                                             const std::string& key, const std::string& reason) {
   VARVE_TRY(database_.run(
       fmt::format("insert into {} values ($1, $2, $3, $4)", layout_.own("varve_rejected")),
       {table.name, key, action, reason}));
@@ -274,10 +287,10 @@ Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> row
     VARVE_TRY(authors.add_ahead_of(table, kept));
     VARVE_TRY(put_singly({&table, &table, ""}, kept, how));
   } else {
-    const std::uint64_t before = rejected;
+    const std::uint64_t before = final_refusals_;
     VARVE_TRY(upsert(table, kept, upsert_of(table), how));
     std::uint64_t& in_a_row = rejections_.in_a_row[table.name];
-    in_a_row = rejected - before < kept.size() ? 0 : in_a_row + kept.size();
+    in_a_row = final_refusals_ - before < kept.size() ? 0 : in_a_row + kept.size();
   }
   authors.see_records(table, kept);
   return delivered.add(table, kept);

@@ -14,10 +14,10 @@
 #include <map>
 #include <memory>
 #include <unordered_map>
-#include <unordered_set>
 
 #include "exports/database/author_table.hpp"
 #include "exports/database/delivered_records.hpp"
+#include "exports/database/export_database.hpp"
 #include "exports/database/layout.hpp"
 #include "exports/database/status_times.hpp"
 #include "exports/database/waiting_records.hpp"
@@ -66,8 +66,6 @@ struct Rejections {
   // attempt leaves them out.
   std::map<std::array<std::string, 3>, std::string> fatal;
   std::map<std::string, std::uint64_t> in_a_row;  // records, by table
-  // Hashes of the records that this run has counted as rejected, and that wait for a parent.
-  std::unordered_set<std::uint64_t> waiting;
 
   bool blocks_a_table() const;
 };
@@ -84,20 +82,28 @@ class DatabaseWriter {
     complete,  // likewise, and they are no news, so the lists keep what they say about them
   };
 
-  DatabaseWriter(Database& database, const DatabaseLayout& layout, Rejections& rejections)
+  DatabaseWriter(Database& database, const DatabaseLayout& layout, Rejections& rejections,
+                 OpenRefusals& open_refusals)
       : delivered(database, layout),
         status_times(database, layout),
         authors(database, layout),
         waiting(database, layout),
         database_(database),
         layout_(layout),
-        rejections_(rejections) {}
+        rejections_(rejections),
+        open_refusals_(open_refusals) {}
 
   // Call it in each transaction, before any change.
   Result<void> begin();
-  // Call it after each commit. Returns how many records the transaction has stored that an earlier
-  // one of this run had rejected.
-  std::size_t committed();
+  // What a transaction has added to the refusals of the run.
+  struct Outcome {
+    std::int64_t rejected = 0;  // without the next
+    std::int64_t waiting = 0;
+    std::int64_t settled = 0;      // earlier ones
+    std::int64_t ended_waits = 0;  // of those
+  };
+  // Call it after each commit.
+  Outcome committed();
   // Call it first for a table that exists. It tries the rejected deletions again.
   Result<void> start(const Table& table);
   Result<void> apply(const PendingChanges& changes);
@@ -133,8 +139,8 @@ class DatabaseWriter {
   WaitingRecords waiting;
 
   // The caller may reset these.
-  std::uint64_t rejected = 0;
   std::string last_rejection;
+  std::string last_waiting;
   std::uint64_t deleted = 0;
 
  private:
@@ -171,7 +177,10 @@ class DatabaseWriter {
   // Rolls back to the savepoint after a change has failed, if it was the fault of that change.
   Result<void> undo(const std::array<std::string, 3>& change, const Error& error);
   Result<void> list_rejected(const SqlTable& table, const std::string& action,
-                             const std::string& key, const std::string& reason);
+                             const std::string& key, const std::string& reason, bool waits = false);
+  Result<void> insert_rejected(const SqlTable& table, const std::string& action,
+                               const std::string& key, const std::string& reason);
+  void note_refusal(const SqlTable& table, const std::string& key, OpenRefusal now);
   Result<void> attempt(const SqlTable& table, const std::string& action,
                        std::span<const std::string> keys, const Step& step);
   Result<void> isolate(const SqlTable& table, const std::string& action,
@@ -192,13 +201,14 @@ class DatabaseWriter {
   Database& database_;
   const DatabaseLayout& layout_;
   Rejections& rejections_;
+  OpenRefusals& open_refusals_;
   bool is_observed_ = false;
   bool is_collecting_ = false;  // the queue runs once it has the changes of all tables
   std::deque<RowChange> queue_;
   std::map<const SqlTable*, std::array<std::string, 2>> row_statements_;  // insert and update
-  // Of this transaction, as in Rejections::waiting.
-  std::unordered_set<std::uint64_t> newly_waiting_;
-  std::vector<std::uint64_t> retried_;
+  // Of this transaction.
+  OpenRefusals changed_refusals_;
+  std::uint64_t final_refusals_ = 0;
 };
 
 }  // namespace varve::exports

@@ -25,12 +25,8 @@ namespace {
 // PostgreSQL slows down for all clients while a transaction has more than 64 savepoints with
 // writes.
 constexpr std::size_t k_max_savepoint_rows = 1024;
-// A few megabytes. A run that has left more waiting ends with the exit code of a rejection.
-constexpr std::size_t k_max_remembered_waiting = 200'000;
-
-std::uint64_t waiting_hash(const SqlTable& table, const std::string& key) {
-  return base::xxh3_64(base::as_bytes(table.name + ' ' + key));
-}
+// A few megabytes. A run that has left more open ends with the exit code of a rejection.
+constexpr std::size_t k_max_open_refusals = 200'000;
 
 }  // namespace
 
@@ -182,12 +178,7 @@ void DatabaseWriter::note_stored(const RowChange& change) {
     return;
   }
   authors.see_records(*change.records, {&change.row, 1});
-  const std::uint64_t hash = waiting_hash(*change.table, change.key);
-  if (newly_waiting_.erase(hash) != 0) {
-    --rejected;
-  } else {
-    retried_.push_back(hash);
-  }
+  note_refusal(*change.table, change.key, OpenRefusal::none);
 }
 
 Result<void> DatabaseWriter::refuse(const RowChange& change, const Error& error) {
@@ -203,30 +194,53 @@ Result<void> DatabaseWriter::refuse(const RowChange& change, const Error& error)
   if (change.is_retry) {
     VARVE_TRY(waiting.take({change.records, change.key}));  // the rollback has undone that
   }
-  VARVE_TRY(list_rejected(*change.table, change.action(), change.key, error.message));
-  rejected -= change.is_retry ? 1 : 0;  // it was counted before
   bool waits = false;
   if (parent) {
     VARVE_ASSIGN(waits, waiting.add(*change.records, change.row, *parent));
   }
-  if (waits && !change.is_retry) {
-    newly_waiting_.insert(waiting_hash(*change.table, change.key));
+  if (change.is_retry && waits) {  // it is no news
+    VARVE_TRY(insert_rejected(*change.table, change.action(), change.key, error.message));
+  } else {
+    note_refusal(*change.table, change.key, OpenRefusal::none);
+    VARVE_TRY(list_rejected(*change.table, change.action(), change.key, error.message, waits));
   }
   // Records without a parent are common, and say nothing about the table's health.
   rejections_.in_a_row[change.table->name] += is_record && !waits ? 1 : 0;
   return {};
 }
 
-std::size_t DatabaseWriter::committed() {
-  std::size_t stored = 0;
-  for (const std::uint64_t hash : std::exchange(retried_, {})) {
-    stored += rejections_.waiting.erase(hash);
+void DatabaseWriter::note_refusal(const SqlTable& table, const std::string& key, OpenRefusal now) {
+  if (now == OpenRefusal::none && open_refusals_.empty() && changed_refusals_.empty()) {
+    return;
   }
-  if (rejections_.waiting.size() < k_max_remembered_waiting) {
-    rejections_.waiting.merge(newly_waiting_);
+  const std::uint64_t hash = base::xxh3_64(base::as_bytes(table.name + ' ' + key));
+  if (now != OpenRefusal::none || open_refusals_.contains(hash)) {
+    changed_refusals_[hash] = now;
+  } else {
+    changed_refusals_.erase(hash);
   }
-  newly_waiting_.clear();
-  return stored;
+}
+
+DatabaseWriter::Outcome DatabaseWriter::committed() {
+  Outcome outcome{.rejected = static_cast<std::int64_t>(std::exchange(final_refusals_, 0))};
+  for (const auto& [hash, now] : std::exchange(changed_refusals_, {})) {
+    if (const auto before = open_refusals_.find(hash); before != open_refusals_.end()) {
+      if (before->second == now) {
+        continue;
+      }
+      ++outcome.settled;
+      outcome.ended_waits += before->second == OpenRefusal::waiting_record ? 1 : 0;
+      open_refusals_.erase(before);
+    }
+    if (now == OpenRefusal::none) {
+      continue;
+    }
+    ++(now == OpenRefusal::waiting_record ? outcome.waiting : outcome.rejected);
+    if (open_refusals_.size() < k_max_open_refusals) {
+      open_refusals_.emplace(hash, now);
+    }
+  }
+  return outcome;
 }
 
 // A foreign key may keep a parent from being deleted before its children.

@@ -231,7 +231,8 @@ class CatalogBuilder {
     if (warns && rival != nullptr && !rival->is_builtin && !is_repeated &&
         std::ranges::count(fixed_, brief, &NamedType::name) == 0) {
       catalog_.warnings.push_back(
-          fmt::format("{} and {} have the same short name; by default, {} is the table of the "
+          fmt::format("{} and {} have the same short name; unless they already have names, {} is "
+                      "the table of the "
                       "former, and {} that of the latter",
                       rival->collection, type, brief, name));
     }

@@ -196,12 +196,18 @@ void add_database_metrics(const Session& session, const DatabaseCounters& counte
 }
 
 std::string database_summary(const DatabaseCounters& counters) {
+  std::string rejected;
+  if (counters.still_rejected() != 0) {
+    rejected = fmt::format(", less {} rejected", counters.still_rejected());
+  }
+  if (counters.waiting != 0) {
+    rejected += fmt::format(
+        ", of which {} in varve_waiting for a parent",
+        counters.waiting == 1 ? "1 waits" : fmt::format("{} wait", counters.waiting.load()));
+  }
   return fmt::format("loaded {} and applied {}{}; the database is at seq {}",
                      DatabaseService::count(counters.loaded, "row"),
-                     DatabaseService::count(counters.changes, "change"),
-                     counters.still_rejected() != 0
-                         ? fmt::format(", less {} rejected", counters.still_rejected())
-                         : "",
+                     DatabaseService::count(counters.changes, "change"), rejected,
                      counters.last_seq.load());
 }
 

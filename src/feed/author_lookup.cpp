@@ -32,7 +32,7 @@ AuthorLookup::AuthorLookup(serve::RecordWorld& world, serve::AccountOptions opti
     : world_(world),
       options_(std::move(options)),
       notify_(std::move(notify)),
-      hosts_(world, options_, remote) {}
+      hosts_(world, options_, remote, serve::HostQueue::Patience::brief) {}
 
 std::size_t AuthorLookup::capacity() {
   const base::MutexLock lock(mutex_);
@@ -128,6 +128,7 @@ void AuthorLookup::take(const std::shared_ptr<serve::Inquiry>& ended) {
   } else if (const auto* const document = dynamic_cast<serve::DocumentInquiry*>(ended.get())) {
     take_document(lookup, *document);
   } else if (const auto* const check = dynamic_cast<serve::HandleInquiry*>(ended.get())) {
+    lookup.has_failed |= !check->is_confirmed;  // the resolver may lag behind the document
     answers_.push_back({.kind = AnswerKind::handle,
                         .did = did,
                         .handle = check->is_confirmed ? check->handle : ""});
@@ -152,6 +153,9 @@ void AuthorLookup::take_document(Lookup& lookup, const serve::DocumentInquiry& d
                       .did = document.did,
                       .handle = document.claimed_handle,
                       .pds = document.server ? document.server->origin : ""});
+  // The directory may lag behind the stream, and a later run may have a resolver.
+  lookup.has_failed |=
+      !document.server || (!document.claimed_handle.empty() && options_.handle_resolver.empty());
   if (!document.claimed_handle.empty() && !options_.handle_resolver.empty()) {
     begin(lookup, std::make_shared<serve::HandleInquiry>(options_.handle_resolver, document.did,
                                                          document.claimed_handle));

@@ -4,7 +4,8 @@
 // 1. Read the account's DID document, which names its server and claims a handle.
 // 2. Ask the resolver whose handle that is, and concurrently the server for the profile.
 //
-// Each result is an answer of its own. A failure gives none, so the old value stays.
+// Each result is an answer of its own. A failure gives none, so the old value stays. A lookup
+// is complete only if it has found a server, and has confirmed any claim.
 #pragma once
 
 #include <deque>

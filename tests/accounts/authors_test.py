@@ -151,15 +151,54 @@ class Authors(ApplicationTest):
         self.release.set()
         self.wait_for(feed, ada, ("new.example.org", "Ada"))
 
-    def test_a_loopback_stream_has_no_resolver_and_a_dropped_table_returns(self):
+    def test_one_hanging_handle_holds_up_no_other(self):
+        for name in "ada", "bob", "cyd":
+            self.author(name)
+        resolver = self.network.resolver
+        resolver.hook = lambda one: (self.hold(one) if one.query == resolver.requests[0].query
+                                     else None)
+        self.follow()
+        wait_until(lambda: resolver.requests)
+        wait_until(lambda: self.sql("select count(handle) from authors") == [2])
+        self.assertEqual(len(resolver.requests), 3)  # the first has not timed out
+
+    def test_an_endless_rate_limit_fails_the_lookups(self):
+        ada, *_ = [self.author(f"user{number}") for number in range(30)]
+        limit = refusal("RateLimitExceeded", 429, {"Retry-After": 1})
+        self.network.resolver.hook = lambda _: limit
+        self.server.hook = lambda one: limit if PROFILE in one.query.values() else None
+        self.assertIn("a handle cannot be checked", self.feed())
+        self.assertEqual(self.names(ada), (None, None))
+
+    def test_a_gap_makes_all_authors_due(self):
+        ada, bob = map(self.author, ("ada", "bob"))
+        self.feed()
+        ada.set_handle("new.example.org")
+        bob.set_handle("ada.example.org")
+        self.outage()
+        self.feed()
+        self.assertEqual([self.names(ada)[0], self.names(bob)[0]],
+                         ["new.example.org", "ada.example.org"])
+
+    def test_an_unconfirmed_claim_is_checked_again(self):
+        ada = self.author("ada")
+        self.network.handles.clear()
+        self.feed()
+        self.assertEqual(self.names(ada), (None, "Ada"))
+        self.network.handles[ada.handle] = ada.did
+        self.feed()
+        self.assertEqual(self.names(ada), ("ada.example.org", "Ada"))
+
+    def test_an_added_resolver_is_used_and_an_emptied_table_returns(self):
         ada = self.author("ada")
         self.assertIn("pass --handle-resolver", varve(
             "feed", self.stream.url, "-o", self.database, "--app", self.lexicons, "--catch-up",
             *self.network.options()).stderr)
         self.assertEqual((self.names(ada), self.network.resolver.requests), ((None, "Ada"), []))
-        self.sql("drop table authors")
-        self.feed()
-        self.assertEqual(self.names(ada), ("ada.example.org", "Ada"))
+        for statement in "select 1", "drop table authors", "delete from authors":
+            self.sql(statement)
+            self.feed()
+            self.assertEqual(self.names(ada), ("ada.example.org", "Ada"), statement)
 
     @unittest.skipUnless(databases.INITDB, "PostgreSQL is not installed")
     def test_a_record_may_have_a_foreign_key_to_its_author(self):

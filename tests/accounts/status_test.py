@@ -174,9 +174,20 @@ class Statuses(ApplicationTest):
             account.put(NOTE, "x", {"text": "x"})
         self.assertIn("--max-accounts", self.feed("--max-accounts", 3))
         self.assertEqual(self.server.requests, [])
-        dan.delete(NOTE, "x")
+        self.feed("--max-accounts", 3)
         self.feed()
         self.assertIn("d", self.shown())
+
+    def test_a_writer_is_not_gone_for_long_after_one_404(self):
+        self.account("a")
+        self.feed()
+        bob = self.account("b")
+        answers = [Answer({"message": "DID not registered"}, 404)]
+        self.network.directory.hook = lambda one: (answers.pop()
+                                                   if answers and one.method == bob.did else None)
+        bob.put(NOTE, "c", {"text": "c"})
+        self.feed()
+        self.assertEqual((self.shown(), answers), (["a", "b", "c"], []))
 
 
 if __name__ == "__main__":

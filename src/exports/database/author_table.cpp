@@ -86,9 +86,11 @@ Result<void> AuthorTable::open(AuthorSource* source, bool has_loaded) {
                                    "not null default 0, attempts integer not null default 0",
                                    "(due_us)"));
   exists_ = true;
-  if (lacks_authors) {
-    VARVE_TRY(database_.run("delete from " + checks_));
-  }
+  VARVE_ASSIGN(const auto deleted,
+               database_.run(fmt::format("select did from {} c where not exists (select 1 from {} "
+                                         "a where a.did = c.did)",
+                                         checks_, authors_)));
+  changed_.insert(deleted.begin(), deleted.end());
   // Each start tries the unfinished lookups again.
   VARVE_TRY(database_.run(
       fmt::format("update {} set due_us = 0 where attempts > 0 and due_us > 0", checks_)));
@@ -137,6 +139,15 @@ void AuthorTable::see_accounts(const PendingAccounts& accounts) {
       note_did(changed_, did);
     }
   }
+}
+
+Result<void> AuthorTable::doubt_all() {
+  if (exists_) {
+    VARVE_TRY(
+        database_.run("update " + checks_ + " set due_us = 1, attempts = 0 where due_us > 1"));
+    next_due_us_ = 0;
+  }
+  return {};
 }
 
 // Returns false if a constraint or trigger of the application refuses the change.

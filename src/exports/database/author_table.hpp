@@ -42,6 +42,9 @@ class AuthorTable {
   // removes those that turn out to be hidden or to have no row.
   Result<void> add_ahead_of(const Table& table, std::span<const SqlRow> rows);
 
+  // Makes all authors due, behind the new ones, because a gap may hide a change of any identity.
+  Result<void> doubt_all();
+
   // Call them before and after each commit.
   Result<void> write();
   void committed();

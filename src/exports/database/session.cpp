@@ -138,8 +138,14 @@ Result<void> DatabaseSession::pass(Finding finding, bool may_skip_damage) {
 
 Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   VARVE_ASSIGN(const std::int64_t new_gaps, gaps.write());
+  bool has_closed_gap = false;
   if (missed) {
+    const std::size_t open_gaps = missed->open_gaps();
     VARVE_TRY(missed->write(cursor));
+    has_closed_gap = missed->open_gaps() < open_gaps;
+  }
+  if (new_gaps != 0 || has_closed_gap) {
+    VARVE_TRY(writer.authors.doubt_all());
   }
   VARVE_TRY(writer.authors.write());
   VARVE_TRY(database.run("commit"));

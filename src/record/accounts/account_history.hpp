@@ -116,6 +116,7 @@ class AccountHistory {
   // account_history_writers.cpp
   bool follows_writers() const;
   bool has_writers() const;
+  bool needs_scan() const;
   void watch_writer(std::string_view did);
   Result<bool> scan_for_writers();
 
@@ -145,7 +146,7 @@ class AccountHistory {
   bool is_appending_ = false;
 
   AccountSet writers_;               // they are not known yet
-  bool has_unwatched_rows_ = false;  // of earlier runs
+  bool has_unwatched_rows_ = false;  // of earlier runs, or of writers beyond the limit
   bool has_too_many_writers_ = false;
   std::unique_ptr<WriterScan> writer_scan_;
 

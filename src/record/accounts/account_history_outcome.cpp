@@ -85,13 +85,16 @@ void AccountHistory::note_failure(const AccountListing& listing) {
     account.reason = reason_text(error);
   }
   account.is_inactive = is_inactive || stays_inactive;
-  account.is_forgotten =
-      is_inactive && status->hiding == k_gone_status && status->is_certain && !recorded.has_records;
+  const bool is_gone = is_inactive && status->hiding == k_gone_status;
+  // Its directory or its server may only lag behind the stream.
+  const bool is_doubted =
+      is_gone && recorded.written_us > world_.environment.now_us() - k_max_account_pause_us;
+  account.is_forgotten = is_gone && !is_doubted && status->is_certain && !recorded.has_records;
   std::int64_t pause_us = first_pause_us_
                           << (2 * std::min(account.failures++, k_max_pause_quadruplings));
   if (account.has_news) {
     pause_us = first_pause_us_;
-  } else if (is_inactive || error.code == ErrorCode::unsupported) {
+  } else if (!is_doubted && (is_inactive || error.code == ErrorCode::unsupported)) {
     // Only an event of the account is likely to change that, unless a gap hides the event.
     account.failures = std::max(account.failures, k_attempts_until_settled);
     pause_us = k_max_account_pause_us;

@@ -2,7 +2,7 @@
 // A relay omits dormant accounts, so an account that was never asked is listed when it writes.
 //
 // The note says up to which row the writers are known. A start reads the later rows, so neither a
-// crash nor a run without a history loses a writer.
+// crash, nor a run without a history, nor the limit of accounts loses a writer.
 #include <fmt/format.h>
 
 #include <utility>
@@ -23,8 +23,13 @@ bool AccountHistory::follows_writers() const { return options_.history && wanted
 
 // Until the first history, the writers wait for its search.
 bool AccountHistory::has_writers() const {
-  return follows_writers() && position_.note().has_history &&
-         (has_unwatched_rows_ || !writers_.empty());
+  return follows_writers() && position_.note().has_history && (needs_scan() || !writers_.empty());
+}
+
+// At the limit, a scan could add nobody.
+bool AccountHistory::needs_scan() const {
+  return has_unwatched_rows_ &&
+         (writer_scan_ || missing_.known.size() < options_.accounts->max_accounts);
 }
 
 void AccountHistory::watch_writer(std::string_view did) {
@@ -69,7 +74,7 @@ Result<void> AccountHistory::add_writers() {
   if (!follows_writers() || !position_.note().has_history) {
     return {};
   }
-  if (has_unwatched_rows_) {
+  if (needs_scan()) {
     VARVE_ASSIGN(const bool has_scanned, scan_for_writers());
     if (!has_scanned) {
       return {};
@@ -82,7 +87,10 @@ Result<void> AccountHistory::add_writers() {
     }
     if (missing_.known.size() + added.size() < options_.accounts->max_accounts) {
       added.insert(did);
-    } else if (!std::exchange(has_too_many_writers_, true)) {
+      continue;
+    }
+    has_unwatched_rows_ = true;
+    if (!std::exchange(has_too_many_writers_, true)) {
       options_.notify(fmt::format(
           "warning: the history has reached {}, so further ones are not asked for their earlier "
           "records; raise the limit with --max-accounts",
@@ -93,7 +101,7 @@ Result<void> AccountHistory::add_writers() {
     add_accounts(added, wanted_.collections, false);
     return save();
   }
-  if (missing_.watched_seq < counters_.last_seq.load() &&
+  if (!has_unwatched_rows_ && missing_.watched_seq < counters_.last_seq.load() &&
       world_.steady_us() >= next_watch_note_us_) {
     next_watch_note_us_ = world_.steady_us() + k_watch_note_interval_us;
     is_unsaved_ = true;

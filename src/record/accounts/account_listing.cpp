@@ -72,6 +72,9 @@ void AccountListing::add_recorded(const jss::Event& row) {
   if (jss::is_commit(row.kind) || is_sync(row.kind)) {
     recorded_.rev = std::max(recorded_.rev, revision_of(row.rev));
   }
+  if (jss::is_commit(row.kind)) {
+    recorded_.written_us = std::max(recorded_.written_us, row.witnessed_at);
+  }
   if (jss::is_materialization(row.kind)) {
     recorded_.is_deleted = false;  // a gap may hide its return
     add_collection(row.collection);

@@ -28,7 +28,8 @@ namespace varve::serve {
 
 // What the archive and its reader had of an account when its listing began.
 struct RecordedAccount {
-  Revision rev = {};  // the highest
+  Revision rev = {};                    // the highest
+  std::int64_t written_us = INT64_MIN;  // when the archive got its last commit
   bool is_deleted = false;
   std::int64_t status_us = 0;
   KnownStatuses statuses = {};

@@ -19,6 +19,7 @@ namespace varve::serve {
 namespace {
 
 // A host has one request at a time until it has answered, so a dead one holds a single thread.
+// A service is not probed, because a stranger's name can make it hang on that one request.
 constexpr unsigned k_requests_per_host = 3;
 constexpr unsigned k_requests_per_service = 12;  // nearly every account needs the directory
 // A connection takes three descriptors, and a process often has only 1,024.
@@ -32,6 +33,7 @@ constexpr std::int64_t k_host_idle_us = 5'000'000;
 
 constexpr unsigned k_attempts_per_question = 3;
 constexpr unsigned k_max_host_silences = 3;
+constexpr unsigned k_max_brief_refusals = 3;
 constexpr unsigned k_max_limit_doublings = 6;
 constexpr std::chrono::milliseconds k_max_host_pause = std::chrono::hours(24);
 // After decompression.
@@ -93,8 +95,10 @@ Result<void> check_status(const RemoteAnswer& answer) {
   return std::unexpected(std::move(error));
 }
 
-HostQueue::HostQueue(RecordWorld& world, const AccountOptions& options, const RemoteOptions& remote)
+HostQueue::HostQueue(RecordWorld& world, const AccountOptions& options, const RemoteOptions& remote,
+                     Patience patience)
     : world_(world),
+      patience_(patience),
       rule_{options.trusted_hosts, options.only_trusted, https_proxy()},
       share_(options.share ? options.share : std::make_shared<HostShare>()) {
   remote_.ca_file = remote.ca_file;
@@ -191,7 +195,9 @@ void HostQueue::enqueue(Entry entry, Place place) {
     return;
   }
   host.long_limit.reset();
-  host.is_service = question->is_service;
+  if (question->is_service && !std::exchange(host.is_service, true)) {
+    host.slots = k_requests_per_service;
+  }
   std::deque<Entry>& waiting = host.waiting;
   waiting.insert(place == Place::first ? waiting.begin() : waiting.end(), std::move(entry));
 }
@@ -210,7 +216,9 @@ void HostQueue::give_up(Host& host, const Error& error) {
 HostQueue::Host* HostQueue::next_host() {
   const std::int64_t now_us = world_.steady_us();
   while (!resting_.empty() && resting_.begin()->first <= now_us) {
-    enqueue(std::move(resting_.extract(resting_.begin()).mapped()), Place::first);
+    Entry entry = std::move(resting_.extract(resting_.begin()).mapped());
+    const Place place = entry.retry_place;
+    enqueue(std::move(entry), place);
   }
   const bool admits_slow =
       std::ranges::count_if(open_, &OpenRequest::is_slow) < k_max_slow_requests;
@@ -268,6 +276,7 @@ bool HostQueue::send_next() {
       question.is_service ? INT64_MAX : sent_us + in_us(remote_.read_timeout) / k_overdue_share;
   request->is_slow = host->is_slow;
   request->is_withdrawn = entry.inquiry->is_dropped.load();
+  entry.round = host->round;
   ++host->active;
   lock.unlock();
   Reply reply = put_question(*call, question, *entry.inquiry, request->is_withdrawn);
@@ -309,7 +318,7 @@ void HostQueue::take_reply(Host& host, Entry entry, Reply reply, bool is_service
     reply.has_more = true;
   }
   if (!reply.was_taken) {
-    retry(std::move(entry), std::move(reply.has_more).error());
+    retry(std::move(entry), std::move(reply.has_more).error(), Place::first);
   } else if (!reply.has_more) {
     end(std::move(entry), std::unexpected(std::move(reply.has_more).error()));
   } else if (*reply.has_more) {
@@ -321,18 +330,25 @@ void HostQueue::take_reply(Host& host, Entry entry, Reply reply, bool is_service
   }
 }
 
+bool HostQueue::Host::counts(const Entry& failed) {
+  const bool is_first = failed.round == round;
+  round += is_first ? 1 : 0;
+  return is_first;
+}
+
 void HostQueue::Host::pause_for(Entry& cause, std::int64_t pause_us) {
   const std::int64_t free_us = std::max(not_before_us, used_us);
   not_before_us = std::max(free_us, used_us + pause_us);
   cause.spent_us += not_before_us - free_us;
 }
 
-void HostQueue::retry(Entry entry, Error error) {
+void HostQueue::retry(Entry entry, Error error, Place place) {
   if (++entry.failures == k_attempts_per_question) {
     end(std::move(entry), std::unexpected(std::move(error)));
     return;
   }
   const std::int64_t due_us = world_.steady_us() + entry.failures * in_us(remote_.first_pause) / 2;
+  entry.retry_place = place;
   resting_.emplace(due_us, std::move(entry));
 }
 
@@ -346,21 +362,20 @@ void HostQueue::take_silence(Host& host, Entry entry, Error error) {
     end(std::move(entry), std::unexpected(std::move(error)));
     return;
   }
-  // Requests that were under way together fail together, and count once.
-  host.slots = 1;
-  host.silences += host.active == 0 ? 1 : 0;
+  host.slots = host.is_service ? k_requests_per_service : 1;
+  host.silences += host.counts(entry) ? 1U : 0U;
   if (host.silences >= k_max_host_silences) {
     host.waiting.push_back(std::move(entry));
     give_up(host, error);  // or each inquiry would wait for its own timeout
     return;
   }
   host.pause_for(entry, host.silences * in_us(remote_.first_pause) / 2);
-  retry(std::move(entry), std::move(error));
+  retry(std::move(entry), std::move(error), Place::last);  // the host may answer the others
 }
 
 void HostQueue::take_rate_limit(Host& host, Entry entry, const RemoteAnswer& answer,
                                 const Error& error) {
-  if (host.refusals++ == 0) {
+  if (host.counts(entry) && host.refusals++ == 0) {
     host.limited_since_us = host.used_us;
   }
   const auto doubled = remote_.first_pause * (1 << std::min(host.refusals, k_max_limit_doublings));
@@ -368,8 +383,17 @@ void HostQueue::take_rate_limit(Host& host, Entry entry, const RemoteAnswer& ans
       std::clamp(asked_wait(answer).value_or(doubled), remote_.first_pause, k_max_host_pause);
   host.slots = 1;
   host.pause_for(entry, in_us(pause));
-  host.waiting.push_front(std::move(entry));
-  if (host.not_before_us - host.limited_since_us > in_us(remote_.max_wait)) {
+  const bool is_brief = patience_ == Patience::brief;
+  if (!is_brief) {
+    host.waiting.push_front(std::move(entry));
+  } else if (++entry.failures < k_attempts_per_question) {
+    host.waiting.push_back(std::move(entry));  // the limit may concern only its account
+  } else {
+    end(std::move(entry), std::unexpected(error));
+  }
+  const std::int64_t since_us = host.refusals == 0 ? host.used_us : host.limited_since_us;
+  if (host.not_before_us - since_us > in_us(remote_.max_wait) ||
+      (is_brief && host.refusals >= k_max_brief_refusals)) {
     host.long_limit = error;
     give_up(host, error);
   }
@@ -377,6 +401,7 @@ void HostQueue::take_rate_limit(Host& host, Entry entry, const RemoteAnswer& ans
 
 // After any other answer. A host that announces its limit is spared the request beyond it.
 void HostQueue::pace(Host& host, Entry& entry, const RemoteAnswer& answer, bool is_service) {
+  ++host.round;
   host.silences = host.refusals = 0;
   host.slots = is_service ? k_requests_per_service : k_requests_per_host;
   const auto remaining = base::whole_number<std::uint64_t>(answer.text_of("RateLimit-Remaining"));

@@ -56,9 +56,13 @@ Result<void> check_status(const RemoteAnswer& answer);
 // For one thread, which no call makes wait for the network.
 class HostQueue {
  public:
+  // With a rate limit. `brief` is for inquiries that lose little by failing, and are repeated.
+  enum class Patience : std::uint8_t { full, brief };
+
   // The references outlive the object. Of `remote`, only the pauses, the time limits, and for
   // trusted hosts the certificates are used. No credential is.
-  HostQueue(RecordWorld& world, const AccountOptions& options, const RemoteOptions& remote);
+  HostQueue(RecordWorld& world, const AccountOptions& options, const RemoteOptions& remote,
+            Patience patience = Patience::full);
   ~HostQueue();
 
   void add(std::shared_ptr<Inquiry> inquiry);
@@ -68,10 +72,13 @@ class HostQueue {
   bool is_idle() const { return unfinished_ == 0; }
 
  private:
+  enum class Place : std::uint8_t { first, last };
   struct Entry {
     std::shared_ptr<Inquiry> inquiry;
     unsigned failures = 0;      // of the current question
+    std::uint64_t round = 0;    // its host's, at its last request
     std::int64_t spent_us = 0;  // in its requests, and in the pauses that their answers asked for
+    Place retry_place = Place::first;
   };
   // All times are steady ones.
   struct Host {
@@ -80,6 +87,8 @@ class HostQueue {
     bool is_service = false;
     unsigned slots = 1;
     unsigned active = 0;
+    // It ends with each answer or counted failure. Requests that fail together thus count once.
+    std::uint64_t round = 0;
     unsigned silences = 0;  // requests without an answer, in a row
     unsigned refusals = 0;  // by its rate limit, in a row
     std::int64_t limited_since_us = 0;
@@ -88,6 +97,8 @@ class HostQueue {
     std::int64_t used_us = 0;
     bool is_slow = false;  // its last request was overdue
 
+    // Whether the failure of this request counts. It then ends the round.
+    bool counts(const Entry& failed);
     // From `used_us` on. What that adds to a current pause is time that `cause` has spent.
     void pause_for(Entry& cause, std::int64_t pause_us);
   };
@@ -98,7 +109,6 @@ class HostQueue {
     std::atomic<bool> is_withdrawn = false;
   };
   struct Reply;
-  enum class Place : std::uint8_t { first, last };
 
   static Reply put_question(const HttpCall& call, const Inquiry::Question& question,
                             Inquiry& inquiry, const std::atomic<bool>& is_withdrawn);
@@ -110,7 +120,7 @@ class HostQueue {
   void enqueue(Entry entry, Place place) VARVE_REQUIRES(mutex_);
   void end(Entry entry, Result<void> outcome) VARVE_REQUIRES(mutex_);
   void give_up(Host& host, const Error& error) VARVE_REQUIRES(mutex_);
-  void retry(Entry entry, Error error) VARVE_REQUIRES(mutex_);
+  void retry(Entry entry, Error error, Place place) VARVE_REQUIRES(mutex_);
   void take_silence(Host& host, Entry entry, Error error) VARVE_REQUIRES(mutex_);
   void take_rate_limit(Host& host, Entry entry, const RemoteAnswer& answer, const Error& error)
       VARVE_REQUIRES(mutex_);
@@ -119,6 +129,7 @@ class HostQueue {
   std::size_t review_hosts() VARVE_REQUIRES(mutex_);
 
   RecordWorld& world_;
+  const Patience patience_;
   const AddressRule rule_;
   const std::shared_ptr<HostShare> share_;
   RemoteOptions remote_;

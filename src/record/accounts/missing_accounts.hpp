@@ -40,7 +40,7 @@ struct MissingAccounts {
   std::set<std::uint64_t> order;  // a hash of each span that the listings are to repair
   std::vector<TimeSpan> unread;   // as in RepairOrder
   // The accounts that have been missing with all wanted collections. Each one that has written up
-  // to `watched_seq` is among them, unless there were too many.
+  // to `watched_seq` is among them.
   AccountSet known;
   std::optional<std::uint64_t> watched_seq;
 

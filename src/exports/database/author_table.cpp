@@ -284,22 +284,27 @@ Result<void> AuthorTable::follow_changes() {
 Result<Database::Texts> AuthorTable::store(const AuthorAnswer& answer) {
   const auto run = [&](std::string_view statement, const Database::Texts& parameters) {
     return database_.run(
-        fmt::format(fmt::runtime(statement), authors_, database_.dialect().differs), parameters);
+        fmt::format(fmt::runtime(statement), authors_, database_.dialect().differs, checks_),
+        parameters);
+  };
+  // A row without a check is one that remove_absent() has blanked since the lookup began.
+  const auto fill = [&](const std::string& update, const Database::Texts& parameters) {
+    return run(update + " and exists (select 1 from {2} c where c.did = {0}.did)", parameters);
   };
   switch (answer.kind) {
     case AuthorAnswer::Kind::document:
       VARVE_TRY(run("update {0} set handle = null where did = $1 and handle <> $2",
                     {answer.did, answer.handle}));
-      return run("update {0} set pds = nullif($1, '') where did = $2 and pds {1} nullif($1, '')",
-                 {answer.pds, answer.did});
+      return fill("update {0} set pds = nullif($1, '') where did = $2 and pds {1} nullif($1, '')",
+                  {answer.pds, answer.did});
     case AuthorAnswer::Kind::handle:
       VARVE_TRY(run("update {0} set handle = null where handle = $1 and did <> $2",
                     {answer.handle, answer.did}));
-      return run(
+      return fill(
           "update {0} set handle = nullif($1, '') where did = $2 and handle {1} nullif($1, '')",
           {answer.handle, answer.did});
     case AuthorAnswer::Kind::profile:
-      return run(
+      return fill(
           "update {0} set display_name = nullif($1, ''), description = nullif($2, ''), avatar_cid "
           "= nullif($3, '') where did = $4 and (display_name, description, avatar_cid) {1} "
           "(nullif($1, ''), nullif($2, ''), nullif($3, ''))",

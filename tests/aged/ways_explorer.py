@@ -137,6 +137,13 @@ def table(at):
     same([(row["uri"], row["text"]) for row in rows], posts(at.model)[::-1])
 
 
+@way("explorer.tables")
+def tables(at):
+    listed = api(at, "tables", first=1)
+    same(([one["name"] for one in listed["tables"]], listed["first"], listed["warnings"]),
+         (["posts", "likes", "reposts", "follows", "blocks", "profiles"], "posts", []))
+
+
 @way("explorer.accounts")
 def accounts(at):
     events = getattr(at.model, "events", [])

@@ -33,6 +33,7 @@ struct FeedOptions {
   // Without tables, it has all that its lexicons define.
   exports::DatabaseOptions database;
   bool accepts_gaps = false;  // each counts as closed after one more attempt
+  bool syncs_early = true;    // for the tables' records; otherwise as if the stream were busy
   // The lexicons are those of --app (app_defaults.hpp). `record.accounts` must then be set.
   bool is_app = false;
   // Set by run(): the table `authors` is kept, for the rows that are not of Bluesky's own types.

@@ -120,7 +120,9 @@ Result<void> choose_tables(FeedOptions& options) {
     warn_of_missing_definitions(*catalog, types, options.record.notify);
   }
   options.asked.collections.add(types);
-  options.record.awaited_collections = types.names;
+  if (options.syncs_early) {
+    options.record.awaited_collections = types.names;
+  }
   return {};
 }
 

@@ -379,7 +379,8 @@ Result<void> RecordedArchive::do_due_work() {
 Result<void> RecordedArchive::sync() {
   if (syncs_.due_us()) {
     const bool is_early = syncs_.is_early();
-    const std::int64_t began_us = world_.steady_us();
+    // Only an early sync depends on the time of the last one.
+    const std::int64_t began_us = options_.awaited_collections.empty() ? 0 : world_.steady_us();
     VARVE_TRY(writer_->sync());
     syncs_.synced(began_us);
     counters_.durable = counters_.recorded.load();

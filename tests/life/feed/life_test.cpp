@@ -13,8 +13,10 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include <array>
 #include <cerrno>
 #include <set>
+#include <utility>
 
 #include "feed/faults.hpp"
 #include "feed/feed.hpp"
@@ -30,10 +32,16 @@ constexpr const char* k_feed_archive = "/data/feed";
 constexpr std::int64_t k_minute_ns = 60'000'000'000;
 constexpr std::int64_t k_day_ns = 24 * 60 * k_minute_ns;
 
+// The simulated stream is slow, so only a busy feed's blocks have many rows. One with a history is
+// quiet too.
+enum class FeedKind : std::uint8_t { busy, quiet, with_history };
+
 class FeedLife final : public ProductLife, private exports::DatabaseObserver {
  public:
-  FeedLife(std::uint64_t seed, const std::string& url, bool has_history = false)
+  FeedLife(std::uint64_t seed, const std::string& url, FeedKind kind = FeedKind::busy)
       : ProductLife(seed), app_(*this, truth_, url) {
+    const bool has_history = kind == FeedKind::with_history;
+    options_.syncs_early = kind != FeedKind::busy;
     options_.urls = {"http://host"};
     options_.archive = k_feed_archive;
     options_.database = app_.options;
@@ -412,33 +420,40 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
   std::set<std::string> unclaimed_;
 };
 
-LifePlan feed_plan(const std::string& url, bool has_history = false) {
-  return {
-      .name = has_history ? "feed with a history" : "feed",
-      .make =
-          [=](std::uint64_t seed) { return std::make_unique<FeedLife>(seed, url, has_history); },
-      .seeds = 16,
-      .steps = 40,
-      .also = {"kill", "power failure", "damage", "fault in a run", "repair", "lost archive",
-               "full disk", "restored database", "retention", "compaction", "database's gap",
-               "flipped bit in a note", "fetched row", "row stays deleted", "true tables",
-               "bounded disk"},
-      .depends_on_zstd = true};
+LifePlan feed_plan(const std::string& url, FeedKind kind = FeedKind::busy) {
+  constexpr std::array k_names{"feed", "quiet feed", "feed with a history"};
+  return {.name = k_names.at(std::to_underlying(kind)),
+          .make = [=](std::uint64_t seed) { return std::make_unique<FeedLife>(seed, url, kind); },
+          .seeds = 16,
+          .steps = 40,
+          .also = {"kill", "power failure", "damage", "fault in a run", "repair", "lost archive",
+                   "full disk", "restored database", "retention", "compaction", "database's gap",
+                   "flipped bit in a note", "fetched row", "row stays deleted", "true tables",
+                   "bounded disk"},
+          .depends_on_zstd = true};
 }
 const LifeRegistration k_feed_life(feed_plan(""));
-const LifeRegistration k_feed_history_life(feed_plan("", true));
+const LifeRegistration k_quiet_feed_life(feed_plan("", FeedKind::quiet));
+const LifeRegistration k_feed_history_life(feed_plan("", FeedKind::with_history));
 
 TEST(FeedLife, KeepsTheTablesTrueWithSqlite) { run_lives(feed_plan("")); }
 
+TEST(FeedLife, KeepsAQuietFeedTrueWithSqlite) {
+  LifePlan plan = feed_plan("", FeedKind::quiet);
+  plan.seeds = 8;
+  plan.also = {"kill", "damage", "true tables"};
+  run_lives(plan);
+}
+
 TEST(FeedLife, KeepsAHistoryTrueWithSqlite) {
-  LifePlan plan = feed_plan("", true);
+  LifePlan plan = feed_plan("", FeedKind::with_history);
   plan.seeds = 6;
   plan.also.insert(plan.also.end(), {"listed account", "gone account"});
   run_lives(plan);
 }
 
 TEST(FeedLife, ListsAgainWhatDamageHasTakenOfAHistory) {
-  LifePlan plan = feed_plan("", true);
+  LifePlan plan = feed_plan("", FeedKind::with_history);
   plan.seeds = 4;
   plan.script = {"lose listed rows"};
   plan.also = {"emptied file", "missing file", "true archive"};
@@ -451,7 +466,7 @@ TEST(FeedLife, KeepsTheTablesTrueWithPostgres) {
     GTEST_SKIP() << "tests/life/with_postgres.py runs it";
   }
   for (const bool has_history : {false, true}) {
-    LifePlan plan = feed_plan(url, has_history);
+    LifePlan plan = feed_plan(url, has_history ? FeedKind::with_history : FeedKind::busy);
     plan.seeds = has_history ? 1 : 2;
     plan.also = {"fetched row", "true tables"};
     run_lives(plan);

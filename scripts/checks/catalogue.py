@@ -61,7 +61,7 @@ def sanitized_programs(programs: set[str]) -> list[Need]:
     return needs
 
 
-SUITE = part("suite", "scripts/test", "", 66)
+SUITE = part("suite", "scripts/test", "", 70)
 CLANG = part(
     "clang", "build/sanitized/build/asan/tools/varve/varve --version", "", 0, SANITIZED_TOOL
 )

@@ -134,7 +134,8 @@ class Authors(RecordTest):
         self.check(feed, "a migration", eve=("eve.test", "Eve", other))
 
         feed = self.during_a_gap(feed, lambda: self.network.take_down(ada))
-        self.check(feed, "a takedown during a gap", ada=None)
+        # A gap has every author looked up again, which finds the handle that the stream missed.
+        self.check(feed, "a takedown during a gap", ada=None, bob=("robert.test", "Bob", home))
         self.assertIn(("ada",), self.sql("select text from status"))
         feed = self.during_a_gap(feed, lambda: self.network.take_down(ada, False))
         self.check(feed, "a return during a gap", ada=("lovelace.test", "Ada L.", home))

@@ -3,10 +3,29 @@
 
 #include <fmt/format.h>
 
+#include <tuple>
+#include <utility>
+
+#include "base/checksum.hpp"
 #include "base/json_writer.hpp"
 #include "model/cursor.hpp"
 
 namespace varve::model {
+
+// The times of a store's own loss come from its neighbours, and change with those.
+std::string Gap::id() const {
+  const std::string key =
+      is_own_loss() ? fmt::format("{} {}", first.value_or(0), last.value_or(0)) : json().text();
+  return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(key)));
+}
+
+bool Gap::operator==(const Gap& other) const {
+  const auto members = [](const Gap& gap) {
+    return std::tie(gap.first, gap.last, gap.since_us, gap.until_us, gap.cause, gap.source,
+                    gap.recorded);
+  };
+  return members(*this) == members(other);
+}
 
 bool Gap::may_hold(const Predicate& predicate) const {
   return overlaps(predicate.seq_first.value_or(0), predicate.seq_last.value_or(UINT64_MAX)) &&
@@ -50,10 +69,19 @@ Json Gap::json() const {
       .set("source", source);
 }
 
+Json Gap::listed_json() const {
+  return json()
+      .set("id", id())
+      .set("origin", k_gap_origin_names.at(std::to_underlying(listed_origin)))
+      .set("state", k_gap_state_names.at(std::to_underlying(state)));
+}
+
 Json gaps_json(std::span<const Gap> gaps) {
   Json out = Json::array();
   for (const Gap& gap : gaps) {
-    out.push(gap.json().set("text", gap.text()));
+    const bool is_listed =
+        gap.listed_origin != Gap::Origin::unknown || gap.state != Gap::State::open;
+    out.push((is_listed ? gap.listed_json() : gap.json()).set("text", gap.text()));
   }
   return out;
 }

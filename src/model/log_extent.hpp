@@ -6,6 +6,7 @@
 // in the log, counted from LogExtent::first.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -32,6 +33,18 @@ struct LogRules {
 
 // Records that a reader cannot get. An absent bound is unknown.
 struct Gap {
+  // Why an archive lists the gap.
+  enum class Origin : std::uint8_t {
+    unknown,       // it is not listed, or its line was damaged
+    salvage,       // a repair could not read the records
+    lost_start,    // likewise, and no intact record precedes them
+    lost_end,      // likewise, and none followed them
+    source,        // the server of a recorder or a mirror lacked them
+    lost_refetch,  // the archive has lost rows that a refetch had added
+  };
+  // Only an open gap concerns the state. The log lacks the events of the others too.
+  enum class State : std::uint8_t { open, refetched, accepted };
+
   std::optional<std::uint64_t> first = {};  // numbers, inclusive
   std::optional<std::uint64_t> last = {};
   std::optional<std::int64_t> since_us = {};  // the times on both sides of the gap
@@ -39,6 +52,17 @@ struct Gap {
   std::string cause = {};   // a clause: "they were removed from the start of the log"
   std::string source = {};  // the path or address that lacked them, where that is another store
   bool recorded = false;    // the store lists it as a known loss
+  Origin listed_origin = Origin::unknown;
+  State state = State::open;
+
+  // Whether both bounds are known, and are sure to be the store's own numbers. Those of a gap in
+  // another source can be used again after a failover.
+  bool is_own_loss() const {
+    return source.empty() && first && first <= last && last < std::uint64_t{INT64_MAX};
+  }
+  // The gap's identity: 16 hexadecimal digits. It is a hash of what every release stores, so it
+  // stays the same if an earlier release rewrites the list, and does not depend on the state.
+  std::string id() const;
 
   bool overlaps(std::uint64_t from, std::uint64_t to) const {
     return first.value_or(0) <= to && from <= last.value_or(UINT64_MAX);
@@ -53,9 +77,18 @@ struct Gap {
   // "records 5 to 9 are missing: CAUSE"
   std::string text() const;
   Json json() const;
-  friend bool operator==(const Gap&, const Gap&) = default;
+  // The members of json(), and then "id", "origin" and "state".
+  Json listed_json() const;
+  // Ignores the origin and the state.
+  bool operator==(const Gap& other) const;
 };
 
+// The names of the values, in their order.
+inline constexpr std::array<std::string_view, 6> k_gap_origin_names{
+    "unknown", "salvage", "lost_start", "lost_end", "source", "lost_refetch"};
+inline constexpr std::array<std::string_view, 3> k_gap_state_names{"open", "refetched", "accepted"};
+
+// Each gap has the member "text" too, and a listed one those of listed_json().
 Json gaps_json(std::span<const Gap> gaps);
 
 // A closed segment. Its bounds include the records that a compaction has dropped.

@@ -143,11 +143,12 @@ std::pair<RawText, RawText> salvage(const std::string& path, const std::string& 
 }
 
 // `consent` has the members of RepairConsent, in their order.
-RawText repair(const std::string& path, const std::string& backups, const std::string& format,
-               unsigned threads, std::uint64_t max_memory_bytes, bool dry_run,
-               const std::tuple<bool, bool, bool>& consent, const Words& words) {
+RawText repair(const std::string& path, const std::string& backups, const std::string& restore,
+               const std::string& format, unsigned threads, std::uint64_t max_memory_bytes,
+               bool dry_run, const std::tuple<bool, bool, bool>& consent, const Words& words) {
   RepairRequest request;
   request.backups = backups;
+  request.restore = restore;
   request.dry_run = dry_run;
   request.consent = {std::get<0>(consent), std::get<1>(consent), std::get<2>(consent)};
   request.threads = threads;

@@ -31,6 +31,18 @@ enum class RepairMethod : std::uint8_t {
   restore,  // puts a backup in the store's place
 };
 
+// One thing that a repair does. Only a restore is followed by the two steps that name it.
+enum class RepairStep : std::uint8_t {
+  recover,  // this and the next three are those of RepairMethod
+  fill,
+  salvage,
+  restore,
+  finish_restored,  // repairs a fault that the backup already had, such as an unfinished write
+  fill_restored,    // takes what the restored store lacks from the other backups, if they have it
+  register_consumers,  // of a log that has lost them
+  rewind_consumers,    // that have lost their places
+};
+
 enum class RepairOutcome : std::uint8_t {
   healthy,        // nothing needs a repair, and nothing was changed
   planned,        // a dry run; nothing was changed
@@ -74,6 +86,9 @@ struct RepairReport {
   std::string original = {};        // where the damaged store is kept
   std::string lost_and_found = {};  // the bytes that the repaired store lacks
 
+  // All that the plan does, in order. Empty for a healthy store.
+  std::vector<RepairStep> steps = {};
+
   // The worst of the consequences. With `none`, nothing is lost or held.
   Consequence::Harm harm() const;
 };
@@ -97,6 +112,9 @@ struct RepairRequest {
   unsigned threads = 0;                    // 0: all cores
   std::uint64_t max_memory_bytes = std::uint64_t{1} << 30;
   std::map<std::string, std::string> options = {};  // how to read the store, such as its key
+  // A backup to restore, whatever the store is like. To name it is to give up all that is newer,
+  // but `consent.harm` is still needed. If empty, the repair chooses its method.
+  std::string restore = {};
 };
 
 // Finds the least harmful repair, carries it out if it has the consent that it needs, and verifies
@@ -110,6 +128,7 @@ VARVE_NODISCARD Result<RepairReport> repair(const std::string& path,
                                             const RepairRequest& request = {});
 
 std::string_view to_text(RepairMethod method);
+std::string_view to_text(RepairStep step);
 std::string_view to_text(RepairOutcome outcome);
 // One line that says what was lost and what to do next. The program prints it last.
 std::string summary(const RepairReport& report);

@@ -23,6 +23,11 @@ struct SalvageContext {
   std::set<std::string> current_copies;
   // The others, where that is known. The store may have listed a loss since.
   std::set<std::string> replaced_copies;
+  // Copies of a history that a restore has abandoned. They supply only bytes that the store proves.
+  std::set<std::string> abandoned_copies;
+  // The same holds for these if the store has no damage, because their further records were given
+  // up.
+  std::set<std::string> given_up_copies;
   // Set if a copy shows that the log's end may be missing: the number of bytes that the copy has
   // there and that were not taken.
   std::optional<std::uint64_t> lost_end_bytes;

@@ -131,4 +131,21 @@ std::string resolve_last_component(FileSystem& files, const std::string& path) {
   return real.data();
 }
 
+std::string resolve_link(FileSystem& files, const std::string& path) {
+  constexpr int k_max_links = 8;
+  std::string at = resolve_last_component(files, path);
+  for (int links = 0; links < k_max_links && !files.identity_of(at); ++links) {
+    const SplitPath split = split_path(at);
+    const auto parent = files.open_directory(split.parent);
+    const auto descriptor = parent ? descriptor_of(**parent) : std::nullopt;
+    std::array<char, PATH_MAX> target{};
+    if (!descriptor ||
+        ::readlinkat(*descriptor, split.name.c_str(), target.data(), target.size() - 1) <= 0) {
+      break;
+    }
+    at = target.front() == '/' ? target.data() : split.parent + '/' + target.data();
+  }
+  return at;
+}
+
 }  // namespace varve::io

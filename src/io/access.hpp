@@ -37,5 +37,7 @@ bool can_rename(const Directory& parent, const Directory& directory);
 
 // `path`, unless it ends in a symbolic link or a dot: then the absolute path that it leads to.
 std::string resolve_last_component(FileSystem& files, const std::string& path);
+// The same, but it also follows a link to something that no longer exists.
+std::string resolve_link(FileSystem& files, const std::string& path);
 
 }  // namespace varve::io

@@ -200,7 +200,8 @@ class JssFormat final : public model::WritableFormat<init_store, open_store_appe
         .explain_backup_differences = explain_backup_differences,
         .compare_copies = judge_removed_rows,
         .fill = &fill_rules(),
-        .index_folder = k_index_folder};
+        .index_folder = k_index_folder,
+        .repair = {.lists_gaps = true}};
     return described;
   }
   std::string_view key_help() const override { return "SEQ, at://DID/COLLECTION/RKEY or @OFFSET"; }

@@ -79,7 +79,8 @@ class KladdeFormat final : public model::WritableFormat<init_store, append_to_st
         .other_readings = k_readings,
         .compare_copies = compare_copies,
         .fill = &fill_rules(),
-        .convert = convert_document};
+        .convert = convert_document,
+        .repair = {.counts_entries = true}};
     return described;
   }
   std::string_view key_help() const override {

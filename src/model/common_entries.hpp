@@ -11,10 +11,12 @@ namespace varve::model {
 inline constexpr EntryRule k_reserve_entry = side_file(".varve-reserve", SideRole::disposable);
 // The path of a job server's socket, or that socket itself.
 inline constexpr EntryRule k_socket_entry = side_file(".varve-socket", SideRole::disposable);
-// See engine/backup/replacement_marks.hpp. Without it, pruning only keeps more.
+// See engine/replace/event_journal.hpp. Without it, pruning keeps more and a repair asks more.
+inline constexpr EntryRule k_events_entry = side_file("*varve-events.jsonl*", SideRole::disposable);
+// What release 0.6 wrote instead (engine/replace/legacy_notes.hpp).
 inline constexpr EntryRule k_history_entry = side_file("*.varve-history", SideRole::disposable);
 
-// These belong to the disk or the process, so no copy has them, and its writer makes its own.
-inline constexpr EntryRule k_uncopied_entries[] = {k_reserve_entry, k_socket_entry};
+// These belong to the disk, the process or these very files, so no copy has them.
+inline constexpr EntryRule k_uncopied_entries[] = {k_reserve_entry, k_socket_entry, k_events_entry};
 
 }  // namespace varve::model

@@ -52,6 +52,19 @@ struct OutsideKey {
 // with the URI of its account, or the URI of an account.
 using OnDeletion = std::function<Result<void>(std::string_view key, std::uint64_t seq)>;
 
+// What a repair must know about the stores of a format. A log of numbered records has none of
+// these.
+struct RepairTraits {
+  // The user's data is a state of entries. Its records are superseded, so they are not counted.
+  bool counts_entries = false;
+  // The user's data is jobs, which could run again after a loss, and are then held.
+  bool holds_jobs = false;
+  // Its numbers have holes, and it lists what it has lost as gaps.
+  bool lists_gaps = false;
+
+  constexpr bool counts_records() const { return !counts_entries && !holds_jobs; }
+};
+
 struct FormatDescriptor {
   // Layout.
 
@@ -104,6 +117,7 @@ struct FormatDescriptor {
                                  const std::string& target, const WriteRequest& request) = nullptr;
   // Null if a restore changes nothing that an operator or a program has set.
   const IntentRules* intent = nullptr;
+  RepairTraits repair = {};
 };
 
 }  // namespace varve::model

@@ -53,7 +53,8 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
         .job_queue = this,
         .compare_copies = compare_copies,
         .fill = &fill_rules(),
-        .intent = &intent_rules()};
+        .intent = &intent_rules(),
+        .repair = {.holds_jobs = true}};
     return described;
   }
   std::string_view key_help() const override {

@@ -3,7 +3,7 @@
 // has removed the records by which the backups could be compared.
 #include <gmock/gmock.h>
 
-#include "engine/backup/replacement_marks.hpp"
+#include "engine/replace/event_journal.hpp"
 #include "engine/replace/staging_directory.hpp"
 #include "io/join.hpp"
 #include "jss/read/gap_notes.hpp"
@@ -18,8 +18,6 @@ using ::testing::HasSubstr;
 // A store of several segments, and its backup `before`.
 class RepairedStore : public BackedUpStore {
  public:
-  static constexpr const char* k_note = "/data/.store.varve-history";
-
   explicit RepairedStore(const std::string& store_kind) : BackedUpStore(store_kind) {
     for (int segments = 0; segments < 3; ++segments) {
       append_segment(8);
@@ -68,6 +66,13 @@ class RepairedStore : public BackedUpStore {
     }
   }
 
+  model::StoreHistory history() {
+    return done(model::read_history(format.descriptor().entries, disk, k_path));
+  }
+  bool is_recorded_as_lossless() {
+    return history().events.at(0).loss == model::StoreEvent::Loss::none;
+  }
+
   std::string before;
 };
 
@@ -96,15 +101,18 @@ TEST_P(LosslessRepair, EndsTheWarningsAndTheSurplusOfBackups) {
   }
 }
 
-TEST_P(LosslessRepair, IsNotBelievedWithoutAnIntactNote) {
+TEST_P(LosslessRepair, IsNotBelievedWithoutAnIntactJournal) {
   for (const bool is_deleted : {false, true}) {
     RepairedStore store(GetParam());
     store.harm_record();
     store.repair({{"fill-from", "/backups"}});
-    if (is_deleted) {
-      done(store.disk.erase(store.k_note));
-    } else {
-      store.overwrite(store.k_note, store.content(store.k_note).size() - 2, "x");
+    for (const std::string& journal :
+         {store.path_of("varve-events.jsonl"), std::string("/data/.store.varve-events.jsonl")}) {
+      if (store.exists(journal) && is_deleted) {
+        done(store.disk.erase(journal));
+      } else if (store.exists(journal)) {
+        store.overwrite(journal, 20, "x");
+      }
     }
     store.outgrow_backups();
     store.night();
@@ -148,28 +156,25 @@ TEST_P(LosslessRepair, ASalvageThatLosesRecordsIsNone) {
   RepairedStore store(GetParam());
   store.harm_record();
   EXPECT_FALSE(model::loses_no_record(store.repair({})));
-  EXPECT_FALSE(store.exists(store.k_note));
+  EXPECT_FALSE(store.is_recorded_as_lossless());
 }
 
 TEST_P(LosslessRepair, IsNotedIfAndOnlyIfAKillComesAfterItsSwap) {
   RepairedStore store(GetParam());
   store.harm_record();
-  const auto marks = [&] {
-    return done(model::read_marks(store.format.descriptor().entries, store.disk, store.k_path));
-  };
-  const model::ReplacementMarks before = marks();
+  const model::StoreHistory before = store.history();
   for (std::uint64_t call = 0; !store.is_clean(store.disk); ++call) {
     store.disk.die_at(call);
     std::ignore = store.fill(store.disk, {{"fill-from", "/backups"}});
     ASSERT_TRUE(store.disk.died());
     store.disk.die_at(std::nullopt);
     model::StagingDirectory::clear_abandoned(store.disk, store.k_path);
-    const model::Replacements since = model::replacements_between(before, marks());
+    const model::Changes since = model::changes_between(before, store.history());
     ASSERT_FALSE(since.may_have_lost_records()) << call;
-    ASSERT_EQ(since.repaired_losslessly, store.is_clean(store.disk)) << call;
-    done(model::settle_pending_note(store.disk, store.k_path));
+    ASSERT_EQ(since.has_lossless_salvage, store.is_clean(store.disk)) << call;
+    model::settle_journal(store.disk, store.k_path);
   }
-  EXPECT_TRUE(store.exists(store.k_note));
+  EXPECT_TRUE(store.is_recorded_as_lossless());
 }
 
 TEST(LosslessRepairOfALog, LetsGoOfABackupThatLacksTheFirstSegment) {
@@ -192,7 +197,7 @@ TEST(LosslessRepairOfALog, AFillThatLeavesRecordsInTheBackupIsNone) {
   done(log.disk.erase(log.path_of(".varve-counts")));
   const SalvageReport report = log.repair({{"fill-from", "/backups"}});
   ASSERT_THAT(fill_list(report, "unfilled"), ::testing::Not(::testing::IsEmpty()));
-  EXPECT_FALSE(log.exists(log.k_note));
+  EXPECT_FALSE(log.is_recorded_as_lossless());
 }
 
 TEST(LosslessRepairOfAQueue, ACutEndIsNone) {
@@ -200,46 +205,29 @@ TEST(LosslessRepairOfAQueue, ACutEndIsNone) {
   const std::string last = queue.segment(9);
   done(queue.disk.set_size(last, done(queue.disk.identity_of(last)).size_bytes - 20));
   queue.repair({{"hold", "1"}});
-  EXPECT_FALSE(queue.exists(queue.k_note));
+  EXPECT_FALSE(queue.is_recorded_as_lossless());
 }
 
-TEST(LosslessRepairOfALog, CountsAsALossOnceItsNoteIsWithdrawn) {
-  BackedUpStore store("log");
-  const auto marks = [&] {
-    return done(model::read_marks(store.format.descriptor().entries, store.disk, store.k_path));
-  };
-  const model::ReplacementMarks before = marks();
-  const std::string kept = std::string(store.k_path) + ".before-salvage-20240101T000000Z";
-  done(store.disk.add_directory(kept));
-  done(model::note_lossless_repair(store.disk, store.k_path, kept, before));
-  EXPECT_FALSE(model::replacements_between(before, marks()).may_have_lost_records());
-  done(model::withdraw_lossless_note(store.disk, store.k_path));
-  EXPECT_TRUE(model::replacements_between(before, marks()).may_have_lost_records());
-}
-
-// A mount point keeps its creation time, so only the originals inside it show a repair.
-TEST(LosslessRepairInAMountPoint, IsNotedInsideAndExcusesNoLaterOne) {
+// A mount point keeps its creation time, so only its journal and its originals show a repair.
+TEST(LosslessRepairInAMountPoint, IsRecordedInsideAndExcusesNoLaterOne) {
   for (const char* const kind : {"log", "tay2", "jss"}) {
     SCOPED_TRACE(kind);
-    BackedUpStore store(kind);
-    const auto marks = [&] {
-      return done(model::read_marks(store.format.descriptor().entries, store.disk, store.k_path));
-    };
+    RepairedStore store(kind);
     const std::string kept =
-        store.path_of(store.kind == "tay2" ? "epochs/varve" : "varve") + ".before-salvage-2024010";
-    const model::ReplacementMarks before = marks();
+        store.path_of(store.kind == "tay2" ? "epochs/varve" : "varve") + ".before-salvage-2030010";
+    const model::StoreHistory before = store.history();
     done(store.disk.add_directory(kept + "1T000000Z"));
-    EXPECT_TRUE(model::replacements_between(before, marks()).repaired);
+    EXPECT_TRUE(model::changes_between(before, store.history()).has_lossy_event);
 
-    done(model::note_lossless_repair(store.disk, store.k_path, kept + "1T000000Z", before));
-    EXPECT_TRUE(store.exists(store.path_of(".varve-history")));
+    constexpr std::int64_t k_time_of_original_us = 1'893'456'000'000'000;
+    done(model::stage_journal(
+        store.disk, store.k_path, store.k_path, true,
+        {{.loss = model::StoreEvent::Loss::none, .time_us = k_time_of_original_us}}));
     EXPECT_TRUE(store.is_clean(store.disk));
-    const model::Replacements noted = model::replacements_between(before, marks());
-    EXPECT_TRUE(noted.repaired_losslessly);
-    EXPECT_FALSE(noted.may_have_lost_records());
+    EXPECT_FALSE(model::changes_between(before, store.history()).may_have_lost_records());
 
     done(store.disk.add_directory(kept + "2T000000Z"));
-    EXPECT_TRUE(model::replacements_between(before, marks()).repaired);
+    EXPECT_TRUE(model::changes_between(before, store.history()).has_lossy_event);
   }
 }
 

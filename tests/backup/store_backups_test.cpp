@@ -6,6 +6,7 @@
 
 #include "store/open.hpp"
 #include "tests/backup/backed_up_store.hpp"
+#include "varve/repair.hpp"
 
 namespace varve::test {
 namespace {
@@ -48,12 +49,12 @@ TEST(BackupsOfAStore, EachHasItsPlaceInTheStoresHistory) {
     ASSERT_EQ(store.listed().size(), 2U);
     EXPECT_EQ(store.listed()[0].path, newer + "/store");
     EXPECT_TRUE(store.listed()[0].is_of_this_path);
-    EXPECT_FALSE(store.listed()[0].replaced_since);
+    EXPECT_FALSE(store.listed()[0].changes.has_event);
     EXPECT_EQ(store.kinship(0), Kinship::continued);
     EXPECT_FALSE(store.lacks_records_of(0));
 
     store.replace_by(older);
-    EXPECT_TRUE(store.listed()[0].replaced_since);
+    EXPECT_TRUE(store.listed()[0].changes.is_abandoned);
     EXPECT_EQ(store.kinship(0), Kinship::ahead);
     store.append(5);
     EXPECT_EQ(store.kinship(0), Kinship::parted);
@@ -75,13 +76,18 @@ TEST(BackupsOfAStore, ShowALastSegmentThatWasDeleted) {
   EXPECT_TRUE(feed.lacks_records_of(0));
 }
 
-TEST(BackupsOfAStore, OneThatCannotBeReadIsAnError) {
+TEST(BackupsOfAStore, OneThatCannotBeReadIsNamedAndPassedOver) {
   StoreWithBackups log("log");
-  log.night(2);
-  log.night(2);
-  log.disk.set_fault(io::Fault{0, io::FaultKind::io_error, false, io::mask_of(io::CallKind::read)});
-  EXPECT_EQ(store::backups_of(log.format, log.disk, log.k_path, "/backups").error().code,
-            ErrorCode::io);
+  const std::string older = log.night(2);
+  const std::string newer = log.night(2);
+  const RepairRequest request{.backups = "/backups", .files = &log.disk, .threads = 1};
+  done(log.disk.make_unreadable(newer + "/backup.json", 0));
+  const RepairReport report = done(repair(log.k_path, request));
+  EXPECT_EQ(report.backups_found, 1U);
+  ASSERT_EQ(report.consequences.size(), 1U);
+  EXPECT_THAT(report.consequences[0].message, ::testing::StartsWith(newer + " is passed over"));
+  done(log.disk.make_unreadable(older + "/backup.json", 0));
+  EXPECT_EQ(repair(log.k_path, request).error().code, ErrorCode::io);
 }
 
 TEST(BackupsOfAStore, TheirDirectoryIsNoStoreAndSaysWhatToRun) {

@@ -24,11 +24,21 @@ constexpr const char* k_data_files[] = {"*seg_*",        "*.tay",    "*CURRENT*"
                                         "ADOPTION",      "RECOVERY", "segments/*"};
 // What a user does not miss.
 constexpr const char* k_replaceable_files[] = {
-    "*committed_end",  "*.varve-counts", "varve-index/*",  // derived from the records
-    "*.lock",          ".varve-reserve", ".varve-socket",  // without content
-    ".varve-errors",                                       // never synced
-    "*.tmp",           "*.tay-*",        "*.compact-*",    // left by a crash
-    "*.varve-stale-*", "*lost+found*",   "*.before-*"};    // or by a repair
+    "*committed_end",
+    "*.varve-counts",
+    "varve-index/*",  // derived from the records
+    "*.lock",
+    ".varve-reserve",
+    ".varve-socket",         // without content
+    ".varve-errors",         // never synced
+    "*varve-events.jsonl*",  // without it, more backups are kept
+    ".varve-*.copy",         // of a file that is judged itself
+    "*.tmp",
+    "*.tay-*",
+    "*.compact-*",  // left by a crash
+    "*.varve-stale-*",
+    "*lost+found*",
+    "*.before-*"};  // or by a repair
 // What a writer removes in the course of its work.
 constexpr const char* k_transient_files[] = {".varve-held", "*first_record", "consumers/*",
                                              "varve-record-rejected.jsonl"};

@@ -142,10 +142,6 @@ class RepairingOperator {
   RepairRun carry_out(const RepairRun& plan, Printed::Command consent) {
     consent.emplace_back("--json");
     RepairRun done = parsed(with_space(consent));
-    if (plan.is_by("fill") && done.printed.says("the salvaged store would not be clean either") &&
-        done.printed.says("since a compaction has seen a higher seq")) {
-      life_.end_at_known_failure("planned fill is refused");
-    }
     VARVE_RULE(repair_works, done.end == RepairRun::End::repaired,
                plan.printed.text() + '\n' + done.printed.text());
     const std::string both = plan.printed.text() + '\n' + done.printed.text();

@@ -114,7 +114,8 @@ std::vector<std::string> ProductLife::files_below(const std::string& path) {
   }
   std::vector<std::string> files;
   for (const std::string& name : disk.paths(path)) {
-    if (!name.ends_with('/')) {
+    // These only guard against the loss of other files, and have their own tests.
+    if (!name.ends_with('/') && !name.ends_with("varve-events.jsonl") && !name.ends_with(".copy")) {
       files.push_back(path + '/' + name);
     }
   }

@@ -52,6 +52,7 @@ class Repair(RepairTest):
                 self.varve("verify", store)
                 lines = self.repair(store, "--backups", "backups", "--yes", expect=2)
                 self.assertTrue(lines[-1].endswith("--yes --accept-unproven"), lines)
+                self.assertIn("3 records from the backup may be", " ".join(lines))
                 self.assertEqual("records, if any" in self.consent(lines)[-1], kind == "jss")
                 self.assertEqual(self.records_in(kind, store), ALL)
                 self.assert_left_alone(store, "--backups", "backups")
@@ -265,7 +266,8 @@ class Repair(RepairTest):
                 first = self.make(kind, store, 1)[0]
                 os.truncate(store / first.file, first.end - 20)
                 self.varve(*words, store, expect=1)
-                self.assertFalse((self.work / f".{store.name}.varve-history").exists())
+                event = json.loads((store / "varve-events.jsonl").read_text())
+                self.assertEqual(event["loss"], "unknown")
 
     def test_a_failed_restore_advises_no_command_that_refuses_its_operand(self):
         _, extents = self.backed_up("jss")
@@ -287,13 +289,6 @@ class Repair(RepairTest):
         self.damage(store, extents[1])
         self.assertIn("the copy spare", self.repair("archive", "--backups", "spare", expect=0)[0])
 
-    def test_a_repair_says_if_it_cannot_leave_its_note(self):
-        store, extents = self.backed_up("jss")
-        (self.work / ".jss.varve-history").mkdir()
-        self.damage(store, extents[1])
-        self.assertIn("could not be noted",
-                      " ".join(self.repair(store, "--backups", "backups", expect=0)))
-
     def test_a_mistyped_path_or_a_missing_volume_gets_no_store(self):
         store = self.work / "volume/app"
         store.parent.mkdir()
@@ -314,6 +309,8 @@ class Repair(RepairTest):
                 os.truncate(store / last.file, last.end - 20)
                 self.varve("backup", store, "--into", "backups")
                 shutil.rmtree(store)
+                self.assertEqual(self.plan(store, "--backups", "backups")["steps"],
+                                 ["restore", "finish_restored"])
                 self.consent(self.repair(store, "--backups", "backups", expect=2))
                 self.assertEqual(self.records_in(kind, store), ALL - {RECORDS - 1})
                 self.assert_left_alone(store, "--backups", "backups")

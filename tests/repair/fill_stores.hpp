@@ -199,12 +199,13 @@ class FillStore {
     return bytes.erase(bytes.find_last_not_of('\0') + 1);
   }
 
-  // The files below `path` with their contents, without lost+found and empty ones.
+  // The files below `path` with their contents, without lost+found, journals and empty ones.
   std::map<std::string, std::string> files_of(const std::string& path = k_path) {
     std::map<std::string, std::string> out;
     const bool is_file = done(disk.identity_of(path)).type == io::FileType::regular;
     for (const std::string& name : is_file ? std::vector<std::string>(1) : disk.paths(path)) {
-      if (!name.ends_with('/') && !name.contains("lost+found") && !name.contains("reserve")) {
+      if (!name.ends_with('/') && !name.contains("lost+found") && !name.contains("reserve") &&
+          !name.contains("varve-events")) {
         out[name] = content(model::path_in(path, name));
       }
     }

@@ -48,8 +48,9 @@ class ReplacedStore(RepairTest):
         store, _ = self.backed_up("tay2")
         shutil.rmtree(store)
         self.make("tay2", store, 0)
-        self.assertIn("varve restore",
-                      self.varve("repair", store, "--backups", "backups", expect=2).stderr)
+        copy(next(self.work.glob("backups/*/tay2")), self.work / "tay2.before-v2")  # no original
+        self.varve(*self.refusal(store), expect=1)
+        self.assertEqual(self.held(store), RECORDS)
 
     def with_two_backups(self, kind):
         """Returns a store with the records 0 to 2, and its older backup, which lacks the last."""
@@ -64,8 +65,10 @@ class ReplacedStore(RepairTest):
     def refusal(self, store):
         """Returns the words of the command that the refusal advises."""
         before = contents(self.work)
-        done = self.varve("repair", store, "--backups", "backups", "--yes", expect=2)
+        done = self.varve("repair", store, "--backups", "backups", "--yes", "--discard-newer",
+                          expect=2)
         self.assertEqual(contents(self.work), before)
+        self.assertIn("`varve repair ", done.stderr)
         self.assertIn("take its next backup", done.stderr)
         return shlex.split(done.stderr.split("`")[1])[1:]
 
@@ -75,15 +78,17 @@ class ReplacedStore(RepairTest):
                 store, older = self.with_two_backups(kind)
                 remove(store)
                 copy(older, store)
-                self.varve(*self.refusal(store))
+                self.varve(*self.refusal(store), expect=1)
                 self.assertEqual(self.records_in(kind, store), {0, 1, 2})
                 self.assert_left_alone(store, "--backups", "backups")
                 remove(store)  # the original of that restore does not excuse this
                 copy(older, store)
                 self.refusal(store)
                 self.varve("backup", store, "--into", "backups")
-                self.assertIn("healthy, apart from 1 warning",
-                              self.repair(store, "--backups", "backups", expect=0)[-1])
+                lines = self.repair(store, "--backups", "backups", expect=0)
+                self.assertIn("healthy, apart from 1 warning", lines[-1])
+                self.varve(*shlex.split(" ".join(lines).split("`")[1])[1:], expect=1)
+                self.assertEqual(self.records_in(kind, store), {0, 1, 2})
 
     def test_a_store_that_was_created_again_and_written_to_is_not_healthy(self):
         for kind in ("arena", "jss", "tay2", "kladde"):
@@ -212,17 +217,72 @@ class ReplacedStore(RepairTest):
                 copy(older, store)
                 self.damage_record(kind, store, 0)
                 self.repair(store, "--backups", older, expect=0)
-                self.varve(*self.refusal(store))
+                self.varve(*self.refusal(store), expect=1)
                 self.assertEqual(self.records_in(kind, store), {0, 1, 2})
 
-    def test_a_salvage_without_its_original_is_questioned_until_the_next_backup(self):
+    def test_a_salvage_without_its_original_is_still_known(self):
         store, extents = self.backed_up("tay2")
         self.damage(store, extents[4])
         self.varve("salvage", store, "--replace", "--renumber", expect=2)
         remove(*self.work.glob("tay2.before-*"))
-        self.refusal(store)
-        self.varve("backup", store, "--into", "backups")
-        self.assert_left_alone(store, "--backups", "backups")
+        plan = self.plan(store, "--backups", "backups")
+        self.assertEqual([one["code"] for one in plan["consequences"]], ["earlier_loss"])
+
+    def test_no_repair_returns_to_the_history_that_a_restore_has_abandoned(self):
+        def wreck(store):
+            for file in [store] if store.is_file() else store.rglob("*[0-9].[bjt][isa][nsy]"):
+                file.write_bytes(b"wrecked" * 1000)
+
+        for kind, incident in itertools.product(("arena", "jss", "tay2", "kladde"), (wreck, remove)):
+            with self.subTest(kind, incident=incident.__name__):
+                store, older = self.with_two_backups(kind)
+                self.varve("restore", older, "-o", store, "--replace")
+                remove(*self.work.glob(kind + ".before-*"))
+                incident(store)
+                plan = self.plan(store, "--backups", "backups")
+                self.assertEqual([self.work / path for path in plan["backups_used"]], [older])
+                self.varve(*shlex.split(plan["command"])[1:], expect=1)
+                self.assertEqual(self.records_in(kind, store), {0, 1})
+            remove(*self.work.iterdir())
+
+    def test_a_missing_store_returns_behind_its_link(self):
+        (self.work / "disk").mkdir()
+        for kind in ("arena", "kladde"):
+            with self.subTest(kind):
+                self.make(kind, self.work / "disk" / kind, 2)
+                (self.work / kind).symlink_to(f"disk/{kind}")
+                self.varve("backup", kind, "--into", "backups")
+                remove(self.work / "disk" / kind)
+                self.consent(self.repair(kind, "--backups", "backups", expect=2))
+                self.assertTrue((self.work / kind).is_symlink())
+                self.assertEqual(self.records_in(kind, self.work / kind), {0, 1})
+
+    def test_a_moved_store_is_offered_only_a_backup_of_its_name(self):
+        store, _ = self.backed_up("tay2")
+        remove(store)
+        (self.work / "new").mkdir()
+        self.assertNotIn("`", self.varve("repair", "new/jobs", "--backups", "backups",
+                                         expect=66).stderr)
+        said = self.varve("repair", "new/tay2", "--backups", "backups", "--yes", "--discard-newer",
+                          expect=66).stderr
+        words = shlex.split(said.split("`")[1])[1:]
+        self.varve(*words[:-1], expect=2)  # without --yes
+        self.varve(*words, expect=1)
+        self.assertEqual(self.held(self.work / "new/tay2"), RECORDS)
+        self.assert_left_alone("new/tay2", "--backups", "backups")
+
+    def test_a_backup_that_a_repair_has_taken_whole_expires(self):
+        for kind in ("jss", "tay2"):
+            with self.subTest(kind):
+                store, extents = self.backed_up(kind)
+                (store / extents[-1].file).unlink()
+                self.consent(self.repair(store, "--backups", "backups", expect=2))
+                (event,) = map(json.loads, (store / "varve-events.jsonl").read_text().splitlines())
+                self.assertEqual(event["loss"], "after_base")
+                self.add(kind, store, RECORDS)
+                self.varve("compact", store)
+                self.varve("backup", store, "--into", "backups", "--keep-last", 1)
+                self.assertEqual(len(list(self.work.glob(f"backups/{kind}-*"))), 1)
 
 
 if __name__ == "__main__":

@@ -3,6 +3,8 @@
 
     single_damage_test.py [--damages N] [--first SEED] [--missed-nights N] [--verbose] [STORE]...
 
+The store `running-document` was backed up while its program ran, which was then killed.
+
 1. The repaired store verifies, its application can use it, and it has no wrong value.
 2. Nothing is lost that a backup has.
 3. No other command that risks no wrong value does less harm. A held job is no harm.
@@ -14,6 +16,7 @@ damage, which must need it."""
 
 import argparse
 import collections
+import copy
 import dataclasses
 import itertools
 import json
@@ -34,15 +37,24 @@ from harm import Harm, Unusable, call, judge_of
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 IS_FULL = os.environ.get("VARVE_TEST_FULL", "0") not in ("", "0")
 SECTOR_BYTES = 512
+SEGMENT_HEADER_BYTES = 44  # of a queue
 KINDS = ("flipped bit", "zeroed sector", "overwritten sector", "cut", "emptied", "missing")
 KIND_WEIGHTS = (3, 3, 3, 2, 1, 1)
 DATA_FILE = re.compile(r"seg_\d+\.(bin|jss)|\d+\.tay|.*\.kladde")
 CONSENT = ("--yes", "--discard-newer", "--accept-unproven")
+RUNNING = "running-document"
 RISK = "values_may_be_wrong"
 RECOVERIES = {"log": [[], ["--keep-valid-prefix"], ["--discard-frames-behind-end"]]}
 SALVAGES = {"log": [[], ["--keep-frames-behind-end"]], "queue": [[], ["--hold"]], "recording": [[]],
             "document": [[], ["--drop-damaged"], ["--drop-damaged", "--world", "older"],
                          ["--drop-damaged", "--world", "newer"]]}
+
+
+def record_starts(segment):
+    """Of a queue's segment. Each record begins with the magic of the first one."""
+    data = segment.read_bytes()
+    magic = data[SEGMENT_HEADER_BYTES:][:4]
+    return [found.start() for found in re.finditer(re.escape(magic), data)] if magic else []
 
 
 @dataclasses.dataclass
@@ -82,12 +94,13 @@ class KeptDamage:
     store: str
     pattern: str  # the last file whose name matches is damaged
     kind: str
-    offset: int = 0
+    offset: int = 0  # -N: the start of a queue's Nth record from the end
 
 
 KEPT_DAMAGES = [
     KeptDamage("first or last segment of an archive", "recording", "seg_*.jss", "missing"),
     KeptDamage("lost slot of a consumer", "log", "*.place", "zeroed sector"),
+    KeptDamage("cut end of a queue", "queue", "*.tay", "cut", -40),
 ]
 
 
@@ -97,12 +110,29 @@ class Rival:
     harm: Harm
 
 
+def kill_after_backup(store):
+    """Backs up the store while its changes are in its journal, and returns it as it was then."""
+    killed = dataclasses.replace(store, home=store.home / "killed")
+    killed.home.mkdir()
+    with store.running():
+        done = call("backup", store.path, "--into", store.backups, "--json")
+        shutil.copy2(store.path, killed.path)
+    name = pathlib.Path(json.loads(done.stdout)["detail"]["target"]).name
+    store.nights[name] = copy.deepcopy(store.model)
+    assert json.loads(call("info", killed.path, "--json").stdout)["detail"]["journal_pages"]
+    return killed
+
+
 class Trials:
     """Copies of one aged store, which all take the same place beside its backups."""
 
     def __init__(self, kind, directory, missed_nights):
-        self.original = aged_stores.original(kind)
-        self.store = aged_stores.copy(kind, directory)
+        if kind == RUNNING:
+            self.store = aged_stores.copy("document", directory)
+            self.original = kill_after_backup(self.store)
+        else:
+            self.original = aged_stores.original(kind)
+            self.store = aged_stores.copy(kind, directory)
         for _ in range(missed_nights):
             shutil.rmtree(self.store.backups / self.store.nights.popitem()[0])
         self.judge = judge_of(self.store)
@@ -120,12 +150,15 @@ class Trials:
         file = chance.choice(self.side_files if is_side else self.data_files)
         used = self.used_bytes[file]
         kind = chance.choices(KINDS, KIND_WEIGHTS)[0] if used else "missing"
-        return Damage(file.relative_to(self.original.home), kind, chance.randrange(used or 1),
-                      chance.randbytes(SECTOR_BYTES))
+        offset, noise = chance.randrange(used or 1), chance.randbytes(SECTOR_BYTES)
+        if kind == "cut" and file.suffix == ".tay" and chance.random() < 0.5:
+            offset = chance.choice(record_starts(file) or [offset])  # which leaves no torn record
+        return Damage(file.relative_to(self.original.home), kind, offset, noise)
 
     def kept_damage(self, kept):
         file = [file for file in self.used_bytes if file.match(kept.pattern)][-1]
-        return Damage(file.relative_to(self.original.home), kept.kind, kept.offset, b"")
+        offset = record_starts(file)[kept.offset] if kept.offset < 0 else kept.offset
+        return Damage(file.relative_to(self.original.home), kept.kind, offset, b"")
 
     def run(self, damage, *words):
         """Runs a command on a newly damaged copy."""
@@ -214,6 +247,11 @@ def limit_for(trials, damage, note):
         return "first or last segment of an archive"
     if damage.file.suffix == ".place" and "sector" in damage.kind and note == "unannounced":
         return "lost slot of a consumer"
+    if (kind, damage.kind) == ("queue", "cut") and is_newest and note in ("unannounced", "a rival did less"):
+        saved = trials.store.last_night()[0] / damage.file
+        if (damage.offset in record_starts(trials.data_files[-1])
+                and (not saved.exists() or saved.stat().st_size <= damage.offset)):
+            return "cut end of a queue"
     return None
 
 
@@ -276,7 +314,7 @@ def try_store(kind, options):
 
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("stores", nargs="*", default=list(SALVAGES))
+    parser.add_argument("stores", nargs="*", default=[*SALVAGES, RUNNING])
     parser.add_argument("--damages", type=int, default=6 if IS_FULL else 2)
     parser.add_argument("--first", type=int, default=0)
     parser.add_argument("--missed-nights", type=int, default=0,

@@ -330,7 +330,7 @@ def writer(path, format="", **options):
 
 
 def repair(path, backups=None, *, yes=False, discard_newer=False, accept_unproven=False,
-           dry_run=False, format="", threads=0, max_memory_bytes=1 << 30, **options):
+           restore=None, dry_run=False, format="", threads=0, max_memory_bytes=1 << 30, **options):
     """Repairs the store in the way that does the least harm, as `varve repair` does, and keeps the
     original. `backups` is a directory of nightly backups, or one backup. A healthy store is left
     alone, and one that a writer has open raises varve.Error.
@@ -340,12 +340,18 @@ def repair(path, backups=None, *, yes=False, discard_newer=False, accept_unprove
     needs `accept_unproven`. Without them nothing is changed, and report["outcome"] is
     "needs_consent"; otherwise it is "healthy", "repaired" or, with `dry_run`, "planned".
     report["summary"] says what was lost and what to do next. Returns the report, schema
-    varve.repair/1."""
+    varve.repair/1.
+
+    `restore` names a backup to return to, whatever the store is like. That gives up all that is
+    newer, and needs `yes`."""
+    if restore is not None and not os.fspath(restore):
+        raise ValueError("restore is an empty path; pass None to let the repair choose")
     if backups is not None and not os.fspath(backups):  # as from a variable that is not set
         raise ValueError("backups is an empty path; pass None to repair without backups")
     return json.loads(_varve.repair(
-        os.fsencode(path), os.fsencode(backups or ""), format, threads, max_memory_bytes,
-        bool(dry_run), (bool(yes), bool(discard_newer), bool(accept_unproven)), _words(options)))
+        os.fsencode(path), os.fsencode(backups or ""), os.fsencode(restore or ""), format, threads,
+        max_memory_bytes, bool(dry_run), (bool(yes), bool(discard_newer), bool(accept_unproven)),
+        _words(options)))
 
 
 def salvage(path, target=None, format="", threads=0, *, max_loss=None, replace=False,

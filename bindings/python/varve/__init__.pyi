@@ -188,8 +188,8 @@ def open(path: Path, format: str = "", *, threads: int = 0, max_memory_bytes: in
 def writer(path: Path, format: str = "", *, threads: int = 0, **options: Option) -> Writer: ...
 def repair(path: Path, backups: Path | None = None, *, yes: bool = False,
            discard_newer: bool = False, accept_unproven: bool = False, dry_run: bool = False,
-           format: str = "", threads: int = 0, max_memory_bytes: int = ...,
-           **options: Option) -> Document: ...
+           restore: Path | None = None, format: str = "", threads: int = 0,
+           max_memory_bytes: int = ..., **options: Option) -> Document: ...
 def salvage(path: Path, target: Path | None = None, format: str = "", threads: int = 0, *,
             max_loss: int | str | None = None, replace: bool = False, dry_run: bool = False,
             fill_from: Path | Sequence[Path] | None = None, fill_unproven: bool = False,

@@ -33,6 +33,7 @@ inline constexpr model::EntryRule k_entries[] = {
     {".compact-*", model::EntryKind::temporary},
     {".varve-stale-*", model::EntryKind::temporary},
     model::k_reserve_entry,
+    model::k_events_entry,
     model::k_history_entry,
     model::side_file(".varve-counts", model::SideRole::disposable),
     model::side_file("consumers/*.place", model::SideRole::progress,

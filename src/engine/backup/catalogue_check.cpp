@@ -8,11 +8,13 @@
 #include <utility>
 
 #include "base/bytes.hpp"
+#include "base/checksum.hpp"
 #include "base/json_parsed.hpp"
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "engine/backup/copy_catalogue.hpp"
-#include "engine/backup/replacement_marks.hpp"
+#include "engine/replace/event_journal.hpp"
+#include "engine/replace/legacy_notes.hpp"
 #include "engine/tree_copy.hpp"
 #include "io/join.hpp"
 
@@ -133,6 +135,25 @@ void read_access(CatalogueValue list, Catalogue& out) {
   }
 }
 
+// The store's own comes first, and then those of its tenants.
+void read_histories(CatalogueValue list, StoreHistory& out) {
+  simdjson::ondemand::array entries;
+  if (list.get_array().get(entries) != simdjson::SUCCESS) {
+    return;
+  }
+  for (CatalogueValue element : entries) {
+    simdjson::ondemand::object entry;
+    if (element.get_object().get(entry) != simdjson::SUCCESS) {
+      return;
+    }
+    const std::string path = catalogue_string(entry["entry"]);
+    StoreHistory& history = path.empty() ? out : out.tenants.emplace_back();
+    history.entry = path;
+    history.is_partial = entry["birth"].get_uint64().get(history.birth) != simdjson::SUCCESS;
+    history.events = parse_journal(catalogue_string(entry["journal"])).events;
+  }
+}
+
 Result<std::unique_ptr<io::File>> open_listed(io::FileSystem& files, const std::string& store,
                                               const ListedFile& listed) {
   if (listed.path.empty()) {
@@ -243,22 +264,29 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
   return out;
 }
 
-std::optional<ReplacementMarks> read_recorded_marks(io::FileSystem& files,
-                                                    const std::string& directory) {
+Result<StoreHistory> read_recorded_history(io::FileSystem& files, const std::string& directory) {
   const auto text = catalogue_bytes(files, directory);
   simdjson::ondemand::parser parser;
   simdjson::ondemand::document document;
-  std::uint64_t created_us = 0;
-  if (!text || base::parsed(parser.iterate(*text).get(document)) != simdjson::SUCCESS ||
-      document["created_us"].get_uint64().get(created_us) != simdjson::SUCCESS) {
-    return std::nullopt;
+  const auto restart = [&] {
+    return base::parsed(parser.iterate(*text).get(document)) == simdjson::SUCCESS;
+  };
+  StoreHistory out{.is_partial = true};
+  if (!text || !restart() ||
+      document["created_us"].get_int64().get(out.backup_us) != simdjson::SUCCESS) {
+    return fail(ErrorCode::damaged, k_catalogue_invalid, "a catalogue cannot be read", directory);
   }
-  ReplacementMarks out;
-  if (document["origin_birth"].get_uint64().get(out.birth) != simdjson::SUCCESS) {
-    return ReplacementMarks{.created_us = created_us};
+  out.backup = base::xxh3_64(base::as_bytes(std::string_view(*text)));
+  read_histories(document["history"], out);
+  if (std::uint64_t birth = 0;
+      restart() && document["origin_birth"].get_uint64().get(birth) == simdjson::SUCCESS) {
+    out.birth = birth;
+    if (out.is_partial) {
+      const std::string lossy_time = catalogue_string(document["origin_last_repair"]);
+      out.events = events_of_marks(birth, lossy_time,
+                                   catalogue_string(document["origin_last_lossless_repair"]));
+    }
   }
-  out.last_repair = catalogue_string(document["origin_last_repair"]);
-  out.last_lossless_repair = catalogue_string(document["origin_last_lossless_repair"]);
   return out;
 }
 

@@ -52,11 +52,10 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
 // From a catalogue down to the deepest store that it can list: STORE/tenants/TENANT.
 inline constexpr int k_max_levels_in_backup = 3;
 
-struct ReplacementMarks;  // replacement_marks.hpp
-// Those that the store had when the backup in `directory` was made; nullopt if its catalogue cannot
-// be read.
-std::optional<ReplacementMarks> read_recorded_marks(io::FileSystem& files,
-                                                    const std::string& directory);
+struct StoreHistory;  // engine/replace/store_history.hpp
+// That which the store had when the backup in `directory` was made. ErrorCode::damaged if its
+// catalogue cannot be read.
+Result<StoreHistory> read_recorded_history(io::FileSystem& files, const std::string& directory);
 
 struct Difference {
   enum Kind : std::uint8_t {

@@ -11,7 +11,7 @@
 #include "base/whole_number.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/earlier_backup.hpp"
-#include "engine/backup/replacement_marks.hpp"
+#include "engine/replace/event_journal.hpp"
 #include "engine/replace/staging_directory.hpp"
 #include "io/access.hpp"
 #include "io/join.hpp"
@@ -78,6 +78,28 @@ Json access_json(const CopyRequest& request, const AccessByPath& known) {
   return out;
 }
 
+void add_history(const StoreHistory& history, Json& catalogue) {
+  const auto part_json = [](const StoreHistory& part) {
+    return Json::object()
+        .set("entry", part.entry)
+        .set("birth", part.birth)
+        .set("journal", journal_text(part.events));
+  };
+  Json::Array parts = {part_json(history)};
+  std::ranges::transform(history.tenants, std::back_inserter(parts), part_json);
+  // Release 0.6 reads these two instead.
+  std::string lossy_time;
+  std::string lossless_time;
+  for (const StoreEvent& event : history.events) {
+    (event.loss == StoreEvent::Loss::none ? lossless_time : lossy_time) =
+        time_in_name(event.time_us);
+  }
+  catalogue.set("origin_birth", history.birth)
+      .set("origin_last_repair", lossy_time)
+      .set("origin_last_lossless_repair", lossless_time)
+      .set("history", std::move(parts));
+}
+
 std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
                            const std::vector<CataloguedFile>& copied, const Omissions& omissions,
                            const AccessByPath& access, std::int64_t now_us) {
@@ -120,13 +142,10 @@ std::string catalogue_text(io::FileSystem& files, const CopyRequest& request,
       .set("detail", std::move(detail))
       .set("origin", origin)
       .set("access", access_json(request, access));
-  if (is_nightly(request)) {
-    // Without them, pruning goes by the time of the backup.
-    if (const auto marks = read_marks(request.entries, files, origin)) {
-      json.set("origin_birth", marks->birth)
-          .set("origin_last_repair", marks->last_repair)
-          .set("origin_last_lossless_repair", marks->last_lossless_repair);
-    }
+  // Without a history, the time of the backup shows which events are later.
+  if (const auto history = read_history(request.entries, files, origin);
+      history && (is_nightly(request) || !history->events.empty())) {
+    add_history(*history, json);
   }
   std::string text;
   json.write_pretty(text);

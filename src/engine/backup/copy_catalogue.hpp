@@ -10,7 +10,7 @@
 // TARGET appears under its name only when all of it is durable.
 //
 // A TARGET with the name of a nightly backup (backup_name.hpp) is one. It reads each file before it
-// shares it, and its catalogue has the marks that pruning needs (replacement_marks.hpp).
+// shares it, and its catalogue always has the store's history (engine/replace/store_history.hpp).
 #pragma once
 
 #include <cstdint>

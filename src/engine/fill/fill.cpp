@@ -73,6 +73,12 @@ bool may_list_own_loss(const Format& format, io::FileSystem& files, const std::s
 
 }  // namespace
 
+bool is_replaced_log(const Format& format, const SalvageReport& report, const std::string& file) {
+  const EntryRule* const rule = rule_for(format.descriptor().entries, file);
+  return rule != nullptr && rule->kind == EntryKind::log &&
+         std::ranges::count(report.ranges, file, &SalvageRange::file) == 0;
+}
+
 Result<std::shared_ptr<SalvageSource>> SalvageSource::open(const Format& format,
                                                            io::FileSystem& files,
                                                            const std::string& path,
@@ -215,8 +221,18 @@ Result<void> FilledStore::fill_from(const std::string& copy, Accept accept) {
 
 Result<bool> FilledStore::fill_log(FillWork& work, Accept accept) {
   VARVE_TRY(rules_.make_offers(work));
+  const SalvageContext& context = context_of(surveying_);
+  const bool is_given_up =
+      context.abandoned_copies.contains(work.copy) ||
+      (context.given_up_copies.contains(work.copy) && outcome_.verdict == Verdict::clean);
   std::vector<Offer> wanted;
   for (Offer& offer : work.offers) {
+    if (is_given_up && offer.patch.read && (offer.is_end || !offer.is_proven())) {
+      if (offer.records != 0 && outcome_.withheld_from.empty()) {
+        outcome_.withheld_from = work.copy;
+      }
+      continue;
+    }
     adopt_refutation(offer, work.copy);
     if (is_untaken(offer) && (offer.is_proven() || accept == Accept::unproven)) {
       wanted.push_back(std::move(offer));
@@ -387,6 +403,9 @@ bool FilledStore::is_made_good(const UnreadableRange& range) const {
   if (kind_of(format_.descriptor().entries, file) == EntryKind::cache) {
     return true;  // it stays behind
   }
+  if (is_exact_ && is_replaced_log(format_, *survey_.report, file)) {
+    return true;
+  }
   // The sector with a segment's last records also has padding, which no copy is asked for.
   return is_filled(file, range.offset, is_exact_ && !file.empty() ? 1 : range.length);
 }
@@ -429,6 +448,9 @@ Result<SalvageReport> FilledStore::salvage(const SalvageRequest& request, Findin
     return format_.salvage(files_, path_, filled, findings);
   }
   change_context(filled).copies = context_of(surveying_).copies;
+  std::erase_if(change_context(filled).copies, [this](const std::string& copy) {
+    return context_of(surveying_).abandoned_copies.contains(copy);
+  });
   if (lost_end_bytes_) {
     change_context(filled).lost_end_bytes = lost_end_bytes_;
   }

@@ -40,12 +40,15 @@ struct FillOutcome {
   bool has_unreadable = false;           // the disk cannot read a sector of the store
   std::uint64_t filled_bytes = 0;
   std::uint64_t unproven_bytes = 0;  // among those
+  std::uint64_t unproven_records = 0;
   // Some of those are not merely unproven: the store shows that the copy is of another history.
   bool has_contradicted_bytes = false;
   // What only k_fill_unproven_option would take, and the newest copy that has some of it.
   std::uint64_t untaken_records = 0;
   std::uint64_t untaken_bytes = 0;
   std::string untaken_from;
+  // The first copy whose further records were not offered, because they have been given up.
+  std::string withheld_from;
   // The newest verified copy, if it may have what no fill can take; otherwise empty.
   std::string restore_from;
 };
@@ -79,6 +82,9 @@ class SalvageSource {
 };
 
 bool announces_harm(const SalvageReport& report);
+// Whether `file` is left of a log that a compaction has replaced, so that no reader needs it.
+// `report` is of a dry run that has found no fault.
+bool is_replaced_log(const Format& format, const SalvageReport& report, const std::string& file);
 
 inline constexpr std::string_view k_unreadable_code = "unreadable";
 // The error finding for a range of the store at `path`.

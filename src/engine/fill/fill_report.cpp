@@ -92,6 +92,7 @@ void FilledStore::sum_up() {
     }
     outcome_.filled_bytes += offer.patch.length;
     outcome_.unproven_bytes += offer.is_proven() ? 0 : offer.patch.length;
+    outcome_.unproven_records += offer.is_proven() ? 0 : offer.records;
     if (std::ranges::count(outcome_.used_copies, offer.copy) == 0) {
       outcome_.used_copies.push_back(offer.copy);
     }

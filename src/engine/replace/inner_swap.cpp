@@ -186,6 +186,15 @@ bool is_inner_original(std::string_view name) {
          name.substr(k_inner_original_stem.size()).starts_with(".before-");
 }
 
+std::string shelf_of(EntryRules rules) {
+  for (const EntryRule& rule : rules) {
+    if (const io::SplitPath place = io::split_path(rule.pattern); is_inner_original(place.name)) {
+      return place.parent + '/';
+    }
+  }
+  return {};
+}
+
 Result<bool> is_vacant(const io::Directory& directory) {
   VARVE_ASSIGN(const auto entries, directory.list());
   return std::ranges::all_of(entries, [](const io::DirectoryEntry& entry) {

@@ -19,6 +19,7 @@
 #include <string>
 #include <string_view>
 
+#include "model/entries.hpp"
 #include "varve/file_system.hpp"
 
 namespace varve::model {
@@ -30,6 +31,8 @@ inline constexpr std::string_view k_inner_original_stem = "varve";
 
 bool is_inner_staging(std::string_view name);
 bool is_inner_original(std::string_view name);
+// Where an original is kept inside a store: empty, or a folder with a final slash.
+std::string shelf_of(EntryRules rules);
 // Whether the directory has nothing but lost+found and what earlier swaps left.
 Result<bool> is_vacant(const io::Directory& directory);
 

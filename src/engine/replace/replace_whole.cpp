@@ -9,6 +9,7 @@
 
 #include "base/interrupt.hpp"
 #include "engine/backup/backup_name.hpp"
+#include "engine/replace/event_journal.hpp"
 #include "engine/replace/inner_swap.hpp"
 #include "engine/replace/staging_directory.hpp"
 #include "engine/tree_walk.hpp"
@@ -47,16 +48,6 @@ Result<std::string> own_path(io::FileSystem& files, const std::string& path) {
   return fail(ErrorCode::invalid_argument, "replace", "this directory cannot be renamed", path);
 }
 
-// Where an original is kept inside a store, with a final slash.
-std::string shelf_of(const FormatDescriptor& format) {
-  for (const EntryRule& rule : format.entries) {
-    if (const io::SplitPath place = io::split_path(rule.pattern); is_inner_original(place.name)) {
-      return place.parent + '/';
-    }
-  }
-  return {};
-}
-
 class WholeReplacement {
  public:
   WholeReplacement(io::FileSystem& files, io::Environment& environment,
@@ -82,7 +73,11 @@ class WholeReplacement {
     change.swap = [this] { return swap(); };
     change.remove = [this](const Removal&) { return staging_->settle(); };  // all at the first call
     Replaced out;
-    VARVE_ASSIGN(out.change, apply_change(change, request_.dry_run));
+    auto changed = apply_change(change, request_.dry_run);
+    if (request_.journal != nullptr && staging_) {
+      settle_journal(files_, path_);
+    }
+    VARVE_ASSIGN(out.change, std::move(changed));
     out.kept = kept_path();
     return out;
   }
@@ -112,6 +107,7 @@ class WholeReplacement {
     }
     const auto old = parent_->identity_of(split_.name);
     if (!old && old.error().system_errno == ENOENT) {
+      time_us_ = request_.journal != nullptr ? environment_.now_us() : 0;
       return {};
     }
     VARVE_TRY(old);
@@ -162,9 +158,11 @@ class WholeReplacement {
   }
 
   void choose_aside_name() {
-    const std::string time = time_in_name(environment_.now_us());
-    const std::string name = inside_ ? shelf_of(*request_.format).append(k_inner_original_stem)
-                                     : (request_.old == OldTarget::keep ? "" : ".") + split_.name;
+    time_us_ = environment_.now_us();
+    const std::string time = time_in_name(time_us_);
+    const std::string name = inside_
+                                 ? shelf_of(request_.format->entries).append(k_inner_original_stem)
+                                 : (request_.old == OldTarget::keep ? "" : ".") + split_.name;
     const std::string stem =
         name + std::string(k_kept_infix) + std::string(request_.verb) + '-' + time;
     const auto is_taken = [this](const std::string& place) {
@@ -180,9 +178,14 @@ class WholeReplacement {
 
   Result<void> confirm() const {
     if (request_.confirm) {
-      return request_.confirm(staged_path(), kept_path());
+      VARVE_TRY(request_.confirm(staged_path(), kept_path()));
     }
-    return {};
+    if (request_.journal == nullptr) {
+      return {};
+    }
+    std::vector<StoreEvent> events = *request_.journal;
+    events.back().time_us = time_us_;
+    return stage_journal(files_, staged_path(), path_, inside_, std::move(events));
   }
 
   Result<void> swap_contents() {
@@ -244,6 +247,7 @@ class WholeReplacement {
   bool occupied_ = false;                         // by anything but an empty directory
   bool inside_ = false;  // the directory stays, and its contents are swapped
   std::string aside_;
+  std::int64_t time_us_ = 0;
   std::unique_ptr<StagingDirectory> staging_;
 };
 

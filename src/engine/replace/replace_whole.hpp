@@ -8,8 +8,10 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "engine/replace/safe_change.hpp"
+#include "engine/replace/store_history.hpp"
 
 namespace varve::model {
 
@@ -35,6 +37,9 @@ struct Replacement {
   // Set for a store. If its directory cannot be renamed, its contents are replaced
   // (inner_swap.hpp).
   const FormatDescriptor* format = nullptr;
+  // If not null, the journal of the new store, which the swap publishes. Its last event is this
+  // replacement, which the steps may still describe; it then gets its time, birth and id.
+  const std::vector<StoreEvent>* journal = nullptr;
 };
 
 struct Replaced {

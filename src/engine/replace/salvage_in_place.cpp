@@ -10,10 +10,10 @@
 
 #include "base/bytes.hpp"
 #include "engine/backup/copy_catalogue.hpp"
-#include "engine/backup/replacement_marks.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/function_sink.hpp"
 #include "engine/other_reading.hpp"
+#include "engine/replace/event_journal.hpp"
 #include "engine/replace/inner_swap.hpp"
 #include "engine/replace/replace_whole.hpp"
 #include "engine/replace/staging_directory.hpp"
@@ -23,6 +23,7 @@
 #include "io/access.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
+#include "io/small_file.hpp"
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
 
@@ -64,38 +65,39 @@ class InPlaceSalvage {
         request_(trial.request),
         source_(trial.source),
         faults_(trial.faults),
-        report_(trial.report),
-        lacks_saved_records_(trial.lacks_saved_records) {
+        report_(trial.report) {
     request_.max_loss = {};  // the dry run has checked it
   }
 
-  Result<SalvagedInPlace> run(StoreGuard& guard) {
+  Result<SalvagedInPlace> run(StoreGuard& guard, const DescribeEvent& describe) {
     VARVE_ASSIGN(const io::FileIdentity store, files_.identity_of(path_));
     VARVE_ASSIGN(const auto volume, files_.open_directory(store.type == io::FileType::directory
                                                               ? path_
                                                               : io::split_path(path_).parent));
     find_intact_files();
-    const auto marks =
-        read_marks(format_.descriptor().entries, files_, absolute_origin(files_, path_));
+    VARVE_ASSIGN(StoreHistory history, read_history(format_.descriptor().entries, files_,
+                                                    absolute_origin(files_, path_)));
+    StoreEvent& event = history.events.emplace_back(StoreEvent{.earlier_birth = history.birth});
     Replacement replacement{.target = path_,
                             .old = OldTarget::keep,
                             .verb = "salvage",
-                            .format = &format_.descriptor()};
+                            .format = &format_.descriptor(),
+                            .journal = &history.events};
     replacement.build = [this](const std::string& staged) { return build(staged); };
     replacement.verify = [this](const std::string& staged) { return verify(staged); };
     replacement.confirm = [&](const std::string& staged, const std::string& kept) -> Result<void> {
       VARVE_TRY(rewrite_receipt(staged, kept));
       VARVE_TRY(guard.share_access(staged, log_files()));
       VARVE_TRY(give_lost_bytes_to_owner(guard, staged));
-      if (marks && is_lossless()) {
-        VARVE_TRY(announce_lossless_repair(files_, path_, staged, kept, *marks));
+      event.loss = is_lossless() ? StoreEvent::Loss::none : StoreEvent::Loss::unknown;
+      if (describe) {
+        VARVE_TRY(describe(staged, event));
       }
       return guard.confirm_unchanged();
     };
     auto replaced = replace_whole(
         files_, request_.environment != nullptr ? *request_.environment : io::system_environment(),
         replacement);
-    const Result<bool> settled = settle_pending_note(files_, path_);
     if (!replaced) {
       return std::unexpected(
           io::explain_full_disk(std::move(replaced).error(), *volume,
@@ -103,23 +105,10 @@ class InPlaceSalvage {
                                     std::min(guard.allocated_bytes(), shared_bytes())));
     }
     free_reserve_if_needed(replaced->kept);
-    // The store has been replaced, so a note that cannot be settled is written again.
-    if (marks && is_lossless() && (!settled || !*settled)) {
-      write_note(replaced->kept, *marks);
-    }
     return SalvagedInPlace{std::move(report_), replaced->kept};
   }
 
  private:
-  void write_note(const std::string& kept, const ReplacementMarks& before) {
-    if (const auto noted = note_lossless_repair(files_, path_, kept, before); !noted) {
-      add_consequence(report_, {"note_unwritten", Harm::none, Bound::exact, 1,
-                                "the repair could not be noted, so `backup --keep-last` may keep "
-                                "the backups from before it (" +
-                                    noted.error().text() + ')'});
-    }
-  }
-
   // Some formats keep them next to the store, where root's repair would leave them to root.
   Result<void> give_lost_bytes_to_owner(const StoreGuard& guard, const std::string& staged) const {
     const io::SplitPath place = io::split_path(staged);
@@ -153,10 +142,8 @@ class InPlaceSalvage {
 
   bool is_lossless() const {
     // A document's or a queue's records may be superseded, or be made good from a backup.
-    const FormatDescriptor& format = format_.descriptor();
-    const bool lacks_records = !format.entries.empty() && format.job_queue == nullptr &&
-                               report_.lost.records + report_.set_aside.records != 0;
-    if (lacks_saved_records_ || lacks_records) {
+    if (format_.descriptor().repair.counts_records() &&
+        report_.lost.records + report_.set_aside.records != 0) {
       return false;
     }
     return loses_no_record(report_) && source_->outcome().unproven_bytes == 0 &&
@@ -209,10 +196,10 @@ class InPlaceSalvage {
     for (const auto& [file, code] : faults_.damaged_settings) {
       const io::SplitPath place = io::split_path(io::join(staged, file));
       VARVE_ASSIGN(const auto folder, files_.open_directory(place.parent));
-      if (folder->identity_of(place.name)) {
-        VARVE_TRY(folder->remove_file(place.name));
-        VARVE_TRY(folder->sync());
-      }
+      VARVE_TRY(io::remove_if_present(*folder, place.name));
+      VARVE_TRY(
+          io::remove_if_present(*folder, place.name + ".copy"));  // see tay/queue/policy_file.hpp
+      VARVE_TRY(folder->sync());
     }
     return {};
   }
@@ -271,9 +258,7 @@ class InPlaceSalvage {
     });
     if (!needs_no_salvage(copy) && !(faults.explain(copy) && none_is_new)) {
       return fail(ErrorCode::damaged, "replace",
-                  "the salvaged store would not be clean either, so nothing was replaced; `varve "
-                  "restore` a backup, or salvage into a new store with -o" +
-                      fault,
+                  "the salvaged store would not be clean either, so nothing was replaced" + fault,
                   path_);
     }
     return {};
@@ -304,7 +289,6 @@ class InPlaceSalvage {
   std::shared_ptr<SalvageSource> source_;
   const SalvageFaults& faults_;
   SalvageReport report_;
-  bool lacks_saved_records_;
   std::set<std::string> intact_;
 };
 
@@ -325,8 +309,7 @@ Result<HeldStore> HeldStore::take(const Format& format, io::FileSystem& files,
   VARVE_TRY(files.identity_of(store));
   VARVE_ASSIGN(StoreGuard guard, StoreGuard::take(format, files, store, request));
   if (!request.dry_run) {
-    // Of a repair that was killed. After a failure the note stays pending, and is read as before.
-    std::ignore = settle_pending_note(files, store);
+    settle_journal(files, store);  // of a repair that was killed
   }
   return HeldStore(format, files, std::move(store), std::move(guard));
 }
@@ -408,8 +391,9 @@ Result<void> HeldStore::refuse_if_better(const SalvageTrial& trial,
   return {};
 }
 
-Result<SalvagedInPlace> HeldStore::replace(const SalvageTrial& trial) {
-  return InPlaceSalvage(*format_, *files_, path_, trial).run(guard_);
+Result<SalvagedInPlace> HeldStore::replace(const SalvageTrial& trial,
+                                           const DescribeEvent& describe) {
+  return InPlaceSalvage(*format_, *files_, path_, trial).run(guard_, describe);
 }
 
 Result<SalvageReport> salvage_in_place(const Format& format, io::FileSystem& files,

@@ -6,6 +6,7 @@
 //   3. Salvage into a staging directory, and read the copy back.
 //   4. Give the copy the store's owners and modes, and check that the store has not changed.
 //   5. Swap the two, and keep the original as STORE.before-salvage-TIME (replace_whole.hpp).
+//      The swap adds an event to the store's journal.
 //
 // The original is never written to.
 #pragma once
@@ -16,6 +17,7 @@
 
 #include "engine/replace/salvage_trial.hpp"
 #include "engine/replace/store_guard.hpp"
+#include "engine/replace/store_history.hpp"
 #include "varve/salvage.hpp"
 #include "varve/store.hpp"
 
@@ -25,6 +27,10 @@ struct SalvagedInPlace {
   SalvageReport report;  // its target is the store's path, and its detail names the "original"
   std::string original;
 };
+
+// Sees the new store just before the swap, and may add what the caller knows to its event. An error
+// stops the replacement. May be empty.
+using DescribeEvent = std::function<Result<void>(const std::string& staged, StoreEvent& event)>;
 
 // The steps one by one, for a caller that tries several salvages before it takes one. The format
 // and the file system outlive the object.
@@ -40,7 +46,7 @@ class HeldStore {
   // The end of step 2: refuses a store that may only look damaged because of how it was read.
   Result<void> check(const SalvageTrial& trial) const;
   // Steps 3 to 5.
-  Result<SalvagedInPlace> replace(const SalvageTrial& trial);
+  Result<SalvagedInPlace> replace(const SalvageTrial& trial, const DescribeEvent& describe = {});
 
  private:
   HeldStore(const Format& format, io::FileSystem& files, std::string path, StoreGuard guard)

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "engine/replace/salvage_trial.hpp"
 
+#include <algorithm>
 #include <utility>
 
+#include "base/words.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/function_sink.hpp"
 #include "model/beyond_salvage.hpp"
@@ -38,6 +40,23 @@ void SalvageFaults::drop_damaged_settings() {
   for (const auto& [file, code] : damaged_settings) {
     beyond_salvage.erase(code);
   }
+}
+
+bool loses_no_record(const SalvageReport& report) {
+  // Omitted bytes may be a header or dropped records. But a cut file can look like a torn end,
+  // and an entry from a backup may lack later changes.
+  const bool omits_bytes = report.missing_bytes() != 0 || report.unknown_records != 0 ||
+                           report.absent_bytes != 0 || report.absent_unknown;
+  const auto leaves_doubt = [](const Consequence& one) {
+    return base::lists_word("end_unfinished entries_from_backup", one.code);
+  };
+  if (omits_bytes && std::ranges::any_of(report.consequences, leaves_doubt)) {
+    return false;
+  }
+  // Jobs are held only if events of theirs may be lost.
+  return std::ranges::all_of(report.consequences, [](const Consequence& one) {
+    return one.harm == Consequence::Harm::none || one.harm == Consequence::Harm::changed;
+  });
 }
 
 Result<SalvageTrial> try_salvage(const Format& format, std::shared_ptr<SalvageSource> source,

@@ -44,8 +44,11 @@ struct SalvageTrial {
   SalvageRequest request;
   SalvageReport report;
   SalvageFaults faults;
-  bool lacks_saved_records = false;  // a backup shows a loss that the report cannot
 };
+
+// Whether a salvage gives up nothing, by the consequences that it states. The caller must also know
+// that it took no unproven bytes.
+bool loses_no_record(const SalvageReport& report);
 
 // Runs SalvageSource::salvage(), and fails as it does. `findings` may be null.
 Result<SalvageTrial> try_salvage(const Format& format, std::shared_ptr<SalvageSource> source,

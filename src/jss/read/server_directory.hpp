@@ -37,6 +37,7 @@ inline constexpr model::EntryRule k_entries[] = {
     // Directories: the damaged bytes that a feed keeps for a time, and a mirror's work.
     {"varve-damaged", model::EntryKind::saved, model::EntryRule::unchecked},
     model::side_file(".varve-mirror", model::SideRole::disposable),
+    model::k_events_entry,
     model::k_history_entry,
     {"varve-*", model::EntryKind::saved},
     {".varve-*", model::EntryKind::saved},

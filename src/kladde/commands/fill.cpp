@@ -10,6 +10,9 @@
 //      - The damaged page still has the copy's epoch, and differs from it in one other sector only.
 //   2. A data page that was written after it is the same in both.
 //   3. No page has the same epoch in both and other contents, as two histories would give it.
+//
+// A journal's checksums form a chain that begins with its header's epoch. So if the store has the
+// last checksum of the copy's journal in its place, that proves the journal and its header.
 #include <algorithm>
 
 #include "engine/fill/fill_rules.hpp"
@@ -17,6 +20,7 @@
 #include "kladde/codec/statement.hpp"
 #include "kladde/commands/append.hpp"
 #include "kladde/read/reader.hpp"
+#include "kladde/read/walker.hpp"
 
 namespace varve::kladde {
 
@@ -200,12 +204,72 @@ bool is_kept_journal_page(const model::FillSurvey& survey, std::uint64_t number)
          });
 }
 
-Result<void> prove_pages(model::FillWork& work) {
-  if (work.survey.faults.empty() && work.survey.report) {
+struct SavedJournal {
+  unsigned slot = 0;
+  // The used part of each of its pages. Empty unless the store has its last checksum.
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> witnessed_parts;  // offset and length
+};
+
+Result<SavedJournal> read_saved_journal(const model::FillWork& work, model::FileWindow& store,
+                                        model::FileWindow& copy) {
+  VARVE_ASSIGN(const auto file, work.copy_files.open_file(work.copy, io::OpenMode::read));
+  VARVE_ASSIGN(const Slots slots, read_slots(*file));
+  SavedJournal out{slots.governing.value_or(0), {}};
+  if (!slots.governing) {
+    return out;
+  }
+  const Header& header = slots.slot[out.slot].header;
+  PageReader pages(*file, copy.file.size / k_page_bytes);
+  JournalWalker walker(pages, header.epoch + 1, header.journal_pointer,
+                       work.request.max_memory_bytes);
+  for (bool more = true; more;) {
+    VARVE_ASSIGN(const auto transaction, walker.next());
+    more = transaction.has_value();
+  }
+  const Place end = walker.stop_place();
+  if (walker.transactions() == 0 || end.offset < k_transaction_crc_bytes) {
+    return out;
+  }
+  const std::uint64_t last_check = end.file_offset() - k_transaction_crc_bytes;
+  VARVE_ASSIGN(const base::ByteSpan own, store.at(last_check, k_transaction_crc_bytes));
+  VARVE_ASSIGN(const base::ByteSpan good, copy.at(last_check, k_transaction_crc_bytes));
+  if (std::ranges::equal(own, good)) {
+    for (const PageNumber page : walker.pages()) {
+      out.witnessed_parts.emplace_back(std::uint64_t{page} * k_page_bytes,
+                                       page == end.page ? end.offset : k_page_bytes);
+    }
+  }
+  return out;
+}
+
+// Only the journal of the governing header is still needed. The pages of any other may be reused.
+Result<void> prove_journal(model::FillWork& work, model::FileWindow& store, model::FileWindow& copy,
+                           const SavedJournal& journal) {
+  VARVE_ASSIGN(const auto own_header, intact_page(store, journal.slot));
+  VARVE_ASSIGN(const auto good_header, intact_page(copy, journal.slot));
+  VARVE_ASSIGN(const auto other, intact_page(store, 1 - journal.slot));
+  if (!own_header || own_header != good_header || !other || other->epoch > own_header->epoch) {
     return {};
   }
+  for (const auto& [offset, length] : journal.witnessed_parts) {
+    VARVE_ASSIGN(const base::ByteSpan own, store.at(offset, length));
+    VARVE_ASSIGN(const base::ByteSpan good, copy.at(offset, length));
+    if (own.size() == length && !std::ranges::equal(own, good)) {
+      work.offers.push_back({"", work.copy, {offset, length, copy.file.read}});
+    }
+  }
+  return {};
+}
+
+Result<void> prove_pages(model::FillWork& work) {
   VARVE_ASSIGN(model::FileWindow store, work.in_store(""));
   VARVE_ASSIGN(model::FileWindow copy, work.in_copy(""));
+  VARVE_ASSIGN(const SavedJournal journal, read_saved_journal(work, store, copy));
+  // A journal that damage has ended looks like a shorter one, so this needs no finding.
+  VARVE_TRY(prove_journal(work, store, copy, journal));
+  if (!work.offers.empty() || (work.survey.faults.empty() && work.survey.report)) {
+    return {};
+  }
   // A page that no finding names may be a journal's, which has no checksum of its own.
   std::set<std::uint64_t> faulty = {0, 1};
   for (const Finding& fault : work.survey.faults) {
@@ -227,6 +291,12 @@ Result<void> prove_pages(model::FillWork& work) {
           own->kind == k_kind_data ? std::max(last_shared, {own->epoch, number}) : last_shared;
     }
   }
+  // A header is followed by one of the next epoch, in the other slot.
+  VARVE_ASSIGN(const auto other_header, intact_page(store, 1 - journal.slot));
+  const auto is_header_of_journal = [&](std::uint64_t number, const IntactPage& page) {
+    return number == journal.slot && !journal.witnessed_parts.empty() && !diverges &&
+           other_header && other_header->epoch + 1 == page.epoch;
+  };
   VARVE_ASSIGN(const auto unreused, find_unreused(work, store, copy, candidates));
   for (const auto& [number, page] : candidates) {
     const std::uint64_t offset = number * k_page_bytes;
@@ -237,7 +307,8 @@ Result<void> prove_pages(model::FillWork& work) {
     const bool in_use = unreused.contains(number);
     // A flush writes its table pages after its data pages.
     const auto written = std::pair(page.epoch, page.kind == k_kind_table ? 0 : number);
-    if (identified || (in_use && !diverges && written < last_shared)) {
+    if (identified || is_header_of_journal(number, page) ||
+        (in_use && !diverges && written < last_shared)) {
       work.offers.push_back({"", work.copy, {offset, k_page_bytes, copy.file.read}});
     }
   }

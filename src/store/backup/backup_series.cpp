@@ -12,9 +12,9 @@
 #include "base/ensure.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/copy_catalogue.hpp"
-#include "engine/backup/replacement_marks.hpp"
 #include "engine/backup/shared_history.hpp"
 #include "engine/function_sink.hpp"
+#include "engine/replace/event_journal.hpp"
 #include "engine/replace/staging_directory.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/read_meter.hpp"
@@ -65,7 +65,7 @@ class SeriesBackup {
     VARVE_ASSIGN(home_, files_.make_directories(series_.directory));
     VARVE_TRY(list());
     if (!earlier_.empty()) {
-      marks_ = model::read_marks(format_.descriptor().entries, files_, earlier_.front().origin);
+      history_ = model::read_history(format_.descriptor().entries, files_, earlier_.front().origin);
     }
     const std::string name = fmt::format("{}-{:06}-{}", stem_, last_number_ + 1,
                                          model::time_in_name(environment_.now_us()));
@@ -201,31 +201,6 @@ class SeriesBackup {
                                                                                     : unused;
   }
 
-  Result<model::Replacements> replacements_since(std::size_t index,
-                                                 const model::ReplacementMarks& now) const {
-    VARVE_ASSIGN(auto then, recorded_marks(place_of(earlier_[index].name)));
-    return model::replacements_between(std::move(then), now);
-  }
-
-  Result<model::ReplacementMarks> recorded_marks(const std::string& place) const {
-    auto marks = model::read_recorded_marks(files_, place);
-    if (!marks) {
-      return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
-    }
-    return *std::move(marks);
-  }
-
-  // Whether unverified backups follow the verified `earlier_[index]`, and no repair that lost
-  // nothing has ended them. Somebody has then repaired the store in a way that leaves no mark.
-  bool precedes_unknown_repair(std::size_t index, const model::ReplacementMarks& now) const {
-    std::size_t last = index;
-    while (last > 0 && !earlier_[last - 1].verified) {
-      --last;
-    }
-    return earlier_[index].verified && last != index &&
-           !replacements_since(last, now).value_or(model::Replacements()).repaired_losslessly;
-  }
-
   // Whether damage to a backup hides the numbers of records, which a comparison then counts
   // wrongly.
   bool hides_numbers(const std::string& name) const {
@@ -249,20 +224,24 @@ class SeriesBackup {
            (numbered ? numbered->rows < all->rows : model::is_caused_by_damage(numbered.error()));
   }
 
-  // Compares `earlier_[index]` with the copy or store at `later`, which has the marks `marks`.
+  // Compares `earlier_[index]` with the copy or store at `later`, which has the history `now`.
   Result<void> compare(std::size_t index, const std::string& later,
-                       const Result<model::ReplacementMarks>& marks, bool is_due,
+                       const Result<model::StoreHistory>& now, bool is_due,
                        BackupFacts& facts) const {
-    VARVE_ASSIGN(const model::ReplacementMarks now, marks);
-    VARVE_ASSIGN(const model::Replacements since, replacements_since(index, now));
-    facts.recreated = since.recreated;
-    facts.repaired = since.repaired || precedes_unknown_repair(index, now);
+    VARVE_TRY(now);
+    VARVE_ASSIGN(const model::StoreHistory then,
+                 model::read_recorded_history(files_, place_of(earlier_[index].name)));
+    const model::Changes since = model::changes_between(then, *now);
+    facts.recreated = since.has_unrecorded_change;
+    // Damage that has ended without an event was cut off in place, or by another program.
+    facts.repaired = since.has_lossy_event || (facts.verified && index > 0 &&
+                                               !earlier_[index - 1].verified && !since.has_event);
     const bool replaced =
-        facts.recreated || facts.repaired || facts.held || since.repaired_losslessly;
+        facts.recreated || facts.repaired || facts.held || since.has_lossless_salvage;
     auto found = compare_copies(format_, files_, store_path(files_, place_of(earlier_[index].name)),
                                 store_path(files_, later), open_options(), {replaced, is_due});
     // If it is a copy of the very damage that the repair has undone, it has nothing of its own.
-    if (!facts.verified && since.repaired_losslessly) {
+    if (!facts.verified && since.has_lossless_salvage) {
       const bool is_incomparable =
           found ? *found == model::Succession::lost && hides_numbers(earlier_[index].name)
                 : model::is_caused_by_damage(found.error());
@@ -293,11 +272,12 @@ class SeriesBackup {
         }
         // A backup that has rotted since its verification cannot answer for the one before it.
         for (const std::string& next : verified | std::views::reverse) {
-          if (!facts.held && compare(i, next, recorded_marks(next), i >= due, facts)) {
+          if (!facts.held &&
+              compare(i, next, model::read_recorded_history(files_, next), i >= due, facts)) {
             return {};
           }
         }
-        return compare(i, newest, marks_, i >= due, facts);
+        return compare(i, newest, history_, i >= due, facts);
       };
       if (const auto checked = check(); !checked) {
         out.errors[i] = checked.error().text();
@@ -415,8 +395,8 @@ class SeriesBackup {
   std::unique_ptr<io::Directory> home_;
   std::vector<SeriesEntry> earlier_;  // newest first
   std::uint64_t last_number_ = 0;
-  Result<model::ReplacementMarks> marks_;  // of the store
-  std::string former_origin_;              // of backups of this name whose store is no longer there
+  Result<model::StoreHistory> history_;  // of the store
+  std::string former_origin_;            // of backups of this name whose store is no longer there
 };
 
 }  // namespace

@@ -20,6 +20,7 @@
 #include "engine/replace/salvage_trial.hpp"
 #include "engine/replace/staging_directory.hpp"
 #include "engine/replace/store_guard.hpp"
+#include "engine/replace/store_history.hpp"
 #include "engine/tree_copy.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
@@ -27,7 +28,6 @@
 #include "model/descriptor.hpp"
 #include "model/job_queue_format.hpp"
 #include "store/backup/backup_directory.hpp"
-#include "store/backup/placement.hpp"
 #include "store/backup/restored_access.hpp"
 #include "store/backup/store_backups.hpp"
 #include "store/open.hpp"
@@ -54,7 +54,7 @@ class Restorer {
   Restorer(std::span<const Format* const> formats, io::FileSystem& files,
            const RestoreRequest& request)
       : formats_(formats), files_(files), request_(request) {
-    request_.target = io::resolve_last_component(files, request.target);
+    request_.target = io::resolve_link(files, request.target);
   }
 
   Result<Restored> run() {
@@ -65,12 +65,14 @@ class Restorer {
     VARVE_TRY(survey(source_));
     VARVE_TRY(check_records());
     find_consequences();
+    VARVE_ASSIGN(std::vector<model::StoreEvent> journal, new_journal());
     model::Replacement replacement{
         .target = request_.target,
         .old = guard_ != nullptr ? model::OldTarget::keep : model::OldTarget::refuse,
         .verb = "restore",
         .dry_run = request_.write.dry_run,
-        .format = &format_->descriptor()};
+        .format = &format_->descriptor(),
+        .journal = journal.empty() ? nullptr : &journal};
     replacement.build = [this](const std::string& staged) {
       return is_salvaged() ? salvage_to(staged) : copy_to(staged);
     };
@@ -81,24 +83,12 @@ class Restorer {
       VARVE_TRY(compare_with_catalogue(staged, false));
       return add_holes(staged);
     };
-    replacement.confirm = [this](const std::string& staged, const std::string&) -> Result<void> {
-      if (guard_ == nullptr) {
-        VARVE_ASSIGN(const auto owner,
-                     restore_access(files_, catalogue_, survey_, staged, request_.target));
-        if (owner == 0U) {
-          warning_ =
-              "the backup records no owner, so the store is root's; give it to its service with "
-              "chown -R";
-        } else if (owner) {
-          warning_ = "the store's owner was user " + std::to_string(*owner) +
-                     ", but this copy is yours; restore as root to keep the owner";
-        }
-        return keep_intent(staged);
+    replacement.confirm = [&](const std::string& staged, const std::string&) -> Result<void> {
+      VARVE_TRY(guard_ == nullptr ? prepare_new_store(staged) : prepare_replacement(staged));
+      if (request_.describe) {
+        VARVE_TRY(request_.describe(staged, journal.back()));
       }
-      VARVE_TRY(keep_intent(staged));
-      renew_reserve(staged);
-      VARVE_TRY(guard_->share_access(staged, {}));
-      return guard_->confirm_unchanged();
+      return guard_ == nullptr ? Result<void>() : guard_->confirm_unchanged();
     };
     io::Environment* const environment = request_.write.environment;
     auto replaced = model::replace_whole(
@@ -111,19 +101,49 @@ class Restorer {
     if (!request_.write.dry_run && format_->descriptor().make_reserve != nullptr) {
       format_->descriptor().make_reserve(files_, request_.target);
     }
-    if (!request_.write.dry_run && is_nightly_backup_of_target()) {
-      note_placement(*format_, files_, request_.target);
-    }
     return Restored{format_, report(replaced->kept), consequences_, replaced->kept};
   }
 
  private:
   bool is_salvaged() const { return request_.salvage != nullptr; }
 
-  // A repair will compare such a store with backups that may be newer.
-  bool is_nightly_backup_of_target() const {
-    return model::parse_backup_name(io::split_path(directory_).name) &&
-           catalogue_.origin == model::absolute_origin(files_, request_.target);
+  // Empty for a copy at a new place, which has no backups that a journal could be needed for.
+  Result<std::vector<model::StoreEvent>> new_journal() const {
+    using Event = model::StoreEvent;
+    const bool is_own = catalogue_.origin == model::absolute_origin(files_, request_.target);
+    if (!is_own && guard_ == nullptr && !request_.describe) {
+      return std::vector<Event>();
+    }
+    VARVE_ASSIGN(const auto recorded, model::read_recorded_history(files_, directory_));
+    model::StoreHistory base = recorded.part(tenant_);
+    const bool is_exact = !is_salvaged() || request_.salvage->source->outcome().is_complete;
+    base.events.push_back({.kind = Event::Kind::rollback,
+                           .loss = is_exact ? Event::Loss::after_base : Event::Loss::unknown,
+                           .earlier_birth = base.birth,
+                           .base = base.backup,
+                           // Only its history shows how the older backups lead to it.
+                           .base_us = is_own && base.birth != 0 ? base.backup_us : 0});
+    return std::move(base.events);
+  }
+
+  Result<void> prepare_new_store(const std::string& staged) {
+    VARVE_ASSIGN(const auto owner,
+                 restore_access(files_, catalogue_, survey_, staged, request_.target));
+    if (owner == 0U) {
+      warning_ =
+          "the backup records no owner, so the store is root's; give it to its service with "
+          "chown -R";
+    } else if (owner) {
+      warning_ = "the store's owner was user " + std::to_string(*owner) +
+                 ", but this copy is yours; restore as root to keep the owner";
+    }
+    return keep_intent(staged);
+  }
+
+  Result<void> prepare_replacement(const std::string& staged) const {
+    VARVE_TRY(keep_intent(staged));
+    renew_reserve(staged);
+    return guard_->share_access(staged, {});
   }
 
   // No backup has the reserve. Only the old store shows whether a queue is one that keeps it.
@@ -190,6 +210,7 @@ class Restorer {
   Result<void> narrow_to(const std::string& prefix) {
     const std::string inner = prefix.substr(0, prefix.size() - 1);
     source_ = io::join(source_, inner);
+    tenant_ = inner;
     VARVE_TRY(model::refuse_part_of_store(*format_, files_, source_));
     const model::EntryRule* const rule = model::rule_for(format_->descriptor().entries, inner);
     if (rule == nullptr || rule->scope != model::EntryRule::store) {
@@ -234,8 +255,9 @@ class Restorer {
   // After an earlier restore, the newest backup may be one whose records were given up.
   void warn_of_another_history() {
     const OpenOptions options{request_.write.threads, request_.write.max_memory_bytes, {}};
-    if (warning_.empty() && kinship_of(*format_, files_, request_.target, {source_}, options) ==
-                                model::Kinship::parted) {
+    const auto backup = backup_at(*format_, files_, request_.target, source_);
+    if (warning_.empty() && backup &&
+        kinship_of(*format_, files_, request_.target, *backup, options) == model::Kinship::parted) {
       warning_ =
           "the backup is of another history: the store has other records in their place, as after "
           "a restore or a salvage";
@@ -565,6 +587,7 @@ class Restorer {
   std::vector<model::IntentChange> intent_;
   std::string directory_;  // of backup.json
   std::string source_;     // the store in it
+  std::string tenant_;     // its path in a data directory; empty for a whole store
   model::Catalogue catalogue_;
   const Format* format_ = nullptr;
   std::unique_ptr<io::Directory> parent_;  // of the target

@@ -4,7 +4,9 @@
 //   1. Check the target, and the presence and length of every file in the catalogue.
 //   2. Copy the store next to the target.
 //   3. Read the copy back and compare its SHA-256 sums with the catalogue. Add omitted holes.
-//   4. Swap it in (engine/replace/replace_whole.hpp).
+//   4. Swap it in (engine/replace/replace_whole.hpp). A store that returns to its place, or
+//   replaces
+//      another, gets the journal of its backup with one more event.
 #pragma once
 
 #include <functional>
@@ -17,6 +19,7 @@
 
 namespace varve::model {
 class StoreGuard;     // engine/replace/store_guard.hpp
+struct StoreEvent;    // engine/replace/store_history.hpp
 struct SalvageTrial;  // engine/replace/salvage_trial.hpp
 }  // namespace varve::model
 
@@ -36,6 +39,8 @@ struct RestoreRequest {
   // If set, the store is made by this salvage of a damaged backup, whose consequences the caller
   // states. The catalogue's lengths must still match, but a verification replaces its hashes.
   const model::SalvageTrial* salvage = nullptr;
+  // As model::DescribeEvent. If it is set, the store gets a journal wherever it is restored.
+  std::function<Result<void>(const std::string& staged, model::StoreEvent& event)> describe = {};
 };
 
 struct Restored {

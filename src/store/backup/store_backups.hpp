@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "engine/backup/shared_history.hpp"
+#include "engine/replace/store_history.hpp"
 #include "varve/store.hpp"
 
 namespace varve::store {
@@ -16,16 +17,24 @@ struct StoreBackup {
   bool verified = true;  // false if `backup --into` found it damaged
   std::uint64_t created_us =
       0;  // 0 for a plain copy, which has no catalogue and cannot be restored
-  // A restore or a lossy salvage may have given up some of its records on purpose.
-  bool replaced_since = false;
+  model::BackupId id = 0;
+  model::Changes changes = {};   // of the store, since this backup
   bool is_of_this_path = false;  // its catalogue says that it was made from the store's path
+  // Set by a repair: what the store lacks of it now, the operator has given up.
+  bool is_given_up = false;
+
+  bool can_be_restored() const { return verified && created_us != 0; }
 };
 
 // The copies of `store` at `place`, the newest first. `place` is a directory of backups, one backup
-// or a plain copy. Reads only catalogues. ErrorCode::not_a_store if there is none of this store,
-// and ErrorCode::io if the system refuses to read one of them.
+// or a plain copy. Reads only catalogues and the store's journal, and leaves out a backup whose
+// catalogue it cannot read. ErrorCode::not_a_store if there is none of this store.
 Result<std::vector<StoreBackup>> backups_of(const Format& format, io::FileSystem& files,
                                             const std::string& store, const std::string& place);
+
+// The same facts for the one copied store at `copy`.
+Result<StoreBackup> backup_at(const Format& format, io::FileSystem& files, const std::string& store,
+                              const std::string& copy);
 
 // See model::kinship_of(); a document is compared by its pages. The answer is `unknown` if damage
 // keeps either from opening.

@@ -11,15 +11,13 @@
 #include <utility>
 
 #include "base/assert.hpp"
-#include "base/shell_word.hpp"
-#include "engine/backup/replacement_marks.hpp"
 #include "engine/backup/side_files.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/overlay.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
+#include "store/backup/backup_series.hpp"
 #include "store/backup/compare_copies.hpp"
-#include "store/backup/placement.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/salvaged_backup.hpp"
 #include "store/repair/store_condition.hpp"
@@ -34,16 +32,22 @@ using model::Harm;
 // Until they are registered again, the writer may drop records that they have not taken.
 void plan_lost_consumers(const RepairSubject& store, RepairPlan& plan) {
   const StoreBackup* const newest = store.newest_good_backup();
-  if (newest == nullptr || newest->replaced_since) {
+  if (newest == nullptr) {
     return;
   }
   for (const model::IntentChange& change :
        model::intent_changes(store.format, store.files, newest->path, store.path)) {
-    if (change.is_lost) {
+    if (change.is_lost && !newest->changes.may_have_lost_records()) {
       plan.lost_consumers.push_back({model::IntentChange::Kind::consumer_kept, change.name});
       plan.add_harm({"consumer_rewound", Harm::changed, Bound::at_least, 0,
                      "consumer " + change.name +
                          " has lost its files, so it is registered again at the first record"});
+    } else if (change.kind == model::IntentChange::Kind::consumer_returns) {
+      plan.passed_over.push_back(
+          {"follow_up", Harm::none, Bound::exact, 1,
+           "the log has lost the consumer " + change.name +
+               " since its last backup; unless you removed it, start it before the writer drops "
+               "any records"});
     }
   }
 }
@@ -65,7 +69,7 @@ void plan_rewinds(const RepairSubject& store, RepairPlan& plan) {
   });
   for (const model::LostPlace& place : plan.rewinds) {
     std::erase_if(plan.report.consequences, [&](const Consequence& one) {
-      return one.code == "warning" && one.message.starts_with(place.file);
+      return is_effect(one, Effect::warning) && one.message.starts_with(place.file);
     });
     plan.add_harm({"consumer_rewound", Harm::changed, Bound::at_least, 0,
                    "consumer " + place.consumer +
@@ -74,18 +78,13 @@ void plan_rewinds(const RepairSubject& store, RepairPlan& plan) {
   if (!restores) {
     plan_lost_consumers(store, plan);
   }
-  if ((!plan.rewinds.empty() || !plan.lost_consumers.empty()) &&
-      plan.report.method == RepairMethod::none) {
-    plan.report.method = RepairMethod::recover;
-    plan.report.verdict = Verdict::damaged;
-    plan.only_rewinds = true;
-  }
 }
 
 void plan_for_other_files(const RepairSubject& store, RepairPlan& plan) {
   const bool copies_them =
       plan.report.method == RepairMethod::fill || plan.report.method == RepairMethod::salvage;
-  if (!copies_them || !plan.trial || has_code(plan.report.consequences, "unreadable_bytes")) {
+  if (!copies_them || !plan.trial ||
+      has_effect(plan.report.consequences, Effect::unreadable_bytes)) {
     return;
   }
   if (const auto found = unreadable_other_files(store.format, store.files, store.path, *plan.trial);
@@ -127,84 +126,77 @@ void plan_settings_after_restore(const RepairSubject& store, RepairPlan& plan) {
   }
 }
 
-// Nullopt if damage hides the answer.
-std::optional<bool> plan_lacks_records_of(const RepairSubject& store, const RepairPlan& plan,
-                                          const StoreBackup& backup) {
+Result<model::Succession> compare_with_plan(const RepairSubject& store, const RepairPlan& plan,
+                                            const StoreBackup& backup) {
   if (!plan.trial || plan.report.method == RepairMethod::recover) {
-    return store.lacks_records_of(backup, store.files);
+    return compare_copies(store.format, store.files, backup.path, store.path, store.open, {});
   }
-  const auto filled = plan.trial->source->filled_files();
-  if (!filled || !is_comparable(store.format, *plan.trial)) {
-    return std::nullopt;
+  if (!is_comparable(store.format, *plan.trial)) {
+    return fail(ErrorCode::damaged, "repair", "damage prevents the comparison", store.path);
   }
-  const auto found =
-      compare_copies(store.format, **filled, backup.path, store.path, store.open, {});
-  if (!found) {
-    return std::nullopt;
-  }
-  return *found == model::Succession::lost;
+  VARVE_ASSIGN(const auto filled, plan.trial->source->filled_files());
+  return compare_copies(store.format, *filled, backup.path, store.path, store.open, {});
 }
 
-// A healthy store gets this warning too.
-void warn_of_held_backup(const RepairSubject& store, RepairPlan& plan) {
-  if (plan.report.method == RepairMethod::none || plan.report.harm() >= Harm::lost ||
-      has_code(plan.report.consequences, "backup_has_more")) {
+// Names the newest backup with records that the store had lost before, unless the operator has
+// given them up. Pruning has marked each such backup whose loss a later one no longer shows.
+void warn_of_earlier_loss(const RepairSubject& store, RepairPlan& plan) {
+  using Cause = model::Changes::Cause;
+  if (plan.report.harm() >= Harm::lost || store.are_backups_doubtful) {
     return;
   }
-  const StoreBackup* const held = held_backup(store.format, store.files, store.path, store.backups);
-  if (held != nullptr && plan_lacks_records_of(store, plan, *held) == true) {
-    plan.report.consequences.push_back(
-        {"earlier_loss", Harm::none, Bound::at_least, 0,
-         held->path + " has records that the store had lost before; keep that backup, and repair "
-                      "again, which may bring them back"});
+  bool is_first_change = true;
+  for (const StoreBackup& backup : store.backups) {
+    if (backup.changes.cause == Cause::accepted || backup.changes.is_abandoned) {
+      continue;
+    }
+    const bool is_held =
+        store.files.identity_of(io::join(io::split_path(backup.path).parent, k_hold_name))
+            .has_value();
+    if (!is_held && !(backup.verified && backup.changes.may_have_lost_records() &&
+                      std::exchange(is_first_change, false))) {
+      continue;
+    }
+    const bool is_healthy = plan.report.method == RepairMethod::none;
+    const auto found = compare_with_plan(store, plan, backup);
+    const bool has_more =
+        found && *found >= (backup.changes.has_lossy_event ? model::Succession::renumbered
+                                                           : model::Succession::lost);
+    if (!has_more && !(is_held && is_healthy)) {
+      continue;
+    }
+    std::string text = backup.path + (is_held && is_healthy ? " is kept, because it" : "") +
+                       " may have records that the store has lost; ";
+    if (backup.changes.cause == Cause::unreviewed) {
+      text +=
+          "if nothing was written since its last repair, put that repair's original back, and "
+          "repair it with the backups; otherwise, ";
+    }
+    text += "to give up all that is newer and return to that backup, run `" +
+            restore_command(store.name, store.request, backup.path) + '`';
+    const bool is_kept = is_held && is_healthy && backup.changes.cause != Cause::unreviewed;
+    plan.passed_over.push_back(
+        {is_kept ? "backup_has_more" : "earlier_loss", Harm::none, Bound::at_least, 0, text});
+    return;
   }
 }
 
-// Refuses a store that verifies, but that other files with fewer records have replaced: only the
-// operator knows which of the two is wanted. The plan for a damaged one states that loss.
-Result<void> check_for_removals(const RepairSubject& store, RepairPlan& plan) {
-  const StoreBackup* const newest = store.newest_good_backup();
-  if (newest == nullptr || plan.report.method == RepairMethod::restore) {
-    return {};
+// A plan names each file that it could not read in full, since it may rest on that.
+void name_unreadable_files(const RepairSubject& store, RepairPlan& plan) {
+  const std::vector<std::string> files = store.files.unreadable_files();
+  if (!files.empty()) {
+    plan.report.consequences.push_back(
+        {"bad_sectors",
+         Harm::none,
+         Bound::at_least,
+         1,
+         fmt::format(
+             "the disk cannot read some sectors of {}{}; check it (dmesg, smartctl) before "
+             "you use it again",
+             files.front(),
+             files.size() > 1 ? " and " + model::count_of(files.size() - 1, "other file") : ""),
+         {files.begin(), files.end()}});
   }
-  std::optional<bool> lacks = false;
-  if (is_replaced_from_outside(store.format, store.files, store.path, *newest)) {
-    lacks = plan_lacks_records_of(store, plan, *newest);
-  }
-  // A plan that cannot compare must not claim to lose nothing. But a document's own writer replaces
-  // its file, so that is no sign of a loss.
-  const bool stays_short =
-      lacks.value_or(plan.report.harm() < Harm::lost && !store.format.descriptor().entries.empty());
-  if (plan.report.harm() >= Harm::lost ||
-      (plan.trial && plan.trial->source->outcome().verdict != Verdict::clean)) {
-    if (stays_short) {
-      plan.add_harm({"backup_has_more", Harm::lost, Bound::at_least, 0,
-                     fmt::format("the store was created again or replaced, and {} records of {}; "
-                                 "unless that is intended, restore that backup instead",
-                                 lacks.has_value() ? "lacks" : "may lack", newest->path)});
-    }
-    return {};
-  }
-  for (Consequence& one :
-       warn_of_removals(store.format, store.files, store.path, store.backups, store.open)) {
-    if (one.code == "follow_up" && !plan.lost_consumers.empty()) {
-      continue;  // the plan registers that consumer
-    }
-    if (one.code != "store_replaced") {
-      plan.report.consequences.push_back(std::move(one));
-    } else if (stays_short) {
-      // A repair's new numbers can look like a loss, so that needs the closer comparison.
-      if (!model::is_made_by_lossless_repair(store.files, store.path) ||
-          has_lost_records(store.format, store.files, store.path, *newest, store.open)
-              .value_or(true)) {
-        return fail(ErrorCode::damaged, "repair", "the store verifies, but " + one.message,
-                    plan.report.path);
-      }
-      one.message.insert(0, "the store has been repaired, but before that ");
-      plan.report.consequences.push_back(std::move(one));
-    }
-  }
-  return {};
 }
 
 }  // namespace
@@ -237,11 +229,17 @@ void adopt_salvage(RepairSubject& store, RepairPlan& plan, const RepairWays& way
   const model::FillOutcome& fill = plan.trial->source->outcome();
   plan.report.consequences = way.consequences;
   // The bounds of a gap may be all that is known of the amount.
-  if (const auto gaps = std::ranges::find(plan.report.consequences, "gaps", &Consequence::code);
-      gaps != plan.report.consequences.end() && gaps->items.size() == 1) {
+  if (Consequence* const gaps = find_effect(plan.report.consequences, Effect::gaps);
+      gaps != nullptr && gaps->items.size() == 1) {
     gaps->message += " (" + *gaps->items.front().as_text() + ')';
   }
-  if (store.format.descriptor().log.sparse && has_code(way.consequences, "records_lost") &&
+  if (Consequence* const unproven = find_effect(plan.report.consequences, Effect::unproven_fill)) {
+    unproven->count = fill.unproven_records;
+    unproven->message =
+        (unproven->count != 0 ? model::count_of(unproven->count, "record") : "what is taken") +
+        " from the backup may be of another history, and later records may be missing";
+  }
+  if (store.traits().lists_gaps && has_effect(way.consequences, Effect::records_lost) &&
       plan.trial->report.lost.records == 0 && plan.trial->report.unknown_records == 0 &&
       plan.trial->report.set_aside.records == 0) {
     plan.report.consequences.push_back({"loss_unproven", Harm::none, Bound::exact, 1,
@@ -275,16 +273,12 @@ void adopt_salvage(RepairSubject& store, RepairPlan& plan, const RepairWays& way
   for (const auto& [code, message] : plan.trial->faults.beyond_salvage) {
     plan.add_harm({"fault_remains", Harm::delayed, Bound::exact, 1, "a fault remains: " + message});
   }
-  if (fill.has_unreadable) {
-    plan.report.consequences.push_back({"bad_sectors", Harm::none, Bound::at_least, 1,
-                                        "the disk cannot read some sectors; check it (dmesg, "
-                                        "smartctl) before you use it again"});
-  }
 }
 
 Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWay& way,
                           const StoreBackup& backup) {
-  auto tried = store.restore_from(backup.path, nullptr, true);
+  RestoreRequest dry_run = store.restore_request(backup.path, true);
+  auto tried = restore(store.formats, store.files, dry_run);
   const auto is_damaged = [&tried] {
     return !tried && (shows_broken_store(tried.error()) || model::is_unreadable(tried.error()));
   };
@@ -293,12 +287,12 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
     VARVE_ASSIGN(salvaged, salvage_backup(store, backup));
   }
   if (salvaged) {
-    tried = store.restore_from(backup.path, &salvaged->trial, true);
+    dry_run.salvage = &salvaged->trial;
+    tried = restore(store.formats, store.files, dry_run);
   }
   if (is_damaged()) {
     plan.passed_over.push_back({"backup_damaged", Harm::none, Bound::exact, 1,
-                                backup.path + " is passed over, because it is damaged; `varve "
-                                              "salvage` with -o can save its intact records"});
+                                backup.path + " is passed over, because it is damaged"});
     return false;
   }
   VARVE_TRY(tried);
@@ -309,26 +303,26 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
     std::ranges::move(salvaged->consequences, std::back_inserter(plan.report.consequences));
     plan.backup_trial = std::move(salvaged->trial);
   }
-  if (const auto torn =
-          std::ranges::find(plan.report.consequences, "backup_torn", &Consequence::code);
-      torn != plan.report.consequences.end()) {
+  if (Consequence* const torn = find_effect(plan.report.consequences, Effect::backup_torn)) {
     torn->message =
         "the backup ends in an unfinished write, so the restored store is salvaged too; you can "
         "delete the copy " +
-        plan.report.path + ".before-salvage-TIME that this leaves";
+        store.name + ".before-salvage-TIME that this leaves";
   }
   std::ranges::copy_if(way.consequences, std::back_inserter(plan.report.consequences),
                        [](const Consequence& one) { return one.count != 0; });
   // Such as of a loss that the store already had when it was backed up.
+  plan.has_backup_faults = salvaged.has_value();
   if (!salvaged) {
-    std::ranges::copy(examine_store(store.format, store.files, backup.path, store.open, true)
-                          .value_or(StoreCondition())
-                          .warnings,
-                      std::back_inserter(plan.report.consequences));
+    const StoreCondition saved =
+        examine_store(store.format, store.files, backup.path, store.open, true)
+            .value_or(StoreCondition{Verdict::damaged});
+    plan.has_backup_faults = saved.verdict != Verdict::clean || !saved.warnings.empty();
+    std::ranges::copy(saved.warnings, std::back_inserter(plan.report.consequences));
   }
   if (store.is_gone()) {
     // The store may be intact elsewhere, so no unattended --yes must put an older one here.
-    plan.report.needs.discard_newer = true;
+    plan.report.needs.discard_newer = store.request.restore.empty();
     plan.add_harm(loss_of_missing_store());
   }
   plan.report.backups_used.clear();
@@ -336,37 +330,44 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
   return true;
 }
 
-Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan) {
+std::optional<bool> plan_lacks_records_of(const RepairSubject& store, const RepairPlan& plan,
+                                          const StoreBackup& backup) {
+  const auto found = compare_with_plan(store, plan, backup);
+  return found ? std::optional(*found == model::Succession::lost) : std::nullopt;
+}
+
+void add_side_effects(const RepairSubject& store, RepairPlan& plan) {
   plan_rewinds(store, plan);
   plan_for_other_files(store, plan);
   plan_settings_after_restore(store, plan);
-  VARVE_TRY(check_for_removals(store, plan));
-  std::ranges::move(plan.passed_over, std::back_inserter(plan.report.consequences));
-  warn_of_held_backup(store, plan);
-  return {};
+  warn_of_earlier_loss(store, plan);
+  name_unreadable_files(store, plan);
 }
 
 void finish_plan(const RepairSubject& store, RepairPlan& plan) {
-  std::ranges::stable_sort(plan.report.consequences, std::greater(), &Consequence::harm);
-  plan.report.needs.harm = plan.report.needs.harm || plan.report.harm() != Harm::none;
-  // The plan may know of a loss that the salvage does not, which must not be noted as lossless.
-  if (plan.trial && plan.report.harm() >= Harm::lost) {
-    plan.trial->lacks_saved_records = true;
+  RepairReport& report = plan.report;
+  report.path = store.name;
+  report.format = store.format.name();
+  report.backups_found = store.backups.size();
+  std::ranges::move(plan.passed_over, std::back_inserter(report.consequences));
+  if (report.steps.empty()) {
+    return;
   }
-  std::string& command = plan.report.command;
-  command = "varve repair " + base::shell_word(plan.report.path);
-  if (!store.request.backups.empty()) {
-    command += " --backups " + base::shell_word(store.request.backups);
+  if (report.method == RepairMethod::none) {  // only its consumers need the repair
+    report.method = RepairMethod::recover;
+    report.verdict = Verdict::damaged;
   }
-  for (const auto& [name, value] : store.request.options) {
-    command += " --" + name + ' ' + base::shell_word(value);
+  if (store.is_entered && report.method != RepairMethod::recover) {
+    report.consequences.push_back(
+        {"follow_up", Harm::none, Bound::exact, 1,
+         "your working directory will be in the original; enter " + store.path + " again"});
   }
-  if (store.request.max_memory_bytes != RepairRequest().max_memory_bytes) {
-    command += fmt::format(" --max-memory {}", store.request.max_memory_bytes);
-  }
-  command += plan.report.needs.harm ? " --yes" : "";
-  command += plan.report.needs.discard_newer ? " --discard-newer" : "";
-  command += plan.report.needs.unproven ? " --accept-unproven" : "";
+  std::ranges::stable_sort(report.consequences, std::greater(), &Consequence::harm);
+  report.needs.harm = report.needs.harm || report.harm() != Harm::none;
+  report.command = command_for(store.name, store.request);
+  report.command += report.needs.harm ? " --yes" : "";
+  report.command += report.needs.discard_newer ? " --discard-newer" : "";
+  report.command += report.needs.unproven ? " --accept-unproven" : "";
 }
 
 }  // namespace varve::store

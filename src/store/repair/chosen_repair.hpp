@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The plan of a repair: the way that was chosen, with all that the operator is told about it.
+// The plan of a repair: the best candidate, with all that the operator is told about it.
 #pragma once
 
 #include <optional>
@@ -19,7 +19,7 @@ struct RepairPlan {
   std::vector<model::LostPlace> rewinds;
   std::vector<model::IntentChange> lost_consumers;  // for IntentRules::keep
   bool fills_settings = false;                      // after the restore, from another backup
-  bool only_rewinds = false;
+  bool has_backup_faults = false;                   // so the restored store will have them too
 
   void add_harm(Consequence consequence);
   // Older backups follow newer ones.
@@ -33,10 +33,15 @@ void adopt_salvage(RepairSubject& store, RepairPlan& plan, const RepairWays& way
 Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWay& way,
                           const StoreBackup& backup);
 
-// Adds what follows whichever way was chosen, even none: lost places, unreadable files, and what a
-// replaced store lacks. ErrorCode::damaged if only the operator can decide about such a store.
-Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan);
-// Sorts the consequences, and sets the command that consents to them.
+// Whether the store, as the plan leaves it, still lacks records of `backup`. Nullopt if damage
+// hides the answer.
+std::optional<bool> plan_lacks_records_of(const RepairSubject& store, const RepairPlan& plan,
+                                          const StoreBackup& backup);
+
+// Adds what follows from any candidate, even from none: lost places, unreadable files, and warnings
+// about backups.
+void add_side_effects(const RepairSubject& store, RepairPlan& plan);
+// For the steps in its report: sorts the consequences, and sets the command that consents to them.
 void finish_plan(const RepairSubject& store, RepairPlan& plan);
 
 Consequence loss_of_missing_store();

@@ -11,8 +11,9 @@
 #include <vector>
 
 #include "base/article.hpp"
-#include "base/shell_word.hpp"
 #include "base/words.hpp"
+#include "engine/backup/catalogue_check.hpp"
+#include "engine/fill/survey.hpp"
 #include "engine/replace/inner_swap.hpp"
 #include "io/access.hpp"
 #include "io/join.hpp"
@@ -29,40 +30,76 @@ namespace {
 // Of the error with which a format refuses to salvage a directory of several stores.
 constexpr std::string_view k_tenants_reason = "tenants";
 
+// `backup` may also be the store in a backup, or one of its tenants.
+Result<const Format*> format_of_backup(std::span<const Format* const> formats,
+                                       io::FileSystem& files, const std::string& backup) {
+  VARVE_TRY(files.identity_of(backup));
+  std::string directory = backup;
+  for (int level = 0; level <= model::k_max_levels_in_backup; ++level) {
+    const auto catalogue = model::read_catalogue(files, directory);
+    if (const Format* const format =
+            catalogue ? find_format(formats, catalogue->format) : nullptr) {
+      return format;
+    }
+    directory = io::split_path(directory).parent;
+  }
+  return fail(ErrorCode::not_a_store, "catalogue-missing",
+              "there is no readable backup.json here; --restore takes one backup, and --backups a "
+              "directory of them",
+              backup);
+}
+
 // A mistyped path has no backups, and a volume that is not mounted mostly lacks the directory above
 // the store too. The plan warns of the case that remains.
 Result<const Format*> format_of_missing_store(std::span<const Format* const> formats,
-                                              io::FileSystem& files, const std::string& path,
-                                              const std::string& directory, Error absence) {
-  if (directory.empty()) {
+                                              ErrorWatch& files, const std::string& named,
+                                              const RepairRequest& request, Error absence) {
+  const std::string path = io::resolve_link(files, named);
+  const std::string& directory = request.backups;
+  if (directory.empty() && request.restore.empty()) {
     absence.message += "; if the store is lost, pass --backups DIR";
     return std::unexpected(std::move(absence));
   }
-  if (!files.identity_of(io::split_path(io::resolve_last_component(files, path)).parent)) {
+  if (!files.identity_of(io::split_path(path).parent)) {
     absence.message +=
         "; the directory above it is missing too, so check that its volume is mounted, and "
         "otherwise create that directory";
     return std::unexpected(std::move(absence));
   }
+  if (!request.restore.empty()) {
+    return format_of_backup(formats, files, request.restore);
+  }
+  std::string of_namesake;
   for (const Format* const format : formats) {
     const auto backups = backups_of(*format, files, path, directory);
     if (!backups && backups.error().code != ErrorCode::not_a_store) {
-      return std::unexpected(backups.error());
+      return refuse_unreadable_backup(backups.error());
     }
     if (backups && std::ranges::any_of(*backups, &StoreBackup::is_of_this_path)) {
       return format;
     }
+    for (const StoreBackup& backup : backups.value_or(std::vector<StoreBackup>())) {
+      if (of_namesake.empty() && backup.can_be_restored() &&
+          has_name_of_store(files, path, backup)) {
+        of_namesake = backup.path;
+      }
+    }
   }
-  absence.message += fmt::format(
-      "; no backup was made from this path, so check its spelling, or run `varve restore {} "
-      "--latest -o {}`",
-      base::shell_word(directory), base::shell_word(path));
+  UnreadableBackups unreadable;
+  take_unreadable_backups(files, path, directory, {}, unreadable);
+  if (!unreadable.empty()) {
+    return refuse_unreadable_backup(unreadable.begin()->second);
+  }
+  absence.message += "; no backup was made from this path, so check its spelling";
+  absence.message += of_namesake.empty() ? ", and that the backups are this store's"
+                                         : "; if the store has moved here, run `" +
+                                               restore_command(named, request, of_namesake) + '`';
   return std::unexpected(std::move(absence));
 }
 
-Result<const Format*> format_to_repair(std::span<const Format* const> formats,
-                                       io::FileSystem& files, const std::string& path,
-                                       const RepairRequest& request, std::string_view name) {
+Result<const Format*> format_to_repair(std::span<const Format* const> formats, ErrorWatch& files,
+                                       const std::string& path, const RepairRequest& request,
+                                       std::string_view name) {
   if (is_backup_or_its_store(files, path)) {
     return fail(ErrorCode::invalid_argument, "repair",
                 "this is a backup, which must stay as it was made; name the store, and pass the "
@@ -71,9 +108,12 @@ Result<const Format*> format_to_repair(std::span<const Format* const> formats,
   }
   if (auto there = files.identity_of(path); !there) {
     if (there.error().system_errno == ENOENT) {
-      return format_of_missing_store(formats, files, path, request.backups, there.error());
+      return format_of_missing_store(formats, files, path, request, there.error());
     }
     return std::unexpected(std::move(there).error());
+  }
+  if (!request.restore.empty()) {
+    return format_of_backup(formats, files, request.restore);
   }
   const auto found = locate(formats, files, path, name);
   if (!found &&
@@ -118,12 +158,10 @@ Result<void> refuse_lost_tenant(const Format& format, io::FileSystem& files,
   for (const std::string& saved : tenants_in(format, files, newest->path, request)) {
     if (const std::string tenant = path + saved.substr(newest->path.size());
         !files.identity_of(tenant)) {
-      return fail(
-          ErrorCode::damaged, "repair",
-          fmt::format("this tenant is missing; unless it was removed on purpose, run `varve "
-                      "restore {} -o {}`",
-                      base::shell_word(saved), base::shell_word(tenant)),
-          tenant);
+      return fail(ErrorCode::damaged, "repair",
+                  "this tenant is missing; unless it was removed on purpose, run `" +
+                      restore_command(tenant, request, saved) + '`',
+                  tenant);
     }
   }
   return {};
@@ -131,7 +169,7 @@ Result<void> refuse_lost_tenant(const Format& format, io::FileSystem& files,
 
 // Each tenant has its own plan, which needs its own consent. So one run repairs one of them.
 Result<RepairReport> repair_next_tenant(std::span<const Format* const> formats,
-                                        const Format& format, io::FileSystem& files,
+                                        const Format& format, ErrorWatch& files,
                                         const std::string& path,
                                         const std::vector<std::string>& tenants,
                                         const RepairRequest& request) {
@@ -192,11 +230,9 @@ void state_completed_swap(RepairReport& report) {
   }
 }
 
-}  // namespace
-
-Result<RepairReport> repair(std::span<const Format* const> formats, const std::string& path,
-                            const RepairRequest& request, std::string_view format) {
-  io::FileSystem& files = request.files != nullptr ? *request.files : io::posix_file_system();
+Result<RepairReport> repair_watched(std::span<const Format* const> formats, ErrorWatch& files,
+                                    const std::string& path, const RepairRequest& request,
+                                    std::string_view format) {
   const bool was_interrupted = !model::refuse_inner_swap(files, path);
   if (!request.dry_run) {
     VARVE_TRY(finish_killed_swap(files, path));
@@ -222,6 +258,20 @@ Result<RepairReport> repair(std::span<const Format* const> formats, const std::s
   }
   if (report && !report->command.empty() && !format.empty()) {
     report->command += " --format " + std::string(format);
+  }
+  return report;
+}
+
+}  // namespace
+
+Result<RepairReport> repair(std::span<const Format* const> formats, const std::string& path,
+                            const RepairRequest& request, std::string_view format) {
+  ErrorWatch files(request.files != nullptr ? *request.files : io::posix_file_system());
+  auto report = repair_watched(formats, files, path, request, format);
+  // Neither a refusal nor a clean bill may rest on a failed call.
+  if (report ? report->outcome != RepairOutcome::repaired
+             : !model::stops_the_fill(report.error())) {
+    VARVE_TRY(files.check());
   }
   return report;
 }

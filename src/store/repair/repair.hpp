@@ -2,14 +2,10 @@
 // `varve repair` over any table of formats (varve/repair.hpp).
 //
 //   1. Complete a swap that was killed, find the store, and keep writers out from then on.
-//   2. Find its backups (repair_backups.hpp).
-//   3. Make a dry run of a salvage that fills from them. If that finds nothing, verify the store in
-//      full and compare it with the newest backup; a healthy store ends here.
-//   4. Gather the other ways (repair_ways.hpp), and let the planner choose (model/repair_plan.hpp).
-//      way_search.hpp does both of these steps.
-//   5. Get the consent that the plan needs (chosen_repair.hpp).
-//   6. Carry it out, as `recover`, `salvage --replace` or `restore --replace` would, and check the
-//      result.
+//   2. Gather the evidence (evidence.hpp). Nothing else reads the store before it is changed.
+//   3. Decide on a list of steps, or on a refusal (decision.hpp). A dry run ends here.
+//   4. Get the consent that the plan needs.
+//   5. Execute the steps, and check the result (execute.hpp).
 #pragma once
 
 #include <span>

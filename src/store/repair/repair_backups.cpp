@@ -8,21 +8,18 @@
 #include <cerrno>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 #include "base/shell_word.hpp"
+#include "engine/backup/backup_name.hpp"
 #include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/copy_catalogue.hpp"
-#include "engine/backup/intent.hpp"
-#include "engine/backup/replacement_marks.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/other_reading.hpp"
 #include "io/access.hpp"
 #include "io/join.hpp"
 #include "store/backup/backup_directory.hpp"
-#include "store/backup/backup_series.hpp"
-#include "store/backup/compare_copies.hpp"
-#include "store/backup/placement.hpp"
 
 namespace varve::store {
 
@@ -31,7 +28,7 @@ namespace {
 // Whether the backup is of a store of this name that is no longer where it was.
 bool is_of_moved_store(io::FileSystem& files, const std::string& store, const StoreBackup& backup) {
   const auto catalogue = model::read_catalogue(files, io::split_path(backup.path).parent);
-  if (!catalogue || catalogue->store != model::copy_name(model::absolute_origin(files, store))) {
+  if (!catalogue || !has_name_of_store(files, store, backup)) {
     return false;
   }
   if (catalogue->origin.empty()) {  // an earlier release made it
@@ -81,54 +78,6 @@ bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::s
          share_most_pages(files, store, backup.path).value_or(false);
 }
 
-std::string restore_or_accept(const std::string& store, const StoreBackup& backup) {
-  return fmt::format(
-      "To accept the store as it is, take its next backup. To go back to the backup, run `varve "
-      "restore {} -o {} --replace`",
-      base::shell_word(backup.path), base::shell_word(store));
-}
-
-// A program that finds no store may create an empty one, which must not pass for the old one.
-Result<void> refuse_successor(const Format& format, io::FileSystem& files, const std::string& store,
-                              const StoreBackup& backup, std::span<const StoreBackup> all,
-                              const OpenOptions& options) {
-  const std::string origin = model::absolute_origin(files, store);
-  const auto marks = model::read_marks(format.descriptor().entries, files, origin);
-  const std::string id = store_id_of(format, files, store);
-  const auto is_its_own = [&](const StoreBackup& one) {
-    return !id.empty() && id == store_id_of(format, files, one.path);
-  };
-  // A salvage that renumbers a queue gives it a new id too, and a restore may bring back an old
-  // one.
-  if (!marks || !marks->last_repair.empty() || model::is_made_by_lossless_repair(files, origin) ||
-      is_placement_noted(format, files, store) || std::ranges::any_of(all, is_its_own) ||
-      kinship_of(format, files, store, backup, options).value_or(model::Kinship::unknown) !=
-          model::Kinship::other_store) {
-    return {};
-  }
-  return fail(ErrorCode::damaged, "repair",
-              "the store verifies, but it has taken the place of the one in the backups. " +
-                  restore_or_accept(store, backup),
-              store);
-}
-
-// Only while that repair's original is kept.
-bool may_lack_records_since_repair(const Format& format, io::FileSystem& files,
-                                   const std::string& store, const StoreBackup& backup,
-                                   const OpenOptions& options) {
-  if (!backup.replaced_since) {
-    return false;
-  }
-  const auto then = model::read_recorded_marks(files, io::split_path(backup.path).parent);
-  const auto now =
-      model::read_marks(format.descriptor().entries, files, model::absolute_origin(files, store));
-  if (!then || !now || !model::replacements_between(*then, *now).repaired) {
-    return false;
-  }
-  const auto found = compare_copies(format, files, backup.path, store, options, {});
-  return found && *found >= model::Succession::renumbered;
-}
-
 Consequence damaged_backup(const StoreBackup& backup) {
   return {"backup_damaged", Consequence::Harm::none, Consequence::Bound::exact, 1,
           backup.path + " is passed over, because it is damaged"};
@@ -151,19 +100,88 @@ std::unexpected<Error> refuse_foreign_backups(const std::string& store,
               directory);
 }
 
+bool take_unreadable_backups(ErrorWatch& files, const std::string& store,
+                             const std::string& directory, std::span<const StoreBackup> used,
+                             UnreadableBackups& unreadable) {
+  const auto home = directory.empty() ? nullptr : files.open_directory(directory).value_or(nullptr);
+  const auto entries = home ? home->list() : std::vector<io::DirectoryEntry>();
+  if (!entries || is_backup_or_its_store(files, directory)) {
+    return false;
+  }
+  const std::string origin = model::absolute_origin(files, store) + '/';
+  bool was_used = false;
+  for (const io::DirectoryEntry& entry : *entries) {
+    const std::string place = io::join(directory, entry.name);
+    const std::optional<Error> obstacle = files.take_obstacle_in(place);
+    if (!obstacle) {
+      continue;
+    }
+    const bool is_used = std::ranges::any_of(
+        used, [&place](const StoreBackup& one) { return one.path.starts_with(place + '/'); });
+    // Other users may keep the backups of their own stores here.
+    const auto name = model::parse_backup_name(entry.name);
+    if (is_used || obstacle->system_errno == EIO || entry.name == model::k_backup_catalogue_name ||
+        (name && origin.contains('/' + name->stem + '/'))) {
+      was_used = (unreadable.emplace(place, *obstacle).second && is_used) || was_used;
+    }
+  }
+  return was_used;
+}
+
+std::unexpected<Error> refuse_unreadable_backup(Error error) {
+  if (error.system_errno == EACCES) {
+    error.message += "; repair as root or as the user who made the backups";
+  }
+  return std::unexpected(std::move(error));
+}
+
+bool has_name_of_store(io::FileSystem& files, const std::string& store, const StoreBackup& backup) {
+  return io::split_path(backup.path).name == model::copy_name(model::absolute_origin(files, store));
+}
+
+std::string command_for(const std::string& store, const RepairRequest& request) {
+  std::string command = "varve repair " + base::shell_word(store);
+  if (!request.backups.empty()) {
+    command += " --backups " + base::shell_word(request.backups);
+  }
+  if (!request.restore.empty()) {
+    command += " --restore " + base::shell_word(request.restore);
+  }
+  for (const auto& [name, value] : request.options) {
+    command += " --" + name + ' ' + base::shell_word(value);
+  }
+  if (request.max_memory_bytes != RepairRequest().max_memory_bytes) {
+    command += fmt::format(" --max-memory {}", request.max_memory_bytes);
+  }
+  return command;
+}
+
+std::string restore_command(const std::string& store, RepairRequest request,
+                            const std::string& backup) {
+  request.backups.clear();
+  request.restore = backup;
+  return command_for(store, request) + " --yes";
+}
+
 Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& files,
                                          const std::string& store, const std::string& directory,
-                                         const OpenOptions& options) {
+                                         const OpenOptions& options,
+                                         const UnreadableBackups& unreadable) {
   auto found = backups_of(format, files, store, directory);
   if (!found && found.error().code == ErrorCode::not_a_store) {
     return refuse_foreign_backups(store, directory);
   }
-  if (!found && found.error().system_errno == EACCES) {
-    found.error().message += "; repair as root or as the user who made the backups";
+  if (!found) {
+    return refuse_unreadable_backup(found.error());
   }
-  VARVE_ASSIGN(std::vector<StoreBackup> backups, std::move(found));
+  std::vector<StoreBackup> backups = *std::move(found);
   std::vector<Consequence> passed_over;
   std::erase_if(backups, [&](const StoreBackup& backup) {
+    if (std::ranges::any_of(unreadable, [&backup](const auto& one) {
+          return backup.path.starts_with(one.first + '/');
+        })) {
+      return true;
+    }
     const bool is_no_store = format.detect(files, backup.path) == Confidence::none;
     if (is_no_store) {
       passed_over.push_back(damaged_backup(backup));
@@ -192,31 +210,14 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
   return RepairBackups{std::move(backups), is_doubtful, std::move(passed_over)};
 }
 
-const StoreBackup* held_backup(const Format& format, io::FileSystem& files,
-                               const std::string& store, std::span<const StoreBackup> backups) {
-  const auto held = std::ranges::find_if(backups, [&](const StoreBackup& one) {
-    return files.identity_of(io::join(io::split_path(one.path).parent, k_hold_name)) &&
-           (!one.replaced_since || is_replaced_from_outside(format, files, store, one));
-  });
-  return held != backups.end() ? &*held : nullptr;
-}
-
 Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::FileSystem& files,
                                                     const std::string& store,
                                                     std::span<const StoreBackup> backups,
                                                     const OpenOptions& options,
                                                     std::vector<Consequence>& passed_over) {
-  if (const StoreBackup* const kept = held_backup(format, files, store, backups)) {
-    passed_over.push_back(
-        {"backup_has_more", Consequence::Harm::none, Consequence::Bound::at_least, 0,
-         kept->path + " is kept, because it may have records that the store has lost"});
-  }
   for (const StoreBackup& backup : backups) {
-    if (backup.replaced_since) {  // the operator has seen what that repair or restore gave up
-      VARVE_TRY(refuse_successor(format, files, store, backup, backups, options));
-      break;
-    }
-    if (!backup.verified) {  // it has the damage that the store had then
+    // One that has not verified has the damage that the store had then.
+    if (!backup.verified || backup.changes.may_have_lost_records()) {
       continue;
     }
     const auto has_lost = has_lost_records(format, files, store, backup, options);
@@ -231,52 +232,6 @@ Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::Fi
   return nullptr;
 }
 
-std::unexpected<Error> refuse_lost_records(const std::string& store, const StoreBackup& backup) {
-  return fail(ErrorCode::damaged, "repair",
-              "the store verifies, but has lost records of " + backup.path +
-                  ", and no repair can put them back among its newer ones; nothing was changed. "
-                  "Keep that backup, and read them from there. " +
-                  restore_or_accept(store, backup),
-              store);
-}
-
-std::vector<Consequence> warn_of_removals(const Format& format, io::FileSystem& files,
-                                          const std::string& store,
-                                          std::span<const StoreBackup> backups,
-                                          const OpenOptions& options) {
-  std::vector<Consequence> warnings;
-  const auto newest = std::ranges::find(backups, true, &StoreBackup::verified);
-  if (newest == backups.end()) {
-    return warnings;
-  }
-  const bool is_replaced = is_replaced_from_outside(format, files, store, *newest);
-  if (!is_replaced && may_lack_records_since_repair(format, files, store, *newest, options)) {
-    warnings.push_back(
-        {"earlier_loss", Consequence::Harm::none, Consequence::Bound::at_least, 0,
-         newest->path +
-             " may have records that an earlier repair or restore gave up; if that repair had no "
-             "backups and nothing was written since, put its original back and repair that"});
-  }
-  if (is_replaced &&
-      compare_copies(format, files, newest->path, store, options, {}) == model::Succession::lost) {
-    warnings.push_back(
-        {"store_replaced", Consequence::Harm::none, Consequence::Bound::at_least, 0,
-         "it was created again, replaced or salvaged after its last backup, and lacks records "
-         "of that backup. " +
-             restore_or_accept(store, *newest)});
-  }
-  for (const model::IntentChange& change :
-       model::intent_changes(format, files, newest->path, store)) {
-    if (change.kind == model::IntentChange::Kind::consumer_returns) {
-      warnings.push_back({"follow_up", Consequence::Harm::none, Consequence::Bound::exact, 1,
-                          "the log has lost the consumer " + change.name +
-                              " since its last backup; unless you removed it, start it before the "
-                              "writer drops any records"});
-    }
-  }
-  return warnings;
-}
-
 const Format* format_of_backups(std::span<const Format* const> formats, io::FileSystem& files,
                                 const std::string& store, const std::string& directory) {
   const auto found = std::ranges::find_if(formats, [&](const Format* format) {
@@ -286,20 +241,6 @@ const Format* format_of_backups(std::span<const Format* const> formats, io::File
            });
   });
   return found != formats.end() ? *found : nullptr;
-}
-
-const StoreBackup* restored_backup(const Format& format, io::FileSystem& files,
-                                   const std::string& store, std::span<const StoreBackup> backups,
-                                   const OpenOptions& options) {
-  const auto equals_store = [&](const StoreBackup& backup) {
-    return !has_lost_records(format, files, store, backup, options).value_or(true) &&
-           !has_lost_records(format, files, backup.path, {store}, options).value_or(true);
-  };
-  if (backups.empty() || !backups.front().replaced_since) {
-    return nullptr;
-  }
-  const auto found = std::ranges::find_if(backups, equals_store);
-  return found != backups.end() ? &*found : nullptr;
 }
 
 }  // namespace varve::store

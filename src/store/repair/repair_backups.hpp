@@ -2,12 +2,15 @@
 // The backups that a repair may use. Those of another store are never among them.
 #pragma once
 
+#include <map>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "store/backup/store_backups.hpp"
+#include "store/repair/error_watch.hpp"
 #include "varve/consequence.hpp"
+#include "varve/repair.hpp"
 #include "varve/store.hpp"
 
 namespace varve::store {
@@ -20,10 +23,31 @@ struct RepairBackups {
   std::vector<Consequence> passed_over = {};  // one for each that is no store any more
 };
 
+// The backups that this user or the disk cannot read, by their directories.
+using UnreadableBackups = std::map<std::string, Error>;
+
+// Moves the errors that concern only one backup in `directory` from `files` to `unreadable`.
+// Returns whether one of `used` is among them.
+bool take_unreadable_backups(ErrorWatch& files, const std::string& store,
+                             const std::string& directory, std::span<const StoreBackup> used,
+                             UnreadableBackups& unreadable);
+// For a directory that has no other backup of the store.
+std::unexpected<Error> refuse_unreadable_backup(Error error);
+
 // Fails if `directory` cannot be read, or has no backup that may be of this store.
 Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& files,
                                          const std::string& store, const std::string& directory,
-                                         const OpenOptions& options);
+                                         const OpenOptions& options,
+                                         const UnreadableBackups& unreadable);
+
+// Whether the backup is of a store with the same name as this one.
+bool has_name_of_store(io::FileSystem& files, const std::string& store, const StoreBackup& backup);
+
+// The command that repairs `store` as `request` does, without any consent.
+std::string command_for(const std::string& store, const RepairRequest& request);
+// The one that restores `backup` in its place.
+std::string restore_command(const std::string& store, RepairRequest request,
+                            const std::string& backup);
 
 // Neither is ever repaired in place.
 bool is_backup_or_its_store(io::FileSystem& files, const std::string& path);
@@ -32,36 +56,18 @@ inline constexpr const char* k_foreign_backups_reason = "backups";
 std::unexpected<Error> refuse_foreign_backups(const std::string& store,
                                               const std::string& directory);
 
-// The newest backup that pruning keeps for a loss which the later ones no longer show, or null.
-const StoreBackup* held_backup(const Format& format, io::FileSystem& files,
-                               const std::string& store, std::span<const StoreBackup> backups);
-
 // Compares a store that verifies with the newest backup that can be compared. Returns that backup
-// if the store has lost records of it, and otherwise null. Adds a note on each that is damaged, or
-// that pruning keeps for an earlier loss, to `passed_over`.
+// if the store has lost records of it, and otherwise null. Only damage can explain that, since
+// the other backups are left out. Adds a note on each that is damaged to `passed_over`.
 Result<const StoreBackup*> backup_with_lost_records(const Format& format, io::FileSystem& files,
                                                     const std::string& store,
                                                     std::span<const StoreBackup> backups,
                                                     const OpenOptions& options,
                                                     std::vector<Consequence>& passed_over);
-std::unexpected<Error> refuse_lost_records(const std::string& store, const StoreBackup& backup);
-
-// Warns of what a store that verifies lacks of its newest good backup, although that may be
-// intended: consumers, or records if other files have taken its place.
-std::vector<Consequence> warn_of_removals(const Format& format, io::FileSystem& files,
-                                          const std::string& store,
-                                          std::span<const StoreBackup> backups,
-                                          const OpenOptions& options);
 
 // For a store that is too damaged to be detected: the format of the backups that were made from its
 // path, or null.
 const Format* format_of_backups(std::span<const Format* const> formats, io::FileSystem& files,
                                 const std::string& store, const std::string& directory);
-
-// The backup that has the same records as a store which was replaced since the newest one, as by a
-// deliberate restore. Null if there is none.
-const StoreBackup* restored_backup(const Format& format, io::FileSystem& files,
-                                   const std::string& store, std::span<const StoreBackup> backups,
-                                   const OpenOptions& options);
 
 }  // namespace varve::store

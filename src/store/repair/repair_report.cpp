@@ -188,6 +188,18 @@ std::string_view to_text(RepairMethod method) {
   return k_names[std::to_underlying(method)];
 }
 
+std::string_view to_text(RepairStep step) {
+  constexpr std::array k_names{"recover",
+                               "fill",
+                               "salvage",
+                               "restore",
+                               "finish_restored",
+                               "fill_restored",
+                               "register_consumers",
+                               "rewind_consumers"};
+  return k_names[std::to_underlying(step)];
+}
+
 std::string_view to_text(RepairOutcome outcome) {
   constexpr std::array k_names{"healthy", "planned", "needs_consent", "repaired"};
   return k_names[std::to_underlying(outcome)];
@@ -226,6 +238,10 @@ Json to_json(const RepairReport& report) {
   for (const Consequence& one : report.consequences) {
     consequences.push(model::consequence_json(one));
   }
+  Json steps = Json::array();
+  for (const RepairStep step : report.steps) {
+    steps.push(to_text(step));
+  }
   std::string backup_time;
   if (report.backup_time_us) {
     base::append_rfc3339(backup_time, *report.backup_time_us);
@@ -237,6 +253,7 @@ Json to_json(const RepairReport& report) {
       .set("verdict", to_text(report.verdict))
       .set("outcome", to_text(report.outcome))
       .set("method", to_text(report.method))
+      .set("steps", std::move(steps))
       .set("harm", model::harm_name(report.harm()))
       .set("needs", Json::object()
                         .set("harm", report.needs.harm)

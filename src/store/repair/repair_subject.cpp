@@ -9,15 +9,15 @@
 #include "engine/replace/inner_swap.hpp"
 #include "engine/salvage_context.hpp"
 #include "io/access.hpp"
+#include "model/cursor.hpp"
 #include "model/table_options.hpp"
-#include "store/backup/compare_copies.hpp"
-#include "store/repair/repair_backups.hpp"
 
 namespace varve::store {
 
 Result<void> RepairSubject::hold(const std::string& named) {
+  name = named;
   if (const auto there = files.identity_of(named); !there && there.error().system_errno == ENOENT) {
-    path = io::resolve_last_component(files, named);
+    path = io::resolve_link(files, named);
     absence = there.error();
     return {};
   }
@@ -25,6 +25,11 @@ Result<void> RepairSubject::hold(const std::string& named) {
                model::HeldStore::take(format, files, named, write_request(request.dry_run)));
   path = taken.path();
   held.emplace(std::move(taken));
+  // A swap moves the working directory along with the original.
+  if (const std::string last = io::split_path(named).name; last == "." || last == "..") {
+    name = path;
+    is_entered = true;
+  }
   return {};
 }
 
@@ -45,7 +50,13 @@ SalvageRequest RepairSubject::salvage_request(std::span<const StoreBackup> copie
     std::string& paths = out.options[model::k_fill_from_option];
     paths += (paths.empty() ? "" : std::string(1, model::k_value_separator)) + copy.path;
     model::SalvageContext& context = model::change_context(out);
-    (copy.replaced_since ? context.replaced_copies : context.current_copies).insert(copy.path);
+    (copy.changes.may_have_lost_records() ? context.replaced_copies : context.current_copies)
+        .insert(copy.path);
+    if (copy.changes.is_abandoned) {
+      context.abandoned_copies.insert(copy.path);
+    } else if (copy.is_given_up) {
+      context.given_up_copies.insert(copy.path);
+    }
   }
   if (request.skip_unreadable) {
     out.options.emplace(model::k_skip_unreadable_option, "1");
@@ -53,28 +64,28 @@ SalvageRequest RepairSubject::salvage_request(std::span<const StoreBackup> copie
   return out;
 }
 
-Result<Restored> RepairSubject::restore_from(const std::string& backup,
-                                             const model::SalvageTrial* salvage, bool dry_run) {
+RestoreRequest RepairSubject::restore_request(const std::string& backup, bool dry_run) {
   // A missing store may have come back since the plan was made, with its volume.
   RestoreRequest restoring{backup, path, held.has_value(), write_request(dry_run)};
   restoring.carries_over = true;
   restoring.guard = held ? &held->guard() : nullptr;
-  restoring.salvage = salvage;
-  return restore(formats, files, restoring);
+  return restoring;
 }
 
 const StoreBackup* RepairSubject::newest_good_backup() const {
-  const auto newest = std::ranges::find(backups, true, &StoreBackup::verified);
+  const auto newest = std::ranges::find_if(
+      backups, [](const StoreBackup& one) { return one.verified && !one.changes.is_abandoned; });
   return newest != backups.end() && !are_backups_doubtful ? &*newest : nullptr;
 }
 
-bool RepairSubject::lacks_records_of(const StoreBackup& backup, io::FileSystem& view) const {
-  return compare_copies(format, view, backup.path, path, open, {}) == model::Succession::lost;
-}
-
-const StoreBackup* RepairSubject::backup_with_more_than_store_on(io::FileSystem& view) const {
-  std::vector<Consequence> ignored;
-  return backup_with_lost_records(format, view, path, backups, open, ignored).value_or(nullptr);
+std::uint64_t RepairSubject::end_of_log(const std::string& at) const {
+  const auto read = [&]() -> Result<std::uint64_t> {
+    VARVE_ASSIGN(const auto view, format.open(files, at, open));
+    VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*view));
+    VARVE_ASSIGN(const auto end, model::cursor_up_to(UINT64_MAX, extent, format, *view));
+    return end && end->last ? *end->last + 1 : extent.first;
+  };
+  return traits().counts_entries ? 0 : read().value_or(0);
 }
 
 bool shows_broken_store(const Error& error) {

@@ -2,14 +2,17 @@
 // The store under repair, with its lock and its backups. Every step of repair.hpp shares it.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "engine/replace/salvage_in_place.hpp"
+#include "model/descriptor.hpp"
 #include "store/backup/restore.hpp"
 #include "store/backup/store_backups.hpp"
+#include "store/repair/error_watch.hpp"
 #include "varve/repair.hpp"
 
 namespace varve::store {
@@ -17,16 +20,21 @@ namespace varve::store {
 struct RepairSubject {
   std::span<const Format* const> formats;
   const Format& format;
-  io::FileSystem& files;
+  ErrorWatch& files;
   const RepairRequest& request;
-  OpenOptions open;
+  OpenOptions open = {request.threads, request.max_memory_bytes, request.options};
+  bool follows_restore = false;               // as a further step of the same repair
+  std::string name = {};                      // for messages and commands
   std::string path = {};                      // does not end in a link
+  bool is_entered = false;                    // it is the working directory
   std::optional<model::HeldStore> held = {};  // unset if the store is missing
   std::optional<Error> absence = {};          // set if it is
   std::vector<StoreBackup> backups = {};      // the newest first
   bool are_backups_doubtful = false;          // see RepairBackups
 
-  // Sets `path`, and keeps writers out of the store that the user has named.
+  const model::RepairTraits& traits() const { return format.descriptor().repair; }
+
+  // Sets `name` and `path`, and keeps writers out of the store that the user has named.
   Result<void> hold(const std::string& named);
   // Whether the store is missing, or its directory is empty.
   bool is_gone() const;
@@ -34,15 +42,12 @@ struct RepairSubject {
   WriteRequest write_request(bool dry_run) const;
   // For the dry run of a salvage that fills from `copies`.
   SalvageRequest salvage_request(std::span<const StoreBackup> copies) const;
-  // `salvage` may be null; see RestoreRequest.
-  Result<Restored> restore_from(const std::string& backup, const model::SalvageTrial* salvage,
-                                bool dry_run);
+  RestoreRequest restore_request(const std::string& backup, bool dry_run);
 
-  // Null if none has verified, or if they may be another store's.
+  // Of the store's own history. Null if none has verified, or if they may be another store's.
   const StoreBackup* newest_good_backup() const;
-  // These two read the store through `view`. A comparison that fails shows no loss.
-  bool lacks_records_of(const StoreBackup& backup, io::FileSystem& view) const;
-  const StoreBackup* backup_with_more_than_store_on(io::FileSystem& view) const;
+  // The number after the last record of the store at `at`; 0 if damage hides it.
+  std::uint64_t end_of_log(const std::string& at) const;
 };
 
 // Whether an error of a salvage says that the store is broken, and not that the request or the

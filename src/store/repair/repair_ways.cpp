@@ -24,11 +24,10 @@ using WayKind = RepairWay::Kind;
 constexpr RepairFacts k_no_way = {
     .wrong = {UINT32_MAX, 0}, .may_invent = true, .keeps_nothing = true};
 
-constexpr const char* k_unproven_end_code = "end_unproven";
-
 // Of a salvage that holds jobs. Two such ways can hold the same jobs, but in different states.
 std::uint64_t events_set_aside(const RepairWay& way) {
-  const bool holds = way.kind == WayKind::salvage && has_code(way.consequences, "jobs_held");
+  const bool holds =
+      way.kind == WayKind::salvage && has_effect(way.consequences, Effect::jobs_held);
   return holds && way.trial ? way.trial->report.set_aside.records : 0;
 }
 
@@ -57,15 +56,6 @@ bool sets_aside_inner_records(const SalvageReport& report) {
 
 }  // namespace
 
-std::uint64_t count_with_code(const std::vector<Consequence>& all, std::string_view code) {
-  const auto found = std::ranges::find(all, code, &Consequence::code);
-  return found != all.end() ? found->count : 0;
-}
-
-bool has_code(const std::vector<Consequence>& all, std::string_view code) {
-  return std::ranges::find(all, code, &Consequence::code) != all.end();
-}
-
 Consequence loss_shown_by(const std::string& backup) {
   return {"backup_has_more", Harm::lost, Bound::at_least, 0,
           backup + " has records that the store lacks"};
@@ -83,7 +73,7 @@ bool is_comparable(const Format& format, const model::SalvageTrial& trial) {
     return true;
   }
   // A document may have a wrong byte in its header or journal that only the salvage corrects.
-  return !format.descriptor().entries.empty() &&
+  return !format.descriptor().repair.counts_entries &&
          (trial.report.verdict <= Verdict::torn || trial.report.missing_bytes() == 0);
 }
 
@@ -102,10 +92,10 @@ RepairWays::RepairWays(const Format& format, io::FileSystem& files, std::string 
     add_unproven_way();
     return;
   }
-  has_unproven_end_ =
-      end_ == UnfinishedEnd::is_unknown && has_code(first->report.consequences, "end_unfinished");
+  has_unproven_end_ = end_ == UnfinishedEnd::is_unknown &&
+                      has_effect(first->report.consequences, Effect::end_unfinished);
   ways_.push_back(way_of(WayKind::salvage, {}, *std::move(first)));
-  if (has_unproven_end_ && format_.descriptor().job_queue != nullptr) {
+  if (has_unproven_end_ && format_.descriptor().repair.holds_jobs) {
     // Any job may then have run, so no way is left that holds none.
     request_.options.emplace(k_hold_option, "1");
     if (auto holding = try_way(WayKind::salvage, {})) {
@@ -122,37 +112,37 @@ RepairWay RepairWays::way_of(WayKind kind, model::WayOptions added,
   RepairWay way{.kind = kind, .added = std::move(added), .consequences = trial.report.consequences};
   if (has_unproven_end_) {
     std::erase_if(way.consequences,
-                  [](const Consequence& one) { return one.code == "end_unfinished"; });
+                  [](const Consequence& one) { return is_effect(one, Effect::end_unfinished); });
     way.consequences.push_back(
-        {k_unproven_end_code, Harm::lost, Bound::at_least, 0,
+        {"end_unproven", Harm::lost, Bound::at_least, 0,
          "the log ends as after a crash, which loses nothing that was acknowledged; if something "
          "else shortened it, an unknown amount is lost"});
   }
-  const bool is_document = format_.descriptor().entries.empty();
+  const bool is_document = format_.descriptor().repair.counts_entries;
   // No record goes without a word, whatever the format has said.
   if (const std::uint64_t gone = trial.report.lost.records + trial.report.set_aside.records;
-      gone != 0 && !is_document && format_.descriptor().job_queue == nullptr &&
-      !has_code(way.consequences, "records_lost")) {
+      gone != 0 && format_.descriptor().repair.counts_records() &&
+      !has_effect(way.consequences, Effect::records_lost)) {
     way.consequences.push_back({"records_lost", Harm::lost, Bound::exact, gone,
                                 "the new store lacks " + model::count_of(gone, "record")});
   }
   way.facts = model::facts_of(way.consequences);
   // A document says itself what it keeps, and a queue may have jobs from a backup.
   if (!is_document && trial.report.kept.records == 0) {
-    way.facts.keeps_nothing = count_with_code(way.consequences, "jobs_recovered") == 0;
+    way.facts.keeps_nothing = count_of_effect(way.consequences, Effect::jobs_recovered) == 0;
   }
   // A store that was empty anyway needs nothing from a backup.
   way.facts.keeps_nothing =
       way.facts.keeps_nothing && way.facts.lost.count + way.facts.lost.unknown_parts != 0;
   // Another state than the one that a writer opens is an older one.
   way.facts.discards_newer =
-      has_code(way.consequences, "changes_undone") &&
+      has_effect(way.consequences, Effect::changes_undone) &&
       std::ranges::any_of(format_.descriptor().other_readings, [&](const model::OtherReading& one) {
         return way.added.contains(std::string(one.option));
       });
   // The doubt is the same for each way, so it must not favour the one that keeps fewer records.
-  if (has_code(way.consequences, "other_generation")) {
-    way.facts.wrong.count -= count_with_code(way.consequences, "other_generation");
+  if (has_effect(way.consequences, Effect::other_generation)) {
+    way.facts.wrong.count -= count_of_effect(way.consequences, Effect::other_generation);
     way.facts.discards_newer = true;
   }
   way.trial = std::move(trial);
@@ -160,18 +150,19 @@ RepairWay RepairWays::way_of(WayKind kind, model::WayOptions added,
   return way;
 }
 
-std::optional<RepairWay> RepairWays::try_way(WayKind kind, model::WayOptions added) const {
+std::optional<RepairWay> RepairWays::try_way(WayKind kind, model::WayOptions added) {
   SalvageRequest request = request_;
   request.options.insert(added.begin(), added.end());
   const auto& first = ways_.front().trial;
-  auto source = kind != WayKind::unproven && first
-                    ? first->source
-                    : model::SalvageSource::open(format_, files_, path_, request).value_or(nullptr);
-  if (!source) {
-    return std::nullopt;
-  }
-  auto trial = model::try_salvage(format_, std::move(source), std::move(request), nullptr);
+  const auto source = kind != WayKind::unproven && first
+                          ? first->source
+                          : model::SalvageSource::open(format_, files_, path_, request);
+  auto trial = source ? model::try_salvage(format_, *source, std::move(request), nullptr)
+                      : std::unexpected(source.error());
   if (!trial) {
+    if (failure_ && model::stops_the_fill(trial.error()) && !model::is_unreadable(trial.error())) {
+      failure_ = std::unexpected(trial.error());
+    }
     return std::nullopt;
   }
   return way_of(kind, std::move(added), *std::move(trial));
@@ -245,7 +236,7 @@ void RepairWays::add_unproven_way() {
   }
   model::WayOptions added = best.added;
   added.emplace(model::k_fill_unproven_option, "1");
-  if (format_.descriptor().job_queue != nullptr && !request_.options.contains(k_hold_option)) {
+  if (format_.descriptor().repair.holds_jobs && !request_.options.contains(k_hold_option)) {
     added.emplace(k_hold_option, "1");
   }
   auto way = try_way(WayKind::unproven, added);
@@ -262,17 +253,17 @@ void RepairWays::add_unproven_way() {
   }
   const model::FillOutcome& taken = way->trial->source->outcome();
   std::uint64_t regained = untaken - std::min(untaken, taken.untaken_records);
-  if (format_.descriptor().log.sparse && best.trial &&
+  if (format_.descriptor().repair.lists_gaps && best.trial &&
       !only_adds_rows(way->trial->report, best.trial->report)) {
     regained = 0;
   }
   RepairFacts& facts = way->facts;
   // The doubt is no amount of harm. It needs its own consent, and only lost records are worth it.
-  facts.wrong.count -= count_with_code(way->consequences, "unproven_fill");
+  facts.wrong.count -= count_of_effect(way->consequences, Effect::unproven_fill);
   facts.is_unproven = true;
   facts.is_counted = regained != 0 && !taken.has_contradicted_bytes;
   if (best.facts.keeps_nothing) {  // a schedule that goes back is better than none at all
-    facts.wrong.count -= count_with_code(way->consequences, "schedules_go_back");
+    facts.wrong.count -= count_of_effect(way->consequences, Effect::schedules_go_back);
   }
   if (facts.is_counted) {
     for (RepairWay& other : ways_) {
@@ -290,7 +281,7 @@ void RepairWays::weigh_restore(const std::string& backup) {
   if (!model::consent_needed(best.facts).harm) {
     return;
   }
-  const bool is_document = format_.descriptor().entries.empty();
+  const bool is_document = format_.descriptor().repair.counts_entries;
   auto count = best.trial ? count_restore(format_, path_, *best.trial, backup) : std::nullopt;
   // A backup that has any live record is better than an empty log, or than no repair.
   if (count && !is_document &&
@@ -309,7 +300,8 @@ void RepairWays::weigh_restore(const std::string& backup) {
     facts.lost.count -= count->regained;
     // Intact pages that the salvage cannot place are not in the count, and may be newer too.
     facts.discards_newer = count->undone != 0 || best.facts.discards_newer ||
-                           best.facts.may_invent || has_code(best.consequences, "fields_lost");
+                           best.facts.may_invent ||
+                           has_effect(best.consequences, Effect::fields_lost);
     facts.is_unproven = count->is_unproven;
     // The damage may hide later changes, so even a restore that undoes nothing may lose some.
     facts.delayed.unknown_parts = 1;
@@ -350,9 +342,7 @@ void RepairWays::add_loss_shown_by(const std::string& backup, std::size_t index)
   RepairWay& way = ways_.at(index);
   way.consequences.push_back(loss_shown_by(backup));
   ++way.facts.lost.unknown_parts;
-  if (way.trial) {
-    way.trial->lacks_saved_records = true;
-  }
+  way.lacks_saved_records = true;
 }
 
 void RepairWays::rule_out(std::size_t index) {
@@ -368,9 +358,9 @@ model::RepairChoice RepairWays::choice() const {
     if (way.kind != WayKind::restore) {
       one.lost.count += unseen_loss_;
       // A program cannot tell such bytes from its own, so they are accepted only without a backup.
-      one.may_invent =
-          one.may_invent || (has_restore && (has_code(way.consequences, "allocations_zeroed") ||
-                                             has_code(way.consequences, "values_outdated")));
+      one.may_invent = one.may_invent ||
+                       (has_restore && (has_effect(way.consequences, Effect::allocations_zeroed) ||
+                                        has_effect(way.consequences, Effect::values_outdated)));
     }
   }
   return model::choose_repair(facts);
@@ -388,7 +378,7 @@ model::RepairChoice RepairWays::choice_of_salvage() const {
 
 bool RepairWays::is_recovery(const RepairWay& way) const {
   const auto is_as_in_recovery = [](const Consequence& one) {
-    return one.harm == Harm::none || one.code == k_unproven_end_code;
+    return one.harm == Harm::none || is_effect(one, Effect::end_unproven);
   };
   return way.kind == WayKind::salvage && way.added.empty() && way.trial &&
          way.trial->report.verdict == Verdict::torn && format_.recovers_torn() &&

@@ -13,12 +13,12 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "engine/replace/salvage_trial.hpp"
 #include "model/consequences.hpp"
 #include "model/repair_plan.hpp"
+#include "store/repair/effect.hpp"
 #include "varve/repair.hpp"
 
 namespace varve::store {
@@ -38,6 +38,7 @@ struct RepairWay {
   std::optional<model::SalvageTrial> trial = {};  // unset for a restore, and if no salvage works
   std::vector<Consequence> consequences = {};     // of a restore, only those that were counted here
   model::RepairFacts facts = {};
+  bool lacks_saved_records = false;  // a backup shows a loss that the trial cannot
 };
 
 // How the planner takes a log that ends as after a crash.
@@ -46,7 +47,8 @@ enum class UnfinishedEnd : std::uint8_t {
   is_unknown,  // nothing proves that no more is missing, so it is a loss of unknown size
 };
 
-// The format and the file system outlive the object. A dry run that fails is no way.
+// The format and the file system outlive the object. A dry run that fails for the store's contents
+// is no way; see failure() for any other.
 class RepairWays {
  public:
   // Steps 1 and 2. `first` is the dry run of `request`, unless that has failed.
@@ -63,6 +65,8 @@ class RepairWays {
   // Takes a way out of the choice.
   void rule_out(std::size_t index);
 
+  // The first error of the system that a dry run has met. The ways are then incomplete.
+  const Result<void>& failure() const { return failure_; }
   const std::vector<RepairWay>& all() const { return ways_; }  // the requested one first
   model::RepairChoice choice() const;
   model::RepairChoice choice_of_salvage() const;  // as if there were no backup to restore
@@ -71,7 +75,7 @@ class RepairWays {
 
  private:
   RepairWay way_of(RepairWay::Kind kind, model::WayOptions added, model::SalvageTrial trial) const;
-  std::optional<RepairWay> try_way(RepairWay::Kind kind, model::WayOptions added) const;
+  std::optional<RepairWay> try_way(RepairWay::Kind kind, model::WayOptions added);
   void add_offered_ways();
   void add_thorough_ways();
   void add_unproven_way();
@@ -83,6 +87,7 @@ class RepairWays {
   UnfinishedEnd end_;
   bool has_unproven_end_ = false;
   std::vector<RepairWay> ways_;
+  Result<void> failure_;
   std::uint64_t unseen_loss_ = 0;  // of each salvage, which only the restore's backup shows
 };
 
@@ -95,9 +100,5 @@ bool is_comparable(const Format& format, const model::SalvageTrial& trial);
 
 // The consequence that a repaired store lacks records of this backup.
 Consequence loss_shown_by(const std::string& backup);
-
-// 0 if there is none with that code.
-std::uint64_t count_with_code(const std::vector<Consequence>& all, std::string_view code);
-bool has_code(const std::vector<Consequence>& all, std::string_view code);
 
 }  // namespace varve::store

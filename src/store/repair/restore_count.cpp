@@ -13,6 +13,7 @@
 #include "model/cursor.hpp"
 #include "model/descriptor.hpp"
 #include "model/repair_plan.hpp"
+#include "store/repair/effect.hpp"
 
 namespace varve::store {
 
@@ -20,7 +21,7 @@ namespace {
 
 std::optional<RestoreCount> count_restored_entries(const model::SalvageTrial& salvage,
                                                    const std::string& backup) {
-  if (std::ranges::count(salvage.report.consequences, "entries_kept", &Consequence::code) == 0) {
+  if (!has_effect(salvage.report.consequences, Effect::entries_kept)) {
     return std::nullopt;
   }
   SalvageRequest request = salvage.request;
@@ -125,8 +126,8 @@ Result<std::uint64_t> end_of_numbers(const Format& format, StoreView& view,
 // Whether the later copy has dropped these records, rather than lost or renumbered them.
 bool is_dropped_before(std::uint64_t end, const Format& format, const model::CopyPair& pair) {
   const model::FormatDescriptor& rules = format.descriptor();
-  return end <= pair.now.first && !pair.now.restarted && !rules.log.sparse &&
-         rules.job_queue == nullptr && rules.compare_copies != nullptr &&
+  return end <= pair.now.first && !pair.now.restarted && !rules.repair.lists_gaps &&
+         !rules.repair.holds_jobs && rules.compare_copies != nullptr &&
          rules.compare_copies(pair) == model::Succession::undecided;
 }
 
@@ -152,11 +153,11 @@ Result<std::optional<RestoreCount>> count_restored_records(const Format& format,
     return std::nullopt;
   }
   // A queue's first record has the number 1.
-  const std::uint64_t lowest = format.descriptor().job_queue != nullptr ? 1 : 0;
+  const std::uint64_t lowest = format.descriptor().repair.holds_jobs ? 1 : 0;
   const SavedNumbers saved{std::min(std::max(then.first, lowest), end), end, now.first,
                            end_of_numbers(format, *store, now).value_or(0)};
   RestoreCount count;
-  if (format.descriptor().log.sparse) {
+  if (format.descriptor().repair.lists_gaps) {
     VARVE_ASSIGN(count, count_sparse_records(saved, *copy, salvage, now.holes));
   } else {
     count = count_dense_records(saved, salvage.report);
@@ -174,7 +175,7 @@ Result<std::optional<RestoreCount>> count_restored_records(const Format& format,
 std::optional<RestoreCount> count_restore(const Format& format, const std::string& path,
                                           const model::SalvageTrial& salvage,
                                           const std::string& backup) {
-  if (format.descriptor().entries.empty()) {
+  if (format.descriptor().repair.counts_entries) {
     return count_restored_entries(salvage, backup);
   }
   return count_restored_records(format, path, salvage, backup).value_or(std::nullopt);

@@ -57,14 +57,15 @@ void take_ways(const RepairWays& ways, Salvaged& out) {
   }
 }
 
-void take_advice(const Format& format, io::FileSystem& files, const std::string& path,
-                 const model::SalvageTrial& requested, Salvaged& out) {
+Result<void> take_advice(const Format& format, io::FileSystem& files, const std::string& path,
+                         const model::SalvageTrial& requested, Salvaged& out) {
   const model::FillOutcome& fill = requested.source->outcome();
   RepairWays ways(format, files, path, requested.request, requested, UnfinishedEnd::is_crash);
+  VARVE_TRY(ways.failure());
   take_ways(ways, out);
   out.untaken_records = fill.untaken_records;
   if (fill.restore_from.empty()) {
-    return;
+    return {};
   }
   OfferedRestore& restore = out.restore.emplace(fill.restore_from);
   restore.consequences = model::restore_consequences(format, files, restore.copy, path, false);
@@ -73,7 +74,7 @@ void take_advice(const Format& format, io::FileSystem& files, const std::string&
     restore.consequences.push_back(model::consequence_of_intent(change));
   }
   if (requested.report.verdict != Verdict::damaged || !is_verified_backup(files, restore.copy)) {
-    return;
+    return {};
   }
   ways.weigh_restore(restore.copy);
   if (const RepairWay& last = ways.all().back(); last.kind == RepairWay::Kind::restore) {
@@ -83,6 +84,7 @@ void take_advice(const Format& format, io::FileSystem& files, const std::string&
     restore.is_recommended = ways.choice().index + 1 == ways.all().size() &&
                              model::facts_of(restore.consequences).wrong.count == 0;
   }
+  return {};
 }
 
 // Sets "ways", and "restore" in "fill".
@@ -141,8 +143,7 @@ Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std:
       if (announce) {
         announce(dry_run.report);
       }
-      take_advice(format, files, path, dry_run, out);
-      return {};
+      return take_advice(format, files, path, dry_run, out);
     };
     VARVE_ASSIGN(out.report,
                  model::salvage_in_place(format, files, path, request, findings, before_acting));
@@ -156,7 +157,7 @@ Result<Salvaged> salvage(const Format& format, io::FileSystem& files, const std:
   VARVE_ASSIGN(model::SalvageTrial done,
                model::try_salvage(format, std::move(source), shown, &findings));
   model::change_context(done.request).reads_other_files = false;  // for the trials of other ways
-  take_advice(format, files, path, done, out);
+  VARVE_TRY(take_advice(format, files, path, done, out));
   out.report = std::move(done.report);
   add_advice_to_detail(out);
   if (const auto* const required =

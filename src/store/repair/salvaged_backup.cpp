@@ -26,7 +26,7 @@ Result<std::optional<model::SalvageTrial>> best_salvage_of_backup(const RepairSu
   VARVE_ASSERT(index < store.backups.size());
   const auto older = std::span(store.backups).subspan(index + 1);
   SalvageRequest request = store.salvage_request(older);
-  if (store.format.descriptor().job_queue != nullptr) {
+  if (store.traits().holds_jobs) {
     request.options.emplace(k_hold_option, "1");
   }
   VARVE_ASSIGN(auto source,
@@ -41,6 +41,7 @@ Result<std::optional<model::SalvageTrial>> best_salvage_of_backup(const RepairSu
   }
   RepairWays ways(store.format, store.files, backup.path, request, std::move(first),
                   UnfinishedEnd::is_unknown);
+  VARVE_TRY(ways.failure());
   if (const auto next = std::ranges::find(older, true, &StoreBackup::verified);
       next != older.end()) {
     ways.weigh_restore(next->path);
@@ -67,7 +68,7 @@ Result<std::optional<SalvagedBackup>> salvage_backup(const RepairSubject& store,
     return std::nullopt;
   }
   const bool is_exact = trial->source->is_copied_exactly();
-  if (!is_exact && store.format.descriptor().job_queue != nullptr) {
+  if (!is_exact && store.traits().holds_jobs) {
     // Any job may have run after the backup, as after a lost end.
     model::change_context(trial->request).lost_end_bytes = 0;
     VARVE_ASSIGN(trial, model::try_salvage(store.format, trial->source, trial->request, nullptr));
@@ -77,7 +78,8 @@ Result<std::optional<SalvagedBackup>> salvage_backup(const RepairSubject& store,
   for (Consequence& one :
        model::restore_consequences(store.format, *filled, backup.path, "", true)) {
     // Where both have a count, only the salvage has read past the damage.
-    if (one.code != "backup_torn" && !has_code(consequences, one.code)) {
+    if (!is_effect(one, Effect::backup_torn) &&
+        std::ranges::count(consequences, one.code, &Consequence::code) == 0) {
       consequences.push_back(std::move(one));
     }
   }

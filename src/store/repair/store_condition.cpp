@@ -67,6 +67,8 @@ std::vector<std::string> unreadable_other_files(const Format& format, io::FileSy
   for (const model::TreeSurvey::Item& item : survey.items) {
     const std::string& file = item.entry.path;
     if (item.entry.is_file() && !known.contains(file) && !trial.source->alters(file) &&
+        !(trial.source->is_copied_exactly() &&
+          model::is_replaced_log(format, trial.report, file)) &&
         model::has_unreadable_sector(files, io::join(path, file))) {
       unreadable.push_back(file);
     }

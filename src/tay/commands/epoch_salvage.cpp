@@ -460,7 +460,7 @@ model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEn
   // A salvage writes the holds again, for the jobs that it keeps.
   const model::EntryRule* const rule = model::rule_for(k_entries, entry.path);
   const bool is_side_file = rule != nullptr && rule->role != model::SideRole::none &&
-                            entry.parent.empty() && entry.path != k_holds_name;
+                            entry.parent.empty() && !entry.path.starts_with(k_holds_name);
   const bool is_ignored = is_side_file || (!is_reserved && is_in(snapshot.listing.ignored));
   return {entry.is_file() && is_ignored ? Treatment::foreign : Treatment::aside};
 }

@@ -8,6 +8,7 @@
 #include "tay/codec/objects.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/commands/append.hpp"
+#include "tay/queue/policy_file.hpp"
 #include "tay/read/discovery.hpp"
 #include "tay/read/v2_root.hpp"
 
@@ -142,8 +143,18 @@ struct QueueFillRules final : model::LogFillRules {
   Result<std::vector<model::SideFile>> side_files(const model::FillWork& work) const override {
     return queue_side_files(work);
   }
-  Result<void> fit_side_file(const model::FillWork&, model::Offer& offer) const override {
-    if (offer.file == k_policies_name) {
+  Result<void> fit_side_file(const model::FillWork& work, model::Offer& offer) const override {
+    if (offer.file != k_policies_name) {
+      return {};
+    }
+    VARVE_ASSIGN(const auto root, work.files.open_directory(work.store));
+    const std::string second = offer.file + std::string(k_copy_suffix);
+    VARVE_ASSIGN(const model::FileWindow own, work.in_store(second));
+    if (own.file.read && !root->identity_of(offer.file) && read_policies(*root)) {
+      // The store's second copy is the current one.
+      offer = {
+          offer.file, io::join(work.store, second), {0, own.file.size, own.file.read, 0, true}};
+    } else {
       offer.note =
           "the policies are those of the copy, so a later pause or limit is lost; check them with "
           "`varve job policy` before you start a worker";

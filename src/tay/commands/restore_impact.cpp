@@ -163,7 +163,8 @@ std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string
   }
   // carry_over() then leaves the backup's.
   const auto has_policies = [&files](const std::string& store) {
-    return files.identity_of(io::join(store, k_policies_name)).has_value();
+    const auto root = files.open_directory(store);
+    return root && open_copied_file(**root, k_policies_name).value_or(nullptr);
   };
   if (carries_over && !has_policies(replaced) && has_policies(backup)) {
     out.push_back({"policy_changes", model::Harm::changed, model::Bound::at_least, 0,
@@ -196,7 +197,7 @@ Result<void> carry_over(io::FileSystem& files, const std::string& restored,
   VARVE_ASSIGN(const auto old_root, files.open_directory(replaced));
   // No writer removes that file, so without it the backup's policies are the better ones.
   if (const auto policies = read_policies(*old_root);
-      policies && old_root->identity_of(k_policies_name)) {
+      policies && open_copied_file(*old_root, k_policies_name).value_or(nullptr)) {
     VARVE_TRY(write_policies(*root, *policies));
   }
   return write_holds(*root, comparison.holds);

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "tay/queue/hold_file.hpp"
 
-#include <cerrno>
-
 #include "base/cursor.hpp"
 #include "base/ensure.hpp"
+#include "io/small_file.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/queue/policy_file.hpp"
 #include "tay/read/window.hpp"
@@ -19,11 +18,10 @@ constexpr std::size_t k_max_holds_per_record = 2048;
 }  // namespace
 
 Result<Holds> read_holds(const io::Directory& root) {
-  auto opened = root.open_file(k_holds_name, io::OpenMode::read);
-  if (!opened && opened.error().system_errno == ENOENT) {
+  VARVE_ASSIGN(const auto file, open_copied_file(root, k_holds_name));
+  if (!file) {
     return Holds();
   }
-  VARVE_ASSIGN(const auto file, std::move(opened));
   Holds out;
   Bytes bytes(k_record_frame_bytes + k_max_holds_per_record * k_hold_bytes);
   for (std::uint64_t offset = 0, before = 0; before != 1;) {
@@ -47,10 +45,8 @@ Result<Holds> read_holds(const io::Directory& root) {
 
 Result<void> write_holds(io::Directory& root, const Holds& holds) {
   if (holds.empty()) {
-    if (auto removed = root.remove_file(k_holds_name);
-        !removed && removed.error().system_errno != ENOENT) {
-      return removed;
-    }
+    VARVE_TRY(io::remove_if_present(root, std::string(k_holds_name).append(k_copy_suffix)));
+    VARVE_TRY(io::remove_if_present(root, k_holds_name));
     return root.sync();
   }
   Bytes records;
@@ -66,7 +62,7 @@ Result<void> write_holds(io::Directory& root, const Holds& holds) {
       payload.clear();
     }
   }
-  return replace_side_file(root, k_holds_name, k_holds_stage_name, records);
+  return replace_copied_file(root, k_holds_name, k_holds_stage_name, records);
 }
 
 }  // namespace varve::tay

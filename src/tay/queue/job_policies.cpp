@@ -117,6 +117,9 @@ Result<void> JobEngine::load_policies() {
   std::ignore = errors_.load(&jobs_);  // reported when an error is to be stored
   VARVE_ASSIGN(const QueuePolicies stored, read_policies(writer_.owner().root()));
   VARVE_ASSIGN(holds_, read_holds(writer_.owner().root()));
+  // Neither is needed to run, so a failure leaves them to the next writer.
+  std::ignore = renew_copied_file(writer_.owner().root(), k_policies_name, k_policies_stage_name);
+  std::ignore = renew_copied_file(writer_.owner().root(), k_holds_name, k_holds_stage_name);
   VARVE_ENSURE(!by_queue_ && !by_worker_);  // they would offer the held jobs
   apply_policies(stored);
   return {};

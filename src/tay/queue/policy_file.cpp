@@ -9,6 +9,7 @@
 
 #include "io/disk_reserve.hpp"
 #include "io/publish.hpp"
+#include "io/small_file.hpp"
 #include "io/take_after.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/payload/event.hpp"
@@ -117,11 +118,10 @@ Json policies_json(const QueuePolicies& policies) {
 }
 
 Result<QueuePolicies> read_policies(const io::Directory& root) {
-  auto opened = root.open_file(k_policies_name, io::OpenMode::read);
-  if (!opened && opened.error().system_errno == ENOENT) {
+  VARVE_ASSIGN(const auto file, open_copied_file(root, k_policies_name));
+  if (!file) {
     return QueuePolicies();
   }
-  VARVE_ASSIGN(const auto file, std::move(opened));
   VARVE_ASSIGN(const io::FileIdentity identity, file->identity());
   Bytes bytes(
       std::min<std::uint64_t>(identity.size_bytes, k_max_payload_bytes + k_record_frame_bytes));
@@ -143,7 +143,7 @@ Result<void> write_policies(io::Directory& root, const QueuePolicies& policies) 
   if (encode_record(1, 1, 1, base::as_bytes(text), frame)) {
     return fail(ErrorCode::limit, "policy_bytes", "the policies of all queues exceed 16 MiB");
   }
-  return replace_side_file(root, k_policies_name, k_policies_stage_name, frame);
+  return replace_copied_file(root, k_policies_name, k_policies_stage_name, frame);
 }
 
 Result<void> replace_side_file(io::Directory& root, std::string_view name,
@@ -155,6 +155,39 @@ Result<void> replace_side_file(io::Directory& root, std::string_view name,
     VARVE_TRY(staged.file().write_at(bytes, 0));
     return staged.publish(name, io::Replace::yes);
   });
+}
+
+Result<void> replace_copied_file(io::Directory& root, std::string_view name,
+                                 std::string_view stage_name, ByteSpan bytes) {
+  const std::string copy = std::string(name).append(k_copy_suffix);
+  VARVE_TRY(replace_side_file(root, name, stage_name, bytes));
+  if (!replace_side_file(root, copy, stage_name, bytes)) {
+    std::ignore = root.remove_file(copy);  // it is out of date
+  }
+  return {};
+}
+
+Result<void> renew_copied_file(io::Directory& root, std::string_view name,
+                               std::string_view stage_name) {
+  VARVE_ASSIGN(const auto copy,
+               root.open_file(std::string(name).append(k_copy_suffix), io::OpenMode::read));
+  VARVE_ASSIGN(const auto file, open_copied_file(root, name));
+  VARVE_ASSIGN(const std::string bytes, io::read_up_to(file ? *file : *copy, UINT32_MAX));
+  if (root.identity_of(name) && io::read_up_to(*copy, bytes.size() + 1) == bytes) {
+    return {};
+  }
+  return replace_copied_file(root, name, stage_name, base::as_bytes(bytes));
+}
+
+Result<std::unique_ptr<io::File>> open_copied_file(const io::Directory& root,
+                                                   std::string_view name) {
+  for (const std::string_view suffix : {std::string_view(), k_copy_suffix}) {
+    auto file = root.open_file(std::string(name).append(suffix), io::OpenMode::read);
+    if (file || file.error().system_errno != ENOENT) {
+      return file;
+    }
+  }
+  return nullptr;
 }
 
 }  // namespace varve::tay

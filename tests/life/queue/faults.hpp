@@ -50,8 +50,7 @@ class FaultyQueue : public WorkingQueue {
     const bool are_forgotten = has_lost_policies_ &&
                                !disk.identity_of(std::string(k_store) + "/.varve-policies") &&
                                (stored["a"] != policies_["a"] || stored["b"] != policies_["b"]);
-    VARVE_RULE(told_beforehand, !are_forgotten || meet_known_failure("missing file ends policies"),
-               "the policies have ended without a word");
+    VARVE_RULE(told_beforehand, !are_forgotten, "the policies have ended without a word");
     policies_ = std::move(stored);
   }
 
@@ -64,9 +63,7 @@ class FaultyQueue : public WorkingQueue {
       }
       job.is_held = job.is_live() ? is_on_hold(server_->engine.holds(), *stored)
                                   : server_->engine.holds().contains(job.id);
-      VARVE_RULE(told_beforehand,
-                 job.is_held || !job.is_live() || !has_lost_holds_ ||
-                     meet_known_failure("missing file ends holds"),
+      VARVE_RULE(told_beforehand, job.is_held || !job.is_live() || !has_lost_holds_,
                  "the hold of " + id + " has ended without a word");
     }
   }

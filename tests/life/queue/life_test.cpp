@@ -228,9 +228,7 @@ class QueueLife final : public FaultyQueue {
     told.claims_no_harm = run.claims_no_harm();
     told.keeps_untouched = !run.discards_newer() && !run.takes_unproven();
     const bool regains_end = has_salvaged_blindly_ && run.takes_unproven();
-    VARVE_RULE(repair_works,
-               !is_covered_by_copy || !told.harms_jobs || regains_end ||
-                   (blames_old_epoch(told) && meet_known_failure("old epoch counts as lost")),
+    VARVE_RULE(repair_works, !is_covered_by_copy || !told.harms_jobs || regains_end,
                "a backup has the bytes: " + run.printed.text());
     if (told.harms_jobs) {
       has_salvaged_blindly_ = !run.had_backups;
@@ -242,13 +240,6 @@ class QueueLife final : public FaultyQueue {
   }
 
   // Whether the only consequence is an unreadable sector in another epoch than the damaged one.
-  bool blames_old_epoch(const Announcement& told) const {
-    const std::string segments = io::split_path(damages_.at(0).path).parent;
-    const std::string epoch = io::split_path(io::split_path(segments).parent).name;
-    return told.count.size() == 1 && told.text.contains("outside the log, such as epochs/") &&
-           !told.text.contains(epoch);
-  }
-
   // Whether the last segment has lost records at its end that the newest backup has.
   bool has_longer_copy() {
     if (!is_end_cut_ || damages_.size() != 1) {

@@ -620,7 +620,6 @@ life queue
 seed 1480
 operator verify
 shows salvage
-shows known failure: missing file ends holds
 0 retry
 1 disk
 2 enqueue

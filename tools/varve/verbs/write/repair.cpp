@@ -70,9 +70,24 @@ std::string method_words(const RepairReport& plan) {
     case RepairMethod::none:
       break;
   }
-  return plan.backups_found != 0 && plan.needs.harm
+  const bool has_read_all =
+      std::ranges::count(plan.consequences, "backup_unreadable", &Consequence::code) == 0;
+  return plan.backups_found != 0 && plan.needs.harm && has_read_all
              ? "salvage what is intact, since no backup has the damaged bytes"
              : "salvage what is intact";
+}
+
+// The consequences name the steps that concern consumers.
+std::string further_steps(const RepairReport& plan) {
+  std::string out;
+  for (const RepairStep step : plan.steps) {
+    if (step == RepairStep::finish_restored) {
+      out += ", then repair any fault that it had";
+    } else if (step == RepairStep::fill_restored) {
+      out += ", then add what other backups prove";
+    }
+  }
+  return out;
 }
 
 bool is_store_missing(const RepairReport& plan) {
@@ -118,14 +133,15 @@ std::string summary_text(const Session& session, const RepairReport& report) {
 std::string plan_text(const Session& session, const RepairReport& plan) {
   std::string out;
   if (plan.method != RepairMethod::none) {
-    if (plan.needs.harm && !session.has("backups")) {
+    if (plan.needs.harm && !session.has("backups") && !session.has("restore")) {
       out +=
           plan_line(session, "A backup may avoid this loss: if you have any, add --backups DIR.");
     }
-    out +=
-        plan_line(session, fmt::format("{} is {}. Plan: {}.", plan.path,
-                                       is_store_missing(plan) ? "missing" : to_text(plan.verdict),
-                                       method_words(plan)));
+    const std::string_view state = is_store_missing(plan)   ? "missing"
+                                   : session.has("restore") ? "to be replaced"
+                                                            : to_text(plan.verdict);
+    out += plan_line(session, fmt::format("{} is {}. Plan: {}.", plan.path, state,
+                                          method_words(plan) + further_steps(plan)));
     out += risks_text(session, plan);
   }
   // One line is left for the place of the original.
@@ -182,6 +198,10 @@ Result<RepairRequest> repair_request(const Session& session) {
   request.backups = arguments.value("backups");
   if (session.has("backups") && request.backups.empty()) {
     return usage_error("--backups: the directory's name is empty");
+  }
+  request.restore = arguments.value("restore");
+  if (session.has("restore") && request.restore.empty()) {
+    return usage_error("--restore: the backup's name is empty");
   }
   request.dry_run = session.has("dry-run");
   request.consent = {session.has("yes"), session.has("discard-newer"),
@@ -262,6 +282,8 @@ const Registration k_repair({
                  {"repair jobs --dry-run --list", "show the plan and the jobs that it affects"},
                  {"repair jobs --backups /mnt/backups --yes", "accept a loss without a question"}},
     .options = {{"backups", "DIR", "a directory of `backup --into`, or one backup"},
+                {"restore", "BACKUP",
+                 "with --yes: return to this backup, and give up all that is newer"},
                 {"yes", "", "accept a plan that loses, holds or renumbers something", 'y'},
                 {"discard-newer", "", "with --yes: also one that gives up intact, newer data"},
                 {"accept-unproven", "",

@@ -1,7 +1,6 @@
 life archive without readers
 seed 556000031
 operator repair
-shows known failure: planned fill is refused
 0 harm: zeroed sector in seg_0000000000.jss
 1 record
 2 harm

@@ -1,7 +1,6 @@
 life queue
 seed 555000124
 operator repair
-shows known failure: old epoch counts as lost
 0 enqueue
 1 harm: overwritten sector in 00000000000000000001.tay
 2 crash: kill

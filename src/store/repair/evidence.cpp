@@ -1,0 +1,591 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/repair/evidence.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/words.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/intent.hpp"
+#include "engine/fill/fill.hpp"
+#include "engine/other_reading.hpp"
+#include "engine/replace/event_journal.hpp"
+#include "model/descriptor.hpp"
+#include "store/backup/backup_directory.hpp"
+#include "store/repair/repair_backups.hpp"
+#include "store/repair/repair_ways.hpp"
+#include "store/repair/store_condition.hpp"
+
+namespace varve::store {
+
+namespace {
+
+using model::Bound;
+using model::Harm;
+
+using Cause = model::Changes::Cause;
+
+// An archive's damaged note is ignored, and its writer begins a new one. That is safer than the
+// note of what may be another history. A missing segment is worth one only for its rows.
+std::ptrdiff_t faults_worth_a_doubt(const model::SalvageSource& source) {
+  return std::ranges::count_if(source.faults(), [](const Finding& fault) {
+    return !base::lists_word("damaged-note recorded-gap segment-gap", fault.code);
+  });
+}
+
+// Whether a backup has an unproven copy of a side file about which a clean store warns.
+bool puts_back_side_file(const RepairWay& way, const RepairWay& proven) {
+  if (way.kind != RepairWay::Kind::unproven || !way.trial || !proven.trial) {
+    return false;
+  }
+  const model::SalvageSource& source = *way.trial->source;
+  return source.is_copied_exactly() && !source.outcome().has_contradicted_bytes &&
+         proven.trial->source->outcome().untaken_records == 0 &&
+         faults_worth_a_doubt(source) < faults_worth_a_doubt(*proven.trial->source);
+}
+
+// As it is, without a repair.
+bool lacks_records_of(const RepairSubject& store, const StoreBackup& backup) {
+  return plan_lacks_records_of(store, {}, backup) == true;
+}
+
+// The operator gives up a backup's further records by consenting to a repair that had it, or by
+// backing up the store without them. What the store loses after that is a new loss.
+void mark_given_up_backups(RepairSubject& store) {
+  const auto has_changed = [](const StoreBackup& one) {
+    return one.changes.may_have_lost_records();
+  };
+  if (store.follows_restore || std::ranges::none_of(store.backups, has_changed)) {
+    return;
+  }
+  // To name one backup is the way to overrule that.
+  if (is_backup_or_its_store(store.files, store.request.backups)) {
+    store.backups.front().changes.is_abandoned = false;
+    return;
+  }
+  const StoreBackup* const newest = store.newest_good_backup();
+  const bool is_backed_up =
+      newest != nullptr && !has_changed(*newest) && !lacks_records_of(store, *newest);
+  const std::uint64_t end = store.end_of_log(store.path);
+  for (StoreBackup& backup : store.backups) {
+    backup.is_given_up =
+        has_changed(backup) && (is_backed_up || (backup.changes.cause == Cause::accepted &&
+                                                 end >= backup.changes.accepted_end));
+  }
+  std::ranges::stable_partition(store.backups,
+                                [](const StoreBackup& one) { return !one.changes.is_abandoned; });
+}
+
+class Gatherer {
+ public:
+  Gatherer(RepairSubject& store, Evidence& out)
+      : store_(store), out_(out), now_(out.situation), plan_(out.candidate) {
+    out_.obstacle = store.absence;
+  }
+
+  Result<void> run(const UnreadableBackups& unreadable) {
+    now_.is_backup_named = !store_.request.restore.empty();
+    VARVE_TRY(now_.is_backup_named ? try_named_backup() : list_backups(unreadable));
+    VARVE_TRY(now_.is_backup_named ? Result<void>() : find_candidate());
+    now_.method = plan_.report.method;
+    compare_with_replaced_store();
+    add_side_effects(store_, plan_);
+    now_.has_backup_faults = plan_.has_backup_faults;
+    now_.may_others_have_more =
+        plan_.fills_settings ||
+        (store_.backups.size() > 1 && (plan_.has_backup_faults || store_.traits().lists_gaps));
+    now_.has_lost_consumers = !plan_.lost_consumers.empty();
+    now_.has_lost_places = !plan_.rewinds.empty();
+    return warn_of_damaged_journal();
+  }
+
+ private:
+  Result<void> list_backups(const UnreadableBackups& unreadable) {
+    if (store_.request.backups.empty()) {
+      return {};
+    }
+    VARVE_ASSIGN(RepairBackups found,
+                 backups_for_repair(store_.format, store_.files, store_.path,
+                                    store_.request.backups, store_.open, unreadable));
+    store_.backups = std::move(found.all);
+    store_.are_backups_doubtful = found.is_doubtful;
+    plan_.passed_over = std::move(found.passed_over);
+    mark_given_up_backups(store_);
+    return {};
+  }
+
+  Result<void> try_named_backup() {
+    const std::string copy = store_path(store_.files, store_.request.restore);
+    VARVE_ASSIGN(StoreBackup named, backup_at(store_.format, store_.files, store_.path, copy));
+    store_.backups = {std::move(named)};
+    now_.verdict = Verdict::damaged;
+    VARVE_ASSIGN(const bool works, adopt_backup(store_, plan_, {.kind = RepairWay::Kind::restore},
+                                                store_.backups[0]));
+    if (!works) {
+      out_.obstacle = fail(ErrorCode::damaged, "repair", copy + " is damaged").error();
+    } else if (!store_.backups[0].is_of_this_path) {
+      plan_.passed_over.push_back({"follow_up", Harm::none, Bound::exact, 1,
+                                   "the backup was made from another path, so it may be of "
+                                   "another store; never run both"});
+    }
+    plan_.report.needs.harm = true;
+    return {};
+  }
+
+  Result<void> find_candidate() {
+    VARVE_ASSIGN(auto first, first_trial());
+    now_.verdict = first ? first->report.verdict : Verdict::damaged;
+    if (now_.verdict == Verdict::unknown) {
+      return {};
+    }
+    const bool looks_clean = first && is_clean_by_itself(*first);
+    // Bytes that the store has proven also show whose backups these are.
+    if (first && first->source->outcome().is_filled) {
+      store_.are_backups_doubtful = false;
+    }
+    if (store_.are_backups_doubtful) {
+      now_.relation = BackupRelation::unrelated;
+    }
+    if (first && is_empty_successor(*first)) {
+      VARVE_ASSIGN(const bool works, restore_over_empty_store());
+      if (works) {
+        return {};
+      }
+    }
+    if (looks_clean) {
+      mention_withheld_records(first->source->outcome().withheld_from);
+    }
+    if (!looks_clean) {
+      now_.verdict = worse(now_.verdict, Verdict::torn);
+      if (store_.are_backups_doubtful) {
+        return {};
+      }
+    }
+    RepairWays ways(store_.format, store_.files, store_.path, salvage_, std::move(first),
+                    UnfinishedEnd::is_unknown);
+    VARVE_TRY(ways.failure());
+    return looks_clean ? plan_for_clean_store(ways) : plan_for_damage(ways);
+  }
+
+  // add_side_effects() names a backup whose records nobody has knowingly given up.
+  void mention_withheld_records(const std::string& path) {
+    const auto backup = std::ranges::find(store_.backups, path, &StoreBackup::path);
+    if (backup != store_.backups.end() &&
+        (backup->changes.cause == Cause::accepted || backup->changes.is_abandoned)) {
+      plan_.passed_over.push_back({"backup_has_more", Harm::none, Bound::at_least, 0,
+                                   path + " has records that an earlier repair or restore gave up; "
+                                          "to take them, pass that backup alone as --backups"});
+    }
+  }
+
+  // Unset if the store is too broken for a salvage.
+  Result<std::optional<model::SalvageTrial>> first_trial() {
+    if (!store_.held) {
+      return std::nullopt;
+    }
+    salvage_ = store_.salvage_request(store_.backups);
+    const auto source =
+        model::SalvageSource::open(store_.format, store_.files, store_.path, salvage_);
+    auto trial = source ? model::try_salvage(store_.format, *source, salvage_, nullptr)
+                        : std::unexpected(source.error());
+    const auto is_to_blame = [&](const StoreBackup& backup) {
+      return trial.error().path.starts_with(backup.path);
+    };
+    if (!trial && shows_broken_store(trial.error()) &&
+        std::ranges::none_of(store_.backups, is_to_blame)) {
+      out_.obstacle = trial.error();
+      return std::nullopt;
+    }
+    VARVE_TRY(trial);
+    if (trial->report.verdict == Verdict::unknown) {
+      return *std::move(trial);
+    }
+    // In the wrong dialect a healthy store looks damaged, and a restore would seem to help.
+    VARVE_ASSIGN(const model::OtherReading* const required,
+                 model::required_reading(store_.format, store_.files, store_.path, salvage_,
+                                         trial->faults.reading));
+    if (required != nullptr) {
+      return fail(ErrorCode::invalid_argument, "repair", model::advice_to_use(*required),
+                  store_.path);
+    }
+    return *std::move(trial);
+  }
+
+  // A log or an archive has no id, so a fill would take a new one for the old one without its end.
+  // That would revive dropped records, and bring no consumer back.
+  bool is_empty_successor(const model::SalvageTrial& trial) const {
+    const StoreBackup* const newest = store_.newest_good_backup();
+    if (newest == nullptr || !store_.traits().counts_records() ||
+        trial.source->outcome().verdict != Verdict::clean ||
+        trial.report.kept.records + trial.report.set_aside.records != 0) {
+      return false;
+    }
+    // A directory that was only emptied keeps its creation time, but not its consumers.
+    const bool was_emptied =
+        newest->changes.cause == Cause::none &&
+        std::ranges::count(
+            model::intent_changes(store_.format, store_.files, newest->path, store_.path),
+            model::IntentChange::Kind::consumer_returns, &model::IntentChange::kind) != 0;
+    return (was_emptied || newest->changes.cause == Cause::unrecorded) &&
+           lacks_records_of(store_, *newest);
+  }
+
+  // False if every backup is damaged.
+  Result<bool> restore_over_empty_store() {
+    // As for a missing store, the real one may be intact elsewhere.
+    const RepairWay way{.kind = RepairWay::Kind::restore, .facts = {.discards_newer = true}};
+    for (const StoreBackup& backup : store_.backups) {
+      if (!is_candidate(backup)) {
+        continue;
+      }
+      VARVE_ASSIGN(const bool works, adopt_backup(store_, plan_, way, backup));
+      if (works) {
+        now_.verdict = Verdict::damaged;
+        std::erase_if(plan_.report.consequences, [](const Consequence& one) {
+          return is_effect(one, Effect::newer_changes_lost);
+        });
+        plan_.add_harm(loss_of_missing_store());
+        plan_.report.consequences.push_back(
+            {"store_replaced", Harm::none, Bound::exact, 1,
+             "an empty store has taken its place; to accept that one, take its next backup"});
+        return true;
+      }
+    }
+    return false;
+  }
+
+  Result<void> plan_for_clean_store(RepairWays& ways) {
+    VARVE_ASSIGN(StoreCondition found,
+                 examine_store(store_.format, store_.files, store_.path, store_.open, false));
+    now_.verdict = found.verdict;
+    if (found.verdict == Verdict::unknown) {
+      return {};
+    }
+    if (found.verdict == Verdict::torn && store_.held && store_.held->guard().is_recoverable() &&
+        ways.all()[ways.choice_of_salvage().index].kind != RepairWay::Kind::unproven) {
+      plan_.report.method = RepairMethod::recover;
+      return {};
+    }
+    if (store_.are_backups_doubtful && found.verdict != Verdict::clean) {
+      return {};
+    }
+    if (found.verdict != Verdict::clean) {  // in a part that a salvage only copies
+      out_.obstacle = to_error(found.first_error.value_or(Finding()));
+      for (std::size_t i = 0; i < ways.all().size(); ++i) {
+        if (ways.all()[i].kind != RepairWay::Kind::unproven) {
+          ways.rule_out(i);
+        }
+      }
+      return plan_for_damage(ways);
+    }
+    VARVE_TRY(compare_with_backups(ways, found.warns_of("no_active_segment")));
+    if (plan_.report.method == RepairMethod::none) {
+      std::ranges::move(found.warnings, std::back_inserter(plan_.report.consequences));
+    } else {
+      now_.verdict = Verdict::damaged;
+    }
+    return {};
+  }
+
+  // Somebody has then copied that backup back, and the newer records may not be wanted.
+  bool is_copy_of_older_backup() const {
+    const StoreBackup* const newest = store_.newest_good_backup();
+    const auto equals_store = [this](const StoreBackup& backup) {
+      return has_lost_records(store_.format, store_.files, store_.path, backup, store_.open) ==
+                 false &&
+             has_lost_records(store_.format, store_.files, backup.path, {store_.path},
+                              store_.open) == false;
+    };
+    return newest != nullptr && newest->changes.cause == Cause::unrecorded &&
+           std::ranges::any_of(store_.backups, equals_store);
+  }
+
+  // A backup's segment that had no record yet still proves that a queue has lost that file.
+  bool lacks_segment_of_backup(const RepairWay& way) const {
+    if (!way.trial || !has_effect(way.consequences, Effect::jobs_may_vanish)) {
+      return false;
+    }
+    const auto backup = std::ranges::find(store_.backups, way.trial->source->outcome().untaken_from,
+                                          &StoreBackup::path);
+    return backup != store_.backups.end() && !backup->changes.may_have_lost_records();
+  }
+
+  // A store that has lost its last segment is clean, and only a backup shows the loss.
+  Result<void> compare_with_backups(RepairWays& ways, bool may_lack_segment) {
+    if (store_.are_backups_doubtful) {
+      plan_.report.consequences.push_back(
+          {"backups_unused", Harm::none, Bound::exact, store_.backups.size(),
+           "the backups were made from another path, and nothing shows "
+           "that they are this store's"});
+      return {};
+    }
+    const RepairWay& best = ways.all()[ways.choice_of_salvage().index];
+    if (best.kind == RepairWay::Kind::unproven && best.facts.is_counted &&
+        !is_copy_of_older_backup()) {
+      adopt_salvage(store_, plan_, ways, best);
+      return {};
+    }
+    VARVE_ASSIGN(const StoreBackup* const newest,
+                 backup_with_lost_records(store_.format, store_.files, store_.path, store_.backups,
+                                          store_.open, plan_.passed_over));
+    if (newest == nullptr) {
+      if (may_lack_segment && lacks_segment_of_backup(best)) {
+        adopt_salvage(store_, plan_, ways, best);
+      } else if (const RepairWay& last = ways.all().back(); puts_back_side_file(last, best)) {
+        adopt_salvage(store_, plan_, ways, last);
+      }
+      return {};
+    }
+    VARVE_ASSIGN(const model::Kinship kinship,
+                 kinship_of(store_.format, store_.files, store_.path, *newest, store_.open));
+    if (kinship == model::Kinship::ahead && newest->created_us != 0) {
+      ways.weigh_restore_of_superset();
+      VARVE_ASSIGN(const bool works, adopt_restore(ways.all().back(), *newest));
+      if (works) {
+        return {};
+      }
+    }
+    now_.relation = BackupRelation::diverged;
+    out_.other_backup = newest->path;
+    return {};
+  }
+
+  // A store that other files have replaced needs the operator's choice if it is not damaged. The
+  // plan for a damaged one states the loss.
+  void compare_with_replaced_store() {
+    const StoreBackup* const newest = store_.newest_good_backup();
+    if (newest == nullptr || newest->changes.cause != Cause::unrecorded ||
+        now_.method == RepairMethod::restore ||
+        (now_.method == RepairMethod::none && now_.verdict != Verdict::clean)) {
+      return;
+    }
+    const std::optional<bool> lacks = plan_lacks_records_of(store_, plan_, *newest);
+    const bool states_loss = plan_.report.harm() >= Harm::lost;
+    if (!states_loss &&
+        (!plan_.trial || plan_.trial->source->outcome().verdict == Verdict::clean)) {
+      if (lacks == true && has_lost_records(store_.format, store_.files, store_.path, *newest,
+                                            store_.open) != false) {
+        now_.relation = BackupRelation::replaced;
+        out_.other_backup = newest->path;
+      }
+      // A plan that cannot compare must not claim to lose nothing. But a document's own writer
+      // replaces its file, so that is no sign of a loss.
+    } else if (lacks.value_or(!states_loss && !store_.traits().counts_entries)) {
+      plan_.add_harm(
+          {"backup_has_more", Harm::lost, Bound::at_least, 0,
+           fmt::format("the store was created again or replaced, and {} records of its backup; "
+                       "unless that is intended, use `{}` instead",
+                       lacks.has_value() ? "lacks" : "may lack",
+                       restore_command(store_.name, store_.request, newest->path))});
+    }
+  }
+
+  Result<void> warn_of_damaged_journal() {
+    VARVE_ASSIGN(const model::StoreHistory history,
+                 model::read_history(store_.format.descriptor().entries, store_.files,
+                                     model::absolute_origin(store_.files, store_.path)));
+    if (!history.damaged_journal.empty()) {
+      plan_.passed_over.push_back(
+          {"journal_damaged", Harm::none, Bound::exact, 1,
+           history.damaged_journal + " is damaged, so an earlier repair or restore may be unknown; "
+                                     "no record is affected, and you can delete that file"});
+    }
+    return {};
+  }
+
+  static bool is_candidate(const StoreBackup& backup) {
+    return backup.can_be_restored() && !backup.changes.is_abandoned;
+  }
+
+  // Each round takes a way, rules one out, or finds that one loses records after all.
+  Result<void> plan_for_damage(RepairWays& ways) {
+    auto backup = store_.backups.begin();
+    for (;;) {
+      backup = std::find_if(backup, store_.backups.end(), is_candidate);
+      if (backup != store_.backups.end()) {
+        ways.weigh_restore(backup->path);
+      } else {
+        ways.withdraw_restore();
+      }
+      const model::RepairChoice choice = ways.choice();
+      const RepairWay& way = ways.all()[choice.index];
+      if (!choice.is_recommended || way.facts.keeps_nothing) {
+        VARVE_ASSIGN(const bool works, restore_other_history());
+        if (works) {
+          return {};
+        }
+      }
+      if (!choice.is_recommended) {
+        plan_.report = {};  // of a salvage that has been ruled out
+        plan_.trial.reset();
+        const auto abandoned = std::ranges::find_if(store_.backups, [](const StoreBackup& one) {
+          return one.can_be_restored() && one.changes.is_abandoned;
+        });
+        out_.other_backup = abandoned != store_.backups.end() ? abandoned->path : "";
+        return {};
+      }
+      if (way.kind == RepairWay::Kind::restore) {
+        VARVE_ASSIGN(const bool works, adopt_restore(way, *backup++));
+        if (works) {
+          state_intact_records(ways.all()[ways.choice_of_salvage().index]);
+          return {};
+        }
+        continue;
+      }
+      if (const StoreBackup* const fuller = backup_with_more_than(way)) {
+        ways.add_loss_shown_by(fuller->path, choice.index);
+        continue;
+      }
+      // Otherwise a second repair would offer that file.
+      const auto completer = std::ranges::find_if(ways.all(), [&way](const RepairWay& other) {
+        return puts_back_side_file(other, way) && way.trial &&
+               way.trial->source->is_copied_exactly() && !way.lacks_saved_records &&
+               way.trial->faults.damaged_settings.empty();
+      });
+      adopt_salvage(store_, plan_, ways, completer != ways.all().end() ? *completer : way);
+      const auto checked = check_salvage();
+      if (checked && backup != store_.backups.end()) {
+        mention_entries_in(*backup, ways.all().back());
+      }
+      if (checked || !shows_broken_store(checked.error())) {
+        return checked;
+      }
+      out_.obstacle = checked.error();
+      ways.rule_out(choice.index);
+    }
+  }
+
+  // What a migration has changed counts against a restore, although the program would repeat it.
+  // Only the user can tell that from later writes.
+  void mention_entries_in(const StoreBackup& backup, const RepairWay& restore) {
+    const auto regained =
+        std::ranges::find(restore.consequences, model::k_restore_regains, &Consequence::code);
+    if (regained == restore.consequences.end() || regained->count == 0 ||
+        !plan_.report.backups_used.empty() || !backup.is_of_this_path) {
+      return;
+    }
+    plan_.passed_over.push_back(
+        {"backups_unused", Harm::none, Bound::exact, 1,
+         fmt::format("a backup has up to {} that this repair loses, but a restore would undo later "
+                     "changes; if those were only a migration, which the program repeats, use `{}`",
+                     model::count_of(regained->count, "entry", "entries"),
+                     restore_command(store_.name, store_.request, backup.path))});
+  }
+
+  // A way that states no loss must also pass the comparison that a clean store gets.
+  const StoreBackup* backup_with_more_than(const RepairWay& way) const {
+    if (!way.trial || way.facts.lost.count + way.facts.lost.unknown_parts != 0) {
+      return nullptr;
+    }
+    if (!is_comparable(store_.format, *way.trial)) {
+      return nullptr;
+    }
+    const auto filled = way.trial->source->filled_files();
+    std::vector<Consequence> ignored;
+    return filled ? backup_with_lost_records(store_.format, **filled, store_.path, store_.backups,
+                                             store_.open, ignored)
+                        .value_or(nullptr)
+                  : nullptr;
+  }
+
+  // Where the format cannot count what a restore discards, this is the most that it can be.
+  void state_intact_records(const RepairWay& best) {
+    Consequence* const lost = find_effect(plan_.report.consequences, Effect::newer_changes_lost);
+    const std::uint64_t count =
+        best.trial ? best.trial->report.kept.records + best.trial->report.set_aside.records : 0;
+    if (lost != nullptr && plan_.report.needs.discard_newer && count != 0 &&
+        !store_.traits().counts_entries) {
+      lost->message += "; that is up to " + model::count_of(count, "intact record");
+    }
+  }
+
+  Result<void> check_salvage() const {
+    // The way that holds them has failed its dry run.
+    if (has_effect(plan_.report.consequences, Effect::jobs_run_again) ||
+        has_effect(plan_.report.consequences, Effect::jobs_may_run_again)) {
+      return fail(ErrorCode::damaged, "repair", "the jobs that could run again cannot be held");
+    }
+    if (store_.held && plan_.trial) {
+      return store_.held->check(*plan_.trial);
+    }
+    return {};
+  }
+
+  // The last resort, since a restore or a document's salvage parts a store from its own backups.
+  // False if none of those can be restored.
+  Result<bool> restore_other_history() {
+    const RepairWay way{.kind = RepairWay::Kind::restore,
+                        .facts = {.discards_newer = true, .is_unproven = true}};
+    for (const StoreBackup* const backup : std::exchange(parted_, {})) {
+      VARVE_ASSIGN(const bool works, adopt_backup(store_, plan_, way, *backup));
+      if (works) {
+        std::erase_if(plan_.passed_over,
+                      [](const Consequence& one) { return one.code == "backup_unrelated"; });
+        return true;
+      }
+    }
+    return false;
+  }
+
+  // False if the backup is damaged, or of another store or history.
+  Result<bool> adopt_restore(const RepairWay& way, const StoreBackup& backup) {
+    const model::Kinship kinship =
+        kinship_of(store_.format, store_.files, store_.path, backup, store_.open)
+            .value_or(model::Kinship::unknown);
+    if (kinship == model::Kinship::parted && backup.is_of_this_path) {
+      parted_.push_back(&backup);
+    }
+    if (model::is_refuted(kinship)) {
+      plan_.passed_over.push_back(
+          {"backup_unrelated", Harm::none, Bound::exact, 1,
+           backup.path + " is passed over, because it is of another history"});
+      return false;
+    }
+    return adopt_backup(store_, plan_, way, backup);
+  }
+
+  RepairSubject& store_;
+  Evidence& out_;
+  Situation& now_;
+  RepairPlan& plan_;
+  SalvageRequest salvage_;                  // of every dry run
+  std::vector<const StoreBackup*> parted_;  // of this path, but of another history
+};
+
+}  // namespace
+
+Result<Evidence> gather(RepairSubject& store) {
+  UnreadableBackups unreadable;
+  Evidence out;
+  Result<void> gathered;
+  // Nothing that was read from a backup counts once a part of it turns out to be unreadable.
+  do {
+    out = {};
+    store.backups.clear();
+    gathered = Gatherer(store, out).run(unreadable);
+  } while (take_unreadable_backups(store.files, store.path, store.request.backups, store.backups,
+                                   unreadable));
+  VARVE_TRY(store.files.check());
+  if (store.backups.empty() && !unreadable.empty()) {
+    return refuse_unreadable_backup(unreadable.begin()->second);
+  }
+  VARVE_TRY(gathered);
+  for (const auto& [place, error] : unreadable) {
+    out.candidate.passed_over.push_back(
+        {"backup_unreadable", Harm::none, Bound::exact, 1,
+         fmt::format("{} is passed over, because it cannot be read ({}); it may have more than the "
+                     "other backups",
+                     place, error.message)});
+  }
+  return out;
+}
+
+}  // namespace varve::store

@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/repair/execute.hpp"
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/ensure.hpp"
+#include "engine/fill/fill.hpp"
+#include "engine/fill/survey.hpp"
+#include "model/descriptor.hpp"
+#include "store/backup/compare_copies.hpp"
+#include "store/repair/repair_backups.hpp"
+#include "store/repair/store_condition.hpp"
+#include "store/repair/store_repair.hpp"
+
+namespace varve::store {
+
+namespace {
+
+using model::Bound;
+using model::Harm;
+using model::StoreEvent;
+
+// A restore has given up whatever followed its backup's end, and the store's own list of gaps. So
+// the steps after it need no new consent for these.
+constexpr Effect k_given_up_by_restore[] = {
+    Effect::end_unproven,   Effect::end_lost,    Effect::start_lost,      Effect::nothing_kept,
+    Effect::changes_undone, Effect::gaps_return, Effect::gap_bounds_lost, Effect::newer_gaps_lost};
+
+bool is_covered_by_restore(const RepairReport& further, const RepairPlan& restore) {
+  const auto is_covered = [&restore](const Consequence& one) {
+    return one.harm == Harm::none || (is_effect(one, Effect::records_lost) && one.count == 0) ||
+           (is_effect(one, Effect::policy_changes) && restore.fills_settings) ||
+           std::ranges::any_of(k_given_up_by_restore,
+                               [&one](Effect effect) { return is_effect(one, effect); });
+  };
+  return further.method != RepairMethod::restore && !further.needs.discard_newer &&
+         !further.needs.unproven &&
+         (further.verdict == Verdict::torn ||
+          std::ranges::all_of(further.consequences, is_covered));
+}
+
+// The damage may have kept the plan from comparing the store with its backups.
+bool shows_unplanned_loss(const RepairSubject& store, const std::string& result,
+                          RepairReport& report) {
+  if (report.harm() >= Harm::lost) {
+    return false;
+  }
+  std::vector<StoreBackup> backups = store.backups;
+  for (StoreBackup& backup : backups) {
+    backup.changes.has_lossless_salvage |= result != store.path;
+  }
+  std::vector<Consequence> ignored;
+  const StoreBackup* const fuller =
+      backup_with_lost_records(store.format, store.files, result, backups, store.open, ignored)
+          .value_or(nullptr);
+  if (fuller != nullptr) {
+    report.consequences.insert(report.consequences.begin(), loss_shown_by(fuller->path));
+  }
+  return fuller != nullptr;
+}
+
+// The backup of which the salvaged store has every record, or null. Nothing is missing before the
+// store's end, so the backup's last record vouches for the others.
+const StoreBackup* backup_taken_whole(const RepairSubject& store, const RepairPlan& plan,
+                                      const std::string& staged) {
+  const SalvageReport& salvage = plan.trial->report;
+  const auto newest =
+      std::ranges::find_first_of(store.backups, plan.report.backups_used, {}, &StoreBackup::path);
+  if (newest == store.backups.end() || !newest->verified || newest->id == 0 ||
+      store.traits().counts_entries || plan.trial->source->outcome().untaken_records != 0 ||
+      salvage.lost.bytes + salvage.set_aside.records + salvage.unknown_records != 0) {
+    return nullptr;
+  }
+  const auto found =
+      compare_copies(store.format, store.files, newest->path, staged, store.open, {});
+  return found == model::Succession::contained ? &*newest : nullptr;
+}
+
+// Records the operator's consent, so that no later repair offers the same records again.
+Result<void> record_consent(const RepairSubject& store, const std::string& staged,
+                            StoreEvent& event) {
+  if (event.loss != StoreEvent::Loss::none && event.kind != StoreEvent::Kind::rollback) {
+    event.considers_all = store.follows_restore;
+    for (const StoreBackup& backup : store.backups) {
+      if (backup.id != 0) {
+        event.considered.push_back(backup.id);
+      }
+    }
+    if (event.considers_all || !event.considered.empty()) {
+      event.end = store.end_of_log(staged);
+    }
+  }
+  return store.files.check();  // the new store must not rest on a failed read either
+}
+
+Result<void> replace_by_salvage(RepairSubject& store, RepairPlan& plan) {
+  VARVE_ENSURE(store.held && plan.trial);
+  RepairReport& report = plan.report;
+  const auto describe = [&](const std::string& staged, StoreEvent& event) {
+    // The plan may know of a loss that the salvage does not.
+    if (shows_unplanned_loss(store, staged, report) || report.harm() >= Harm::lost) {
+      event.loss = StoreEvent::Loss::unknown;
+    }
+    if (const StoreBackup* const whole = event.loss != StoreEvent::Loss::none
+                                             ? backup_taken_whole(store, plan, staged)
+                                             : nullptr) {
+      event.loss = StoreEvent::Loss::after_base;
+      event.base = whole->id;
+    }
+    return record_consent(store, staged, event);
+  };
+  VARVE_ASSIGN(const model::SalvagedInPlace done, store.held->replace(*plan.trial, describe));
+  report.original = done.original;
+  report.lost_and_found = done.report.lost_and_found;
+  // A failing disk may have lost more sectors since the plan was made.
+  if (const Consequence* const more =
+          find_effect(done.report.consequences, Effect::unreadable_bytes);
+      more != nullptr && !has_effect(report.consequences, Effect::unreadable_bytes)) {
+    report.consequences.insert(report.consequences.begin(), *more);
+  }
+  return {};
+}
+
+Result<void> replace_by_backup(RepairSubject& store, RepairPlan& plan) {
+  RestoreRequest restoring = store.restore_request(plan.report.backups_used.front(), false);
+  restoring.salvage = plan.backup_trial ? &*plan.backup_trial : nullptr;
+  restoring.describe = [&store](const std::string& staged, StoreEvent& event) {
+    if (store.request.restore.empty()) {
+      event.kind = StoreEvent::Kind::restore;
+    }
+    return record_consent(store, staged, event);
+  };
+  VARVE_ASSIGN(const Restored done, restore(store.formats, store.files, restoring));
+  plan.report.original = done.original;
+  return {};
+}
+
+Result<void> run_step(RepairSubject& store, RepairPlan& plan, RepairStep step);
+
+// What a restored store needs is known only once it exists. If the restore does not cover that, the
+// store stays as it is, and check_result() reports any fault.
+Result<void> repair_restored(const RepairSubject& restored, const RepairPlan& restore,
+                             const std::string& backups) {
+  RepairRequest request = restored.request;
+  request.backups = backups;
+  request.restore.clear();
+  RepairSubject store{restored.formats, restored.format, restored.files, request};
+  store.follows_restore = true;
+  Result<RepairPlan> plan = plan_repair(store, restored.path);
+  Result<void> done = plan ? Result<void>() : std::unexpected(plan.error());
+  if (plan && is_covered_by_restore(plan->report, restore)) {
+    for (auto step = plan->report.steps.begin(); done && step != plan->report.steps.end(); ++step) {
+      done = run_step(store, *plan, *step);
+    }
+  }
+  if (!done && model::stops_the_fill(done.error())) {
+    done.error().message.insert(0, "the backup is restored, but needs another repair: ");
+    return done;
+  }
+  return {};
+}
+
+Result<void> rewind_consumers(const RepairSubject& store, const RepairPlan& plan) {
+  for (const model::LostPlace& place : plan.rewinds) {
+    WriteRequest rewind = store.write_request(false);
+    rewind.options.emplace(place.rewind_option, place.consumer);
+    auto rewound = store.format.recover(store.files, store.path, rewind);
+    if (!rewound) {
+      rewound.error().message.insert(0, "the log is repaired, but its consumer is not: ");
+    }
+    VARVE_TRY(rewound);
+  }
+  return {};
+}
+
+Result<void> run_step(RepairSubject& store, RepairPlan& plan, RepairStep step) {
+  if (step != RepairStep::fill && step != RepairStep::salvage && step != RepairStep::restore) {
+    store.held.reset();  // the others take the writer's lock themselves
+  }
+  switch (step) {
+    case RepairStep::recover:  // it refuses a store that is more than torn by now
+      VARVE_TRY(store.format.recover(store.files, store.path, store.write_request(false)));
+      shows_unplanned_loss(store, store.path, plan.report);
+      return {};
+    case RepairStep::fill:
+    case RepairStep::salvage:
+      return replace_by_salvage(store, plan);
+    case RepairStep::restore:
+      return replace_by_backup(store, plan);
+    case RepairStep::finish_restored:
+      return repair_restored(store, plan, {});
+    case RepairStep::fill_restored:
+      return repair_restored(store, plan, store.request.backups);
+    case RepairStep::register_consumers: {
+      VARVE_ASSIGN(const auto root, store.files.open_directory(store.path));
+      return store.format.descriptor().intent->keep(*root, plan.lost_consumers);
+    }
+    case RepairStep::rewind_consumers:
+      break;
+  }
+  return rewind_consumers(store, plan);
+}
+
+// Each method has read back what it wrote. This adds the files around the log, in their place.
+Result<void> check_result(const RepairSubject& store, RepairReport& report) {
+  auto found = examine_store(store.format, store.files, store.path, store.open, true);
+  if (const auto watched = store.files.check(); !watched) {
+    found = std::unexpected(watched.error());
+  }
+  if (!found) {
+    found.error().message.insert(0, "the store was repaired, but could not be checked: ");
+  }
+  VARVE_TRY(found);
+  if (found->verdict != Verdict::clean && !has_effect(report.consequences, Effect::fault_remains)) {
+    report.consequences.push_back(
+        {"fault_remains", Harm::delayed, Bound::exact, 1,
+         "a fault remains: " + found->first_error.value_or(Finding()).message});
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<void> execute(RepairSubject& store, RepairPlan& plan) {
+  for (const RepairStep step : plan.report.steps) {
+    VARVE_TRY(run_step(store, plan, step));
+  }
+  store.held.reset();
+  return check_result(store, plan.report);
+}
+
+}  // namespace varve::store

@@ -4,10 +4,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <tuple>
 #include <utility>
 
-#include "base/checksum.hpp"
 #include "base/interrupt.hpp"
 #include "base/reasons.hpp"
 #include "jss/format.hpp"
@@ -24,14 +24,6 @@ using exports::MissedTime;
 constexpr std::int64_t k_first_order_retry_us = serve::in_us(std::chrono::minutes(10));
 constexpr std::int64_t k_longest_order_retry_us = serve::in_us(std::chrono::hours(24));
 
-// The times of the archive's own losses come from their neighbours, and change with those.
-std::string gap_key(const model::LogGap& gap) {
-  const std::string text = gap.origin == model::GapOrigin::own_loss
-                               ? fmt::format("{} {}", gap.first.value_or(0), gap.last.value_or(0))
-                               : gap.json().text();
-  return fmt::format("{:016x}", base::xxh3_64(base::as_bytes(text)));
-}
-
 // Whether a loss has taken rows that some fetch had appended.
 bool takes_fetched_rows(const model::LogGap& gap, const jss::RecordNote& recorded) {
   return gap.origin == model::GapOrigin::own_loss &&
@@ -43,18 +35,6 @@ bool takes_fetched_rows(const model::LogGap& gap, const jss::RecordNote& recorde
 bool may_take_listed_rows(const model::LogGap& gap, const jss::RecordNote& recorded) {
   return gap.origin == model::GapOrigin::own_loss &&
          (gap.first <= recorded.history_seq || !recorded.reaches_back_to(gap.first.value_or(0)));
-}
-
-// Whether the first segments are gone, although neither retention nor a repair accounts for them.
-Result<bool> has_lost_start(const io::Directory& directory, const model::LogExtent& extent,
-                            const std::vector<model::LogGap>& listed) {
-  VARVE_ASSIGN(const auto removed, jss::read_removed_segment(directory));
-  const auto lists_start = [&](const model::LogGap& gap) {
-    return gap.origin == model::GapOrigin::own_loss &&
-           gap.overlaps(extent.first - 1, extent.first - 1);
-  };
-  return extent.first_segment > (removed ? removed->number + 1 : 0) &&
-         std::ranges::none_of(listed, lists_start);
 }
 
 auto ask_until(const std::function<bool()>& stop, const auto& ask) -> decltype(ask()) {
@@ -89,7 +69,7 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
   const Note note = home_.note();
   std::map<std::string, std::uint64_t> fetched = note.fetched_gaps;
   for (const model::LogGap& gap : listed) {
-    if (!note.fetched_gaps.contains(gap_key(gap)) && takes_fetched_rows(gap, recorded)) {
+    if (!note.fetched_gaps.contains(gap.id()) && takes_fetched_rows(gap, recorded)) {
       std::erase_if(fetched, [&](const auto& one) { return gap.first <= one.second; });
     }
   }
@@ -109,7 +89,8 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
   // A later table would lack the history. The listing needs no time of the stream.
   const std::string start_key = fmt::format("start {}", extent.first_segment.value_or(0));
   if (note.settings.has_listings && !fetched.contains(start_key)) {
-    VARVE_ASSIGN(const bool is_lost, has_lost_start(home_.directory(), extent, listed));
+    VARVE_ASSIGN(const auto lines, jss::read_gaps(home_.directory()));
+    VARVE_ASSIGN(const bool is_lost, jss::has_lost_start(home_.directory(), extent, lines));
     if (is_lost) {
       const std::int64_t first_us = std::min(first_row_us(), world_.environment.now_us());
       open.push_back({start_key, {first_us, first_us}, true});
@@ -117,7 +98,8 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
   }
   for (const model::LogGap& gap : listed) {
     // The check of the segments has a missing one repaired first.
-    if (gap.origin == model::GapOrigin::missing_segment || fetched.contains(gap_key(gap))) {
+    if (gap.origin == model::GapOrigin::missing_segment || fetched.contains(gap.id()) ||
+        gap.state == model::Gap::State::accepted) {
       continue;
     }
     VARVE_ASSIGN(const model::GapPlace place, model::place_gap(gap, jss::format(), *view));
@@ -135,7 +117,7 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
       // The rows of a history can be of any time, and those of a refetch of any recorded one.
       span = {note.settings.has_history ? INT64_MIN : start_us, INT64_MAX};
     }
-    open.push_back({gap_key(gap), span, needs_listing});
+    open.push_back({gap.id(), span, needs_listing});
   }
   return open;
 }
@@ -326,10 +308,16 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
     check_.suspect_damage();
   }
   std::vector<std::string> closed;
+  std::map<std::string, model::Gap::State> states;
   {
     const base::MutexLock lock(mutex_);
     std::int64_t complete_since_us =
         taken_.needs_listing && !result.was_listed ? INT64_MAX : result.complete_since_us;
+    for (const OpenGap& gap : taken_.gaps) {
+      // A gap opens again if a later loss has taken its corrections, and they cannot be fetched.
+      states[gap.key] = gap.span.since_us >= complete_since_us ? model::Gap::State::refetched
+                                                               : model::Gap::State::open;
+    }
     if (accepts_gaps_) {
       complete_since_us = INT64_MIN;
     }
@@ -356,7 +344,10 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
     }
     count_open_gaps();
   }
-  // If the note cannot be written, the next start merely fetches them again.
+  // If the list or the note cannot be written, the next start merely fetches them again.
+  if (!jss::set_gap_states(home_.directory(), states)) {
+    return;
+  }
   std::ignore = home_.change_note([&](Note& note) {
     for (const std::string& key : closed) {
       note.fetched_gaps[key] = result.last_seq;

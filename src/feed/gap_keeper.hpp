@@ -4,8 +4,9 @@
 // 1. The archive lacks each listed gap that the note does not call fetched. The exporter reports
 //    what the database has missed, which includes expired events and the time of a lost archive.
 // 2. The recorder takes all of those as one order, and appends the corrections.
-// 3. The note then gets the fetched gaps, and the exporter learns from which row on it may close
-//    its times. If it has passed another gap meanwhile, that one may have taken the corrections, so
+// 3. The list then calls those gaps refetched, and the note gets the last row of the fetch. The
+// exporter learns from which row on it may close its times. If it has passed another gap meanwhile,
+// that one may have taken the corrections, so
 //    the order is repeated.
 //
 // No fetch of a time replaces the rows that came from the accounts' servers. If such rows may be

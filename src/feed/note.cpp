@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "feed/note.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <utility>
 
-#include "base/checksum.hpp"
 #include "jss/read/note_json.hpp"
 #include "record/record_world.hpp"
 #include "varve/json.hpp"
@@ -17,14 +14,7 @@ namespace varve::feed {
 namespace {
 
 constexpr std::string_view k_feed_note_schema = "varve.feed-note/1";
-constexpr std::string_view k_checksum_member = R"(,"checksum":)";
 constexpr std::array<std::string_view, 3> k_keep_reasons{"default", "chosen", "unknown"};
-
-// `start` is an object without its closing brace.
-std::string with_checksum(std::string_view start) {
-  return fmt::format("{}{}\"{:016x}\"}}\n", start, k_checksum_member,
-                     base::xxh3_64(base::as_bytes(start)));
-}
 
 Settings read_settings(const jss::NoteValue& json) {
   Settings settings;
@@ -79,14 +69,12 @@ std::string note_text(const Note& note) {
       .set("fetched_gaps", std::move(fetched))
       .set("checked_us", note.checked_us)
       .set("repair_us", note.repair_us ? Json(*note.repair_us) : Json());
-  std::string text = json.text();
-  text.pop_back();
-  return with_checksum(text);
+  return jss::with_checksum(json.text());
 }
 
 Result<std::optional<Note>> parse_note(std::string_view text) {
   jss::NoteJson reader;
-  const bool is_intact = with_checksum(text.substr(0, text.rfind(k_checksum_member))) == text;
+  const bool is_intact = jss::checksum_of_note(text) == jss::NoteChecksum::matches;
   const auto parsed = is_intact ? reader.parse(text) : std::nullopt;
   if (!parsed) {
     return std::nullopt;

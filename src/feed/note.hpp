@@ -19,7 +19,7 @@ struct Note {
   Settings settings = {};
   // The last row at a takeover. An earlier release did not note which rows are of a history.
   std::uint64_t inherited_seq = 0;
-  // The archive's gaps whose events were fetched again, by gap_key(), with the last row of that
+  // The archive's gaps whose events were fetched again, by Gap::id(), with the last row of that
   // fetch.
   std::map<std::string, std::uint64_t> fetched_gaps = {};
   std::int64_t checked_us = 0;  // when the last check of all segments began

@@ -24,6 +24,10 @@ using model::Witness;
 
 constexpr const char* k_expired_cause = "the server removed them before they were copied";
 
+bool is_among(std::span<const model::Gap> gaps, const model::Gap& gap) {
+  return std::ranges::count(gaps, gap.id(), &model::Gap::id) != 0;
+}
+
 bool has_sealed_rows(const jss::Member& member) {
   return member.head.state == jss::SegmentState::sealed && member.head.header.max_seq != 0;
 }
@@ -170,11 +174,11 @@ Result<std::vector<MirrorBreak>> find_breaks(const io::Directory& directory,
       if (is_copied && !ends_uncopied_segment(gap, segment, segments, found)) {
         continue;
       }
-      if (std::ranges::count(recorded, gap) != 0 || is_filled(gap, segment, segments, extent)) {
+      if (is_among(recorded, gap) || is_filled(gap, segment, segments, extent)) {
         continue;
       }
       const auto lacked = uncopied_part(gap, segment, segments, extent);
-      if (lacked && std::ranges::count(recorded, *lacked) == 0) {
+      if (lacked && !is_among(recorded, *lacked)) {
         breaks.push_back({{Kind::missing, *lacked}, segment.index - (is_copied ? 1 : 0), true});
       }
     }
@@ -275,7 +279,7 @@ Result<std::optional<MirrorBreak>> first_break(jss::Archive& copy, MirrorDirecto
       });
       return MirrorBreak{back != breaks.end() ? back->how : one.how, one.next_segment};
     }
-    const bool is_repeat = std::ranges::count(recorded, one.how.gap) != 0;
+    const bool is_repeat = is_among(recorded, one.how.gap);
     if (one.how.kind != model::Continuity::Kind::went_back && !is_repeat) {
       VARVE_TRY(one.is_listed ? directory.copy_gap(one.how.gap)
                               : directory.record_gap(one.how.gap));
@@ -297,7 +301,7 @@ bool predates_loss(jss::Archive& copy, std::span<const model::Gap> recorded,
                    const RemoteSegment& segment) {
   return std::ranges::any_of(segment.gaps, [&](const model::Gap& gap) {
     return jss::is_own_loss(gap) && gap.overlaps(segment.bounds.min_seq, segment.bounds.max_seq) &&
-           (std::ranges::count(recorded, gap) == 0 || may_have_regained(copy, segment.index, gap));
+           (!is_among(recorded, gap) || may_have_regained(copy, segment.index, gap));
   });
 }
 

@@ -60,9 +60,8 @@ std::vector<model::Gap> listed_gaps(std::span<const RemoteSegment> segments) {
   std::vector<model::Gap> gaps;
   std::set<std::string> seen;
   for (const RemoteSegment& segment : segments) {
-    std::ranges::copy_if(segment.gaps, std::back_inserter(gaps), [&](const model::Gap& gap) {
-      return seen.insert(gap.json().text()).second;
-    });
+    std::ranges::copy_if(segment.gaps, std::back_inserter(gaps),
+                         [&](const model::Gap& gap) { return seen.insert(gap.id()).second; });
   }
   return gaps;
 }

@@ -368,7 +368,7 @@ class Follower {
     }
     VARVE_ASSIGN(const auto gaps, model::list_gaps(view));
     for (const model::LogGap& gap : gaps) {
-      if (gap.origin != model::GapOrigin::source || listed_.contains(gap.json().text())) {
+      if (gap.origin != model::GapOrigin::source || listed_.contains(gap.id())) {
         continue;
       }
       if (!gap.last) {
@@ -378,7 +378,7 @@ class Follower {
         }
       }
       VARVE_TRY(output_.listed(gap, view));
-      listed_.insert(gap.json().text());
+      listed_.insert(gap.id());
       // The scan goes by the gap's numbers, which are its source's.
       if (has_looked_ ||
           (request_.cursor && gap.since_us && gap.since_us >= request_.cursor->time_us)) {

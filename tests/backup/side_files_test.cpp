@@ -5,6 +5,8 @@
 
 #include <gmock/gmock.h>
 
+#include "jss/read/gap_notes.hpp"
+#include "jss/read/note_file.hpp"
 #include "model/common_entries.hpp"
 #include "model/descriptor.hpp"
 #include "tay/queue/hold_file.hpp"
@@ -271,6 +273,45 @@ TEST(SideFiles, AFillPutsBackThoseWhoseOlderVersionDoesNoHarm) {
   });
 }
 
+// The bytes in which a flip is harmless. The name of a note's checksum is no part of its content,
+// and the note is valid without it.
+bool is_in_name_of_checksum(std::string_view note, std::size_t at) {
+  const std::size_t quote = note.rfind(R"("checksum")", at);
+  return quote != note.npos && at > quote && at <= quote + std::string_view("checksum").size();
+}
+
+TEST(SideFiles, EveryFlippedBitIsReportedOrHarmless) {
+  for (const SideCase& one : all_side_cases()) {
+    if (one.damage != SideDamage::zeroed || !one.is_kept() ||
+        one.file() == "varve-record-rejected.jsonl") {  // events as they came, and no note
+      continue;
+    }
+    SideFileStore store(one);
+    const auto root = done(store.disk.open_directory(store.k_path));
+    if (store.file == jss::k_gaps_note_name) {
+      store.put(store.file, "");
+      done(jss::record_gap(*root, {900, 909}, ""));
+      done(jss::record_gap(*root, {.since_us = 5, .until_us = 7, .source = "x"}, ""));
+    } else if (one.kind == "jss" && store.file.ends_with(".json")) {
+      done(jss::write_note_file(*root, store.file, R"({"schema":"a/1","seq":600})", ""));
+    }
+    ASSERT_FALSE(store.is_reported()) << store.file;
+    const std::string path = store.path_of(store.file);
+    const std::string intact = store.content(path);
+    std::set<std::size_t> unreported;
+    for (std::size_t at = 0; at < intact.size(); ++at) {
+      for (int bit = 0; bit < 8; ++bit) {
+        store.overwrite(path, at, std::string(1, static_cast<char>(intact[at] ^ (1 << bit))));
+        if (!store.is_reported() && !is_in_name_of_checksum(intact, at)) {
+          unreported.insert(at);
+        }
+      }
+      store.overwrite(path, at, intact.substr(at, 1));
+    }
+    EXPECT_THAT(unreported, ::testing::IsEmpty()) << store.file << " of " << intact.size();
+  }
+}
+
 TEST(SideFiles, ARestoreBringsBackAllThatAreWorthKeeping) {
   for_each_side_case([](const SideCase& one, SideFileStore& store) {
     store.replace_by(store.backup);
@@ -368,11 +409,14 @@ TEST_F(FillOfGaps, DoesNotHideDamageToThem) {
 }
 
 TEST_F(FillOfGaps, DoesNotPutAClosedGapOverADamagedNewOne) {
-  ASSERT_GE(k_second_gap.size(), k_first_gap.size());
-  const std::string damaged = '!' + k_second_gap.substr(1);
-  feed.put("varve-gaps.jsonl", damaged);
+  const std::string first = jss::gap_line(jss::parse_gap(k_first_gap));
+  const std::string second = jss::gap_line(jss::parse_gap(k_second_gap));
+  ASSERT_EQ(second.size(), first.size());
+  feed.put("varve-gaps.jsonl", first);
+  copy = feed.back_up();
+  feed.put("varve-gaps.jsonl", '!' + second.substr(1));
   feed.fill(copy);
-  EXPECT_THAT(feed.content(list), ::testing::StartsWith(k_first_gap + k_unbounded_gap));
+  EXPECT_THAT(feed.content(list), ::testing::StartsWith(first + k_unbounded_gap));
 }
 
 TEST_F(FillOfGaps, MergesAListThatWasEdited) {

@@ -200,15 +200,8 @@ void LifeBackups::check_owed_copy(const std::string& part, const Printed& night)
            (!spoiled_.contains(part) || !spoiled_.at(part).contains("")) &&
            life_.disk.identity_of(store_ + '/' + part).has_value();
   };
-  const auto is_kept_although_emptied = [&](const std::string& backup) {
-    return part == "varve-gaps.jsonl" && content_of(store_in(backup) + '/' + part) == "" &&
-           night.says(io::split_path(backup).name + " is kept: it has the last intact " + part);
-  };
   VARVE_RULE(copy_is_honest,
-             has_verified_copy(part) || std::ranges::any_of(verified(), has_closed_gaps) ||
-
-                 (std::ranges::any_of(verified(), is_kept_although_emptied) &&
-                  life_.meet_known_failure("emptied list replaces an intact one")),
+             has_verified_copy(part) || std::ranges::any_of(verified(), has_closed_gaps),
              "the last intact " + part + " was pruned\n" + night.text());
 }
 

@@ -122,6 +122,8 @@ class Refetches(Network):
             gateway.sizes.clear()
             self.record(gateway.url, "--refetch", what, *IDLE)
             costs[what] = sum(gateway.sizes)
+            self.assertIn("refetched", varve("gaps", self.copy).stdout)
+            self.assertNotIn("recorded-gap", varve("state", self.copy).stderr)
             self.assertEqual(live(self.copy), live(self.source))
         self.assertLess(costs["gaps"], costs["all"] / 10)
 

@@ -80,26 +80,25 @@ Result<std::set<std::string>> damaged_side_files(const Format& format, StoreView
   return damaged;
 }
 
-Result<bool> has_lost_listed_gap(const Format& format, StoreView& copy, StoreView& store) {
-  VARVE_ASSIGN(const auto listed, list_gaps(copy));
-  VARVE_ASSIGN(const auto kept, list_gaps(store));
-  for (const LogGap& gap : listed) {
-    if (!gap.recorded || std::ranges::count(kept, gap) != 0) {
-      continue;
+Result<bool> lacks_records_of(const Gap& gap, const Format& format, StoreView& store) {
+  // A failover can use the numbers of a source's gap again, so its rows must also be of its time.
+  const auto has_row = [&](std::optional<std::uint64_t> first,
+                           std::optional<std::uint64_t> last) -> Result<bool> {
+    const auto found = cursor_of_first({first, last, {}, {}, {}}, format, store);
+    if (!found) {
+      return found.error().code == ErrorCode::io ? Result<bool>(std::unexpected(found.error()))
+                                                 : false;
     }
-    // What is fetched again gets new numbers, so a gap in the source's stream never closes.
-    if (!gap.source.empty()) {
-      return true;
-    }
-    if (gap.origin == GapOrigin::own_loss) {
-      VARVE_ASSIGN(const auto row,
-                   cursor_of_first({gap.first, gap.last, {}, {}, {}}, format, store));
-      if (!row) {
-        return true;
-      }
-    }
+    const std::optional<Cursor>& row = *found;
+    return row && (gap.source.empty() ||
+                   (gap.since_us && gap.since_us < row->time_us && row->time_us < gap.until_us));
+  };
+  if (!gap.first || (!gap.last && !gap.source.empty())) {
+    return true;
   }
-  return false;
+  VARVE_ASSIGN(const bool has_start, has_row(gap.first, gap.last ? gap.first : std::nullopt));
+  VARVE_ASSIGN(const bool has_both, has_start&& gap.last ? has_row(gap.last, gap.last) : has_start);
+  return !has_both;
 }
 
 SideFill fill_of_side_file(const FoundSideFile& copied, const SideFillFacts& facts) {

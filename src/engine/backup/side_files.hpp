@@ -9,6 +9,7 @@
 
 #include "engine/backup/shared_history.hpp"
 #include "model/entries.hpp"
+#include "model/log_extent.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {
@@ -22,7 +23,7 @@ struct FoundSideFile {
     return rule->lifetime == SideLifetime::permanent && is_worth_keeping(rule->role) &&
            (bytes != 0 || rule->role == SideRole::intent);
   }
-  // Unless `verify` reports such a file, it is a list of gaps: see has_lost_listed_gap().
+  // Unless `verify` reports such a file, it is a list of gaps: see lacks_records_of().
   bool is_empty_evidence() const {
     return bytes == 0 && rule->role == SideRole::evidence &&
            rule->lifetime == SideLifetime::permanent;
@@ -41,9 +42,9 @@ bool shows_damaged_side_file(EntryRules rules, const Finding& finding);
 // The paths of all such files, by a quick `verify`.
 Result<std::set<std::string>> damaged_side_files(const Format& format, StoreView& view);
 
-// Whether `store` has lost a gap that its earlier `copy` lists. That distinguishes a list of gaps
-// that damage has emptied from one whose rows a recorder or the user has put back.
-Result<bool> has_lost_listed_gap(const Format& format, StoreView& copy, StoreView& store);
+// Whether a gap that a copy lists applies to `store` too. It does not once a recorder, a fill or a
+// restore has put back the records at both of its ends. Damage there counts as a lack.
+Result<bool> lacks_records_of(const Gap& gap, const Format& format, StoreView& store);
 
 // What a store has of a side file that a copy has intact.
 enum class SideCondition : std::uint8_t {

@@ -319,8 +319,8 @@ class DatabaseSetUp final : private FindingSink {
     if (log.verify(quick, findings) &&
         std::ranges::count(findings.findings(), "missing-start", &Finding::code) != 0) {
       run_.observer.warn(
-          "the archive has lost its first segments, so new tables lack their rows; `varve verify` "
-          "names the repair");
+          "the archive has lost its first segments, so new tables lack their rows; run `varve "
+          "repair`");
     }
   }
 
@@ -409,7 +409,8 @@ class DatabaseSetUp final : private FindingSink {
     }
     GapLedger& ledger = session_.gaps;
     for (const auto& [gap, state] : passed) {
-      if (gap.recorded && ledger.state_of(gap) == GapState::unknown) {
+      if (gap.recorded && gap.state == model::Gap::State::open &&
+          ledger.state_of(gap) == GapState::unknown) {
         ledger.list(model::recorded_gap_finding(gap, "").message);
       }
     }

@@ -494,7 +494,8 @@ Result<void> take_lost_end(const model::LogFillRules& rules, model::FillWork& wo
     if (is_related && own.is_same_recording(copied)) {
       offer.proof = Proof::proven;
     } else if (own.gaps.size() > copied.gaps.size()) {
-      offer.note = "if varve-gaps.jsonl lists these rows, raise `first` in that line past them";
+      offer.note =
+          "if the archive lists these rows as a gap, `varve gaps --accept` ends the warning";
     }
   }
   return {};

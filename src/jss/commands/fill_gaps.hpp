@@ -6,10 +6,12 @@
 
 namespace varve::jss {
 
-// The format's FillRules::fit_side_file. Gaps are added at the end of the list, so the copy's lines
-// replace only the start of a damaged one: later lines stay, even if they are not understood. If
-// the list was cut, or one of its intact lines would be overwritten, it gets the gaps of both.
-// A loss whose rows are back is not listed again.
+// The format's FillRules::fit_side_file. The lists are merged by the gaps' ids:
+//
+// 1. The store's valid lines stay, with their states.
+// 2. The copy's other gaps are added, unless the store has their rows again.
+// 3. If the added lines are as long as the damaged ones, they replace them. Otherwise a damaged
+//    line may have had a newer gap, and becomes a gap without bounds.
 Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer);
 
 }  // namespace varve::jss

@@ -6,6 +6,7 @@
 #include "base/whole_number.hpp"
 #include "jss/commands/partitions.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/read/gap_notes.hpp"
 #include "jss/read/lookup.hpp"
 #include "jss/read/scan_plan.hpp"
 #include "jss/read/segment_gap.hpp"
@@ -118,7 +119,8 @@ Result<Json> View::plan(const ScanRequest& request) {
   out.set("bytes_to_read", bytes);
   out.set("segments", std::move(segments));
   VARVE_TRY(add_holes(*archive_, request.predicate, out));
-  add_gap_warnings(archive_->gaps(), sealed_bounds(*archive_), request.predicate, out);
+  add_gap_warnings(request.face == Face::log ? archive_->gaps() : open_gaps(archive_->gaps()),
+                   sealed_bounds(*archive_), request.predicate, out);
   return out;
 }
 

@@ -106,7 +106,8 @@ Result<void> cover_gaps(io::FileSystem& files, io::Directory& archive,
     VARVE_TRY(record_gap(archive,
                          {.first = last_seq + 1,
                           .last = server_last_seq,
-                          .cause = "the server had stored them, but salvage did not find them"},
+                          .cause = "the server had stored them, but salvage did not find them",
+                          .listed_origin = model::Gap::Origin::lost_end},
                          segments.front().name));
   }
   const auto has_bounds = [](const BoundedSegment& one) { return one.bounds.max_seq != 0; };

@@ -189,6 +189,9 @@ class GapFinder {
       const auto next = std::find_if(range, ranges_.end(), has_kept_rows);
       model::Gap gap{.first = std::max(range->first_seq.value_or(0) + 1, first_seq),
                      .cause = "salvage could not read them from " + range->file};
+      if (std::none_of(ranges_.begin(), range, has_kept_rows)) {
+        gap.listed_origin = model::Gap::Origin::lost_start;
+      }
       if (next != ranges_.end()) {
         gap.last = std::max<std::uint64_t>(next->first_seq.value_or(0), 1) - 1;
       }
@@ -283,7 +286,8 @@ class GapFinder {
     }
     add({.first = last_seq + 1,
          .last = last_seq + lost_bytes,
-         .cause = "salvage could not read the end of the archive, which probably had fewer"});
+         .cause = "salvage could not read the end of the archive, which probably had fewer",
+         .listed_origin = model::Gap::Origin::lost_end});
   }
 
   Archive& log_;
@@ -307,11 +311,8 @@ Result<std::vector<Finding>> missing_ends(Archive& log) {
   if (const std::uint64_t number = members.front().number.value_or(0);
       removed && number > expected && is_recording(log)) {
     VARVE_ASSIGN(const model::LogExtent extent, outer_extent(log));
-    // What a source has skipped accounts for no segment.
-    const auto lists_start = [seq = extent.first - 1](const model::Gap& gap) {
-      return gap.source.empty() && gap.first && gap.overlaps(seq, seq);
-    };
-    if (std::ranges::none_of(log.gaps(), lists_start)) {
+    VARVE_ASSIGN(const bool is_lost, has_lost_start(*log.directory(), extent, log.gaps()));
+    if (is_lost) {
       out.push_back(strict_finding(
           Severity::warning, k_missing_start, members.front().name, 0, 0, "segment",
           "earlier segments are missing, and the recorder's --keep has not removed them; unless "

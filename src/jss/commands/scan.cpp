@@ -144,7 +144,11 @@ Result<ScanSummary> View::scan_log(const ScanRequest& request, BatchSink& sink,
       findings.add(note);
     }
   }
-  VARVE_TRY(warn_of_gaps(*archive_, request.predicate, findings));
+  // A fold reads the log for the state, and `get` for one record or for one event.
+  const Predicate& wanted_rows = request.predicate;
+  const bool is_for_events =
+      tell_order || (wanted_rows.seq_first && wanted_rows.seq_first == wanted_rows.seq_last);
+  warn_of_gaps(*archive_, wanted_rows, is_for_events ? Face::log : Face::state, findings);
   ArchiveSegments::Options wanted{.plan = log.plan_options, .reverse = request.reverse};
   // A follower reads each block once, and must see where the log ends.
   const auto lookup = follower == nullptr ? Lookup::of(*archive_, request, log.row_query) : nullptr;

@@ -359,15 +359,15 @@ class SuccessionCheck {
 // Why a side file is damaged; empty if it is not.
 std::string_view fault_of_note(std::string_view name, std::string_view text) {
   if (name == k_gaps_note_name) {
-    return has_damaged_gap(text)
-               ? "a line is not a JSON object, and counts as a gap without bounds; "
-                 "`varve repair` with --backups DIR mends it only if a backup has that line"
+    return std::ranges::any_of(read_gap_lines(text), &GapLine::is_damaged)
+               ? "a line is damaged, and counts as a gap without bounds unless only one bit is "
+                 "wrong; `varve repair` with --backups DIR repairs it if a backup has that line"
                : "";
   }
-  return NoteJson().parse(text)
-             ? ""
-             : "the note is not a JSON object, and is ignored; it has no events, but a recorder "
-               "may fetch some again or report a gap; take the file from a backup, or delete it";
+  return is_damaged_note(text)
+             ? "the note is damaged, and is ignored; it has no events, but a recorder may fetch "
+               "some again or report a gap; `varve repair` with --backups DIR puts it back"
+             : "";
 }
 
 // A sector that the disk cannot read stops the archive's writers, so that is an error.

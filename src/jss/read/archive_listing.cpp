@@ -137,7 +137,7 @@ Result<void> Archive::add_members(const std::vector<io::DirectoryEntry>& entries
     }
     if (entry.name == k_gaps_note_name) {
       VARVE_ASSIGN(gaps_, read_gaps(*directory_));
-      for (const model::Gap& gap : gaps_) {
+      for (const model::Gap& gap : open_gaps(gaps_)) {
         notes_.push_back(recorded_gap_finding(gap, prefix_ + entry.name));
       }
     }

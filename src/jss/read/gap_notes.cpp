@@ -4,11 +4,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <string>
 
 #include "base/checksum.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/read/note_json.hpp"
+#include "jss/read/segment_directory.hpp"
 #include "model/resumable_sink.hpp"
 
 namespace varve::jss {
@@ -35,55 +37,124 @@ model::Gap with_times(model::Gap gap, std::span<const model::SegmentBounds> seal
   return gap;
 }
 
-Result<std::vector<std::string>> read_gap_lines(const io::Directory& directory) {
-  VARVE_ASSIGN(const std::string text,
-               read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes));
-  return gap_lines_of(text);
+// The value whose name is `name`, or else the first, which is the cautious one.
+template <class Enum>
+Enum named_value(std::span<const std::string_view> names, std::string_view name) {
+  const auto found = std::ranges::find(names, name);
+  return static_cast<Enum>(found != names.end() ? found - names.begin() : 0);
+}
+
+// Earlier releases and servers do not state it.
+model::Gap::Origin origin_of(const model::Gap& gap) {
+  using enum model::Gap::Origin;
+  if (gap.listed_origin != unknown) {
+    return gap.listed_origin;
+  }
+  return !gap.source.empty() ? source : !gap.first ? unknown : gap.last ? salvage : lost_end;
+}
+
+std::optional<model::Gap> decode_gap(std::string_view line) {
+  NoteJson reader;
+  const auto parsed =
+      checksum_of_note(line) != NoteChecksum::mismatch ? reader.parse(line) : std::nullopt;
+  if (!parsed) {
+    return std::nullopt;
+  }
+  const NoteValue& json = *parsed;
+  model::Gap gap{json["first"].number(),
+                 json["last"].number(),
+                 json["since_us"].as<std::int64_t>(),
+                 json["until_us"].as<std::int64_t>(),
+                 json["cause"].text(),
+                 json["source"].text()};
+  gap.listed_origin =
+      named_value<model::Gap::Origin>(model::k_gap_origin_names, json["origin"].text());
+  gap.listed_origin = origin_of(gap);
+  gap.state = named_value<model::Gap::State>(model::k_gap_state_names, json["state"].text());
+  return gap;
+}
+
+// Readers pass a gap without bounds, so the bounds are worth a search for one wrong bit.
+std::optional<model::Gap> correct_one_bit(std::string line) {
+  constexpr std::size_t k_max_searched_bytes = 1024;
+  if (line.size() > k_max_searched_bytes || checksum_of_note(line) == NoteChecksum::absent) {
+    return std::nullopt;
+  }
+  for (char& byte : line) {
+    const char stored = byte;
+    for (int bit = 0; bit < 8; ++bit) {
+      byte = static_cast<char>(stored ^ (1 << bit));
+      if (checksum_of_note(line) == NoteChecksum::matches) {
+        return decode_gap(line);
+      }
+    }
+    byte = stored;
+  }
+  return std::nullopt;
+}
+
+GapLine read_gap_line(std::string_view text, bool may_correct) {
+  GapLine line{std::string(text), {}};
+  std::optional<model::Gap> gap = decode_gap(text);
+  line.is_damaged = !gap;
+  if (!gap && may_correct) {
+    gap = correct_one_bit(line.text);
+  }
+  line.is_lost = !gap;
+  if (gap) {
+    line.gap = *std::move(gap);
+  } else {
+    // Later damage may hide other gaps, so readers must be able to distinguish it.
+    line.gap.cause = fmt::format("this line of the list of gaps is not understood (hash {:08x})",
+                                 base::xxh3_64(base::as_bytes(text)) >> 32);
+  }
+  return line;
+}
+
+Result<std::string> read_gap_list(const io::Directory& directory) {
+  return read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes);
 }
 
 }  // namespace
 
-std::vector<std::string> gap_lines_of(std::string_view text) {
-  std::vector<std::string> lines;
+std::vector<GapLine> read_gap_lines(std::string_view list) {
+  constexpr std::size_t k_max_searched_lines = 16;  // bounds the work for a hostile list
+  std::vector<GapLine> lines;
+  std::size_t damaged = 0;
   // An editor may have added a byte order mark.
-  for (std::size_t at = text.starts_with("\xef\xbb\xbf") ? 3 : 0; at < text.size();) {
-    const std::size_t end = std::min(text.find('\n', at), text.size());
+  for (std::size_t at = list.starts_with("\xef\xbb\xbf") ? 3 : 0; at < list.size();) {
+    const std::size_t end = std::min(list.find('\n', at), list.size());
     if (end != at) {
-      lines.emplace_back(text.substr(at, end - at));
+      lines.push_back(read_gap_line(list.substr(at, end - at), damaged < k_max_searched_lines));
+      damaged += lines.back().is_damaged ? 1U : 0U;
     }
     at = end + 1;
   }
   return lines;
 }
 
-bool has_damaged_gap(std::string_view list) {
-  NoteJson reader;
-  return std::ranges::any_of(gap_lines_of(list),
-                             [&](const std::string& line) { return !reader.parse(line); });
+model::Gap parse_gap(std::string_view line) { return read_gap_line(line, false).gap; }
+
+std::string gap_line(model::Gap gap) {
+  gap.listed_origin = origin_of(gap);
+  return with_checksum(gap.listed_json().text());
 }
 
-model::Gap parse_gap(std::string_view line) {
-  NoteJson reader;
-  const auto parsed = reader.parse(line);
-  if (!parsed) {
-    // Later damage may hide other gaps, so readers must be able to distinguish it.
-    return {.cause = fmt::format("this line of the list of gaps is not understood (hash {:08x})",
-                                 base::xxh3_64(base::as_bytes(line)) >> 32)};
-  }
-  const NoteValue& gap = *parsed;
-  return {gap["first"].number(),
-          gap["last"].number(),
-          gap["since_us"].as<std::int64_t>(),
-          gap["until_us"].as<std::int64_t>(),
-          gap["cause"].text(),
-          gap["source"].text()};
+std::vector<model::Gap> open_gaps(std::span<const model::Gap> recorded) {
+  std::vector<model::Gap> open;
+  std::ranges::copy_if(recorded, std::back_inserter(open),
+                       [](const model::Gap& gap) { return gap.state == model::Gap::State::open; });
+  return open;
 }
 
 void add_recorded_gaps(std::span<const model::Gap> recorded, model::LogExtent& extent) {
   for (model::Gap gap : recorded) {
     bool is_known = false;
     for (model::Gap& hole : extent.holes) {
-      hole.recorded = hole.recorded || gap.covers(hole);
+      if (gap.covers(hole)) {
+        hole.recorded = true;
+        hole.state = gap.state;
+      }
       is_known = is_known || (hole.first <= gap.first && gap.last && gap.last <= hole.last);
     }
     if (is_own_loss(gap) && !is_known) {
@@ -107,34 +178,50 @@ void report_extent(model::LogExtent extent, std::span<const model::Gap> recorded
 }
 
 Result<std::vector<model::Gap>> read_gaps(const io::Directory& directory) {
-  VARVE_ASSIGN(const auto lines, read_gap_lines(directory));
+  VARVE_ASSIGN(const std::string list, read_gap_list(directory));
   std::vector<model::Gap> gaps;
-  std::ranges::transform(lines, std::back_inserter(gaps), parse_gap);
+  std::ranges::transform(read_gap_lines(list), std::back_inserter(gaps), &GapLine::gap);
   return gaps;
 }
 
 Result<void> revise_gaps(io::Directory& directory, const std::function<bool(model::Gap&)>& revise,
                          std::string_view segment) {
-  VARVE_ASSIGN(const auto lines, read_gap_lines(directory));
+  VARVE_ASSIGN(const std::string list, read_gap_list(directory));
   std::string before;
   std::string after;
-  for (const std::string& line : lines) {
-    before += line + '\n';
-    if (model::Gap gap = parse_gap(line); revise(gap)) {
-      after += (gap == parse_gap(line) ? line : gap.json().text()) + '\n';
+  for (const GapLine& line : read_gap_lines(list)) {
+    before += line.text + '\n';
+    if (model::Gap gap = line.gap; revise(gap)) {
+      after += gap == line.gap && gap.state == line.gap.state ? line.text + '\n' : gap_line(gap);
     }
   }
   return after == before ? Result<void>()
                          : write_note_file(directory, k_gaps_note_name, after, segment);
 }
 
+Result<void> set_gap_states(io::Directory& directory,
+                            const std::map<std::string, model::Gap::State>& states) {
+  if (states.empty()) {
+    return {};
+  }
+  const auto revise = [&states](model::Gap& gap) {
+    if (const auto named = states.find(gap.id()); named != states.end()) {
+      gap.state = named->second;
+    }
+    return true;
+  };
+  VARVE_ASSIGN(const auto segments, list_segments(directory));
+  return revise_gaps(directory, revise, segments.empty() ? "" : segments.back().name);
+}
+
 Result<void> record_gap(io::Directory& directory, const model::Gap& gap, std::string_view segment) {
-  VARVE_ASSIGN(std::string text,
-               read_note_file(directory, k_gaps_note_name, k_max_gaps_note_bytes));
-  const std::string line = gap.json().text() + '\n';
-  if (text.contains(line)) {
+  VARVE_ASSIGN(std::string text, read_gap_list(directory));
+  const std::string id = gap.id();
+  if (std::ranges::any_of(read_gap_lines(text),
+                          [&id](const GapLine& one) { return one.gap.id() == id; })) {
     return directory.sync();  // the run that wrote it may have been killed before this
   }
+  const std::string line = gap_line(gap);
   if (text.size() + line.size() >= k_max_gaps_note_bytes) {
     return fail(ErrorCode::limit, "gaps",
                 "the list of gaps is full; move " + std::string(k_gaps_note_name) + " elsewhere",
@@ -145,8 +232,7 @@ Result<void> record_gap(io::Directory& directory, const model::Gap& gap, std::st
 }
 
 Result<void> copy_gaps(const io::Directory& from, io::Directory& to, std::string_view segment) {
-  VARVE_ASSIGN(const std::string text,
-               read_note_file(from, k_gaps_note_name, k_max_gaps_note_bytes));
+  VARVE_ASSIGN(const std::string text, read_gap_list(from));
   // An empty list shows that its gaps were closed, while a missing one counts as lost.
   if (text.empty() && !from.identity_of(k_gaps_note_name)) {
     return {};
@@ -174,6 +260,17 @@ void warn_of_gaps(std::span<const model::Gap> recorded,
 Result<std::optional<RemovedSegment>> read_removed_segment(const io::Directory& directory) {
   VARVE_ASSIGN(const auto values, k_retention_note.read(directory));
   return values ? std::optional(RemovedSegment{(*values)[0], (*values)[1]}) : std::nullopt;
+}
+
+Result<bool> has_lost_start(const io::Directory& directory, const model::LogExtent& extent,
+                            std::span<const model::Gap> recorded) {
+  VARVE_ASSIGN(const auto removed, read_removed_segment(directory));
+  // What a source has skipped accounts for no segment.
+  const auto lists_start = [seq = extent.first - 1](const model::Gap& gap) {
+    return gap.source.empty() && gap.first && gap.overlaps(seq, seq);
+  };
+  return extent.first_segment > (removed ? removed->number + 1 : 0) &&
+         std::ranges::none_of(recorded, lists_start);
 }
 
 Result<void> record_removed_segment(io::Directory& directory, const RemovedSegment& removed,

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -24,18 +25,25 @@ namespace varve::jss {
 inline constexpr std::string_view k_gaps_note_name = "varve-gaps.jsonl";
 inline constexpr std::string_view k_retention_note_name = "varve-retention.json";
 
-// The lines of a list that are not empty, without their line feeds.
-std::vector<std::string> gap_lines_of(std::string_view text);
-// The reverse of Gap::json(). A line that is not understood is a gap without bounds.
+// A line of the list is Gap::listed_json() with a checksum (note_json.hpp). Earlier releases wrote
+// only Gap::json(), and such a gap is open.
+struct GapLine {
+  std::string text;  // without the line feed
+  model::Gap gap;
+  bool is_damaged = false;
+  // It has more than one wrong bit. `gap` then has no bounds, and stands for all that it named.
+  bool is_lost = false;
+};
+
+// The lines of a list that are not empty.
+std::vector<GapLine> read_gap_lines(std::string_view list);
 model::Gap parse_gap(std::string_view line);
-// Whether the text of a list has such a line.
-bool has_damaged_gap(std::string_view list);
-// Whether a recorded gap has both bounds, and they are sure to be the archive's own numbers. Those
-// of a gap in another source can be used again after a failover.
-inline bool is_own_loss(const model::Gap& gap) {
-  return gap.source.empty() && gap.first && gap.first <= gap.last &&
-         gap.last < std::uint64_t{INT64_MAX};
-}
+// With its line feed.
+std::string gap_line(model::Gap gap);
+
+inline bool is_own_loss(const model::Gap& gap) { return gap.is_own_loss(); }
+// Those that concern a reader of the state.
+std::vector<model::Gap> open_gaps(std::span<const model::Gap> recorded);
 // Marks the holes that one of the `recorded` gaps covers, and adds the archive's own other losses.
 void add_recorded_gaps(std::span<const model::Gap> recorded, model::LogExtent& extent);
 // Gives the sink the extent, and the other `recorded` gaps if it is that of model::list_gaps().
@@ -53,6 +61,11 @@ Result<void> record_gap(io::Directory& directory, const model::Gap& gap, std::st
 Result<void> revise_gaps(io::Directory& directory, const std::function<bool(model::Gap&)>& revise,
                          std::string_view segment);
 
+// Changes the gaps that have these ids, likewise. The caller is the archive's only writer, and has
+// made the rows of a refetch durable.
+Result<void> set_gap_states(io::Directory& directory,
+                            const std::map<std::string, model::Gap::State>& states);
+
 // Gives the archive in `to` the list of `from`, if that has one.
 Result<void> copy_gaps(const io::Directory& from, io::Directory& to, std::string_view segment);
 
@@ -69,6 +82,10 @@ struct RemovedSegment {
 };
 // Nullopt if there is no note, or it is not understood.
 Result<std::optional<RemovedSegment>> read_removed_segment(const io::Directory& directory);
+// Whether the first segments of a recording are gone, although neither its retention nor one of the
+// `recorded` gaps accounts for them.
+Result<bool> has_lost_start(const io::Directory& directory, const model::LogExtent& extent,
+                            std::span<const model::Gap> recorded);
 // Atomic and durable. Call it before the file `segment` is removed.
 Result<void> record_removed_segment(io::Directory& directory, const RemovedSegment& removed,
                                     std::string_view segment);

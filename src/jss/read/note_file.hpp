@@ -19,6 +19,7 @@ inline constexpr std::string_view k_scope_note_name = "varve-record-scope.json";
 Result<std::string> read_note_file(const io::Directory& directory, std::string_view name,
                                    std::size_t max_bytes);
 // Replaces such a file atomically and durably. It gets the permissions of the file `segment`.
+// A note whose name ends in ".json" is one object, and gets a checksum (note_json.hpp).
 Result<void> write_note_file(io::Directory& directory, std::string_view name, std::string_view text,
                              std::string_view segment);
 

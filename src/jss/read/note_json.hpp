@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The one reader of the JSON files next to an archive's segments. A value that is absent, or has
 // another type than the caller expects, reads as nullopt or as empty.
+//
+// The last member of a note is "checksum": the XXH3-64 of the bytes before its comma, as 16
+// hexadecimal digits. Earlier releases ignore it, and drop it when they rewrite the note, so a note
+// without one is valid too.
 #pragma once
 
 #include <simdjson.h>
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,6 +18,11 @@
 #include "base/json_parsed.hpp"
 
 namespace varve::jss {
+
+enum class NoteChecksum : std::uint8_t { absent, matches, mismatch };
+NoteChecksum checksum_of_note(std::string_view text);
+// The text of an object that has members, with the checksum and a line feed.
+std::string with_checksum(std::string_view object);
 
 // It must not outlive its NoteJson.
 class NoteValue {
@@ -49,19 +59,25 @@ class NoteValue {
 
 class NoteJson {
  public:
-  // The object in `text`. Nullopt if it is not one, or if `schema` is given and is not its member
-  // "schema". The result is valid until the next call.
+  // The object in `text`. Nullopt if it is not one. With a `schema` it is a note, which must have
+  // that member "schema", and no wrong checksum. The result is valid until the next call.
   std::optional<NoteValue> parse(std::string_view text, std::string_view schema = {}) {
     const NoteValue::Element root = parser_.parse(text.data(), text.size());
     const NoteValue note(root);
-    const bool is_understood = base::parsed(root.error()) == simdjson::SUCCESS &&
-                               root.is_object() &&
-                               (schema.empty() || note["schema"].text() == schema);
+    const bool is_understood =
+        base::parsed(root.error()) == simdjson::SUCCESS && root.is_object() &&
+        (schema.empty() ||
+         (note["schema"].text() == schema && checksum_of_note(text) != NoteChecksum::mismatch));
     return is_understood ? std::optional(note) : std::nullopt;
   }
 
  private:
   simdjson::dom::parser parser_;
 };
+
+// Whether a note of any schema, or a line of a list, is not an object or has a wrong checksum.
+inline bool is_damaged_note(std::string_view text) {
+  return checksum_of_note(text) == NoteChecksum::mismatch || !NoteJson().parse(text);
+}
 
 }  // namespace varve::jss

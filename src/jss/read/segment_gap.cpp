@@ -180,13 +180,13 @@ Result<model::LogExtent> log_extent(Archive& archive) {
   return extent;
 }
 
-Result<void> warn_of_gaps(const Archive& archive, const Predicate& predicate,
-                          FindingSink& findings) {
-  const auto note = std::ranges::find(archive.notes(), model::k_recorded_gap, &Finding::code);
-  if (note != archive.notes().end()) {
-    warn_of_gaps(archive.gaps(), sealed_bounds(archive), predicate, note->file, findings);
+void warn_of_gaps(const Archive& archive, const Predicate& predicate, Face face,
+                  FindingSink& findings) {
+  if (!archive.gaps().empty()) {
+    warn_of_gaps(face == Face::log ? archive.gaps() : open_gaps(archive.gaps()),
+                 sealed_bounds(archive), predicate,
+                 archive.prefix() + std::string(k_gaps_note_name), findings);
   }
-  return {};
 }
 
 void add_holes(model::LogExtent extent, const Predicate& predicate, Json& document) {

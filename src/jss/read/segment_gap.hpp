@@ -48,8 +48,8 @@ Result<model::LogExtent> outer_extent(Archive& archive);
 Result<model::LogExtent> log_extent(Archive& archive);
 
 // Warns of the recorded gaps that may hold rows of the predicate's ranges.
-Result<void> warn_of_gaps(const Archive& archive, const Predicate& predicate,
-                          FindingSink& findings);
+void warn_of_gaps(const Archive& archive, const Predicate& predicate, Face face,
+                  FindingSink& findings);
 // Sets the member "gaps" of a plan or report if unrecorded holes may have rows of the predicate.
 void add_holes(model::LogExtent extent, const Predicate& predicate, Json& document);
 Result<void> add_holes(Archive& archive, const Predicate& predicate, Json& document);

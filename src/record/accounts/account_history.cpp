@@ -9,7 +9,6 @@
 
 #include "base/assert.hpp"
 #include "base/checksum.hpp"
-#include "jss/read/gap_notes.hpp"
 
 namespace varve::serve {
 
@@ -171,7 +170,11 @@ Result<void> AccountHistory::add(const AccountSet& accounts, const NameSet& coll
 
 // A new loss may have taken listed rows, and still have the span of an earlier one.
 Result<std::set<std::uint64_t>> AccountHistory::keys_of(const RepairOrder& order) const {
-  VARVE_ASSIGN(const std::string gaps, archive_.read_file(jss::k_gaps_note_name));
+  VARVE_ASSIGN(const auto listed, archive_.gaps());
+  std::string gaps;  // without their states
+  for (const model::Gap& gap : listed) {
+    gaps += gap.json().text() + '\n';
+  }
   const std::uint64_t losses = base::xxh3_64(base::as_bytes(gaps));
   std::set<std::uint64_t> keys;
   // After a start, a gap may be ordered before the reader has reported it. Those keys are a subset.

@@ -299,6 +299,15 @@ Result<void> RecordedArchive::record_gap(const model::Gap& gap) {
   });
 }
 
+Result<void> RecordedArchive::mark_refetched(const std::vector<std::string>& ids) {
+  std::map<std::string, model::Gap::State> states;
+  for (const std::string& id : ids) {
+    states[id] = model::Gap::State::refetched;
+  }
+  return write_after_rows(
+      [&](const std::string&) { return jss::set_gap_states(*place_->directory, states); });
+}
+
 Result<std::vector<model::Gap>> RecordedArchive::gaps() {
   const std::lock_guard lock(mutex_);
   return jss::read_gaps(*place_->directory);

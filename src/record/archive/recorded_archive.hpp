@@ -49,6 +49,8 @@ class RecordedArchive {
   // A replay also repeats those that a compaction has removed.
   Result<void> set_aside(std::vector<jss::RejectedMessage>& messages, bool is_replay);
   Result<void> record_gap(const model::Gap& gap);
+  // Marks the gaps that have these ids, once all rows are durable.
+  Result<void> mark_refetched(const std::vector<std::string>& ids);
   Result<std::vector<model::Gap>> gaps();
   // The segments as they are now, and a view of all rows that were appended.
   Result<std::unique_ptr<jss::Archive>> list() const;

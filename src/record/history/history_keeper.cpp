@@ -268,6 +268,9 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
   job.spans = std::move(spans);
   job.has_all_collections = job.scope.collections == wanted_.collections;
   job.only_gaps = request.only_gaps;
+  if (has_lost && (job.only_gaps || position_.note().refetches_all())) {
+    VARVE_ASSIGN(job.gap_ids, gaps_within(archive_, position_.note(), request, job.spans));
+  }
   if (job.spans.empty() && !gap_refusal_) {
     options_.notify("the archive has no gap to fetch");
   }
@@ -307,6 +310,9 @@ Result<void> HistoryKeeper::finish() {
     repaired_seq_ = job.diff.terms.last_seq;
   }
   const bool is_done = !job.only_gaps || !gap_refusal_;
+  if (is_done && !job.gap_ids.empty() && job.outcome && job.outcome->is_complete) {
+    VARVE_TRY(archive_.mark_refetched(job.gap_ids));
+  }
   if (job.only_gaps) {
     failed_spans_.clear();
     incomplete_refetches_ = is_done ? 0 : incomplete_refetches_ + 1;

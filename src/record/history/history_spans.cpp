@@ -119,6 +119,25 @@ Result<std::vector<TimeSpan>> plan_spans(RecordedArchive& archive, const jss::Re
   return join_spans(std::move(spans), 2 * margin_us);
 }
 
+Result<std::vector<std::string>> gaps_within(RecordedArchive& archive, const jss::RecordNote& note,
+                                             const SpanRequest& request,
+                                             const std::vector<TimeSpan>& spans) {
+  VARVE_ASSIGN(const auto view, archive.open_view());
+  VARVE_ASSIGN(const auto gaps, model::list_gaps(*view));
+  std::vector<std::string> ids;
+  for (const model::LogGap& gap : gaps) {
+    VARVE_ASSIGN(const TimeSpan own, span_of_gap(*view, note, gap, request));
+    if (std::ranges::any_of(spans, [&own](const TimeSpan& span) {
+          return span.since_us <= own.since_us &&
+                 span.first_seq <= (own.since_us == INT64_MIN ? own.first_seq : UINT64_MAX) &&
+                 own.until_us <= span.until_us;
+        })) {
+      ids.push_back(gap.id());
+    }
+  }
+  return ids;
+}
+
 Result<bool> has_lost_rows(RecordedArchive& archive) {
   VARVE_ASSIGN(const auto view, archive.open_view());
   VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*view));

@@ -43,6 +43,11 @@ bool has_expired(const model::Gap& gap, std::int64_t until_us, const model::LogE
 Result<std::vector<TimeSpan>> plan_spans(RecordedArchive& archive, const jss::RecordNote& note,
                                          const RecordOptions& options, const SpanRequest& request);
 
+// The ids of the listed gaps whose time lies within one of the planned `spans`.
+Result<std::vector<std::string>> gaps_within(RecordedArchive& archive, const jss::RecordNote& note,
+                                             const SpanRequest& request,
+                                             const std::vector<TimeSpan>& spans);
+
 // Whether the archive has a gap, or has lost its first segments. A reader may then have records of
 // which no row is left.
 Result<bool> has_lost_rows(RecordedArchive& archive);

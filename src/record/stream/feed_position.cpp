@@ -31,7 +31,7 @@ bool has_lost_repair_of(std::span<const model::Gap> gaps, const jss::RecordNote&
 
 Result<void> FeedPosition::load(const std::string& first_host) {
   VARVE_ASSIGN(const std::string text, archive_.read_file(jss::k_record_note_name));
-  if (!text.empty() && !jss::NoteJson().parse(text)) {
+  if (!text.empty() && jss::is_damaged_note(text)) {
     options_.notify("warning: " + std::string(jss::k_record_note_name) +
                     " is damaged, so the recorder begins a new one, and may fetch events again or "
                     "report a gap");
@@ -82,7 +82,8 @@ Result<void> FeedPosition::load(const std::string& first_host) {
     VARVE_TRY(archive_.record_gap({.since_us = end_us,
                                    .until_us = end_us,
                                    .cause = "the archive has lost rows that a refetch had added",
-                                   .source = first_host}));
+                                   .source = first_host,
+                                   .listed_origin = model::Gap::Origin::lost_refetch}));
   }
   if (options_.from.seq <= 1U && options_.from.seq && (note_.from_time_us || note_.from_seq > 1U) &&
       !note_.is_unplaced(1)) {

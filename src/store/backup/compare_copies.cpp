@@ -19,6 +19,10 @@ using model::Succession;
 // A log that was truncated more often than this may have forgotten its lowest cut.
 constexpr std::uint64_t k_max_known_truncations = 4;
 
+bool lists(const std::vector<model::LogGap>& gaps, const model::Gap& gap) {
+  return std::ranges::count(gaps, gap.id(), &model::Gap::id) != 0;
+}
+
 class CopyComparison {
  public:
   CopyComparison(const Format& format, model::CopyPair pair, StoreView& before, StoreView& after,
@@ -169,7 +173,6 @@ class CopyComparison {
   Result<bool> has_new_gap(std::uint64_t last) const {
     VARVE_ASSIGN(const auto known, model::list_gaps(before_));
     VARVE_ASSIGN(const auto gaps, model::list_gaps(after_));
-    bool has_outdated_gap = false;
     for (const model::LogGap& gap : gaps) {
       // A recorder lists what it could not fetch again, but under its source's numbers.
       const model::Gap range =
@@ -177,7 +180,7 @@ class CopyComparison {
               ? model::Gap{0, last, std::min(gap.since_us.value_or(INT64_MAX), INT64_MAX - 1) + 1,
                            gap.until_us}
               : model::Gap{gap.first, std::min(gap.last.value_or(last), last)};
-      const bool is_new = range.first <= last && std::ranges::count(known, gap) == 0 &&
+      const bool is_new = range.first <= last && !lists(known, gap) &&
                           (!range.since_us || range.since_us < range.until_us);
       if (!is_new) {
         continue;
@@ -186,27 +189,20 @@ class CopyComparison {
       if (!fewer) {
         continue;
       }
-      VARVE_ASSIGN(const bool is_outdated, has_records_of_its_time(range));
-      if (!is_outdated) {
+      // A later run may have got a source's events after all, as after a restore. Only a proof
+      // that a compaction or retention has removed the absent ones overrules the list.
+      if (!range.since_us) {
         return true;
       }
-      has_outdated_gap = true;
+      const Result<Succession> found = by_every_record(last);
+      if (!found && found.error().code == ErrorCode::io) {
+        return std::unexpected(found.error());
+      }
+      if (!found || *found != Succession::contained) {
+        return true;
+      }
     }
-    // Only a proof that a compaction or retention has removed the others overrules the list.
-    return has_outdated_gap &&
-           by_every_record(last).value_or(Succession::lost) != Succession::contained;
-  }
-
-  // A recorder's gap can be listed although a later run got its events, as after a restore.
-  Result<bool> has_records_of_its_time(const model::Gap& range) const {
-    if (!range.since_us) {
-      return false;
-    }
-    ScanRequest request;
-    request.predicate = {range.first, range.last, range.since_us, range.until_us, {}};
-    request.limit = 1;
-    VARVE_ASSIGN(const ScanSummary found, count(after_, request));
-    return found.rows != 0;
+    return false;
   }
 
   // Such a gap is a damaged line of the list, which may have named the earlier copy's end.
@@ -214,7 +210,7 @@ class CopyComparison {
     VARVE_ASSIGN(const auto known, model::list_gaps(before_));
     VARVE_ASSIGN(const auto gaps, model::list_gaps(after_));
     return std::ranges::any_of(gaps, [&known](const model::LogGap& gap) {
-      return !gap.first && !gap.since_us && !gap.until_us && std::ranges::count(known, gap) == 0;
+      return !gap.first && !gap.since_us && !gap.until_us && !lists(known, gap);
     });
   }
 

@@ -9,6 +9,7 @@
 #include "engine/function_sink.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
+#include "model/gap_list.hpp"
 #include "model/lost_records.hpp"
 #include "store/backup/backup_directory.hpp"
 
@@ -73,7 +74,17 @@ Result<bool> SparedParts::is_lost(const std::string& file, const std::string& co
   }
   VARVE_ASSIGN(const auto earlier, open_view(format_, files_, copy, options_));
   VARVE_ASSIGN(const auto later, open_view(format_, files_, newest_, options_));
-  return model::has_lost_listed_gap(format_, *earlier, *later);
+  VARVE_ASSIGN(const auto gaps, model::list_gaps(*earlier));
+  for (const model::LogGap& gap : gaps) {
+    // A recorder takes a lost end off the list, and may thus empty it.
+    if (gap.recorded && (gap.last || !gap.source.empty())) {
+      VARVE_ASSIGN(const bool applies, model::lacks_records_of(gap, format_, *later));
+      if (applies) {
+        return true;
+      }
+    }
+  }
+  return false;
 }
 
 Result<void> SparedParts::add_older(const std::string& copy, BackupFacts& facts) {
@@ -102,8 +113,10 @@ Result<void> SparedParts::add_older(const std::string& copy, BackupFacts& facts)
         are_equal_side_files(files_, io::join(copy, part.second), io::join(newest_, part.second))) {
       return false;
     }
+    const auto file = present.find(part.second);
     const bool has_it =
-        !damaged.contains(part.first) && (part.second == "." || present.contains(part.second));
+        !damaged.contains(part.first) &&
+        (part.second == "." || (file != present.end() && !file->second.is_empty_evidence()));
     if (has_it) {
       facts.intact_part = part.first;
       facts.part_is_missing = missing_.contains(part.first);

@@ -151,7 +151,7 @@ class KeptTable {
       };
       if (const auto before = before_unlisted_.find(subject);
           before != before_unlisted_.end() && from(before->second) == versions.size()) {
-        VARVE_RULE(told_beforehand, truth_.life().meet_known_failure("damaged list hides a gap"),
+        VARVE_RULE(told_beforehand, truth_.life().excuse("lines lost from the list of gaps"),
                    what("although it had", before->second));
         before_unlisted_.erase(before);
       }
@@ -194,7 +194,7 @@ class KeptTable {
       }
     }
     return excuse_incomplete(subject, version) ||
-           (is_unlisted(version) && truth_.life().meet_known_failure("damaged list hides a gap"));
+           (is_unlisted(version) && truth_.life().excuse("lines lost from the list of gaps"));
   }
 
   // Newer events have taken the seqs that the reader had passed, and neither its last row nor the

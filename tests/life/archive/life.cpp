@@ -196,6 +196,30 @@ void ArchiveLife::record(const std::string& refetch) {
   needs_key_ = needs_key_ && !done;
   now_.is_current = done && !during("damage");
   set_situation("a restored archive", during("a restored archive") && !done);
+  if (now_.is_current) {
+    check_refetched_gaps();
+  }
+}
+
+void ArchiveLife::check_refetched_gaps() {
+  const std::vector<model::Gap> gaps = listed_gaps();
+  const auto open = std::ranges::count(gaps, model::Gap::State::open, &model::Gap::state);
+  if (open == std::ssize(gaps)) {
+    return;
+  }
+  note("refetched gap");
+  const Printed verified = varve({"verify", "--quick", k_life_archive});
+  VARVE_RULE(loss_is_told, verified.says("recorded-gap") == (open != 0), verified.text());
+  if (open != 0 || network_.kept != 0 || keep_.age || lost_start_us_ ||
+      now_.truth.unlisted_until_us != 0 || !now_.truth.incomplete_until_us.empty()) {
+    return;
+  }
+  const TableValues live = live_records();
+  for (const auto& [subject, versions] : now_.truth.versions) {
+    const std::string value = live.contains(subject) ? live.at(subject) : "";
+    VARVE_RULE(loss_is_told, !subject.starts_with("at://") || value == versions.back().value,
+               "all gaps are called refetched, but " + subject + " is " + value);
+  }
 }
 
 void ArchiveLife::outage() {

@@ -80,6 +80,8 @@ class ArchiveLife final : public ProductLife {
 
   void after_damage_to_gaps();
   void note_unlisted_events();
+  // `verify` warns of the open gaps only, and without any of those the records must be right.
+  void check_refetched_gaps();
   // The newest backup has the list as it was, and the archive has none.
   bool must_regain_gaps();
 

@@ -111,8 +111,11 @@ void ArchiveLife::harm() {
 void ArchiveLife::after_damage_to_gaps() {
   note("damage to the list of gaps");
   const auto bytes = disk.get(path_of(k_gap_list)).value_or(std::vector<std::byte>());
-  const auto is_valid = [](const std::string& line) {
-    return model::parse_line(line, model::JsonNumbers::verbatim).as_object() != nullptr;
+  const std::vector<std::string> before = lines_of(damaged_.at(path_of(k_gap_list)));
+  // A changed line must be reported, unless only the name of its checksum has changed.
+  const auto is_valid = [&before](const std::string& line) {
+    return model::parse_line(line, model::JsonNumbers::verbatim).as_object() != nullptr &&
+           (std::ranges::count(before, line) != 0 || !line.contains(R"("checksum")"));
   };
   const auto file = disk.open_file(path_of(k_gap_list), io::OpenMode::read);
   std::vector<std::byte> read(bytes.size());
@@ -126,7 +129,7 @@ void ArchiveLife::after_damage_to_gaps() {
     const bool has_segment = std::ranges::any_of(disk.paths(k_life_archive), is_segment);
     VARVE_RULE(loss_is_told, has_segment ? verified.says(k_gap_list) : verified.exit_code != 0,
                verified.text());
-  } else {
+  } else if (lines_of(std::string(base::as_text(bytes))).size() < before.size()) {
     now_.truth.unlisted_until_us = environment.now_us();
     note_unlisted_events();
     database_.after_silent_loss_of(damaged_.at(path_of(k_gap_list)));

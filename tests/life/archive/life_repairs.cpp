@@ -126,7 +126,7 @@ void ArchiveLife::run_the_command() {
                !run.claims_no_harm() || std::ranges::any_of(listed, covers) ||
                    may_be_unlisted(seq, lost) ||
                    (now_.truth.unlisted_us.contains(lost.row.time_us) &&
-                    meet_known_failure("damaged list hides a gap")),
+                    excuse("lines lost from the list of gaps")),
                fmt::format("row {} is lost, although the exit code was 0\n{}", seq, done.text()));
   }
   if (run.end == RepairRun::End::repaired) {
@@ -194,7 +194,7 @@ bool ArchiveLife::may_be_unlisted(std::uint64_t seq, const LostRow& lost) {
   if (now_.rows.empty() || seq < now_.rows.begin()->first || seq > now_.rows.rbegin()->first) {
     return excuse("first or last segment of an archive");
   }
-  return lost.has_lost_gap && meet_known_failure("damaged list hides a gap");
+  return lost.has_lost_gap && excuse("lines lost from the list of gaps");
 }
 
 void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {

@@ -119,7 +119,7 @@ std::vector<HelpSection> help_sections() {
       {"Keep and query a Bluesky feed", "feed record sql export index serve mirror plan seal"},
       {"Run a job queue", "job"},
       {"Write and read a log or a document", "init append cat follow get state compact convert"},
-      {"Check and repair", "info verify repair backup restore"},
+      {"Check and repair", "info verify repair gaps backup restore"},
       {"Repair by hand", "recover salvage"},
       {"Inspect in detail", "stats map explain diff torture"}};
   std::vector<HelpSection> sections;

@@ -97,7 +97,13 @@ void add_missing_accounts(Table& table, const Json& detail) {
 void add_recording(Table& table, const Json& detail) {
   const auto add = [&](const char* name, const std::string& value) { table.add({name, value}); };
   for (const Json& gap : elements_of(detail, "gaps")) {
-    add("gap", printable_value(*gap.find("text")));
+    const Json* const state = gap.find("state");
+    if (const std::string word = state != nullptr ? printable_value(*state) : "open";
+        word == "open") {
+      add("gap", printable_value(*gap.find("text")));
+    } else {
+      add("closed gap", word + "; `varve gaps` shows the events that the log lacks");
+    }
   }
   for (const Json& one : elements_of(detail, "incomplete_accounts")) {
     add("incomplete",

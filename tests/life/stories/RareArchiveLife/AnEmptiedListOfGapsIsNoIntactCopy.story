@@ -1,7 +1,6 @@
 life archive
 seed 555000037
 operator repair
-shows known failure: emptied list replaces an intact one
 0 outage
 1 repair
 2 reconcile

@@ -7,6 +7,7 @@
 
 #include "encoders/report_json.hpp"
 #include "model/uri_option.hpp"
+#include "store/damage_advice.hpp"
 #include "store/scan_settings.hpp"
 
 namespace varve::python {
@@ -31,7 +32,7 @@ void refuse_keyword(const Format& format, const char* kind, const std::string& n
 
 // varve.Error(text) with what the error knows as attributes.
 void raise(const py::object& type, const Error& error) {
-  py::object raised = type(error.text());
+  py::object raised = type(store::text_with_advice(error));
   raised.attr("code") = std::string(to_text(error.code));
   raised.attr("exit_code") = exit_code(error);
   raised.attr("path") = py::reinterpret_steal<py::object>(PyUnicode_DecodeFSDefaultAndSize(

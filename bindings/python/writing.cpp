@@ -9,6 +9,7 @@
 #include "io/writer_guard.hpp"
 #include "requests.hpp"
 #include "store/backup/restore.hpp"
+#include "store/damage_advice.hpp"
 #include "store/output_place.hpp"
 #include "store/repair/repair.hpp"
 #include "store/repair/salvage.hpp"
@@ -177,6 +178,9 @@ void define_writing(py::module_& module) {
   const py::call_guard<WithoutGil> without_gil;
   module.def("salvage", &salvage, without_gil);
   module.def("repair", &repair, without_gil);
+  module.def("damage_advice", [](const std::string& path) {
+    return RawText{store::damage_advice(io::posix_file_system(), path)};
+  });
   module.def("restore", &restore, without_gil);
   module.def("keep_up", &keep_up, without_gil);
 }

@@ -15,6 +15,7 @@ SQLITE_EXTENSION_INIT1
 #include "query/named_tables.hpp"
 #include "query/sqlite_functions.hpp"
 #include "query/table_cursor.hpp"
+#include "store/damage_advice.hpp"
 #include "store/open.hpp"
 
 namespace varve::query {
@@ -134,7 +135,7 @@ int connect(sqlite3* connection, void*, int count, const char* const* texts, sql
   try {
     auto table = open_table(connection, count, texts);
     if (!table) {
-      *error = sqlite3_mprintf("varve: %s", table.error().text().c_str());
+      *error = sqlite3_mprintf("varve: %s", store::text_with_advice(table.error()).c_str());
       return SQLITE_ERROR;
     }
     const int rc = declare_table(connection, (*table)->shape(), error);

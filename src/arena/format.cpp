@@ -306,8 +306,7 @@ class ArenaFormat final
 std::string_view ArenaFormat::advice(Verdict verdict) const {
   switch (verdict) {
     case Verdict::torn:
-      return "The format's own engine opens this store and drops the torn tail; `varve recover` "
-             "does the same and saves a copy of the dropped bytes.";
+      return "The format's own engine opens this store and drops the torn tail.";
     case Verdict::damaged:
       return "The format's own engine refuses this store.";
     case Verdict::clean:

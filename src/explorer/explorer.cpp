@@ -10,6 +10,7 @@
 #include "explorer/explorer_documents.hpp"
 #include "explorer/explorer_page.hpp"
 #include "http/parameters.hpp"
+#include "store/damage_advice.hpp"
 
 namespace varve::serve {
 
@@ -66,7 +67,7 @@ class Explorer::Call {
     if (what == "status") {
       return document_answer(Json::object()
                                  .set("generation", store_.generation())
-                                 .set("check", check_json(store_.check())));
+                                 .set("check", check_with_advice(store_.check())));
     }
     if (what == "overview") {
       return overview();
@@ -86,13 +87,21 @@ class Explorer::Call {
   }
 
  private:
+  Json check_with_advice(const ExploredStore::CheckState& state) const {
+    Json json = check_json(state);
+    if (state.result != nullptr && state.result->report.verdict == Verdict::damaged) {
+      json.set("advice", store::damage_advice(store_.files(), store_.path()));
+    }
+    return json;
+  }
+
   // Begins the check anew. A page of another site cannot: browsers say where a form comes from.
   HttpResponse check() {
     if (request_.method != "POST") {
       return refused_answer(405, "method", "use POST to start a check");
     }
     store_.begin_check();
-    return document_answer(check_json(store_.check()));
+    return document_answer(check_with_advice(store_.check()));
   }
 
   HttpResponse overview() {
@@ -113,7 +122,7 @@ class Explorer::Call {
                .set("schema", "varve.overview/1")
                .set("generation", generation)
                .set("store", Json::raw(body))
-               .set("check", check_json(store_.check()))
+               .set("check", check_with_advice(store_.check()))
                .text(true);
     return response;
   }
@@ -124,14 +133,14 @@ class Explorer::Call {
       return document_answer(Json::object()
                                  .set("schema", "varve.pending/1")
                                  .set("pending", true)
-                                 .set("check", check_json(state)),
+                                 .set("check", check_with_advice(state)),
                              202);
     }
     auto document = make(*state.result, request_);
     if (!document) {
       return failed_answer(document.error());
     }
-    return document_answer(document->set("check", check_json(state)));
+    return document_answer(document->set("check", check_with_advice(state)));
   }
 
   HttpResponse records() {

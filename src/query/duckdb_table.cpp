@@ -10,6 +10,7 @@
 #include "encoders/parquet/duckdb_rows.hpp"
 #include "io/unnamed_file.hpp"
 #include "query/kept_batches.hpp"
+#include "store/damage_advice.hpp"
 
 namespace varve::query {
 
@@ -58,7 +59,7 @@ template <class Work>
 void report_failure(DuckdbHandle info, void (*set_error)(DuckdbHandle, const char*), Work work) {
   try {
     if (const Result<void> done = work(); !done) {
-      set_error(info, done.error().text().c_str());
+      set_error(info, store::text_with_advice(done.error()).c_str());
     }
   } catch (const std::exception& thrown) {
     set_error(info, thrown.what());

@@ -9,6 +9,7 @@
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
 #include "io/read_meter.hpp"
+#include "store/damage_advice.hpp"
 
 namespace varve::query {
 
@@ -74,7 +75,7 @@ void give(sqlite3_context* context, ColumnType type, const Column& column, std::
 
 int Table::fail(const Error& error) {
   sqlite3_free(zErrMsg);
-  zErrMsg = sqlite3_mprintf("%s", error.text().c_str());
+  zErrMsg = sqlite3_mprintf("%s", store::text_with_advice(error).c_str());
   return SQLITE_ERROR;
 }
 

@@ -65,7 +65,7 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
     switch (verdict) {
       case Verdict::torn:
         return "The original engine refuses a store with a torn tail; do not truncate it. `varve "
-               "cat` prints every intact record, and `varve salvage` writes them to a new store.";
+               "cat` prints every intact record.";
       case Verdict::damaged:
         return "Do not truncate, rename or recreate any segment; change only what a finding says. "
                "`varve cat` prints every intact record.";

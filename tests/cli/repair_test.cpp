@@ -93,7 +93,7 @@ TEST_F(Repair, SalvageKeepsAndReportsARecordThatOnlyTheEngineRefuses) {
   refuses("varve salvage a", 2, "`varve compact`");
   refuses("varve salvage a --replace", 2, "nothing was replaced");
   corrupt("a/vectors_data.bin/seg_0.bin", 30);
-  EXPECT_THAT(shell("varve verify a").out, HasSubstr("varve salvage"));
+  EXPECT_THAT(shell("varve verify a").out, HasSubstr("varve repair"));
   EXPECT_THAT(shell("varve salvage a --replace").out, HasSubstr("replaced: a"));
   EXPECT_EQ(must("varve cat a | grep -c Derived"), "1\n");
 }
@@ -368,7 +368,7 @@ TEST_F(Repair, RefusalsNameTheStoreAndTheNextCommand) {
   for (const std::string store : {"my-arena", "my-tay", "my-jss"}) {
     const std::string said = shell("varve recover " + store).err;
     EXPECT_THAT(said, HasSubstr("recover refused: " + store));
-    EXPECT_THAT(said, HasSubstr("`varve salvage " + store + '`'));
+    EXPECT_THAT(said, HasSubstr("`varve repair " + store + '`'));
     const auto lines = lines_of(shell("varve state " + store).err);
     EXPECT_THAT(lines.back(), HasSubstr("--partial"));
     EXPECT_TRUE(lines.size() == 1 || lines.back().contains("the fault above")) << lines.back();

@@ -32,11 +32,12 @@ def first_loss(path: str | bytes, findings: Iterable[dict[str, Any]]) -> _varve.
             place = place.partition("?")[0]  # a presigned query is a secret
         if isinstance(finding["file"], str) and finding["file"]:
             place = os.path.join(place, finding["file"])
+        unknown = finding["verdict"] == "unknown"
+        advice = b"see `varve verify`" if unknown else _varve.damage_advice(os.fsencode(path))
         error = _varve.Error(
             f"{place}: offset {finding['offset']}: {finding['code']}: {finding['message']}; "
-            "rows may be missing (`varve verify` lists all damage)"
+            f"rows may be missing; {os.fsdecode(advice)}"
         )
-        unknown = finding["verdict"] == "unknown"
         error.code, error.exit_code = ("unsupported", 3) if unknown else ("damaged", 2)
         error.path, error.offset, error.reason = place, finding["offset"], finding["code"]
         return error

@@ -223,8 +223,8 @@ Result<void> warn_of_lost_ends(const StoreMap& map, WriteReport& report) {
     const SegmentContext segment{map, i, *image};
     VARVE_ASSIGN(const Loss loss, judge_of(segment).at_end(end_of_run(headers.end)));
     if (loss.records != 0 && report.detail.find("warning") == nullptr) {
-      report.detail.set("warning", image->file().path() +
-                                       " has lost its last records; restore or salvage the log");
+      report.detail.set("warning",
+                        image->file().path() + " has lost its last records; run `varve repair`");
     }
   }
   return {};

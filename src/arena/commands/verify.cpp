@@ -75,7 +75,7 @@ std::optional<Finding> unfinished_batch_note(const StoreMap& map, const WalkOpti
 void note_refused_recovery(const StoreMap& map, Verdict verdict, FindingSink& findings) {
   if (verdict == Verdict::torn && map.lacks_manifest()) {
     findings.add(note_finding("recovery-refused", map.live_prefix + std::string(k_manifest_name),
-                              "without a valid manifest, only a salvage can repair the log"));
+                              "without a valid manifest, the log needs `varve repair`"));
   }
 }
 

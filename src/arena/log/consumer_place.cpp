@@ -26,7 +26,7 @@ std::unexpected<Error> unusable_place(const PlaceFile& file, const std::string& 
   return fail(
       ErrorCode::damaged, k_consumer_place,
       fmt::format("consumer {0} cannot continue, because {1}; if `varve verify` finds an error, "
-                  "repair the log first, and otherwise run `varve recover "
+                  "run `varve repair` first, and otherwise run `varve recover "
                   "--rewind-consumer={0} {2}` to continue at the log's first record",
                   file.name, why, base::shell_word(path)),
       io::join(path, file.path()));

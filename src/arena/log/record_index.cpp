@@ -120,7 +120,7 @@ Error loss_error(const SegmentImage& image, const RunEnd& end, const Loss& loss)
               hides        ? "damage hides records of this segment, as `varve verify` shows"
               : loss.exact ? "this segment has lost its last records"
                            : "records may be missing at the end of this segment, so later ones "
-                             "have no numbers; run `varve verify`",
+                             "have no numbers; run `varve repair`",
               image.file().path())
       .error();
 }

@@ -286,7 +286,7 @@ Result<std::unique_ptr<io::Directory>> Journal::Impl::open_generation() const {
 std::unexpected<Error> Journal::Impl::uncountable(const RecordMark& at) const {
   auto error = fail(ErrorCode::damaged, "corrupt-frame",
                     "a frame of " + segment_name(at.place.segment) +
-                        " is corrupt, so later records have no numbers; run `varve salvage`",
+                        " is corrupt, so later records have no numbers; run `varve repair`",
                     path);
   error.error().offset = at.place.offset;
   return error;
@@ -450,7 +450,7 @@ Result<ConsumedRecords> Journal::drop_consumed() {
         out.obstacle = fail(ErrorCode::damaged, "corrupt-frame",
                             "the record before the place of consumer " + file.name +
                                 " is damaged, so nothing is dropped until it commits a later one; "
-                                "`varve verify` names the repair",
+                                "run `varve repair`",
                             impl_->path)
                            .error();
       }

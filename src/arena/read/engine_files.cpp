@@ -209,7 +209,7 @@ Finding log_shorter_than_index(const StoreMap& map, std::uint64_t indexed_end, s
   Finding finding = warning_finding(
       "log-shorter-than-index", map.segment_path(map.segments.back()),
       "the log ends before the length in indices.json: records were lost, or the store was copied "
-      "while it was written; restore it, or accept the shorter log with `varve recover`");
+      "while it was written; run `varve repair`");
   if (!has_marker) {
     finding.severity = Severity::error;
     finding.verdict = Verdict::torn;  // the engine opens such a store
@@ -233,9 +233,9 @@ std::vector<Finding> check_engine_files(const StoreMap& map, bool as_verifier) {
       }
     }
     if (map.fresh() && !map.refusal && (as_verifier || engine_has_used(map))) {
-      Finding finding = error_finding(
-          "segments-missing", map.live_prefix,
-          "there is no segment, so the engine would start an empty log; restore it from a backup");
+      Finding finding = error_finding("segments-missing", map.live_prefix,
+                                      "there is no segment, so the engine would start an empty "
+                                      "log; run `varve repair` with --backups DIR");
       finding.unit = model::k_required_file_unit;
       out.push_back(model::beyond_salvage(std::move(finding)));
     }
@@ -248,12 +248,10 @@ std::vector<Finding> check_engine_files(const StoreMap& map, bool as_verifier) {
   if (!map.refusal && !map.segments.empty() && map.segments.back().file_bytes == 0 &&
       indexed_log_end(map).value_or(0) <=
           map.geometry.global_offset(map.segments.back().number, 0)) {
-    out.push_back(error_finding(
-        "segment-empty", map.segment_path(map.segments.back()),
-        std::string("the last segment is an empty file: its creation was interrupted, or it has "
-                    "lost its records; restore it from a backup, or ") +
-            (map.lacks_manifest() ? "salvage the store" : "accept it with `varve recover`"),
-        Verdict::torn));
+    out.push_back(error_finding("segment-empty", map.segment_path(map.segments.back()),
+                                "the last segment is an empty file: its creation was interrupted, "
+                                "or it has lost its records; run `varve repair`",
+                                Verdict::torn));
   }
   for (std::size_t i = 0; as_verifier && i < map.segments.size(); ++i) {
     const SegmentFile& segment = map.segments[i];

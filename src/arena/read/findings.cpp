@@ -82,8 +82,7 @@ Finding early_end_finding(const SegmentContext& segment, std::uint64_t end, cons
       "the log continues in the next segment although any frame would have fitted here; unless the "
       "store was assembled by hand, this segment has lost its last records";
   if (segment.map.store_is_arena && !loss.exact) {
-    finding.message +=
-        "; later records have no numbers until `varve salvage --replace` gives them new ones";
+    finding.message += "; later records have no numbers until `varve repair` gives them new ones";
   }
   return finding;
 }
@@ -108,11 +107,8 @@ std::optional<Finding> committed_end_finding(const SegmentContext& segment, std:
   finding.actual = Number::decimal(segment.global(end));
   finding.message = fmt::format(
       "the log ends before the offset in {}: durable records were lost, or the store was copied "
-      "while it was written; restore it, or {}",
-      committed == segment.map.committed_end ? k_committed_end_name : k_first_record_name,
-      segment.map.refusal || segment.map.standalone || segment.map.lacks_manifest()
-          ? "salvage it"
-          : "accept the shorter log with `varve recover`");
+      "while it was written; run `varve repair`",
+      committed == segment.map.committed_end ? k_committed_end_name : k_first_record_name);
   return finding;
 }
 
@@ -150,12 +146,9 @@ Finding behind_finding(const SegmentContext& segment, const BehindEnd& behind) {
     const bool may_be_batch = segment.is_final() || !segment.map.store_is_arena;
     finding.message = fmt::format(
         "a valid frame follows the end of the log (bytes {} to {} are not zero): a damaged header "
-        "hides records{}; `varve salvage` shows how to keep them{}",
+        "hides records{}; `varve repair` shows how to keep them",
         behind.first_nonzero, behind.last_nonzero,
-        may_be_batch ? ", or a crash left part of a batch" : "",
-        may_be_batch ? ", and `varve recover --discard-frames-behind-end` saves these bytes and "
-                       "clears them"
-                     : "");
+        may_be_batch ? ", or a crash left part of a batch" : "");
     return finding;
   }
   finding.unit = "tail";

@@ -350,7 +350,7 @@ class Mapper {
           fmt::format("there is no manifest, and the lengths of the segments fit only newer "
                       "versions; the arena is read as version {} and cannot be written to{}",
                       map_.geometry.version,
-                      map_.store_is_arena ? " until `varve salvage --replace` rebuilds it" : "")));
+                      map_.store_is_arena ? " until `varve repair` rebuilds it" : "")));
     }
   }
 
@@ -408,8 +408,8 @@ class Mapper {
   void missing_segments() {
     if (map_.committed_end > LogPlace{}) {
       damaged("segments-missing", map_.live_prefix,
-              "there is no segment, but committed_end shows that records were durable; restore "
-              "the store from a backup");
+              "there is no segment, but committed_end shows that records were durable; run `varve "
+              "repair` with --backups DIR");
       return;
     }
     if (map_.fresh() && map_.manifest) {

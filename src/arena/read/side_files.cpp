@@ -121,7 +121,7 @@ Result<void> read_master_key(io::FileSystem& files, const std::string& key_file,
     map.add(
         error_finding(check ? "key-mismatch" : "key-missing", map.store_file(k_key_check_name),
                       std::string(check ? "this file is corrupt" : "this file is missing") +
-                          ", but the key decrypts the records; `varve salvage` writes a new one"));
+                          ", but the key decrypts the records; `varve repair` writes a new one"));
   } else if (!check) {
     map.add(error_finding(
         reasons::k_key_missing, map.store_file(k_key_check_name),

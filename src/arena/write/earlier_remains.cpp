@@ -21,8 +21,8 @@ Error hurt_header(const SegmentContext& segment, const HeaderSummary& headers) {
 std::unexpected<Error> hidden_frames_error(const StoreMap& map, std::size_t position) {
   return fail(ErrorCode::damaged, "frames-behind-end",
               "a valid frame follows the end of the log in " + map.segments[position].name +
-                  "; inspect it with `varve verify`, then pass --discard-frames-behind-end to save "
-                  "a copy and clear it",
+                  ", and `varve repair` shows how to keep it; --discard-frames-behind-end saves a "
+                  "copy and clears it",
               map.path);
 }
 

@@ -99,7 +99,7 @@ Result<void> allow_cut(const StoreMap& map, const SegmentImage& image, WriteBack
       loss == TailLoss::before_committed_end || (loss != TailLoss::none && would_cut)) {
     auto error = fail(ErrorCode::damaged, "corrupt-committed",
                       fmt::format("the valid records end here, but {} shows that later ones were "
-                                  "durable; `varve verify` names the repair",
+                                  "durable; run `varve repair`",
                                   loss == TailLoss::before_committed_end ? k_committed_end_name
                                                                          : k_first_record_name),
                       image.file().path());

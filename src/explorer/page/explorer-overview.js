@@ -42,7 +42,9 @@ function verdictCard(context, check) {
         `${counted(report.intact.records, "record")} intact` +
         (report.lost.records === "0" ? "" : `, ${grouped(report.lost.records)} lost`) +
         (report.unknown.records === "0" ? "" : `, ${grouped(report.unknown.records)} unknown`) +
-        `; ${Number(report.elapsed_s).toFixed(2)} s.`)),
+        `; ${Number(report.elapsed_s).toFixed(2)} s.`),
+      check.advice ? el("span", { class: "advice" }, "What to do: ",
+        check.advice.split("`").map((part, at) => (at % 2 ? el("code", {}, part) : part)), ".") : null),
     again);
 }
 

@@ -105,7 +105,7 @@ Result<void> DatabaseSession::pass(const model::Continuity& how) {
   Error error = how.error(run.options.source.path);
   error.message +=
       how.kind == hole && !how.gap.recorded
-          ? "; restore the segment, or pass --allow-gap to continue without it"
+          ? "; put the segment back, run `varve repair`, or pass --allow-gap to continue without it"
       : how.kind == hole
           ? "; pass --allow-gap to continue, and `varve record --refetch gaps` can then repair "
             "the rows"

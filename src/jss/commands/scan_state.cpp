@@ -170,7 +170,7 @@ Result<Verdict> check_complete(Archive& archive, bool partial, FindingSink& find
   if (!gaps.empty() && !partial) {
     Error error = to_error(gaps.front());
     error.message = "the state is not known, because " + error.message +
-                    "; restore the segment, accept the loss with `varve salvage --replace`, or use "
+                    "; put the segment back, run `varve repair`, or use "
                     "`state --partial`";
     return std::unexpected(std::move(error));
   }

@@ -150,8 +150,8 @@ Result<std::vector<Finding>> check_server_database(const Archive& archive) {
   VARVE_ASSIGN(auto ahead, check_server_position(archive, *database));
   if (ahead) {
     ahead->message +=
-        "; the server does not fetch the others again, and its replay fails there; `varve restore` "
-        "the whole data directory, or accept the loss with `varve salvage --replace`";
+        "; the server does not fetch the others again, and its replay fails there; run `varve "
+        "repair` on the whole data directory";
     findings.push_back(*std::move(ahead));
   }
   return findings;

@@ -189,7 +189,7 @@ Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path
     report.detail.set("newer_header", "corrupt: its changes are missing from this state");
     model::add_consequence(report.detail,
                            {"changes_undone", model::Harm::lost, model::Bound::at_least, 0,
-                            "an unknown number of the latest changes may be lost; `varve salvage` "
+                            "an unknown number of the latest changes may be lost; `varve repair` "
                             "may recover them"});
   }
   if (journal.transactions == 0 && !journal.went_on) {

@@ -88,9 +88,10 @@ Result<void> Heap::load_all(std::span<const PointerUse> uses, std::vector<Pointe
     return fail(
         ErrorCode::damaged, reason,
         "allocation " + std::to_string(id) + " " + what +
-            (is_walkable ? "; `varve get --root` shows what can be read, and `varve salvage "
-                           "--drop-damaged` keeps it"
-                         : "; the root or the types are lost too, so restore a backup"),
+            (is_walkable
+                 ? "; `varve get --root` shows what can be read, and `varve repair` keeps it"
+                 : "; the root or the types are lost too, so run `varve repair` with --backups "
+                   "DIR"),
         path_);
   };
   StoreCore& core = StoreCore::of(*store_);

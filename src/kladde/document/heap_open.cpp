@@ -37,7 +37,7 @@ Result<std::optional<Fingerprint>> root_type_in(io::FileSystem& files, const std
   if (const Slot& other = slots.slot[1 - *slots.governing];
       header.root_allocation == 0 && other.has_magic && !other.valid()) {
     return fail(ErrorCode::damaged, word::other_slot,
-                "the header that names the root value is corrupt; `varve salvage` shows what can "
+                "the header that names the root value is corrupt; `varve repair` shows what can "
                 "be recovered",
                 path);
   }

@@ -134,10 +134,10 @@ std::unexpected<Error> CheckedPages::corrupt(std::uint64_t number) const {
   if (governing->value_or(0) > epoch_) {
     return changed_while_read(file_, number * k_page_bytes);
   }
-  auto error = fail(ErrorCode::damaged, word::page_check,
-                    "page " + std::to_string(number) +
-                        " no longer matches its checksum; run `varve verify`, then `varve salvage`",
-                    file_.path());
+  auto error =
+      fail(ErrorCode::damaged, word::page_check,
+           "page " + std::to_string(number) + " no longer matches its checksum; run `varve repair`",
+           file_.path());
   error.error().offset = number * k_page_bytes;
   error.error().length = k_page_bytes;
   error.error().unit = "page";

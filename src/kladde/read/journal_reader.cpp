@@ -110,7 +110,7 @@ class JournalRead {
     finding.message = "transaction " + std::to_string(out_.transactions) +
                       " has a corrupt byte at file offset " +
                       std::to_string(corrupt.repair.offset) +
-                      ", and committed transactions follow it; `varve salvage` recovers them";
+                      ", and committed transactions follow it; `varve repair` recovers them";
     return finding;
   }
 

@@ -263,7 +263,7 @@ Result<bool> note_hidden_state(const io::File& file, const World& world, const J
   finding.message = "slot " + std::to_string(other) + " is invalid (" +
                     to_text(world.slots.slot[other].status) +
                     ") and may have been the newer header; an older state may be shown, and `varve "
-                    "salvage` may recover the newer one";
+                    "repair` may recover the newer one";
   if (hiding.kind != Hiding::perhaps) {
     finding.kind = model::k_lost_records_kind;
   }
@@ -273,7 +273,7 @@ Result<bool> note_hidden_state(const io::File& file, const World& world, const J
     finding.length = k_page_bytes;
     finding.message = "the newer header, in slot " + std::to_string(other) +
                       ", is lost, so the file shows an older state without the latest changes; "
-                      "`varve salvage` shows what can be recovered";
+                      "`varve repair` shows what can be recovered";
   }
   findings.add(std::move(finding));
   return true;

@@ -99,7 +99,7 @@ class ReachCheck {
     }
     error(code, message +
                     "; the pages are intact, `varve get --root` shows what can be read, and "
-                    "salvage with --drop-damaged keeps that");
+                    "`varve repair` keeps that");
   }
   void lost(const char* code, const std::string& message) {
     error(code, message + "; only a backup helps");

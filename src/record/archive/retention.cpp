@@ -93,7 +93,7 @@ class RetentionPass {
     VARVE_ASSIGN(const bool is_intact, archive_.hash_holds(at));
     if (!is_intact) {
       return fail(ErrorCode::damaged, jss::k_checksum_mismatch,
-                  "the segment is damaged, so it was not removed; run `varve verify`",
+                  "the segment is damaged, so it was not removed; run `varve repair`",
                   io::join(directory_.path(), segment.label));
     }
     return end_us;

@@ -65,7 +65,7 @@ Result<void> add_tree(io::FileSystem& files, const std::string& path, bool busy,
 }
 
 void warn_of_copied_damage(model::CopyRequest& out) {
-  out.detail.set("warning", "the store is damaged, and was copied as it is; run `varve verify`");
+  out.detail.set("warning", "the store is damaged, and was copied as it is; run `varve repair`");
 }
 
 // While its owner goes on writing: the units that are whole now, and a damaged segment as it is.

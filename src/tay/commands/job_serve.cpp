@@ -215,10 +215,7 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
         jobs.original_path());
     service.log(
         "a crash loses no acknowledged job that way; if anything else cut the file, jobs may be "
-        "missing or run again, so stop this server and salvage the original with --hold -o NEW, "
-        "adding --fill-from COPY --fill-unproven if you have a backup from before the cut; put NEW "
-        "in the store's place, but keep this store, because only it has the jobs that are accepted "
-        "from now on");
+        "missing or run again, so stop this server and run `varve repair` with --backups DIR");
   }
   VARVE_TRY(service.opened());
   ListenOptions socket;

@@ -67,7 +67,7 @@ Result<std::string> replace_torn_store(io::FileSystem& files, const std::string&
     Error error = to_error(torn);
     error.code = ErrorCode::damaged;
     error.message +=
-        "; the store has other faults too, so it was left as it is: run `varve verify`";
+        "; the store has other faults too, so it was left as it is: run `varve repair`";
     return std::unexpected(std::move(error));
   };
   VARVE_ASSIGN(const SalvageReport report,

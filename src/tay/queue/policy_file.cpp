@@ -131,7 +131,7 @@ Result<QueuePolicies> read_policies(const io::Directory& root) {
     // Without them, a paused or limited queue would run at full speed.
     return fail(ErrorCode::damaged, "damaged_policies",
                 "the queues' policies cannot be read (" + policies.error().message +
-                    "), so no job can run; delete this file and set them again",
+                    "), so no job can run; run `varve repair`",
                 file->path());
   }
   return policies;

@@ -46,7 +46,7 @@ Result<void> TailCopy::advance(const io::Directory& segments, const LogPosition&
       }
       if (record.status != RecordStatus::record || record.header.sequence != copied.sequence) {
         return fail(ErrorCode::damaged, "changed_view",
-                    "the log differs from what this process wrote; run `varve verify`",
+                    "the log differs from what this process wrote; run `varve repair`",
                     file->path());
       }
       VARVE_TRY(copy_tail_record(record, schedules, to));

@@ -54,7 +54,7 @@ Result<ByteSpan> ValueFiles::read(const Id& job, SegmentPlace place, std::uint32
   }
   auto out = fail(ErrorCode::damaged, "damaged_value",
                   "a record of job " + base::to_hex(job) +
-                      " was damaged after the store was opened; run `varve verify`",
+                      " was damaged after the store was opened; run `varve repair`",
                   file->path());
   out.error().offset = place.offset;
   return out;

@@ -172,7 +172,7 @@ bool explain_damaged_version(const Snapshot& snapshot, const Refusal& refusal, F
   }
   finding.message = std::string("the version is damaged, since the checksum ") +
                     (matches ? "matches with version 1" : "fails and no version is that high") +
-                    "; `varve salvage` repairs this";
+                    "; `varve repair` corrects this";
   return true;
 }
 

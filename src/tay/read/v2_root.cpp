@@ -65,7 +65,7 @@ void settle_root_names(Snapshot& snapshot) {
   });
   for (Refusal& refusal : snapshot.problems) {
     if (refusal.word == k_needs_v2_recovery) {
-      refusal.message += ", but CURRENT is missing; `varve salvage` writes a new one";
+      refusal.message += ", but CURRENT is missing; `varve repair` writes a new one";
     }
   }
   std::erase_if(snapshot.listing.ignored, [](const std::string& name) {

@@ -38,8 +38,7 @@ Result<Id> read_bare_header(const io::Directory& segments, const Listing& listin
   if (walked.size() != 1 || !result.refusals.empty() || !first.header || first.sealed ||
       first.records != 0 || first.id != 1) {
     return in_the_way(path,
-                      "the directory has segments with data but no STORE file; restore STORE or "
-                      "run `varve salvage`");
+                      "the directory has segments with data but no STORE file; run `varve repair`");
   }
   return first.header->store_id;
 }

@@ -154,9 +154,9 @@ class LogOperator {
 
   // False if there is nothing to do.
   bool follow_advice(const Printed& verified) {
-    if (const auto skipping = verified.advised("salvage", {"--skip-unreadable"})) {
+    if (verified.says("Check the disk first")) {
       life_.note_outcome("unreadable sector salvaged");
-      salvage(*skipping);
+      salvage({"salvage", "--skip-unreadable", k_log});
       return true;
     }
     if (verified.exit_code == k_no_store && is_nothing_left()) {
@@ -188,6 +188,11 @@ class LogOperator {
           (is_conditional ? log_.damages == 0 : verified.exit_code == 1)) {
         ways.push_back(std::move(command));
       }
+    }
+    // Where `verify` names the repair, this operator does it by hand.
+    if (verified.advised("repair", {k_log})) {
+      const bool recovers = verified.exit_code == 1 && !verified.says("recovery-refused");
+      ways.push_back({recovers ? "recover" : "salvage", k_log});
     }
     if (ways.empty()) {
       VARVE_RULE(repair_works, verified.exit_code == 0, "no advice\n" + verified.text());

@@ -182,7 +182,7 @@ class QueueLife final : public FaultyQueue {
       if (!backups().empty() && (was_clean || one_in(8))) {
         told = restore();
       } else {
-        VARVE_RULE(repair_works, verdict.says("salvage"), verdict.text());
+        VARVE_RULE(repair_works, verdict.says("varve repair"), verdict.text());
         told = salvage();
       }
     }

@@ -13,6 +13,7 @@
 #include "model/descriptor.hpp"
 #include "model/repair_advice.hpp"
 #include "remote/remote_http.hpp"
+#include "store/damage_advice.hpp"
 #include "store/open.hpp"
 #include "verbs/inspect/verify_text.hpp"
 
@@ -22,9 +23,8 @@ namespace {
 
 // The reasons of errors that bring their own remedy.
 constexpr std::string_view k_with_own_remedy =
-    "frames-behind-end committed-end-ahead log-shorter-than-index key-missing key-mismatch "
-    "decrypt-failed corrupt-transaction engine-refuses replace catalogue-missing "
-    "catalogue-mismatch catalogue-invalid damaged_policies repair";
+    "key-missing key-mismatch decrypt-failed corrupt-transaction engine-refuses replace "
+    "catalogue-missing catalogue-mismatch catalogue-invalid repair";
 // The library checks the values of these options, and its messages know no command line.
 constexpr std::string_view k_checked_by_library =
     "did collection partition id table lexicon passphrase-file";
@@ -37,14 +37,16 @@ std::string command_on(const Session& session, const char* verb, const std::stri
                      shell_word(store));
 }
 
-std::string advice_to_repair(const Session& session, const std::string& store) {
+std::string advice_for(const Session& session, const std::string& store) {
+  io::FileSystem& files = session.context().files;
   const std::string options = carried_options(session, *find_command("repair"));
-  if (session.command().name == "backup" && session.has("into")) {
+  if (session.command().name == "backup" && session.has("into") &&
+      store::use_of_store(files, store) == store::StoreUse::ordinary) {
     return fmt::format("`{} --backups {}` finds the least harmful repair",
                        model::repair_command(store, options),
                        shell_word(session.arguments().value("into")));
   }
-  return model::repair_advice(store, options);
+  return store::damage_advice(files, store, options);
 }
 
 // A rewrite never takes more than the store occupies now.
@@ -102,36 +104,30 @@ std::string next_step(const Session& session, const Error& error, const std::str
   if (model::is_unreadable(error) && error.path.starts_with(store)) {
     return fmt::format(
         "check the disk first (dmesg, smartctl), and if it is failing, copy it with ddrescue; then "
-        "{}; {} treats unreadable sectors as lost",
-        advice_to_repair(session, store),
-        command_on(session, "salvage", store, " --skip-unreadable"));
+        "{}{}",
+        advice_for(session, store),
+        verb.name == "salvage"
+            ? "; " + command_on(session, "salvage", store, " --skip-unreadable") +
+                  " treats unreadable sectors as lost"
+            : "");
   }
   if (broken && lists_word("state export sql", verb.name) && !session.has("partial") &&
       !session.has("strict") && !session.has("partition-by") && !session.has("resume") &&
       !session.has("url") && !session.has("follow") && error.reason != model::k_hole_reason) {
-    return "--partial folds what is intact";
+    return "--partial folds what is intact; " + advice_for(session, store);
   }
   if (lists_word(k_with_own_remedy, error.reason) ||
       (verb.name == "restore" && error.reason == "backup-unverified")) {
     return {};
   }
-  if (error.code == ErrorCode::torn && verb.name == "job" &&
-      error.reason.starts_with("incomplete_")) {
-    return fmt::format(
-        "{}; after a crash, `varve salvage --replace {}` repairs the store and keeps the original",
-        advice_to_repair(session, store), shell_word(store));
-  }
   if (broken && verb.group == Group::write && !lists_word("salvage repair", verb.name)) {
     if (std::string other = other_reading_remedy(session, store); !other.empty()) {
       return other;
     }
-    // The operand of a restore is a backup, which `repair` refuses.
-    return fmt::format("{} lists the faults, and {} shows what can be recovered{}",
-                       command_on(session, "verify", store), command_on(session, "salvage", store),
-                       verb.name == "restore" ? "" : "; " + advice_to_repair(session, store));
+    return advice_for(session, store);
   }
   if (verb.name == "job" && lacks_pointer(session, error, store)) {
-    return command_on(session, "verify", store) + " names the repair";
+    return advice_for(session, store);
   }
   if (error.system_errno == ENOENT && error.path == store && lists_word("append job", verb.name)) {
     const bool is_queue = verb.name == "job";
@@ -144,8 +140,9 @@ std::string next_step(const Session& session, const Error& error, const std::str
   if (error.system_errno == ENOENT && verb.name == "sql" && store.contains(' ')) {
     return "the store comes first: `varve sql STORE QUERY`";
   }
-  if (broken && verb.name == "get") {
-    return command_on(session, "verify", store) + " lists the faults";
+  if (error.code == ErrorCode::damaged && verb.group != Group::write && verb.name != "feed" &&
+      (error.path.empty() || error.path.starts_with(store))) {
+    return advice_for(session, store);
   }
   if (error.code == ErrorCode::locked && error.reason == k_lock_is_held &&
       verb.group == Group::write) {
@@ -185,7 +182,8 @@ std::string error_with_remedy(const Session& session, const Error& error,
   if (serve::is_remote(store)) {  // its query may be a secret, and no local command repairs it
     Error remote = error;
     remote.path = error.path.empty() ? serve::shown_address(store) : error.path;
-    return remote.text();
+    return error.code == ErrorCode::damaged ? remote.text() + "; " + advice_for(session, store)
+                                            : remote.text();
   }
   Error named = error;
   named.path = error.path.empty() ? store : error.path;
@@ -200,7 +198,13 @@ std::string error_with_remedy(const Session& session, const Error& error,
     text = session.command().name + " refused: " + text;
   }
   const std::string next = next_step(session, error, store);
-  return next.empty() ? text : text + "; " + next;
+  // The library's own mention of the repair names no store, and knows no variant.
+  return next.empty() || text.contains(model::repair_command(store)) ? text : text + "; " + next;
+}
+
+std::string advice_on_damage(const Session& session, const std::string& store) {
+  return (serve::is_remote(store) ? serve::shown_address(store) : store) +
+         ": the store is damaged; " + advice_for(session, store);
 }
 
 }  // namespace varve::cli

@@ -15,4 +15,7 @@ inline constexpr const char* k_option_unit = "option";
 // `store` is the operand that the verb was working on, or empty.
 std::string error_with_remedy(const Session& session, const Error& error, const std::string& store);
 
+// The last line of a command that has reported damage and read past it.
+std::string advice_on_damage(const Session& session, const std::string& store);
+
 }  // namespace varve::cli

@@ -71,6 +71,18 @@ void Session::note_printed_fault(const std::string& text) {
   }
 }
 
+int Session::conclude(const Result<int>& outcome, const std::string& path) {
+  if (!outcome) {
+    return report(outcome.error(), path);
+  }
+  // `diff` has two stores, and `salvage` is a repair.
+  if (!std::exchange(printed_fault_, {}).empty() && *outcome == exit_code(Verdict::damaged) &&
+      !path.empty() && !lists_word("diff salvage feed", command().name)) {
+    message(advice_on_damage(*this, path));
+  }
+  return *outcome;
+}
+
 int Session::report(const Error& error, const std::string& path, std::optional<int> code) {
   Error full = error;
   if (full.path.empty()) {

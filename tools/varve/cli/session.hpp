@@ -65,10 +65,8 @@ class Session {
   // Says what went wrong: on stderr, and with --json also as varve.error/1 on stdout. Gives the
   // exit code: `code`, or that of the error. `path` is used where the error names none.
   int report(const Error& error, const std::string& path = {}, std::optional<int> code = {});
-  // The exit code of `outcome`, whose error is reported.
-  int conclude(const Result<int>& outcome, const std::string& path = {}) {
-    return outcome ? *outcome : report(outcome.error(), path);
-  }
+  // The exit code of `outcome`, whose error is reported. After a printed fault it names the repair.
+  int conclude(const Result<int>& outcome, const std::string& path = {});
   // The next report() refers to the first such fault on stderr instead of repeating it.
   void note_printed_fault(const std::string& text);
 

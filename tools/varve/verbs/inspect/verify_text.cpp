@@ -11,9 +11,8 @@
 #include "encoders/report_json.hpp"
 #include "engine/fill/fill.hpp"
 #include "io/join.hpp"
-#include "model/beyond_salvage.hpp"
 #include "remote/remote_view.hpp"
-#include "store/repair/repair_backups.hpp"
+#include "store/damage_advice.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 
@@ -145,18 +144,10 @@ bool has_finding(const FindingList& findings, std::string_view code) {
   return std::ranges::count(findings.findings(), code, &Finding::code) != 0;
 }
 
-bool may_salvage_help(const FindingList& findings) {
-  const auto beyond = std::ranges::count_if(findings.findings(), model::is_beyond_salvage);
-  return beyond == 0 || static_cast<std::uint64_t>(beyond) < findings.errors();
-}
-
-bool may_be_repaired(const Session& session, const VerifyReport& report,
-                     const FindingList& findings) {
-  const bool is_broken = report.verdict == Verdict::torn || report.verdict == Verdict::damaged ||
-                         (report.verdict == Verdict::clean &&
-                          std::ranges::any_of(findings.findings(), model::hides_records));
-  return is_broken && !serve::is_remote(report.path) &&
-         !store::is_backup_or_its_store(session.context().files, report.path);
+bool is_broken(const VerifyReport& report, const FindingList& findings) {
+  return report.verdict == Verdict::torn || report.verdict == Verdict::damaged ||
+         (report.verdict == Verdict::clean &&
+          std::ranges::any_of(findings.findings(), model::hides_records));
 }
 
 std::string advice_lines(const Session& session, std::string_view advice) {
@@ -185,75 +176,62 @@ std::string steps_text(const std::vector<Step>& steps, std::size_t width) {
   return out;
 }
 
-// The commands that help with this verdict; only verbs that this program has.
+Step step_on(const Session& session, const char* verb, const std::string& store,
+             const std::string& more, const char* says) {
+  return {fmt::format("varve {}{} {}{}", verb, carried_options(session, *find_command(verb)),
+                      shell_word(store), more),
+          says};
+}
+
+// Only the repair's planner has the facts to choose a method, so nothing else is named.
+std::string repair_section(const Session& session, const VerifyReport& report,
+                           const FindingList& findings) {
+  io::FileSystem& files = session.context().files;
+  std::string out = session.style().bold("repair") + '\n';
+  if (has_finding(findings, model::k_unreadable_code)) {
+    out += advice_lines(session,
+                        "Check the disk first (dmesg, smartctl). If it is failing, copy it with "
+                        "ddrescue, and repair the copy.");
+  }
+  if (store::use_of_store(files, report.path) != store::StoreUse::ordinary) {
+    return out + advice_lines(session, store::damage_advice(files, report.path));
+  }
+  constexpr const char* k_says = "the least harmful repair; add --backups DIR if you can";
+  std::vector<Step> steps;
+  // Each tenant of a data directory is repaired by itself.
+  for (const SegmentVerdict& part : report.segments) {
+    const std::string path = io::join(report.path, part.name);
+    if (part.verdict == Verdict::damaged && files.open_directory(path)) {
+      steps.push_back(step_on(session, "repair", path, "", k_says));
+    }
+  }
+  if (steps.empty()) {
+    steps.push_back(step_on(session, "repair", report.path, "", k_says));
+  }
+  return out + steps_text(steps, session.width());
+}
+
+// The repair, and the commands that only read, for those who want to see for themselves.
 std::string next_steps(const Session& session, const Format& format, const VerifyReport& report,
                        const FindingList& findings) {
+  const std::string repair =
+      is_broken(report, findings) ? repair_section(session, report, findings) : "";
+  std::string advice =
+      has_finding(findings, "recovery-refused") ? "" : printable(format.advice(report.verdict));
   std::vector<Step> steps;
-  const auto suggest = [&](std::string_view call, const std::string& more, const char* says) {
-    if (const Command* verb = find_command(call.substr(0, call.find(' ')))) {
-      steps.push_back({fmt::format("varve {}{} {}{}", call, carried_options(session, *verb),
-                                   shell_word(report.path), more),
-                       says});
-    }
-  };
-  // Each tenant of a data directory is repaired by itself.
-  const auto suggest_for_each = [&](const char* verb, const char* says) {
-    const std::size_t before = steps.size();
-    for (const SegmentVerdict& part : report.segments) {
-      const std::string path = io::join(report.path, part.name);
-      if (part.verdict == Verdict::damaged && !serve::is_remote(path) &&
-          session.context().files.open_directory(path)) {
-        steps.push_back(
-            {fmt::format("varve {}{} {}", verb, carried_options(session, *find_command(verb)),
-                         shell_word(path)),
-             says});
-      }
-    }
-    if (steps.size() == before) {
-      suggest(verb, "", says);
-    }
-  };
-  // The planner chooses the repair. The other steps are for those who want to see for themselves.
-  if (may_be_repaired(session, report, findings)) {
-    suggest_for_each("repair", "the least harmful repair; add --backups DIR if you can");
-  }
-  std::string repair;
-  if (!steps.empty()) {
-    repair = session.style().bold("repair") + '\n' + steps_text(steps, session.width());
-    steps.clear();
-  }
-  std::string advice = printable(format.advice(report.verdict));
-  if (report.verdict != Verdict::damaged &&
-      std::ranges::any_of(findings.findings(), model::hides_records)) {
-    suggest("salvage", "", "dry run: show what can be recovered and what is lost");
-  }
   if (report.verdict == Verdict::torn) {
-    suggest("cat", "", "print the intact records");
-    if (has_finding(findings, "recovery-refused")) {
-      suggest("salvage", "", "dry run: show what a salvaged store would contain");
-      advice.clear();
-    } else if (format.recovers_torn()) {
-      suggest("recover --dry-run", "", "show what the format's own recovery would write");
-      suggest("recover", "", "repair the store");
-    } else {
-      suggest("salvage", "", "dry run: show what a salvaged store would contain");
-    }
+    steps.push_back(step_on(session, "cat", report.path, "", "print the intact records"));
   } else if (report.verdict == Verdict::damaged) {
     const auto first = std::ranges::find(findings.findings(), Severity::error, &Finding::severity);
-    suggest("explain",
-            first == findings.findings().end() ? "" : place_to_explain(session, report, *first),
-            "show the first fault field by field");
-    if (terminal::is_terminal(session.context().output) && !serve::is_remote(report.path)) {
-      steps.push_back({fmt::format("varve restore BACKUP -o {} --replace", shell_word(report.path)),
-                       "return to a backup, without the later records; the original is kept"});
-    }
-    if (may_salvage_help(findings)) {
-      suggest_for_each("salvage", "dry run: show what can be recovered and what is lost");
-    }
+    steps.push_back(
+        step_on(session, "explain", report.path,
+                first == findings.findings().end() ? "" : place_to_explain(session, report, *first),
+                "show the first fault field by field"));
     if (report.intact_records != 0) {
-      suggest("cat", " > intact.jsonl", "print every intact record");
+      steps.push_back(
+          step_on(session, "cat", report.path, " > intact.jsonl", "print every intact record"));
     }
-  } else if (report.verdict == Verdict::unknown && advice.empty() && steps.empty()) {
+  } else if (report.verdict == Verdict::unknown && advice.empty()) {
     advice =
         "The finding names the missing key, the unsupported feature, or the limit that was reached "
         "(raise it with --max-memory). This verdict does not mean that the store is damaged.";
@@ -261,21 +239,8 @@ std::string next_steps(const Session& session, const Format& format, const Verif
   if (steps.empty() && advice.empty()) {
     return repair;
   }
-  std::string out = repair + session.style().bold("next") + '\n';
-  if (has_finding(findings, model::k_unreadable_code)) {
-    steps.clear();
-    suggest("salvage --skip-unreadable", "", "dry run: treat the unreadable sectors as lost");
-    advice.clear();
-    out += advice_lines(session,
-                        "Check the disk first (dmesg, smartctl). If it is failing, copy it with "
-                        "ddrescue, and repair the copy.");
-  }
-  if (report.verdict == Verdict::damaged && may_salvage_help(findings) &&
-      !serve::is_remote(report.path)) {
-    out += fill_advice(session);
-  }
-  out += steps_text(steps, session.width());
-  return advice.empty() ? out : out + advice_lines(session, advice);
+  return repair + session.style().bold("next") + '\n' + steps_text(steps, session.width()) +
+         (advice.empty() ? "" : advice_lines(session, advice));
 }
 
 std::string receipt_text(const VerifyReport& report) {
@@ -313,7 +278,7 @@ std::string carried_options(const Session& session, const Command& verb) {
 std::string fill_advice(const Session& session) {
   return advice_lines(
       session,
-      "If you have a backup or another copy, give `varve salvage` --fill-from COPY. "
+      "If you have a backup or another copy, run `varve repair` with --backups DIR. "
       "It takes the lost bytes from there, and keeps everything newer.");
 }
 

@@ -28,7 +28,7 @@ std::string place_of(const Finding& finding);
 // "expected 0x1A2B3C4D, found 0x00000000"; empty if the finding has no two values.
 std::string disagreement_of(const Finding& finding);
 
-// The first lines under "next" for a damaged store.
+// The first lines under "next" in the dry run of a damaged store's salvage.
 std::string fill_advice(const Session& session);
 
 }  // namespace varve::cli

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/damage_advice.hpp"
+
+#include <optional>
+
+#include "base/words.hpp"
+#include "io/join.hpp"
+#include "model/repair_advice.hpp"
+#include "remote/remote_http.hpp"
+#include "store/open.hpp"
+#include "store/repair/repair_backups.hpp"
+
+namespace varve::store {
+
+namespace {
+
+// The deepest file of any store is epochs/EPOCH/segments/SEGMENT.
+constexpr int k_max_levels_in_store = 4;
+
+// The outermost store that is, or contains, `path`.
+std::optional<std::string> store_around(io::FileSystem& files, std::string path) {
+  std::optional<std::string> store;
+  for (int level = 0; level <= k_max_levels_in_store; ++level) {
+    if (locate(formats(), files, path)) {
+      store = path;
+    }
+    if (!path.contains('/')) {
+      break;
+    }
+    path = io::split_path(path).parent;
+  }
+  return store;
+}
+
+}  // namespace
+
+StoreUse use_of_store(io::FileSystem& files, const std::string& store) {
+  if (serve::is_remote(store)) {
+    return StoreUse::remote;
+  }
+  if (is_backup_or_its_store(files, store)) {
+    return StoreUse::backup;
+  }
+  return files.identity_of(io::join(store, "varve-feed.json")) ? StoreUse::feed_archive
+                                                               : StoreUse::ordinary;
+}
+
+std::string damage_advice(io::FileSystem& files, const std::string& store,
+                          std::string_view options) {
+  switch (use_of_store(files, store)) {
+    case StoreUse::remote:
+      return "this store is remote, so run `varve repair` on its source";
+    case StoreUse::backup:
+      return "this is a backup, so take a new one; if the store itself is damaged too, run `varve "
+             "repair` on that first";
+    case StoreUse::feed_archive:
+      return "this is a feed's archive, so start the feed, which runs `varve repair` by itself and "
+             "fetches what is lost";
+    case StoreUse::ordinary:
+      break;
+  }
+  return model::repair_advice(store, options);
+}
+
+std::string text_with_advice(const Error& error) {
+  std::string text = error.text();
+  if (error.code != ErrorCode::damaged || error.path.empty() || text.contains("`varve repair") ||
+      base::lists_word("repair max_loss fill-from", error.reason)) {
+    return text;
+  }
+  io::FileSystem& files = io::posix_file_system();
+  const auto store = serve::is_remote(error.path) ? error.path : store_around(files, error.path);
+  return store ? text + "; " + damage_advice(files, *store) : text;
+}
+
+}  // namespace varve::store

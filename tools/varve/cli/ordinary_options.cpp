@@ -32,6 +32,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"follow",
      "from cursor-file table columns numbers payload did collection kind active-only limit "
      "idle-exit allow-gap lexicon json"},
+    {"gaps", "accept dry-run json"},
     {"get", "number output payload root json force passphrase-file"},
     {"info", "json full passphrase-file"},
     {"job",
@@ -57,7 +58,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"state",
      "limit payload partial state queue job schedules did collection active-only partition "
      "unordered json passphrase-file"},
-    {"verify", "quiet quick each receipt since-receipt json passphrase-file"},
+    {"verify", "quiet quick each max-age receipt since-receipt json passphrase-file"},
 };
 
 }  // namespace

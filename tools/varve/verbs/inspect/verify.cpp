@@ -17,6 +17,7 @@
 #include "store/backup/backup_directory.hpp"
 #include "terminal/numbers.hpp"
 #include "varve/verify_receipt.hpp"
+#include "verbs/inspect/verify_backups.hpp"
 #include "verbs/inspect/verify_text.hpp"
 #include "verbs/output_file.hpp"
 
@@ -249,6 +250,10 @@ Result<int> run_verify(Session& session, const std::string& /*first*/) {
         fail(ErrorCode::invalid_argument, "receipt",
              "--quick does not verify records, so it cannot write or use a receipt"));
   }
+  const bool is_for_backups = session.has("max-age");
+  if (is_for_backups && (has_receipt || session.has("each"))) {
+    return session.conclude(usage_error("--max-age cannot be combined with --each or a receipt"));
+  }
   int code = k_done;
   std::vector<std::string> stores;
   for (const std::string& path : session.arguments().operands) {
@@ -268,7 +273,8 @@ Result<int> run_verify(Session& session, const std::string& /*first*/) {
     if (!std::exchange(first, false) && !session.json() && !session.has("quiet")) {
       session.out().print("\n");
     }
-    const int next = session.conclude(verify_store(session, path), path);
+    const int next =
+        session.conclude((is_for_backups ? verify_backups : verify_store)(session, path), path);
     // One store keeps its code, also one of a format's own scheme.
     code = stores.size() == 1 && code == k_done ? next : combined_exit_code(code, next);
     session.out().flush();
@@ -291,10 +297,13 @@ const Registration k_verify({
         "To verify a large store incrementally, record what was verified with --receipt and pass "
         "that file to --since-receipt next time. Data is skipped if its file identity, timestamps, "
         "and first and last bytes are unchanged. Bit rot in skipped data is not detected, so run "
-        "without a receipt periodically.",
+        "without a receipt periodically.\n\n"
+        "With --max-age, STORE is a directory of backups. The exit code is 2 if a store's newest "
+        "backup is too old or does not verify, or if one is kept for an unexplained loss.",
     .operands = {{"STORE", "file or directory of any format", false, true}},
     .examples = {{"verify events.jss", "check a store, and locate any damage"},
                  {"verify --quiet archive/", "for cron: print only if something is wrong"},
+                 {"verify --quiet --max-age 2d /mnt/backups", "for cron: monitor the backups"},
                  {"verify --quick archive/", "headers, footers and tails only"},
                  {"verify --since-receipt r.json --receipt r.json archive/",
                   "check only what is new since the run that wrote r.json"},
@@ -303,6 +312,8 @@ const Registration k_verify({
     .options = {{"quick", "", "headers, footers and tails only"},
                 {"quiet", "", "print nothing for a clean store without warnings", 'q'},
                 {"each", "", "print one verdict per segment instead of one for the archive"},
+                {"max-age", "DURATION",
+                 "check a directory of backups, and fail if one store's newest is older"},
                 {"receipt", "FILE", "record what was verified, for a later --since-receipt"},
                 {"since-receipt", "FILE",
                  "skip data that this receipt covers and that is unchanged"},

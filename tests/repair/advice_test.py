@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""What the commands advise for a damaged store, and the monitoring of its backups."""
+
+import json
+import re
+import time
+import unittest
+
+from repair_user import LOGS, RepairTest, remove
+
+RISKIER = r"varve\s+(salvage|restore|recover)|--fill-from"
+
+
+class Advice(RepairTest):
+    def said(self, *words):
+        done = self.varve(*words, expect=None)
+        self.assertNotEqual(done.returncode, 0, words)
+        return " ".join((done.stdout + done.stderr).split())
+
+    def damaged(self, kind):
+        store = self.work / kind
+        self.damage(store, self.make(kind, store)[3])
+        return store
+
+    def test_each_command_names_the_repair_and_nothing_riskier(self):
+        for kind in LOGS:
+            store = self.damaged(kind)
+            commands = [("verify", store), ("cat", store), ("cat", "--strict", store),
+                        ("sql", store, "select * from log")]
+            commands += [("compact", store), ("job", "serve", store)] if kind == "tay2" else []
+            for words in commands:
+                with self.subTest(words):
+                    said = self.said(*words)
+                    self.assertIn(f"varve repair {store}", said)
+                    self.assertNotRegex(said, RISKIER)
+
+    def test_a_backup_is_taken_again_and_a_feed_is_started(self):
+        store = self.damaged("jss")
+        (store / "varve-feed.json").write_text("{}\n")
+        self.varve("backup", store, "-o", "copy", expect=None)
+        for verb in "verify", "cat":
+            self.assertIn("start the feed", self.said(verb, store))
+            self.assertIn("take a new one", self.said(verb, "copy"))
+
+
+class Monitoring(RepairTest):
+    def problems(self, age="2d", expect=2):
+        done = self.varve("verify", "backups", "--max-age", age, "--json", expect=expect)
+        return {re.sub(r".*/|-.*", "", one["newest"]): [each["code"] for each in one["problems"]]
+                for one in json.loads(done.stdout)["stores"]}
+
+    def test_each_store_needs_a_recent_backup(self):
+        self.backed_up("tay2")
+        self.backed_up("jss")
+        self.assertEqual(self.problems(expect=0), {"jss": [], "tay2": []})
+        self.assertEqual(self.varve("verify", "backups", "--max-age", "2d", "-q").stdout, "")
+        time.sleep(0.02)
+        self.assertEqual(self.problems("10ms"), {"jss": ["too_old"], "tay2": ["too_old"]})
+
+    def test_only_the_newest_backup_has_to_verify(self):
+        self.backed_up("tay2")
+        store, extents = self.backed_up("jss")
+        self.damage(next(self.work.glob("backups/jss-*/jss")), extents[3])
+        self.assertEqual(self.problems(), {"jss": ["unverified"], "tay2": []})
+        self.varve("backup", store, "--into", "backups")
+        self.problems(expect=0)
+
+    def test_a_backup_that_is_kept_for_a_loss_fails_until_it_is_removed(self):
+        store, _ = self.backed_up("jss")
+        remove(store)
+        self.make("jss", store, 1)
+        self.varve("backup", store, "--into", "backups", "--keep-last", 1)
+        self.assertEqual(self.problems(), {"jss": ["unexplained_loss"]})
+        remove(min(self.work.glob("backups/*")))
+        self.problems(expect=0)
+
+    def test_a_loss_that_the_operator_has_accepted_is_no_failure(self):
+        store, _ = self.backed_up("jss")
+        first = next(self.work.glob("backups/*"))
+        self.add("jss", store, 3)
+        self.varve("backup", store, "--into", "backups")
+        self.varve("restore", first, "-o", store, "--replace")
+        self.varve("backup", store, "--into", "backups")
+        self.assertEqual(len(list(self.work.glob("backups/*/varve-keep"))), 1)
+        self.problems(expect=0)
+
+    def test_a_directory_without_backups_fails(self):
+        (self.work / "backups").mkdir()
+        self.varve("verify", "backups", "--max-age", "2d", expect=66)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "verbs/inspect/verify_backups.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "cli/exit_codes.hpp"
+#include "cli/open.hpp"
+#include "engine/replace/store_history.hpp"
+#include "io/join.hpp"
+#include "model/lost_records.hpp"
+#include "store/backup/backup_directory.hpp"
+#include "store/backup/backup_series.hpp"
+#include "terminal/numbers.hpp"
+#include "terminal/table.hpp"
+#include "verbs/inspect/verify_text.hpp"
+
+namespace varve::cli {
+
+namespace {
+
+// The backups of one store.
+struct MonitoredSeries {
+  store::SeriesEntry newest;
+  std::vector<std::string> held = {};  // those that pruning keeps for a loss
+};
+
+struct BackupProblem {
+  const char* code;
+  std::string message;
+};
+
+// Stores of one name differ by their paths. One that has moved continues under its new path, so its
+// earlier backups are not expected to be recent.
+std::vector<MonitoredSeries> group_backups(io::FileSystem& files,
+                                           const std::vector<store::SeriesEntry>& entries) {
+  std::vector<MonitoredSeries> all;
+  for (const store::SeriesEntry& entry : entries) {
+    auto series = std::ranges::find_if(all, [&entry](const MonitoredSeries& one) {
+      return one.newest.stem == entry.stem &&
+             (one.newest.origin == entry.origin || one.newest.origin.empty());
+    });
+    if (series == all.end() && (entry.origin.empty() || !files.identity_of(entry.origin))) {
+      series = std::ranges::find(all, entry.stem,
+                                 [](const MonitoredSeries& one) { return one.newest.stem; });
+    }
+    if (series == all.end()) {
+      series = all.insert(all.end(), {entry});
+    }
+    if (entry.held) {
+      series->held.push_back(entry.name);
+    }
+  }
+  std::ranges::sort(all, {}, [](const MonitoredSeries& one) { return one.newest.name; });
+  return all;
+}
+
+// As `backup --into` decides it: a torn end is what a crash leaves of a store.
+Result<void> require_intact_backup(Session& session, const std::string& place) {
+  VARVE_ASSIGN(const Target target, locate_target(session, place));
+  VARVE_ASSIGN(const auto view, store::open_view(*target.format, session.context().files,
+                                                 target.path, open_options(target)));
+  VerifyRequest request;
+  request.quick = session.has("quick");
+  request.threads = target.threads;
+  FindingList findings;
+  VARVE_ASSIGN(const VerifyReport report, view->verify(request, findings));
+  const bool has_lost = std::ranges::any_of(findings.findings(), model::shows_lost_records);
+  if (!has_lost && (report.verdict == Verdict::clean || report.verdict == Verdict::torn)) {
+    return {};
+  }
+  return fail(ErrorCode::damaged, "backup-unverified",
+              has_lost ? "it lacks records" : fmt::format("it is {}", to_text(report.verdict)));
+}
+
+// Whether a restore or a repair between the two backups has knowingly given up the earlier one's
+// records. A catalogue that cannot be read explains nothing.
+bool is_loss_accepted(io::FileSystem& files, const std::string& earlier, const std::string& later) {
+  const auto then = model::read_recorded_history(files, earlier);
+  const auto now = model::read_recorded_history(files, later);
+  return then && now &&
+         model::changes_between(*then, *now).cause == model::Changes::Cause::accepted;
+}
+
+std::vector<BackupProblem> problems_of(Session& session, const std::string& place,
+                                       const MonitoredSeries& series, std::optional<double> age_s,
+                                       double max_age_s) {
+  std::vector<BackupProblem> problems;
+  if (const Result<void> intact = require_intact_backup(session, place); !intact || !age_s) {
+    problems.push_back(
+        {"unverified",
+         fmt::format("it does not verify ({}); take a new one, after `varve repair` if the store "
+                     "itself is damaged",
+                     intact ? "its catalogue cannot be read" : intact.error().text())});
+  }
+  // A time in the future would hide that the backups have stopped.
+  if (age_s && std::abs(*age_s) > max_age_s) {
+    problems.push_back({"too_old", *age_s > 0
+                                       ? "it is too old; check the job that takes the backups"
+                                       : "its time is in the future; check the clock"});
+  }
+  for (const std::string& name : series.held) {
+    if (is_loss_accepted(session.context().files, io::join(io::split_path(place).parent, name),
+                         place)) {
+      continue;
+    }
+    problems.push_back(
+        {"unexplained_loss",
+         name + " is kept, because it may have records that the store has lost; run `varve repair` "
+                "on the store with --backups, or rename or delete that backup"});
+  }
+  return problems;
+}
+
+}  // namespace
+
+Result<int> verify_backups(Session& session, const std::string& directory) {
+  io::FileSystem& files = session.context().files;
+  VARVE_ASSIGN(const auto max_age, parse_period("max-age", session.arguments().value("max-age")));
+  const bool is_one_backup = store::store_in_backup(files, directory).has_value();
+  std::vector<MonitoredSeries> all(1);
+  if (!is_one_backup) {
+    VARVE_ASSIGN(const auto entries, store::list_series(files, directory));
+    all = group_backups(files, entries);
+  }
+  if (all.empty()) {
+    return fail(ErrorCode::not_a_store, "not_a_store",
+                "there is no backup here; check that the volume is mounted, and name a directory "
+                "of `varve backup --into`");
+  }
+  const auto now_us = static_cast<double>(session.context().environment.now_us());
+  Json stores = Json::array();
+  std::string text;
+  bool is_healthy = true;
+  for (const MonitoredSeries& series : all) {
+    const std::string place = is_one_backup ? directory : io::join(directory, series.newest.name);
+    const auto catalogue = model::read_catalogue(files, place);
+    std::optional<double> age_s;
+    if (catalogue && catalogue->valid) {
+      age_s = (now_us - static_cast<double>(catalogue->created_us)) / 1e6;
+    }
+    const std::vector<BackupProblem> problems =
+        problems_of(session, place, series, age_s, std::chrono::duration<double>(max_age).count());
+    is_healthy = is_healthy && problems.empty();
+    if (!problems.empty() || !session.has("quiet")) {
+      text +=
+          fmt::format("{}: {}{}\n", terminal::printable(place), problems.empty() ? "ok" : "failed",
+                      age_s >= 0.0 ? ", " + terminal::human_seconds(*age_s) + " old" : "");
+    }
+    Json listed = Json::array();
+    for (const BackupProblem& problem : problems) {
+      listed.push(Json::object().set("code", problem.code).set("message", problem.message));
+      text += "  " +
+              terminal::wrap_words(terminal::printable(problem.message), session.width(), 2) + '\n';
+    }
+    stores.push(Json::object()
+                    .set("origin", catalogue ? catalogue->origin : std::string())
+                    .set("newest", place)
+                    .set("age_s", age_s ? Json(*age_s) : Json())
+                    .set("problems", std::move(listed)));
+  }
+  if (!session.json()) {
+    session.out().print(text);
+  } else if (!is_healthy || !session.has("quiet")) {
+    session.print_json(Json::object()
+                           .set("schema", "varve.verify-backups/1")
+                           .set("path", directory)
+                           .set("ok", is_healthy)
+                           .set("stores", std::move(stores)));
+  }
+  return is_healthy ? k_done : exit_code(Verdict::damaged);
+}
+
+}  // namespace varve::cli

@@ -11,6 +11,7 @@
 #include "encoders/report_json.hpp"
 #include "engine/fill/fill.hpp"
 #include "io/join.hpp"
+#include "model/beyond_salvage.hpp"
 #include "remote/remote_view.hpp"
 #include "store/damage_advice.hpp"
 #include "terminal/numbers.hpp"

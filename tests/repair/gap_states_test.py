@@ -33,6 +33,17 @@ class GapStates(RepairTest):
         self.assertEqual(self.warnings(), ["cat"])
         self.varve("follow", self.store, "--from", 1, "--idle-exit", 0, expect=2)
 
+    def test_verify_is_quiet_once_a_missing_segment_is_accepted(self):
+        store = self.work / "holed"
+        self.varve("init", "--format", "jss", store)
+        for _ in range(3):
+            self.add("jss", store, 2)
+            self.varve("seal", store)
+        (store / "seg_0000000001.jss").unlink()
+        self.repair(store, "--yes", expect=1)
+        self.varve("gaps", store, "--accept", self.varve("gaps", store).stdout[:16])
+        self.assertEqual(self.varve("verify", "--quiet", store).stdout, "")
+
     def test_accepting_is_refused_for_a_wrong_id_a_running_writer_and_a_backup(self):
         before, [gap] = self.list.read_bytes(), self.gaps()
         self.varve("gaps", self.store, "--accept", gap["id"], "--accept", "f00", expect=64)

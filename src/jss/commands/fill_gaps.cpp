@@ -33,8 +33,8 @@ bool shows_other_gap(std::string_view line, std::string_view copied) {
 
 struct MergedGaps {
   std::string text;
-  bool adds_gap = false;          // that the store's list lacks
-  bool adds_lasting_gap = false;  // likewise, and no recorder would have taken it off the list
+  bool adds_lasting_gap = false;  // which no recorder would have taken off the list
+  bool exceeds_damage = false;    // the damaged lines cannot have had all of the added gaps
   bool explains_damage = false;   // the added lines are the ones that were damaged
 };
 
@@ -62,7 +62,6 @@ Result<MergedGaps> merge_lists(std::string_view own, std::string_view copied, St
       add(line);
       added_bytes += line.text.size() + 1;
       ++added_lines;
-      merged.adds_gap = true;
       merged.adds_lasting_gap |= line.gap.last || !line.gap.source.empty();
     }
   }
@@ -72,7 +71,8 @@ Result<MergedGaps> merge_lists(std::string_view own, std::string_view copied, St
     damaged_bytes -= line.is_lost ? 0 : std::min(damaged_bytes, line.text.size() + 1);
     has_other_gap |= line.is_lost && shows_other_gap(line.text, copied);
   }
-  merged.explains_damage = !has_other_gap && damaged_bytes >= added_bytes &&
+  merged.exceeds_damage = has_other_gap ? added_bytes != 0 : added_bytes > damaged_bytes;
+  merged.explains_damage = !has_other_gap && !merged.exceeds_damage &&
                            damaged_bytes <= added_bytes + added_lines * k_max_state_growth_bytes;
   for (const GapLine& line : lines) {
     if (!line.is_lost || !merged.explains_damage) {
@@ -134,7 +134,7 @@ Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) 
   if (ours.empty()) {
     VARVE_ASSIGN(offer.loses_newer_gaps, may_have_newer_gaps(work, *store, options));
   } else if (!merged.explains_damage) {
-    offer.may_undo_intent = merged.adds_gap;
+    offer.may_undo_intent = merged.exceeds_damage;
     offer.loses_gap_bounds =
         std::ranges::any_of(read_gap_lines(base::as_text(ours)), &GapLine::is_lost);
   }

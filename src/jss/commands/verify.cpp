@@ -319,7 +319,8 @@ class SuccessionCheck {
   void add(const Member& member, const MemberSummary& summary, const std::optional<Hole>& hole) {
     if (hole && !hole->gap.recorded) {
       findings_.add(hole->finding);
-    } else if (auto gap = last_ != nullptr ? missing_between(*last_, member) : std::nullopt) {
+    } else if (auto gap = last_ != nullptr ? missing_between(*last_, member) : std::nullopt;
+               gap && (!hole || hole->gap.state == model::Gap::State::open)) {
       findings_.add(*std::move(gap));
     }
     if (last_active_ != nullptr) {

@@ -133,8 +133,12 @@ Result<std::optional<Hole>> hole_before(Archive& archive, std::size_t member) {
   hole.finding.severity = Severity::error;
   hole.finding.verdict = Verdict::damaged;
   hole.finding.message = hole.gap.text();
-  hole.gap.recorded = std::ranges::any_of(
+  const auto listed = std::ranges::find_if(
       archive.gaps(), [&](const model::Gap& gap) { return gap.covers(hole.gap); });
+  if (listed != archive.gaps().end()) {
+    hole.gap.recorded = true;
+    hole.gap.state = listed->state;
+  }
   return hole;
 }
 

@@ -105,7 +105,7 @@ class SideFileStore : public BackedUpStore {
       done(arena::Consumer::open(disk, k_path, "mail"));
     } else if (file == "first_record") {
       done(journal(true)->drop_before_number(1));
-    } else if (file == ".varve-policies") {
+    } else if (file.starts_with(".varve-policies") && !file.ends_with(".tmp")) {
       done(tay::write_policies(*root, {{"mail", {.paused = true}}}));
     } else if (file == ".varve-held") {
       done(tay::write_holds(*root, {{tay::Id{}, 1}}));
@@ -282,8 +282,9 @@ bool is_in_name_of_checksum(std::string_view note, std::size_t at) {
 
 TEST(SideFiles, EveryFlippedBitIsReportedOrHarmless) {
   for (const SideCase& one : all_side_cases()) {
-    if (one.damage != SideDamage::zeroed || !one.is_kept() ||
-        one.file() == "varve-record-rejected.jsonl") {  // events as they came, and no note
+    // A consumer's place and the rejected events are not notes.
+    if (one.damage != SideDamage::zeroed || !one.is_kept() || one.is_reader_place() ||
+        one.file() == "varve-record-rejected.jsonl") {
       continue;
     }
     SideFileStore store(one);

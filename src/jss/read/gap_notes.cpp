@@ -124,9 +124,17 @@ std::vector<GapLine> read_gap_lines(std::string_view list) {
   // An editor may have added a byte order mark.
   for (std::size_t at = list.starts_with("\xef\xbb\xbf") ? 3 : 0; at < list.size();) {
     const std::size_t end = std::min(list.find('\n', at), list.size());
-    if (end != at) {
-      lines.push_back(read_gap_line(list.substr(at, end - at), damaged < k_max_searched_lines));
-      damaged += lines.back().is_damaged ? 1U : 0U;
+    // Damage to a line feed must not take the intact line after it.
+    const std::string_view text = list.substr(at, end - at);
+    const std::size_t last = text.rfind(R"({"first":)");
+    const std::size_t split =
+        last != 0 && last != text.npos && !decode_gap(text) && decode_gap(text.substr(last)) ? last
+                                                                                             : 0;
+    for (const std::string_view part : {text.substr(0, split), text.substr(split)}) {
+      if (!part.empty()) {
+        lines.push_back(read_gap_line(part, damaged < k_max_searched_lines));
+        damaged += lines.back().is_damaged ? 1U : 0U;
+      }
     }
     at = end + 1;
   }

@@ -140,7 +140,9 @@ std::string next_step(const Session& session, const Error& error, const std::str
   if (error.system_errno == ENOENT && verb.name == "sql" && store.contains(' ')) {
     return "the store comes first: `varve sql STORE QUERY`";
   }
-  if (error.code == ErrorCode::damaged && verb.group != Group::write && verb.name != "feed" &&
+  // A gap has its own remedy, and may be what an earlier repair has listed.
+  if (error.code == ErrorCode::damaged && error.reason != model::k_hole_reason &&
+      verb.group != Group::write && verb.name != "feed" &&
       (error.path.empty() || error.path.starts_with(store))) {
     return advice_for(session, store);
   }

@@ -71,14 +71,18 @@ std::optional<Access> access_of(const Directory& home, const std::string& path) 
   return Access{info.st_uid, info.st_gid, info.st_mode & 07777U};
 }
 
-std::uint64_t birth_of(const Directory& home, const std::string& name) {
+Result<std::uint64_t> birth_of(const Directory& home, const std::string& name) {
   const auto descriptor = descriptor_of(home);
   if (!descriptor) {
     return home.identity_of(name).value_or(FileIdentity()).inode;
   }
   struct statx info{};
-  if (::statx(*descriptor, name.c_str(), 0, STATX_BTIME, &info) != 0 ||
-      (info.stx_mask & STATX_BTIME) == 0 || info.stx_btime.tv_sec <= 0) {
+  // Older kernels and some containers do not offer the call.
+  if (::statx(*descriptor, name.c_str(), 0, STATX_BTIME, &info) != 0 && errno != ENOENT &&
+      errno != ENOSYS && errno != EPERM && errno != EACCES) {
+    return fail_errno(errno, "stat", home.path() + '/' + name);
+  }
+  if ((info.stx_mask & STATX_BTIME) == 0 || info.stx_btime.tv_sec <= 0) {
     return 0;
   }
   return static_cast<std::uint64_t>(info.stx_btime.tv_sec) * 1'000'000 +

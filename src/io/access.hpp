@@ -22,8 +22,8 @@ std::optional<Access> access_of(const Directory& home, const std::string& path);
 
 // A number that stays with the entry `name` when it is renamed or written to, and that a copy does
 // not get: the time of its creation in microseconds, or the inode of a file that is not the
-// system's. 0 if the file system does not record it.
-std::uint64_t birth_of(const Directory& home, const std::string& name);
+// system's. 0 if the file system does not record it, or if there is no such entry.
+Result<std::uint64_t> birth_of(const Directory& home, const std::string& name);
 
 // Applies `access` if the process is root, and returns whether the file then has that owner. A
 // group that cannot be set gets the rights of others.

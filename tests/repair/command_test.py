@@ -309,8 +309,9 @@ class Repair(RepairTest):
                 os.truncate(store / last.file, last.end - 20)
                 self.varve("backup", store, "--into", "backups")
                 shutil.rmtree(store)
+                # An archive's backup leaves that write out.
                 self.assertEqual(self.plan(store, "--backups", "backups")["steps"],
-                                 ["restore", "finish_restored"])
+                                 ["restore", "finish_restored"][:1 if kind == "jss" else 2])
                 self.consent(self.repair(store, "--backups", "backups", expect=2))
                 self.assertEqual(self.records_in(kind, store), ALL - {RECORDS - 1})
                 self.assert_left_alone(store, "--backups", "backups")

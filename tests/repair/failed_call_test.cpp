@@ -12,6 +12,7 @@ namespace varve::test {
 namespace {
 
 enum class Incident : std::uint8_t { fillable, newer_than_backup, older_copy, missing };
+constexpr std::array k_incident_names{"_fillable", "_newer", "_older_copy", "_missing"};
 
 class FailedCallOfARepair : public ::testing::TestWithParam<std::tuple<std::string, Incident>> {
  protected:
@@ -130,8 +131,7 @@ INSTANTIATE_TEST_SUITE_P(
                        ::testing::Values(Incident::fillable, Incident::newer_than_backup,
                                          Incident::older_copy, Incident::missing)),
     [](const auto& test) {
-      constexpr std::array k_names{"_fillable", "_newer", "_older_copy", "_missing"};
-      return std::get<0>(test.param) + k_names.at(std::to_underlying(std::get<1>(test.param)));
+      return std::get<0>(test.param) + k_incident_names.at(std::to_underlying(std::get<1>(test.param)));
     });
 
 }  // namespace

@@ -253,7 +253,9 @@ class ReplacedStore(RepairTest):
                 (self.work / kind).symlink_to(f"disk/{kind}")
                 self.varve("backup", kind, "--into", "backups")
                 remove(self.work / "disk" / kind)
-                self.consent(self.repair(kind, "--backups", "backups", expect=2))
+                said = self.varve("repair", kind, "--backups", "backups", "--yes",
+                                  "--discard-newer", expect=66).stderr
+                self.varve(*shlex.split(said.split("`")[1])[1:], expect=1)
                 self.assertTrue((self.work / kind).is_symlink())
                 self.assertEqual(self.records_in(kind, self.work / kind), {0, 1})
 

@@ -187,8 +187,8 @@ Result<void> settle_pending_journal(io::FileSystem& files, const std::string& st
   if (!home->identity_of(place.name)) {
     return {};
   }
-  VARVE_ASSIGN(const auto journal,
-               fulfilled_journal(files, store, io::birth_of(*home, io::split_path(store).name)));
+  VARVE_ASSIGN(const std::uint64_t birth, birth_at(files, store));
+  VARVE_ASSIGN(const auto journal, fulfilled_journal(files, store, birth));
   VARVE_TRY(journal ? home->rename(place.name, *home, io::split_path(journal_beside(store)).name)
                     : home->remove_file(place.name));
   return home->sync();

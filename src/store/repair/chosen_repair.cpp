@@ -21,6 +21,8 @@
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/salvaged_backup.hpp"
 #include "store/repair/store_condition.hpp"
+#include "engine/backup/copy_catalogue.hpp"
+#include "engine/replace/event_journal.hpp"
 
 namespace varve::store {
 
@@ -142,7 +144,7 @@ Result<model::Succession> compare_with_plan(const RepairSubject& store, const Re
 // given them up. Pruning has marked each such backup whose loss a later one no longer shows.
 void warn_of_earlier_loss(const RepairSubject& store, RepairPlan& plan) {
   using Cause = model::Changes::Cause;
-  if (plan.report.harm() >= Harm::lost || store.are_backups_doubtful) {
+  if (plan.report.harm() >= Harm::lost || plan.report.method == RepairMethod::restore || store.are_backups_doubtful) {
     return;
   }
   bool is_first_change = true;
@@ -179,6 +181,19 @@ void warn_of_earlier_loss(const RepairSubject& store, RepairPlan& plan) {
         {is_kept ? "backup_has_more" : "earlier_loss", Harm::none, Bound::at_least, 0, text});
     return;
   }
+}
+
+Result<void> warn_of_damaged_journal(const RepairSubject& store, RepairPlan& plan) {
+  VARVE_ASSIGN(const model::StoreHistory history,
+               model::read_history(store.format.descriptor().entries, store.files,
+                                   model::absolute_origin(store.files, store.path)));
+  if (!history.damaged_journal.empty()) {
+    plan.passed_over.push_back(
+        {"journal_damaged", Harm::none, Bound::exact, 1,
+         history.damaged_journal + " is damaged, so an earlier repair or restore may be unknown; "
+                                   "no record is affected, and you can delete that file"});
+  }
+  return {};
 }
 
 // A plan names each file that it could not read in full, since it may rest on that.
@@ -336,12 +351,14 @@ std::optional<bool> plan_lacks_records_of(const RepairSubject& store, const Repa
   return found ? std::optional(*found == model::Succession::lost) : std::nullopt;
 }
 
-void add_side_effects(const RepairSubject& store, RepairPlan& plan) {
+Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan) {
   plan_rewinds(store, plan);
   plan_for_other_files(store, plan);
   plan_settings_after_restore(store, plan);
   warn_of_earlier_loss(store, plan);
+  VARVE_TRY(warn_of_damaged_journal(store, plan));
   name_unreadable_files(store, plan);
+  return {};
 }
 
 void finish_plan(const RepairSubject& store, RepairPlan& plan) {

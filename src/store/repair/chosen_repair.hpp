@@ -40,7 +40,7 @@ std::optional<bool> plan_lacks_records_of(const RepairSubject& store, const Repa
 
 // Adds what follows from any candidate, even from none: lost places, unreadable files, and warnings
 // about backups.
-void add_side_effects(const RepairSubject& store, RepairPlan& plan);
+Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan);
 // For the steps in its report: sorts the consequences, and sets the command that consents to them.
 void finish_plan(const RepairSubject& store, RepairPlan& plan);
 

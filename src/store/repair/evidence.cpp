@@ -13,11 +13,9 @@
 #include <vector>
 
 #include "base/words.hpp"
-#include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/intent.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/other_reading.hpp"
-#include "engine/replace/event_journal.hpp"
 #include "model/descriptor.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/repair/repair_backups.hpp"
@@ -97,14 +95,14 @@ class Gatherer {
     VARVE_TRY(now_.is_backup_named ? Result<void>() : find_candidate());
     now_.method = plan_.report.method;
     compare_with_replaced_store();
-    add_side_effects(store_, plan_);
+    VARVE_TRY(add_side_effects(store_, plan_));
     now_.has_backup_faults = plan_.has_backup_faults;
     now_.may_others_have_more =
         plan_.fills_settings ||
         (store_.backups.size() > 1 && (plan_.has_backup_faults || store_.traits().lists_gaps));
     now_.has_lost_consumers = !plan_.lost_consumers.empty();
     now_.has_lost_places = !plan_.rewinds.empty();
-    return warn_of_damaged_journal();
+    return {};
   }
 
  private:
@@ -382,23 +380,10 @@ class Gatherer {
       plan_.add_harm(
           {"backup_has_more", Harm::lost, Bound::at_least, 0,
            fmt::format("the store was created again or replaced, and {} records of its backup; "
-                       "unless that is intended, use `{}` instead",
+                       "unless that is intended, use `{}`",
                        lacks.has_value() ? "lacks" : "may lack",
                        restore_command(store_.name, store_.request, newest->path))});
     }
-  }
-
-  Result<void> warn_of_damaged_journal() {
-    VARVE_ASSIGN(const model::StoreHistory history,
-                 model::read_history(store_.format.descriptor().entries, store_.files,
-                                     model::absolute_origin(store_.files, store_.path)));
-    if (!history.damaged_journal.empty()) {
-      plan_.passed_over.push_back(
-          {"journal_damaged", Harm::none, Bound::exact, 1,
-           history.damaged_journal + " is damaged, so an earlier repair or restore may be unknown; "
-                                     "no record is affected, and you can delete that file"});
-    }
-    return {};
   }
 
   static bool is_candidate(const StoreBackup& backup) {

@@ -9,6 +9,7 @@
 #include <iterator>
 #include <utility>
 #include <vector>
+#include <optional>
 
 #include "base/article.hpp"
 #include "base/words.hpp"
@@ -69,19 +70,20 @@ Result<const Format*> format_of_missing_store(std::span<const Format* const> for
   if (!request.restore.empty()) {
     return format_of_backup(formats, files, request.restore);
   }
-  std::string of_namesake;
+  std::optional<StoreBackup> namesake;
   for (const Format* const format : formats) {
     const auto backups = backups_of(*format, files, path, directory);
     if (!backups && backups.error().code != ErrorCode::not_a_store) {
       return refuse_unreadable_backup(backups.error());
     }
-    if (backups && std::ranges::any_of(*backups, &StoreBackup::is_of_this_path)) {
+    // The link may lead to a volume that is not mounted, so only the operator may restore there.
+    if (backups && path == named && std::ranges::any_of(*backups, &StoreBackup::is_of_this_path)) {
       return format;
     }
     for (const StoreBackup& backup : backups.value_or(std::vector<StoreBackup>())) {
-      if (of_namesake.empty() && backup.can_be_restored() &&
+      if (!namesake && backup.can_be_restored() && !backup.changes.is_abandoned &&
           has_name_of_store(files, path, backup)) {
-        of_namesake = backup.path;
+        namesake = backup;
       }
     }
   }
@@ -90,10 +92,13 @@ Result<const Format*> format_of_missing_store(std::span<const Format* const> for
   if (!unreadable.empty()) {
     return refuse_unreadable_backup(unreadable.begin()->second);
   }
-  absence.message += "; no backup was made from this path, so check its spelling";
-  absence.message += of_namesake.empty() ? ", and that the backups are this store's"
-                                         : "; if the store has moved here, run `" +
-                                               restore_command(named, request, of_namesake) + '`';
+  absence.message += namesake && namesake->is_of_this_path
+      ? "; the link leads to " + path + ", so check that its volume is mounted"
+      : "; no backup was made from this path, so check its spelling";
+  if (namesake) {
+    absence.message += "; if the store belongs there, run `" +
+                       restore_command(named, request, namesake->path) + '`';
+  }
   return std::unexpected(std::move(absence));
 }
 

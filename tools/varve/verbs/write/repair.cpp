@@ -25,9 +25,18 @@ namespace {
 constexpr std::size_t k_max_output_lines = 15;
 
 std::string plan_line(const Session& session, const std::string& text, std::size_t indent = 0) {
-  return std::string(indent, ' ') +
-         terminal::wrap_words(terminal::printable(text), session.width() - indent, indent + 2) +
-         '\n';
+  const std::string printable = terminal::printable(text);
+  // A command that ends the text gets a line of its own, so that it can be copied.
+  const std::size_t command =
+      printable.ends_with('`') ? printable.rfind(" `varve ") : std::string::npos;
+  std::string out =
+      std::string(indent, ' ') +
+      terminal::wrap_words(printable.substr(0, command), session.width() - indent, indent + 2) +
+      '\n';
+  if (command != std::string::npos) {
+    out += std::string(indent + 1, ' ') + printable.substr(command) + '\n';
+  }
+  return out;
 }
 
 // The formats do not know how the user has named the store.

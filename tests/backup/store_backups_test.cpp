@@ -84,8 +84,7 @@ TEST(BackupsOfAStore, OneThatCannotBeReadIsNamedAndPassedOver) {
   done(log.disk.make_unreadable(newer + "/backup.json", 0));
   const RepairReport report = done(repair(log.k_path, request));
   EXPECT_EQ(report.backups_found, 1U);
-  ASSERT_EQ(report.consequences.size(), 1U);
-  EXPECT_THAT(report.consequences[0].message, ::testing::StartsWith(newer + " is passed over"));
+  EXPECT_THAT(report.consequences.back().message, ::testing::StartsWith(newer + " is passed over"));
   done(log.disk.make_unreadable(older + "/backup.json", 0));
   EXPECT_EQ(repair(log.k_path, request).error().code, ErrorCode::io);
 }

@@ -48,8 +48,7 @@ TEST_P(UnreadableSector, VerifyLocatesEachAndTheAdviceLeadsToAWorkingStore) {
     EXPECT_THAT(json, HasSubstr("\"offset\":" + std::to_string(offset) +
                                 ",\"length\":" + std::to_string(length)));
   }
-  EXPECT_THAT(run({"verify", store.k_path}, 74),
-              HasSubstr("\n  varve repair /data/store"));
+  EXPECT_THAT(run({"verify", store.k_path}, 74), HasSubstr("\n  varve repair /data/store"));
   const std::string refusal = run({"salvage", "--replace", store.k_path}, 74);
   EXPECT_THAT(refusal, HasSubstr("check the disk first"));
   EXPECT_THAT(refusal, HasSubstr("`varve salvage --skip-unreadable /data/store`"));

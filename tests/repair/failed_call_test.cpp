@@ -131,7 +131,8 @@ INSTANTIATE_TEST_SUITE_P(
                        ::testing::Values(Incident::fillable, Incident::newer_than_backup,
                                          Incident::older_copy, Incident::missing)),
     [](const auto& test) {
-      return std::get<0>(test.param) + k_incident_names.at(std::to_underlying(std::get<1>(test.param)));
+      return std::get<0>(test.param) +
+             k_incident_names.at(std::to_underlying(std::get<1>(test.param)));
     });
 
 }  // namespace

@@ -261,30 +261,21 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
   if (out.valid && restart()) {
     read_access(document["access"], out);
   }
-  return out;
-}
-
-Result<StoreHistory> read_recorded_history(io::FileSystem& files, const std::string& directory) {
-  const auto text = catalogue_bytes(files, directory);
-  simdjson::ondemand::parser parser;
-  simdjson::ondemand::document document;
-  const auto restart = [&] {
-    return base::parsed(parser.iterate(*text).get(document)) == simdjson::SUCCESS;
-  };
-  StoreHistory out{.is_partial = true};
-  if (!text || !restart() ||
-      document["created_us"].get_int64().get(out.backup_us) != simdjson::SUCCESS) {
-    return fail(ErrorCode::damaged, k_catalogue_invalid, "a catalogue cannot be read", directory);
+  StoreHistory& history = out.history;
+  history = {.backup = base::xxh3_64(base::as_bytes(std::string_view(*text))),
+             .backup_us = static_cast<std::int64_t>(out.created_us),
+             .is_partial = true};
+  if (out.valid && restart()) {
+    read_histories(document["history"], history);
   }
-  out.backup = base::xxh3_64(base::as_bytes(std::string_view(*text)));
-  read_histories(document["history"], out);
   if (std::uint64_t birth = 0;
-      restart() && document["origin_birth"].get_uint64().get(birth) == simdjson::SUCCESS) {
-    out.birth = birth;
-    if (out.is_partial) {
+      out.valid && restart() &&
+      document["origin_birth"].get_uint64().get(birth) == simdjson::SUCCESS) {
+    history.birth = birth;
+    if (history.is_partial) {
       const std::string lossy_time = catalogue_string(document["origin_last_repair"]);
-      out.events = events_of_marks(birth, lossy_time,
-                                   catalogue_string(document["origin_last_lossless_repair"]));
+      history.events = events_of_marks(birth, lossy_time,
+                                       catalogue_string(document["origin_last_lossless_repair"]));
     }
   }
   return out;

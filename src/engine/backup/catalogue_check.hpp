@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/replace/store_history.hpp"
 #include "io/access.hpp"
 #include "model/descriptor.hpp"
 #include "varve/file_system.hpp"
@@ -43,6 +44,7 @@ struct Catalogue {
   std::map<std::string, io::Access> access = {};
   std::string origin = {};  // see absolute_origin(); likewise
   std::uint64_t created_us = 0;
+  StoreHistory history = {};  // that the store had then
 };
 
 // Reads the catalogue in `directory`; nullopt if there is none of schema varve.backup/1 that names
@@ -51,11 +53,6 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
 
 // From a catalogue down to the deepest store that it can list: STORE/tenants/TENANT.
 inline constexpr int k_max_levels_in_backup = 3;
-
-struct StoreHistory;  // engine/replace/store_history.hpp
-// That which the store had when the backup in `directory` was made. ErrorCode::damaged if its
-// catalogue cannot be read.
-Result<StoreHistory> read_recorded_history(io::FileSystem& files, const std::string& directory);
 
 struct Difference {
   enum Kind : std::uint8_t {

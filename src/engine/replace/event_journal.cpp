@@ -138,7 +138,7 @@ Result<std::optional<ParsedJournal>> fulfilled_journal(io::FileSystem& files,
                                                        const std::string& store,
                                                        std::uint64_t birth) {
   VARVE_ASSIGN(auto journal, read_journal_file(files, pending_journal(store)));
-  if (!journal || journal->is_damaged || journal->events.back().birth != birth) {
+  if (!journal || journal->is_damaged || birth == 0 || journal->events.back().birth != birth) {
     return std::nullopt;
   }
   return journal;
@@ -147,7 +147,7 @@ Result<std::optional<ParsedJournal>> fulfilled_journal(io::FileSystem& files,
 Result<void> read_events(io::FileSystem& files, const std::string& store, StoreHistory& history) {
   std::string path = io::join(store, k_journal_name);
   VARVE_ASSIGN(auto journal, read_journal_file(files, path));
-  if (!journal && history.birth != 0) {
+  if (!journal) {
     VARVE_ASSIGN(journal, fulfilled_journal(files, store, history.birth));
   }
   if (!journal) {
@@ -181,16 +181,21 @@ Result<void> write_journal_file(io::FileSystem& files, const std::string& path,
   return home->sync();
 }
 
-Result<void> settle_pending_journal(io::FileSystem& files, const std::string& store) {
+Result<void> settle_pending_journal(io::FileSystem& files, const std::string& store,
+                                    bool has_swapped) {
   const io::SplitPath place = io::split_path(pending_journal(store));
   VARVE_ASSIGN(const auto home, files.open_directory(place.parent));
   if (!home->identity_of(place.name)) {
     return {};
   }
-  VARVE_ASSIGN(const std::uint64_t birth, birth_at(files, store));
-  VARVE_ASSIGN(const auto journal, fulfilled_journal(files, store, birth));
-  VARVE_TRY(journal ? home->rename(place.name, *home, io::split_path(journal_beside(store)).name)
-                    : home->remove_file(place.name));
+  if (!has_swapped) {
+    VARVE_ASSIGN(const std::uint64_t birth, birth_at(files, store));
+    VARVE_ASSIGN(const auto journal, fulfilled_journal(files, store, birth));
+    has_swapped = journal.has_value();
+  }
+  VARVE_TRY(has_swapped
+                ? home->rename(place.name, *home, io::split_path(journal_beside(store)).name)
+                : home->remove_file(place.name));
   return home->sync();
 }
 
@@ -260,12 +265,12 @@ Result<void> stage_journal(io::FileSystem& files, const std::string& staged,
   if (keeps_directory) {
     return {};
   }
-  VARVE_TRY(settle_pending_journal(files, store));  // of a swap that was killed
+  VARVE_TRY(settle_pending_journal(files, store, false));  // of a swap that was killed
   return write_journal_file(files, pending_journal(store), text, access);
 }
 
-void settle_journal(io::FileSystem& files, const std::string& store) {
-  std::ignore = settle_pending_journal(files, store);
+void settle_journal(io::FileSystem& files, const std::string& store, bool has_swapped) {
+  std::ignore = settle_pending_journal(files, store, has_swapped);
 }
 
 }  // namespace varve::model

@@ -39,7 +39,8 @@ Result<StoreHistory> read_history(EntryRules rules, io::FileSystem& files,
 Result<void> stage_journal(io::FileSystem& files, const std::string& staged,
                            const std::string& store, bool keeps_directory,
                            std::vector<StoreEvent> events);
-// After it, whether or not it has succeeded. A failure changes no history, and is not reported.
-void settle_journal(io::FileSystem& files, const std::string& store);
+// After it. Unless the swap is known to have happened, the store's creation time decides. A failure
+// changes no history, and is not reported.
+void settle_journal(io::FileSystem& files, const std::string& store, bool has_swapped = false);
 
 }  // namespace varve::model

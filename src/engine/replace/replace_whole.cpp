@@ -74,8 +74,8 @@ class WholeReplacement {
     change.remove = [this](const Removal&) { return staging_->settle(); };  // all at the first call
     Replaced out;
     auto changed = apply_change(change, request_.dry_run);
-    if (request_.journal != nullptr && staging_) {
-      settle_journal(files_, path_);
+    if (request_.journal != nullptr && staging_ && !inside_) {
+      settle_journal(files_, path_, changed.has_value());
     }
     VARVE_ASSIGN(out.change, std::move(changed));
     out.kept = kept_path();

@@ -201,6 +201,14 @@ class SeriesBackup {
                                                                                     : unused;
   }
 
+  Result<model::StoreHistory> recorded_history(const std::string& place) const {
+    auto catalogue = model::read_catalogue(files_, place);
+    if (!catalogue || !catalogue->valid) {
+      return fail(ErrorCode::damaged, "catalogue-invalid", "a catalogue cannot be read", place);
+    }
+    return std::move(catalogue->history);
+  }
+
   // Whether damage to a backup hides the numbers of records, which a comparison then counts
   // wrongly.
   bool hides_numbers(const std::string& name) const {
@@ -229,8 +237,7 @@ class SeriesBackup {
                        const Result<model::StoreHistory>& now, bool is_due,
                        BackupFacts& facts) const {
     VARVE_TRY(now);
-    VARVE_ASSIGN(const model::StoreHistory then,
-                 model::read_recorded_history(files_, place_of(earlier_[index].name)));
+    VARVE_ASSIGN(const auto then, recorded_history(place_of(earlier_[index].name)));
     const model::Changes since = model::changes_between(then, *now);
     facts.recreated = since.has_unrecorded_change;
     // Damage that has ended without an event was cut off in place, or by another program.
@@ -272,8 +279,7 @@ class SeriesBackup {
         }
         // A backup that has rotted since its verification cannot answer for the one before it.
         for (const std::string& next : verified | std::views::reverse) {
-          if (!facts.held &&
-              compare(i, next, model::read_recorded_history(files_, next), i >= due, facts)) {
+          if (!facts.held && compare(i, next, recorded_history(next), i >= due, facts)) {
             return {};
           }
         }

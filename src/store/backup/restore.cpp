@@ -65,7 +65,7 @@ class Restorer {
     VARVE_TRY(survey(source_));
     VARVE_TRY(check_records());
     find_consequences();
-    VARVE_ASSIGN(std::vector<model::StoreEvent> journal, new_journal());
+    std::vector<model::StoreEvent> journal = new_journal();
     model::Replacement replacement{
         .target = request_.target,
         .old = guard_ != nullptr ? model::OldTarget::keep : model::OldTarget::refuse,
@@ -108,14 +108,13 @@ class Restorer {
   bool is_salvaged() const { return request_.salvage != nullptr; }
 
   // Empty for a copy at a new place, which has no backups that a journal could be needed for.
-  Result<std::vector<model::StoreEvent>> new_journal() const {
+  std::vector<model::StoreEvent> new_journal() const {
     using Event = model::StoreEvent;
     const bool is_own = catalogue_.origin == model::absolute_origin(files_, request_.target);
     if (!is_own && guard_ == nullptr && !request_.describe) {
-      return std::vector<Event>();
+      return {};
     }
-    VARVE_ASSIGN(const auto recorded, model::read_recorded_history(files_, directory_));
-    model::StoreHistory base = recorded.part(tenant_);
+    model::StoreHistory base = catalogue_.history;
     const bool is_exact = !is_salvaged() || request_.salvage->source->outcome().is_complete;
     base.events.push_back({.kind = Event::Kind::rollback,
                            .loss = is_exact ? Event::Loss::after_base : Event::Loss::unknown,
@@ -210,7 +209,7 @@ class Restorer {
   Result<void> narrow_to(const std::string& prefix) {
     const std::string inner = prefix.substr(0, prefix.size() - 1);
     source_ = io::join(source_, inner);
-    tenant_ = inner;
+    catalogue_.history = catalogue_.history.part(inner);
     VARVE_TRY(model::refuse_part_of_store(*format_, files_, source_));
     const model::EntryRule* const rule = model::rule_for(format_->descriptor().entries, inner);
     if (rule == nullptr || rule->scope != model::EntryRule::store) {
@@ -587,7 +586,6 @@ class Restorer {
   std::vector<model::IntentChange> intent_;
   std::string directory_;  // of backup.json
   std::string source_;     // the store in it
-  std::string tenant_;     // its path in a data directory; empty for a whole store
   model::Catalogue catalogue_;
   const Format* format_ = nullptr;
   std::unique_ptr<io::Directory> parent_;  // of the target

@@ -36,15 +36,13 @@ StoreBackup describe_copy(io::FileSystem& files, const std::string& origin,
     backup.created_us = catalogue->created_us;
     backup.is_of_this_path =
         !catalogue->origin.empty() && (origin + '/').starts_with(catalogue->origin + '/');
-    if (const auto recorded = model::read_recorded_history(files, directory)) {
-      model::StoreHistory then = recorded->part(tenant);
-      model::StoreHistory now = history;
-      if (!backup.is_of_this_path) {  // a store that was copied to its path has other files anyway
-        then.birth = now.birth = 0;
-      }
-      backup.id = then.backup;
-      backup.changes = model::changes_between(then, now);
+    model::StoreHistory then = catalogue->history.part(tenant);
+    model::StoreHistory now = history;
+    if (!backup.is_of_this_path) {  // a store that was copied to its path has other files anyway
+      then.birth = now.birth = 0;
     }
+    backup.id = then.backup;
+    backup.changes = model::changes_between(then, now);
     break;
   }
   return backup;

@@ -11,9 +11,11 @@
 #include <utility>
 
 #include "base/assert.hpp"
+#include "engine/backup/copy_catalogue.hpp"
 #include "engine/backup/side_files.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/overlay.hpp"
+#include "engine/replace/event_journal.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
 #include "store/backup/backup_series.hpp"
@@ -21,8 +23,6 @@
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/salvaged_backup.hpp"
 #include "store/repair/store_condition.hpp"
-#include "engine/backup/copy_catalogue.hpp"
-#include "engine/replace/event_journal.hpp"
 
 namespace varve::store {
 
@@ -144,7 +144,8 @@ Result<model::Succession> compare_with_plan(const RepairSubject& store, const Re
 // given them up. Pruning has marked each such backup whose loss a later one no longer shows.
 void warn_of_earlier_loss(const RepairSubject& store, RepairPlan& plan) {
   using Cause = model::Changes::Cause;
-  if (plan.report.harm() >= Harm::lost || plan.report.method == RepairMethod::restore || store.are_backups_doubtful) {
+  if (plan.report.harm() >= Harm::lost || plan.report.method == RepairMethod::restore ||
+      store.are_backups_doubtful) {
     return;
   }
   bool is_first_change = true;
@@ -188,10 +189,10 @@ Result<void> warn_of_damaged_journal(const RepairSubject& store, RepairPlan& pla
                model::read_history(store.format.descriptor().entries, store.files,
                                    model::absolute_origin(store.files, store.path)));
   if (!history.damaged_journal.empty()) {
-    plan.passed_over.push_back(
-        {"journal_damaged", Harm::none, Bound::exact, 1,
-         history.damaged_journal + " is damaged, so an earlier repair or restore may be unknown; "
-                                   "no record is affected, and you can delete that file"});
+    plan.passed_over.push_back({"journal_damaged", Harm::none, Bound::exact, 1,
+                                history.damaged_journal +
+                                    " is damaged, so an earlier repair or restore may be unknown; "
+                                    "no record is affected, and you can delete that file"});
   }
   return {};
 }

@@ -7,9 +7,9 @@
 #include <cerrno>
 #include <cstdint>
 #include <iterator>
+#include <optional>
 #include <utility>
 #include <vector>
-#include <optional>
 
 #include "base/article.hpp"
 #include "base/words.hpp"
@@ -93,8 +93,8 @@ Result<const Format*> format_of_missing_store(std::span<const Format* const> for
     return refuse_unreadable_backup(unreadable.begin()->second);
   }
   absence.message += namesake && namesake->is_of_this_path
-      ? "; the link leads to " + path + ", so check that its volume is mounted"
-      : "; no backup was made from this path, so check its spelling";
+                         ? "; the link leads to " + path + ", so check that its volume is mounted"
+                         : "; no backup was made from this path, so check its spelling";
   if (namesake) {
     absence.message += "; if the store belongs there, run `" +
                        restore_command(named, request, namesake->path) + '`';

@@ -20,6 +20,7 @@
 #include "io/access.hpp"
 #include "io/join.hpp"
 #include "io/small_file.hpp"
+#include "io/take_after.hpp"
 #include "varve/json.hpp"
 
 namespace varve::model {
@@ -166,16 +167,16 @@ Result<void> read_events(io::FileSystem& files, const std::string& store, StoreH
   return {};
 }
 
-// The file gets the owner and mode of `like`, because its reader may run as the store's owner.
+// The file gets the owner and mode of the file `like`, because its reader may run as the store's
+// owner.
 Result<void> write_journal_file(io::FileSystem& files, const std::string& path,
-                                std::string_view text, const std::optional<io::Access>& like) {
+                                std::string_view text, const std::string& like) {
   const io::SplitPath place = io::split_path(path);
   VARVE_ASSIGN(const auto home, files.open_directory(place.parent));
   VARVE_TRY(io::remove_if_present(*home, place.name));
   VARVE_ASSIGN(const auto file, home->open_file(place.name, io::OpenMode::create_exclusive));
-  if (like) {
-    io::set_access(*file, {like->user, like->group, like->mode & 0666U});
-  }
+  VARVE_ASSIGN(const auto folder, files.open_directory(io::split_path(like).parent));
+  VARVE_TRY(io::take_after(*file, *folder, io::split_path(like).name, io::MadeFor::reading));
   VARVE_TRY(file->write_at(base::as_bytes(text), 0));
   VARVE_TRY(file->sync());
   return home->sync();
@@ -255,18 +256,23 @@ Result<void> stage_journal(io::FileSystem& files, const std::string& staged,
   VARVE_ASSIGN(events.back().birth, birth_at(files, keeps_directory ? store : staged));
   events.back().id = fmt::format("{:016x}", base::xxh3_64(base::as_bytes(journal_text(events))));
   const std::string text = journal_text(events);
-  const io::SplitPath place = io::split_path(staged);
-  VARVE_ASSIGN(const auto work, files.open_directory(place.parent));
-  VARVE_ASSIGN(const io::FileIdentity made, work->identity_of(place.name));
-  const std::optional<io::Access> access = io::access_of(*work, place.name);
+  VARVE_ASSIGN(const io::FileIdentity made, files.identity_of(staged));
+  std::string like = staged;
   if (made.type == io::FileType::directory) {
-    VARVE_TRY(write_journal_file(files, io::join(staged, k_journal_name), text, access));
+    // Not a key or a lock, if there is another file: those may be private.
+    VARVE_ASSIGN(const auto root, files.open_directory(staged));
+    VARVE_ASSIGN(const auto entries, root->list());
+    const auto widest = std::ranges::max_element(entries, {}, [](const io::DirectoryEntry& one) {
+      return one.identity.type == io::FileType::regular ? one.identity.mode & 0444U : 0;
+    });
+    like = io::join(staged, widest != entries.end() ? widest->name : k_journal_name);
+    VARVE_TRY(write_journal_file(files, io::join(staged, k_journal_name), text, like));
   }
   if (keeps_directory) {
     return {};
   }
   VARVE_TRY(settle_pending_journal(files, store, false));  // of a swap that was killed
-  return write_journal_file(files, pending_journal(store), text, access);
+  return write_journal_file(files, pending_journal(store), text, like);
 }
 
 void settle_journal(io::FileSystem& files, const std::string& store, bool has_swapped) {

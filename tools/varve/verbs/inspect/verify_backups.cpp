@@ -82,10 +82,11 @@ Result<void> require_intact_backup(Session& session, const std::string& place) {
 // Whether a restore or a repair between the two backups has knowingly given up the earlier one's
 // records. A catalogue that cannot be read explains nothing.
 bool is_loss_accepted(io::FileSystem& files, const std::string& earlier, const std::string& later) {
-  const auto then = model::read_recorded_history(files, earlier);
-  const auto now = model::read_recorded_history(files, later);
+  const auto then = model::read_catalogue(files, earlier);
+  const auto now = model::read_catalogue(files, later);
   return then && now &&
-         model::changes_between(*then, *now).cause == model::Changes::Cause::accepted;
+         model::changes_between(then->history, now->history).cause ==
+             model::Changes::Cause::accepted;
 }
 
 std::vector<BackupProblem> problems_of(Session& session, const std::string& place,

@@ -11,7 +11,7 @@ import subprocess
 import unittest
 
 from repair_user import ALL, LOGS, RepairTest, contents, remove
-from stores import RECORDS, Extent, copy
+from stores import PAGE, RECORDS, Extent, copy, text_of
 
 
 class Repair(RepairTest):
@@ -186,6 +186,41 @@ class Repair(RepairTest):
         (store / ".varve-policies").write_bytes(b"damaged")
         self.assertIn("its policies", self.consent(self.repair(store, expect=2))[-1])
         self.assert_left_alone(store)
+
+    def test_a_lost_file_ends_no_policy_and_no_hold(self):
+        store, _ = self.backed_up("tay2")
+        remove(store)
+        self.consent(self.repair(store, "--backups", "backups", expect=2))
+        self.varve("job", "pause", store, "first")
+        self.varve("backup", store, "--into", "backups")
+        self.varve("job", "pause", store, "second")
+        remove(store / ".varve-policies", store / ".varve-held")
+        self.assertEqual(self.held(store), RECORDS)
+        self.repair(store, "--backups", "backups", expect=0)
+        policies = self.varve("job", "policy", store, "--json").stdout
+        self.assertEqual(policies.count('"paused":true'), 2)
+        self.varve("job", "pause", store, "third")
+        self.assertTrue((store / ".varve-held").exists())
+
+    def test_a_running_document_gets_its_journal_and_header_from_the_backup(self):
+        store = self.work / "book"
+        self.make("kladde", store, 2)
+        with subprocess.Popen([self.program, "append", store, "--ack", "--sync", "each"], text=True,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as writer:
+            for number in range(2, RECORDS):
+                data = {"$bytes": base64.b64encode(text_of(number, 3000).encode()).decode()}
+                print(json.dumps({"op": "write", "id": number + 1, "offset": 0, "bytes": data}),
+                      file=writer.stdin, flush=True)
+                writer.stdout.readline()
+            self.varve("backup", store, "--into", "backups")
+            writer.kill()
+        intact = store.read_bytes()
+        detail = json.loads(self.varve("info", store, "--json").stdout)["detail"]
+        for page in detail["governing_slot"], *detail["journal_pages"][:2]:
+            with self.subTest(page=page):
+                store.write_bytes(intact[:page * PAGE] + bytes(PAGE) + intact[(page + 1) * PAGE:])
+                self.repair(store, "--backups", "backups", expect=0)
+                self.assertEqual(self.records_in("kladde", store), ALL)
 
     def test_backups_that_are_missing_or_another_stores_are_refused(self):
         (self.work / "empty").mkdir()

@@ -233,7 +233,8 @@ class ReplacedStore(RepairTest):
             for file in [store] if store.is_file() else store.rglob("*[0-9].[bjt][isa][nsy]"):
                 file.write_bytes(b"wrecked" * 1000)
 
-        for kind, incident in itertools.product(("arena", "jss", "tay2", "kladde"), (wreck, remove)):
+        kinds = "arena", "jss", "tay2", "kladde"
+        for kind, incident in itertools.product(kinds, (wreck, remove)):
             with self.subTest(kind, incident=incident.__name__):
                 store, older = self.with_two_backups(kind)
                 self.varve("restore", older, "-o", store, "--replace")

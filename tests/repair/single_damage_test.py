@@ -247,7 +247,7 @@ def limit_for(trials, damage, note):
         return "first or last segment of an archive"
     if damage.file.suffix == ".place" and "sector" in damage.kind and note == "unannounced":
         return "lost slot of a consumer"
-    if (kind, damage.kind) == ("queue", "cut") and is_newest and note in ("unannounced", "a rival did less"):
+    if (kind, damage.kind) == ("queue", "cut") and is_newest and note == "unannounced":
         saved = trials.store.last_night()[0] / damage.file
         if (damage.offset in record_starts(trials.data_files[-1])
                 and (not saved.exists() or saved.stat().st_size <= damage.offset)):

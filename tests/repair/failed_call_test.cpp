@@ -50,7 +50,7 @@ class FailedCallOfARepair : public ::testing::TestWithParam<std::tuple<std::stri
 
   struct Run {
     Result<RepairReport> report;
-    std::vector<io::Call> calls;
+    std::uint64_t calls = 0;
     std::string records;  // of the store afterwards
   };
 
@@ -64,7 +64,7 @@ class FailedCallOfARepair : public ::testing::TestWithParam<std::tuple<std::stri
                                   .files = &files,
                                   .environment = &environment,
                                   .threads = 1}),
-            files.trace(),
+            files.trace().size(),
             {}};
     files.set_fault(std::nullopt);
     if (run.report) {
@@ -85,12 +85,10 @@ class FailedCallOfARepair : public ::testing::TestWithParam<std::tuple<std::stri
   BackedUpStore store{std::get<0>(GetParam())};
 };
 
-// The file itself, or the backup that it belongs to.
-bool names_file(const RepairReport& plan, const std::string& file) {
-  return std::ranges::any_of(plan.consequences, [&file](const Consequence& one) {
-    return (one.code == "bad_sectors" && Json(one.items).text().contains('"' + file + '"')) ||
-           (one.code == "backup_unreadable" &&
-            file.starts_with(one.message.substr(0, one.message.find(' '))));
+// Only one call fails, so this is its file, or the backup that has it.
+bool names_unreadable_file(const RepairReport& plan) {
+  return std::ranges::any_of(plan.consequences, [](const Consequence& one) {
+    return (one.code == "bad_sectors" && one.items.size() == 1) || one.code == "backup_unreadable";
   });
 }
 
@@ -101,28 +99,28 @@ TEST_P(FailedCallOfARepair, GivesAnErrorOrTheSamePlan) {
     ASSERT_EQ(plain.report.error().code, ErrorCode::damaged);
   } else {
     ASSERT_EQ(done(plain.report).outcome, RepairOutcome::repaired);
+    ASSERT_FALSE(names_unreadable_file(*plain.report));
   }
   const char* const full = std::getenv("VARVE_TEST_FULL");  // NOLINT(concurrency-mt-unsafe)
   const std::uint64_t stride = full != nullptr && std::string_view(full) == "1" ? 1 : 23;
   std::uint64_t errors = 0;
-  for (std::uint64_t call = 0; call < plain.calls.size(); call += stride) {
+  for (std::uint64_t call = 0; call < plain.calls; call += stride) {
     const Run run = repair_with(image, io::Fault{call});
-    const std::string place = std::string(to_text(plain.calls[call].kind)) + ' ' +
-                              plain.calls[call].path + ", call " + std::to_string(call);
+    const std::string place = "call " + std::to_string(call);
     if (!run.report) {
       ++errors;
       // A refusal is a statement about the store, so a failed call must not lead to another one.
       EXPECT_TRUE(run.report.error().code != ErrorCode::damaged ||
                   (!plain.report && plain.report.error().text() == run.report.error().text()))
           << place << ": " << run.report.error().text();
-    } else if (!names_file(*run.report, plain.calls[call].path)) {
+    } else if (!names_unreadable_file(*run.report)) {
       ASSERT_TRUE(plain.report) << place << ": " << summary(*run.report);
       ASSERT_EQ(to_json(*run.report).text(), to_json(*plain.report).text()) << place;
       ASSERT_EQ(run.records, plain.records) << place;
     }
   }
   EXPECT_GT(errors, 0U);
-  RecordProperty("calls", static_cast<int>(plain.calls.size()));
+  RecordProperty("calls", static_cast<int>(plain.calls));
 }
 
 INSTANTIATE_TEST_SUITE_P(

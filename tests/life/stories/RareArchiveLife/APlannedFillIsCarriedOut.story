@@ -49,5 +49,5 @@ operator repair
 45 refetch
 46 record
 47 seal
-48 repair: ends at a known failure
+48 repair: consent to unproven data; repair by fill; harmful repair
 finish

@@ -107,7 +107,7 @@ class SideFileStore : public BackedUpStore {
       done(journal(true)->drop_before_number(1));
     } else if (file.starts_with(".varve-policies") && !file.ends_with(".tmp")) {
       done(tay::write_policies(*root, {{"mail", {.paused = true}}}));
-    } else if (file == ".varve-held") {
+    } else if (file.starts_with(".varve-held") && !file.ends_with(".tmp")) {
       done(tay::write_holds(*root, {{tay::Id{}, 1}}));
     } else if (file == "varve-gaps.jsonl") {
       put(file, k_first_gap);

@@ -8,6 +8,7 @@
 #include <expected>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "varve/cxx23.hpp"
 
@@ -99,24 +100,27 @@ int exit_code(const Error& error);
 
 }  // namespace varve
 
-// Evaluates an expression of type Result<...>; on error returns that error from the function.
-#define VARVE_TRY(expression)                                      \
-  do {                                                             \
-    auto&& varve_try_result = (expression);                        \
-    if (!varve_try_result) {                                       \
-      return std::unexpected(std::move(varve_try_result).error()); \
-    }                                                              \
-  } while (false)
-
 #define VARVE_CONCAT_2(a, b) a##b
 #define VARVE_CONCAT(a, b) VARVE_CONCAT_2(a, b)
 
-// VARVE_ASSIGN(auto file, open(...)); declares `file` from a Result, or returns its error.
-#define VARVE_ASSIGN(declaration, expression) \
-  VARVE_ASSIGN_2(VARVE_CONCAT(varve_assign_, __LINE__), declaration, expression)
-#define VARVE_ASSIGN_2(temporary, declaration, expression) \
-  auto temporary = (expression);                           \
-  if (!temporary) {                                        \
-    return std::unexpected(std::move(temporary).error());  \
-  }                                                        \
+// Evaluates an expression of type Result<...>; on error returns that error from the function. Each
+// use has a temporary of its own, so that one inside another's lambda shadows nothing.
+#define VARVE_TRY(...) VARVE_TRY_2(VARVE_CONCAT(varve_try_, __COUNTER__), __VA_ARGS__)
+#define VARVE_TRY_2(temporary, ...)                         \
+  do {                                                      \
+    auto&& temporary = (__VA_ARGS__);                       \
+    if (!temporary) {                                       \
+      return std::unexpected(std::move(temporary).error()); \
+    }                                                       \
+  } while (false)
+
+// VARVE_ASSIGN(auto file, open(...)); declares `file` from a Result, or returns its error. The
+// first comma ends the declaration, so write `auto` for a type that contains one.
+#define VARVE_ASSIGN(declaration, ...) \
+  VARVE_ASSIGN_2(VARVE_CONCAT(varve_assign_, __COUNTER__), declaration, __VA_ARGS__)
+#define VARVE_ASSIGN_2(temporary, declaration, ...)       \
+  auto temporary = (__VA_ARGS__);                         \
+  if (!temporary) {                                       \
+    return std::unexpected(std::move(temporary).error()); \
+  }                                                       \
   declaration = *std::move(temporary)

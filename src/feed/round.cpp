@@ -141,7 +141,10 @@ void Round::report_tables(std::span<const exports::KeptTable> tables, bool have_
   }
   const auto stored = [&]() -> Result<void> {
     VARVE_ASSIGN(const std::string text, lexicon_note(options_, tables));
-    return text.empty() ? Result<void>() : home_.store_lexicons(text);
+    if (text.empty()) {
+      return {};
+    }
+    return home_.store_lexicons(text);
   }();
   if (!stored) {
     record_.notify(

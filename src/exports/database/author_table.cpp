@@ -62,11 +62,13 @@ Result<void> AuthorTable::open(AuthorSource* source, bool has_loaded) {
   const auto rival =
       std::ranges::find(layout_.tables, layout_.own_name(k_authors_table), &Table::name);
   if (rival != layout_.tables.end()) {
-    return source == nullptr
-               ? Result<void>()
-               : usage_error(fmt::format("--app keeps handles in the table {}; give that record "
-                                         "type another name with --table NAME={}",
-                                         rival->name, rival->collection));
+    if (source == nullptr) {
+      return {};
+    }
+    return usage_error(
+        fmt::format("--app keeps handles in the table {}; give that record "
+                    "type another name with --table NAME={}",
+                    rival->name, rival->collection));
   }
   if (source == nullptr) {
     VARVE_ASSIGN(const bool has_checks, layout_.has_own(database_, k_author_checks_table));
@@ -94,7 +96,10 @@ Result<void> AuthorTable::open(AuthorSource* source, bool has_loaded) {
   // Each start tries the unfinished lookups again.
   VARVE_TRY(database_.run(
       fmt::format("update {} set due_us = 0 where attempts > 0 and due_us > 0", checks_)));
-  return has_loaded || lacks_authors || lacks_checks ? add_all() : Result<void>();
+  if (has_loaded || lacks_authors || lacks_checks) {
+    return add_all();
+  }
+  return {};
 }
 
 Result<void> AuthorTable::add_all() {
@@ -221,7 +226,9 @@ Result<void> AuthorTable::add_ahead_of(const Table& table, std::span<const SqlRo
   }
   const Database::Texts dids(writers.begin(), writers.end());
   removers_.merge(writers);
-  VARVE_TRY(dids.empty() ? Result<void>() : add_checks(dids));
+  if (!dids.empty()) {
+    VARVE_TRY(add_checks(dids));
+  }
   return add_rows(dids);
 }
 

@@ -500,8 +500,10 @@ Result<void> DatabaseLayout::mark_filled(Database& database, const Table& table)
         "delete from " + own("varve_columns") + " where table_name = $1 and definition = $2",
         {table.name, unfilled_entry(column.name)}));
   }
-  return table.validation.column.empty() ? Result<void>()
-                                         : add_entry(database, table, rules_entry(table));
+  if (table.validation.column.empty()) {
+    return {};
+  }
+  return add_entry(database, table, rules_entry(table));
 }
 
 Result<void> DatabaseLayout::add_indexes(Database& database, const Table& table) {

@@ -240,7 +240,10 @@ class Reconcile {
       }
       VARVE_TRY(database_.for_keys("delete" + doubted(table) + " and uri " + is_key_, kept));
       VARVE_TRY(database_.for_keys(doubting(table, "uri " + is_key_), others));
-      return run_.options.dry_run ? Result<void>() : writer_.waiting.remove(table, others);
+      if (run_.options.dry_run) {
+        return {};
+      }
+      return writer_.waiting.remove(table, others);
     };
     DatabaseLoad::Difference difference;
     VARVE_TRY(load_.refresh(at, seen, &difference));

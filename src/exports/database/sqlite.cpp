@@ -164,7 +164,7 @@ class SqliteDatabase final : public Database {
     Result<Texts> written = repeat(text, 1, [&](sqlite3_stmt* statement, std::size_t) {
       return bind_row(statement, table, row);
     });
-    const bool lacks_parent = !written && written.error().message == k_foreign_key_failed;
+    const bool lacks_parent = !written && has_broken_key_;
     refused_ = lacks_parent ? std::optional<Refused>({text, &table, row}) : std::nullopt;
     return written;
   }
@@ -207,7 +207,6 @@ class SqliteDatabase final : public Database {
     const SqlTable* table = nullptr;
     SqlRow row;
   };
-  static constexpr const char* k_foreign_key_failed = "FOREIGN KEY constraint failed";
   static constexpr std::size_t k_max_compiled = 128;
 
   Result<void> read_schema() {
@@ -310,6 +309,7 @@ class SqliteDatabase final : public Database {
     if (times == 0) {
       return Texts();
     }
+    has_broken_key_ = false;
     auto known = compiled_.extract(text);
     Statement owner = known ? std::move(known.mapped()) : compile(text);
     if (!owner) {
@@ -326,6 +326,8 @@ class SqliteDatabase final : public Database {
       }
       if (code != SQLITE_DONE) {
         auto failure = error();
+        has_broken_key_ =
+            sqlite3_extended_errcode(connection_.get()) == SQLITE_CONSTRAINT_FOREIGNKEY;
         // A statement that compiled has a plain error only from an expression, such as json().
         if (code == SQLITE_CONSTRAINT || code == SQLITE_TOOBIG || code == SQLITE_MISMATCH ||
             code == SQLITE_ERROR) {
@@ -345,7 +347,8 @@ class SqliteDatabase final : public Database {
     int unused = 0;
     sqlite3_db_status(connection_.get(), SQLITE_DBSTATUS_DEFERRED_FKS, &violated, &unused, 0);
     if (violated != 0 && sqlite3_stmt_readonly(statement) == 0) {
-      return fail(ErrorCode::io, k_rejected_row, k_foreign_key_failed, path_);
+      has_broken_key_ = true;
+      return fail(ErrorCode::io, k_rejected_row, "FOREIGN KEY constraint failed", path_);
     }
     return found;
   }
@@ -376,6 +379,7 @@ class SqliteDatabase final : public Database {
   std::unique_ptr<io::File> lock_;
   std::unique_ptr<sqlite3, int (*)(sqlite3*)> connection_{nullptr, sqlite3_close_v2};
   std::map<std::string, Statement> compiled_;  // in this transaction
+  bool has_broken_key_ = false;                // the last statement has failed on a foreign key
   std::optional<Refused> refused_;             // the last for_row(), if a foreign key has failed
   Texts schema_version_;                       // of the next two
   std::vector<ForeignKey> foreign_keys_;

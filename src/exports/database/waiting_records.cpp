@@ -167,7 +167,9 @@ Result<bool> WaitingRecords::add(const Table& table, const SqlRow& row,
       k_max_waiting_key_bytes) {
     return false;
   }
-  VARVE_TRY(exists_ || is_forbidden_ ? Result<void>() : create_if_allowed());
+  if (!exists_ && !is_forbidden_) {
+    VARVE_TRY(create_if_allowed());
+  }
   if (!exists_) {
     return false;
   }
@@ -180,7 +182,9 @@ Result<bool> WaitingRecords::add(const Table& table, const SqlRow& row,
                   name_, static_cast<std::int64_t>(row.seq()), time),
       {table.name, row.key(), stored_did(table, row), parent.target, parent.key,
        encode_waiting_row(table, row)}));
-  VARVE_TRY(awaited_.contains(parent.target) ? Result<void>() : read_parents());
+  if (!awaited_.contains(parent.target)) {
+    VARVE_TRY(read_parents());
+  }
   return true;
 }
 

@@ -226,7 +226,9 @@ Result<void> DatabaseWriter::put_singly(const RowChange& model, std::vector<SqlR
   if (how != Put::complete) {
     Database::Texts keys;
     std::ranges::transform(rows, std::back_inserter(keys), &SqlRow::key);
-    VARVE_TRY(keys.empty() ? Result<void>() : unlist(*model.table, keys));
+    if (!keys.empty()) {
+      VARVE_TRY(unlist(*model.table, keys));
+    }
   }
   if (how != Put::change && !rows.empty()) {
     VARVE_TRY(database_.leave_out_unchanged(*model.table, rows, upsert_of(*model.records).differs));
@@ -236,7 +238,10 @@ Result<void> DatabaseWriter::put_singly(const RowChange& model, std::vector<SqlR
     queue_.back().key = one.key();
     queue_.back().row = one;
   }
-  return is_collecting_ ? Result<void>() : run_queue();
+  if (is_collecting_) {
+    return {};
+  }
+  return run_queue();
 }
 
 // An event states a handle or a status, and leaves the other as it is.

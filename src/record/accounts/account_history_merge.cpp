@@ -66,7 +66,9 @@ Result<void> AccountHistory::Merge::compare(std::int64_t cut_us, const Backgroun
     const RecordedAccount& recorded = listing->recorded();
     resync.witnessed_at = recorded.is_deleted ? recorded.status_us : cut_us;
     // Without it, the comparison takes no absence for a deletion.
-    VARVE_TRY(listing->outcome ? add(resync) : Result<void>());
+    if (listing->outcome) {
+      VARVE_TRY(add(resync));
+    }
     for (const SpooledBlock& block : listing->blocks()) {
       VARVE_ASSIGN(const auto rows, reader.read(block));
       VARVE_TRY(each_row_until(stop, add)(rows));

@@ -104,9 +104,13 @@ class DatabaseSetUp final : private FindingSink {
       VARVE_TRY(needs_[at] == Need::first_load ? Result<void>()
                                                : session_.writer.start(layout_.tables[at]));
     }
-    VARVE_ASSIGN(const auto rechecked, count_validity_changes(session_, needs_, [&] {
-                   return loads ? load() : Result<void>();
-                 }));
+    const auto load_if_needed = [&]() -> Result<void> {
+      if (loads) {
+        return load();
+      }
+      return {};
+    };
+    VARVE_ASSIGN(const auto rechecked, count_validity_changes(session_, needs_, load_if_needed));
     VARVE_TRY(session_.writer.authors.open(options_.authors, loads));
     using Search = WaitingRecords::Search;
     VARVE_TRY(session_.writer.retry(loads ? Search::all_tables : Search::all_keys));
@@ -244,7 +248,7 @@ class DatabaseSetUp final : private FindingSink {
     std::vector<std::pair<model::LogGap, GapState>> passed;
     for (const model::LogGap& gap : gaps) {
       VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, run_.format, *log));
-      VARVE_ASSIGN(GapState state, judge(gap, at, how.kind));
+      VARVE_ASSIGN(GapState state, judge(gap, at, how.kind, *log));
       if (state == GapState::missed && !session_.missed) {
         VARVE_ASSIGN(const bool is_recorded, has_events_of(gap, run_.format, *log));
         state = is_recorded ? GapState::kept : state;
@@ -344,7 +348,8 @@ class DatabaseSetUp final : private FindingSink {
   }
 
   // Applies the gap's rule to the load, and returns the gap's state after it.
-  Result<GapState> judge(const model::LogGap& gap, const model::GapPlace& at, Answer cursor) {
+  Result<GapState> judge(const model::LogGap& gap, const model::GapPlace& at, Answer cursor,
+                         StoreView& log) {
     // A database without a cursor may have read anything. After a restore, numbers can be reused.
     bool is_behind = std::ranges::count(needs_, Need::first_load) != std::ssize(needs_);
     const bool has_bounds = gap.first || gap.since_us || gap.until_us;
@@ -372,7 +377,10 @@ class DatabaseSetUp final : private FindingSink {
       return std::unexpected(std::move(error));
     }
     if (rule == GapRule::guard) {
-      load_.guarded_seq = std::max(load_.guarded_seq.value_or(0), std::min(at.after, read_seq_));
+      // A fill may have brought back only the first rows of the gap.
+      VARVE_ASSIGN(const bool has_rows, has_events_of(gap, run_.format, log));
+      const std::uint64_t last = has_rows ? std::max(at.after, gap.last.value_or(0)) : at.after;
+      load_.guarded_seq = std::max(load_.guarded_seq.value_or(0), std::min(last, read_seq_));
     }
     // A compaction may have dropped a row because of a later version, which the gap then took.
     if (gap.origin == model::GapOrigin::own_loss && !load_.has_other_filters &&

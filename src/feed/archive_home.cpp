@@ -17,6 +17,7 @@
 #include "jss/payload/identifiers.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/read/note_file.hpp"
+#include "jss/read/note_json.hpp"
 
 namespace varve::feed {
 
@@ -301,7 +302,7 @@ Result<void> ArchiveHome::settle() {
 
 Result<void> ArchiveHome::store_lexicons(const std::string& text) const {
   const auto stored = jss::read_note_file(*directory_, jss::k_lexicon_note_name, k_max_note_bytes);
-  if (stored && *stored == text) {
+  if (stored && *stored == jss::with_checksum(text)) {
     return {};
   }
   return jss::write_note_file(*directory_, jss::k_lexicon_note_name, text,

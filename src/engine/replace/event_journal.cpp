@@ -16,6 +16,7 @@
 #include "base/checksum.hpp"
 #include "base/ensure.hpp"
 #include "base/json_parsed.hpp"
+#include "base/note_text.hpp"
 #include "engine/replace/legacy_notes.hpp"
 #include "io/access.hpp"
 #include "io/join.hpp"
@@ -29,18 +30,12 @@ namespace {
 
 constexpr std::string_view k_journal_name = "varve-events.jsonl";
 constexpr std::string_view k_pending_suffix = ".new";
-constexpr std::string_view k_checksum_member = R"(,"checksum":")";
 // A backup from before a forgotten event only counts as one from before an unrecorded change.
 constexpr std::size_t k_max_events = 64;
 constexpr std::uint64_t k_max_journal_bytes = std::uint64_t{4} << 20;
 
 constexpr std::array<std::string_view, 3> k_event_kinds = {"salvage", "restore", "rollback"};
 constexpr std::array<std::string_view, 3> k_event_losses = {"none", "after_base", "unknown"};
-
-std::string closed_with_checksum(std::string_view start) {
-  return fmt::format("{}{}{:08x}\"}}", start, k_checksum_member,
-                     base::crc32c(base::as_bytes(start)));
-}
 
 std::string line_of_event(const StoreEvent& event) {
   Json line = Json::object();
@@ -55,20 +50,11 @@ std::string line_of_event(const StoreEvent& event) {
       .set("considered", Json::Array(event.considered.begin(), event.considered.end()))
       .set("considers_all", event.considers_all)
       .set("end", event.end);
-  std::string text = line.text();
-  text.pop_back();
-  return closed_with_checksum(text);
-}
-
-// A later release may have more words. Each of those stands for `otherwise`.
-template <class Enum>
-Enum value_named(std::span<const std::string_view> names, std::string_view name, Enum otherwise) {
-  const auto found = std::ranges::find(names, name);
-  return found != names.end() ? static_cast<Enum>(found - names.begin()) : otherwise;
+  return base::with_checksum(line.text());
 }
 
 std::optional<StoreEvent> event_of_line(std::string_view line) {
-  if (closed_with_checksum(line.substr(0, line.rfind(k_checksum_member))) != line) {
+  if (base::checksum_of_note(line) != base::NoteChecksum::matches) {
     return std::nullopt;
   }
   simdjson::dom::parser parser;
@@ -97,8 +83,8 @@ std::optional<StoreEvent> event_of_line(std::string_view line) {
     }
   }
   event.id = id;
-  event.kind = value_named(k_event_kinds, kind, StoreEvent::Kind::salvage);
-  event.loss = value_named(k_event_losses, loss, StoreEvent::Loss::unknown);
+  event.kind = base::value_named(k_event_kinds, kind, StoreEvent::Kind::salvage);
+  event.loss = base::value_named(k_event_losses, loss, StoreEvent::Loss::unknown);
   return event;
 }
 
@@ -205,7 +191,7 @@ Result<void> settle_pending_journal(io::FileSystem& files, const std::string& st
 std::string journal_text(std::span<const StoreEvent> events) {
   std::string text;
   for (const StoreEvent& event : events.last(std::min(events.size(), k_max_events))) {
-    text += line_of_event(event) + '\n';
+    text += line_of_event(event);
   }
   return text;
 }

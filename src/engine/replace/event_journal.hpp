@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The file with a store's events (store_history.hpp). Each line is a JSON object whose last member
-// is the CRC-32C of the text before it. A line that fails this check is left out.
+// The file with a store's events (store_history.hpp). Each line is a note with a checksum
+// (base/note_text.hpp). A line that fails this check is left out.
 //
 //   STORE/varve-events.jsonl         is staged with the new store, so the swap publishes it
 //   .STORE.varve-events.jsonl        is the journal of a store of one file; for a directory it is a

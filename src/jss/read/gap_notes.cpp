@@ -37,20 +37,19 @@ model::Gap with_times(model::Gap gap, std::span<const model::SegmentBounds> seal
   return gap;
 }
 
-// The value whose name is `name`, or else the first, which is the cautious one.
-template <class Enum>
-Enum named_value(std::span<const std::string_view> names, std::string_view name) {
-  const auto found = std::ranges::find(names, name);
-  return static_cast<Enum>(found != names.end() ? found - names.begin() : 0);
-}
-
 // Earlier releases and servers do not state it.
 model::Gap::Origin origin_of(const model::Gap& gap) {
   using enum model::Gap::Origin;
   if (gap.listed_origin != unknown) {
     return gap.listed_origin;
   }
-  return !gap.source.empty() ? source : !gap.first ? unknown : gap.last ? salvage : lost_end;
+  if (!gap.source.empty()) {
+    return source;
+  }
+  if (!gap.first) {
+    return unknown;
+  }
+  return gap.last ? salvage : lost_end;
 }
 
 std::optional<model::Gap> decode_gap(std::string_view line) {
@@ -67,10 +66,11 @@ std::optional<model::Gap> decode_gap(std::string_view line) {
                  json["until_us"].as<std::int64_t>(),
                  json["cause"].text(),
                  json["source"].text()};
-  gap.listed_origin =
-      named_value<model::Gap::Origin>(model::k_gap_origin_names, json["origin"].text());
+  gap.listed_origin = base::value_named(model::k_gap_origin_names, json["origin"].text(),
+                                        model::Gap::Origin::unknown);
   gap.listed_origin = origin_of(gap);
-  gap.state = named_value<model::Gap::State>(model::k_gap_state_names, json["state"].text());
+  gap.state =
+      base::value_named(model::k_gap_state_names, json["state"].text(), model::Gap::State::open);
   return gap;
 }
 

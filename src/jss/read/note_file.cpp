@@ -1,45 +1,17 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/read/note_file.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
 #include "base/bytes.hpp"
-#include "base/checksum.hpp"
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
 #include "jss/read/note_json.hpp"
 #include "varve/json.hpp"
 
 namespace varve::jss {
-
-namespace {
-
-constexpr std::string_view k_checksum_member = R"(,"checksum":)";
-
-// What follows `members`, which is an object without its closing brace.
-std::string end_of_note(std::string_view members) {
-  return fmt::format("{}\"{:016x}\"}}", k_checksum_member, base::xxh3_64(base::as_bytes(members)));
-}
-
-}  // namespace
-
-NoteChecksum checksum_of_note(std::string_view text) {
-  const std::size_t at = text.rfind(k_checksum_member);
-  if (at == std::string_view::npos) {
-    return NoteChecksum::absent;
-  }
-  const std::string_view end = text.substr(at, text.find_last_not_of("\r\n") + 1 - at);
-  return end == end_of_note(text.substr(0, at)) ? NoteChecksum::matches : NoteChecksum::mismatch;
-}
-
-std::string with_checksum(std::string_view object) {
-  const std::string_view members = object.substr(0, object.rfind('}'));
-  return std::string(members) + end_of_note(members) + '\n';
-}
 
 Result<std::string> read_note_file(const io::Directory& directory, std::string_view name,
                                    std::size_t max_bytes) {

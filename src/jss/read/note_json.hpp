@@ -2,8 +2,7 @@
 // The one reader of the JSON files next to an archive's segments. A value that is absent, or has
 // another type than the caller expects, reads as nullopt or as empty.
 //
-// The last member of a note is "checksum": the XXH3-64 of the bytes before its comma, as 16
-// hexadecimal digits. Earlier releases ignore it, and drop it when they rewrite the note, so a note
+// Earlier releases ignore a note's checksum, and drop it when they rewrite the note, so a note
 // without one is valid too.
 #pragma once
 
@@ -16,13 +15,13 @@
 #include <vector>
 
 #include "base/json_parsed.hpp"
+#include "base/note_text.hpp"
 
 namespace varve::jss {
 
-enum class NoteChecksum : std::uint8_t { absent, matches, mismatch };
-NoteChecksum checksum_of_note(std::string_view text);
-// The text of an object that has members, with the checksum and a line feed.
-std::string with_checksum(std::string_view object);
+using base::checksum_of_note;
+using base::NoteChecksum;
+using base::with_checksum;
 
 // It must not outlive its NoteJson.
 class NoteValue {

@@ -59,7 +59,8 @@ Result<std::optional<Key>> key_to_write(io::FileSystem& files, const StoreMap& m
   }
   if (map.keys_without_schema) {
     return fail(ErrorCode::invalid_argument, "passphrase-file",
-                "nothing can be encrypted without store.json; restore it from a backup", map.path);
+                "nothing can be encrypted without store.json; run `varve repair` with its backups",
+                map.path);
   }
   if (!map.schema || !map.schema->encrypted) {
     return fail(ErrorCode::invalid_argument, "passphrase-file",

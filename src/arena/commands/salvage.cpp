@@ -395,7 +395,7 @@ Result<SalvageReport> salvage_store(io::FileSystem& files, const std::string& pa
     map.findings.push_back(
         warning_finding("no-schema", map.store_file(k_schema_name),
                         "the salvaged store lacks this file, which the engine, checkpoints and "
-                        "encrypted records need; restore it from a backup"));
+                        "encrypted records need; run `varve repair` with its backups"));
   }
   if (const auto file = request.options.find("passphrase-file");
       file != request.options.end() && !map.key) {

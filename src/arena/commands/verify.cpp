@@ -54,7 +54,7 @@ void count_loss(VerifyReport& report, const Loss& loss, bool hides_frames = fals
   }
 }
 
-// The advice for a bare log whose only fault may be a batch that a power failure interrupted.
+// The note for a bare log whose only fault may be a batch that a power failure interrupted.
 std::optional<Finding> unfinished_batch_note(const StoreMap& map, const WalkOptions& options) {
   if (!map.store_is_arena || map.refusal || map.lacks_manifest()) {
     return std::nullopt;
@@ -63,10 +63,8 @@ std::optional<Finding> unfinished_batch_note(const StoreMap& map, const WalkOpti
   if (!plan || !plan->cuts_frames) {
     return std::nullopt;
   }
-  Finding note =
-      note_finding("unfinished-batch", map.segment_path(map.segments.back()),
-                   "if a power failure interrupted a batch, `varve recover --keep-valid-prefix` "
-                   "cuts it off and keeps the record numbers");
+  Finding note = note_finding("unfinished-batch", map.segment_path(map.segments.back()),
+                              "this may only be a batch that a power failure has interrupted");
   note.offset = plan->tail.end;
   return note;
 }

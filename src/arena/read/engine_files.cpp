@@ -94,10 +94,10 @@ void check_schema_for_engine(const StoreMap& map, std::vector<Finding>& out) {
   const std::string file = map.store_file(k_schema_name);
   if (!map.schema_present) {
     if (engine_has_used(map)) {  // else it may be a bare arena
-      out.push_back(error_finding(
-          "no-schema", file,
-          "the engine does not open its store without this file; restore it from a backup",
-          Verdict::unknown));
+      out.push_back(error_finding("no-schema", file,
+                                  "the engine does not open its store without this file; run "
+                                  "`varve repair` with its backups",
+                                  Verdict::unknown));
     }
     return;
   }
@@ -132,9 +132,9 @@ bool is_valid_effect(base::ByteSpan record) {
 
 Result<void> check_audit_effects(const StoreMap& map, std::vector<Finding>& out) {
   const auto refuse = [&](const char* code, const std::string& fault, std::uint64_t offset) {
-    Finding finding =
-        error_finding(code, map.store_file(k_effects_name),
-                      fault + ", so the engine does not open the store; restore it from a backup");
+    Finding finding = error_finding(
+        code, map.store_file(k_effects_name),
+        fault + ", so the engine does not open the store; run `varve repair` with its backups");
     finding.unit = model::k_required_file_unit;
     finding.offset = offset;
     out.push_back(model::beyond_salvage(std::move(finding)));
@@ -186,7 +186,8 @@ void check_side_data(const StoreMap& map, std::vector<Finding>& out) {
   if (const auto key = map.store->identity_of("hms_signing.key");
       key && key->type == io::FileType::regular && key->size_bytes != k_signing_key_bytes) {
     warn("bad-signing-key", "hms_signing.key",
-         "the key is not 32 bytes long, so the engine cannot sign; restore it from a backup");
+         "the key is not 32 bytes long, so the engine cannot sign; run `varve repair` with its "
+         "backups");
   }
   if (const auto audit = map.store->identity_of("audit.bin");
       audit && audit->type == io::FileType::regular &&

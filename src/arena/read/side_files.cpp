@@ -49,9 +49,9 @@ Result<void> check_sidecar(const io::Directory& directory, std::string_view name
   if (!content) {
     // A sidecar is written before its file, and both before the first segment.
     if (!map.segments.empty()) {
-      map.add(error_finding(
-          "manifest-checksum", shown,
-          "the file is missing although its .crc32 sidecar exists; restore it from a backup"));
+      map.add(error_finding("manifest-checksum", shown,
+                            "the file is missing although its .crc32 sidecar exists; run `varve "
+                            "repair` with its backups"));
     }
     return {};
   }
@@ -94,7 +94,7 @@ Result<void> check_salt(io::FileSystem& files, StoreMap& map) {
   if (!salt || salt->size_bytes != k_salt_bytes) {
     map.add(error_finding(reasons::k_key_missing, map.store_file(k_salt_name),
                           "the salt is missing or not 16 bytes long, so no passphrase can open the "
-                          "store; restore it from a backup"));
+                          "store; run `varve repair` with its backups"));
   }
   return {};
 }
@@ -123,9 +123,9 @@ Result<void> read_master_key(io::FileSystem& files, const std::string& key_file,
                       std::string(check ? "this file is corrupt" : "this file is missing") +
                           ", but the key decrypts the records; `varve repair` writes a new one"));
   } else if (!check) {
-    map.add(error_finding(
-        reasons::k_key_missing, map.store_file(k_key_check_name),
-        "the engine does not open the store without this file; restore it from a backup"));
+    map.add(error_finding(reasons::k_key_missing, map.store_file(k_key_check_name),
+                          "the engine does not open the store without this file; run `varve "
+                          "repair` with its backups"));
   }
   if (!bytes) {
     // Warm can keep the key outside the store, and nothing in the store says so.

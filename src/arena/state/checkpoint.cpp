@@ -467,8 +467,9 @@ Result<CheckpointOutcome> check_checkpoint(const StoreMap& map, const PayloadCon
     if (code != ErrorCode::damaged && code != ErrorCode::unsupported && code != ErrorCode::limit) {
       return std::unexpected(std::move(checked).error());
     }
-    out.fault = checkpoint_finding(map, checked.error(),
-                                   code == ErrorCode::damaged ? "; restore it from a backup" : "");
+    out.fault = checkpoint_finding(
+        map, checked.error(),
+        code == ErrorCode::damaged ? "; run `varve repair` with its backups" : "");
   }
   return out;
 }

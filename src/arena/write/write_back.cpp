@@ -208,8 +208,7 @@ Result<WriteBackPlan> plan_write_back(const StoreMap& map, const WalkOptions& op
   if (!tail && tail.error().code == ErrorCode::damaged && broken == BrokenTail::refuse &&
       map.store_is_arena && plan_write_back(map, options, BrokenTail::cut)) {
     tail.error().message +=
-        "; after a power failure, `varve recover --keep-valid-prefix` ends the log here and keeps "
-        "the record numbers";
+        "; this may only be a batch that a power failure has interrupted; run `varve repair`";
   }
   VARVE_ASSIGN(plan.tail, std::move(tail));
   const std::uint64_t needed =

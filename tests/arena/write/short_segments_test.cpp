@@ -279,7 +279,7 @@ TEST(ArenaRestarts, AreOfferedOnlyWhereTheyWouldWork) {
     put_broken_batch(files, std::string(512, '\0'), durable_end);
     const auto journal = open_journal(files, "/arena", quiet_options(), k_small_growing);
     ASSERT_FALSE(journal);
-    EXPECT_EQ(journal.error().message.contains("--keep-valid-prefix"), durable_end == 19);
+    EXPECT_EQ(journal.error().message.contains("power failure"), durable_end == 19);
   }
 }
 

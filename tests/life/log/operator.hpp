@@ -179,14 +179,18 @@ class LogOperator {
       if (command[1].starts_with("--rewind-consumer")) {
         continue;  // help_consumer() does that
       }
-      if (command[1] == "--keep-valid-prefix") {
-        const Printed tried = consumer_.after_rewind({"recover", command[1], "--dry-run", k_log});
-        VARVE_RULE(repair_works, tried.exit_code == 0, verified.text() + '\n' + tried.text());
-      }
       // One finding's remedy is taken only if it is the whole fault, or its condition holds.
       if (command[0] == "salvage" ||
           (is_conditional ? log_.damages == 0 : verified.exit_code == 1)) {
         ways.push_back(std::move(command));
+      }
+    }
+    if (verified.says("unfinished-batch")) {
+      const Printed tried =
+          consumer_.after_rewind({"recover", "--keep-valid-prefix", "--dry-run", k_log});
+      VARVE_RULE(repair_works, tried.exit_code == 0, verified.text() + '\n' + tried.text());
+      if (log_.damages == 0) {
+        ways.push_back({"recover", "--keep-valid-prefix", k_log});
       }
     }
     // Where `verify` names the repair, this operator does it by hand.

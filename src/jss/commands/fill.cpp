@@ -319,15 +319,16 @@ class SegmentOffers {
     return out;
   }
 
-  // Whether the store's version ends as the copy's does, and starts later only by a listed loss.
+  // Whether the store's version has the copy's end, and starts later only by a listed loss.
   bool has_salvaged_start(const SegmentVersions& versions) const {
     const std::uint64_t first = versions.copied.header.min_seq;
     const std::uint64_t kept = versions.own.header.min_seq;
     const auto explains_it = [first, kept](const model::Gap& gap) {
       return is_own_loss(gap) && gap.first <= first && gap.last == kept - 1;
     };
-    return versions.own_is_intact && versions.copy_is_intact && versions.shares_its_end &&
-           first < kept && std::ranges::any_of(own_.gaps, explains_it);
+    return versions.own_is_intact && versions.copy_is_intact &&
+           (versions.shares_its_end || versions.grew_past_it) && first < kept &&
+           std::ranges::any_of(own_.gaps, explains_it);
   }
 
   bool lists_seq_as_missing(std::uint64_t seq) const {

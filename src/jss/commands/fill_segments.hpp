@@ -23,6 +23,7 @@ struct SegmentVersions {
   bool rows_agree = true;       // the copy has each intact row of the store, as far as it goes
   bool shares_a_row = false;
   bool shares_its_end = false;  // the store has the copy's last row, or that row's seq and time
+  bool grew_past_it = false;    // the store has that row too, and later ones
   std::uint64_t first_copied_seq = 0;  // 0 without a readable row
 
   // A compaction keeps the bounds, and their times are in microseconds.

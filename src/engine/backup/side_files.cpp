@@ -85,11 +85,10 @@ Result<bool> lacks_records_of(const Gap& gap, const Format& format, StoreView& s
   const auto has_row = [&](std::optional<std::uint64_t> first,
                            std::optional<std::uint64_t> last) -> Result<bool> {
     const auto found = cursor_of_first({first, last, {}, {}, {}}, format, store);
-    if (!found) {
-      return found.error().code == ErrorCode::io ? Result<bool>(std::unexpected(found.error()))
-                                                 : false;
+    if (!found && found.error().code != ErrorCode::io) {
+      return false;
     }
-    const std::optional<Cursor>& row = *found;
+    VARVE_ASSIGN(const std::optional<Cursor> row, found);
     return row && (gap.source.empty() ||
                    (gap.since_us && gap.since_us < row->time_us && row->time_us < gap.until_us));
   };
@@ -97,8 +96,11 @@ Result<bool> lacks_records_of(const Gap& gap, const Format& format, StoreView& s
     return true;
   }
   VARVE_ASSIGN(const bool has_start, has_row(gap.first, gap.last ? gap.first : std::nullopt));
-  VARVE_ASSIGN(const bool has_both, has_start&& gap.last ? has_row(gap.last, gap.last) : has_start);
-  return !has_both;
+  if (!has_start || !gap.last) {
+    return !has_start;
+  }
+  VARVE_ASSIGN(const bool has_end, has_row(gap.last, gap.last));
+  return !has_end;
 }
 
 SideFill fill_of_side_file(const FoundSideFile& copied, const SideFillFacts& facts) {

@@ -191,7 +191,8 @@ class CopyComparison {
       }
       // A later run may have got a source's events after all, as after a restore. Only a proof
       // that a compaction or retention has removed the absent ones overrules the list.
-      if (!range.since_us) {
+      VARVE_ASSIGN(const bool may_be_outdated, has_records_of_its_time(range));
+      if (!may_be_outdated) {
         return true;
       }
       const Result<Succession> found = by_every_record(last);
@@ -203,6 +204,17 @@ class CopyComparison {
       }
     }
     return false;
+  }
+
+  Result<bool> has_records_of_its_time(const model::Gap& range) const {
+    if (!range.since_us) {
+      return false;
+    }
+    ScanRequest request;
+    request.predicate = {range.first, range.last, range.since_us, range.until_us, {}};
+    request.limit = 1;
+    VARVE_ASSIGN(const ScanSummary found, count(after_, request));
+    return found.rows != 0;
   }
 
   // Such a gap is a damaged line of the list, which may have named the earlier copy's end.

@@ -88,7 +88,10 @@ class Restorer {
       if (request_.describe) {
         VARVE_TRY(request_.describe(staged, journal.back()));
       }
-      return guard_ == nullptr ? Result<void>() : guard_->confirm_unchanged();
+      if (guard_ == nullptr) {
+        return {};
+      }
+      return guard_->confirm_unchanged();
     };
     io::Environment* const environment = request_.write.environment;
     auto replaced = model::replace_whole(

@@ -91,8 +91,12 @@ class Gatherer {
 
   Result<void> run(const UnreadableBackups& unreadable) {
     now_.is_backup_named = !store_.request.restore.empty();
-    VARVE_TRY(now_.is_backup_named ? try_named_backup() : list_backups(unreadable));
-    VARVE_TRY(now_.is_backup_named ? Result<void>() : find_candidate());
+    if (now_.is_backup_named) {
+      VARVE_TRY(try_named_backup());
+    } else {
+      VARVE_TRY(list_backups(unreadable));
+      VARVE_TRY(find_candidate());
+    }
     now_.method = plan_.report.method;
     compare_with_replaced_store();
     VARVE_TRY(add_side_effects(store_, plan_));

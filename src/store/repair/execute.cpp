@@ -139,7 +139,7 @@ Result<void> replace_by_backup(RepairSubject& store, RepairPlan& plan) {
   return {};
 }
 
-Result<void> run_step(RepairSubject& store, RepairPlan& plan, RepairStep step);
+Result<void> run_steps(RepairSubject& store, RepairPlan& plan);
 
 // What a restored store needs is known only once it exists. If the restore does not cover that, the
 // store stays as it is, and check_result() reports any fault.
@@ -150,13 +150,13 @@ Result<void> repair_restored(const RepairSubject& restored, const RepairPlan& re
   request.restore.clear();
   RepairSubject store{restored.formats, restored.format, restored.files, request};
   store.follows_restore = true;
-  Result<RepairPlan> plan = plan_repair(store, restored.path);
-  Result<void> done = plan ? Result<void>() : std::unexpected(plan.error());
-  if (plan && is_covered_by_restore(plan->report, restore)) {
-    for (auto step = plan->report.steps.begin(); done && step != plan->report.steps.end(); ++step) {
-      done = run_step(store, *plan, *step);
+  Result<void> done = [&]() -> Result<void> {
+    VARVE_ASSIGN(RepairPlan plan, plan_repair(store, restored.path));
+    if (!is_covered_by_restore(plan.report, restore)) {
+      return {};
     }
-  }
+    return run_steps(store, plan);
+  }();
   if (!done && model::stops_the_fill(done.error())) {
     done.error().message.insert(0, "the backup is restored, but needs another repair: ");
     return done;
@@ -205,6 +205,13 @@ Result<void> run_step(RepairSubject& store, RepairPlan& plan, RepairStep step) {
   return rewind_consumers(store, plan);
 }
 
+Result<void> run_steps(RepairSubject& store, RepairPlan& plan) {
+  for (const RepairStep step : plan.report.steps) {
+    VARVE_TRY(run_step(store, plan, step));
+  }
+  return {};
+}
+
 // Each method has read back what it wrote. This adds the files around the log, in their place.
 Result<void> check_result(const RepairSubject& store, RepairReport& report) {
   auto found = examine_store(store.format, store.files, store.path, store.open, true);
@@ -226,9 +233,7 @@ Result<void> check_result(const RepairSubject& store, RepairReport& report) {
 }  // namespace
 
 Result<void> execute(RepairSubject& store, RepairPlan& plan) {
-  for (const RepairStep step : plan.report.steps) {
-    VARVE_TRY(run_step(store, plan, step));
-  }
+  VARVE_TRY(run_steps(store, plan));
   store.held.reset();
   return check_result(store, plan.report);
 }

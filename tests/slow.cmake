@@ -43,7 +43,8 @@ string(JOIN "|" varve_shrunk_tests
   "^kladde.FlushInterruption.AnySubset" "^kladde.FlushInterruption.ManyScripts"
   "^kladde.Document.*EveryCrashAndFailingCall"
   "^process.All/AddressSpaceLimit" "^process.All/WriterWithoutMemory"
-  "^store.Formats/Preserve.UnknownEntries" "^store.Pruning.AFailedCheckKeepsTheBackup"
+  "FailedCallOfARepair" "^store.Formats/Preserve.UnknownEntries"
+  "^store.Pruning.AFailedCheckKeepsTheBackup"
   "^tay.(Bits.OfEachFile|Crashes.*EveryFailingCall|LiveCompaction.SurvivesEveryCrash)")
 
 function(varve_select result pattern)

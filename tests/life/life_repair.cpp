@@ -32,7 +32,9 @@ class RepairingOperator {
       const Printed::Command consent = reads_text ? read_consent(plan) : consent_for(plan);
       plan = crashes ? interrupt(plan, consent) : carry_out(plan, consent);
     } else if (plan.end == RepairRun::End::repaired) {
-      VARVE_RULE(told_beforehand, plan.claims_no_harm(),
+      VARVE_RULE(told_beforehand,
+                 plan.claims_no_harm() ||
+                     (only_finds_earlier_loss(plan) && life_.excuse("loss behind damage")),
                  "a harmful repair did not ask\n" + plan.printed.text());
     }
     if (plan.end == RepairRun::End::repaired) {
@@ -96,6 +98,13 @@ class RepairingOperator {
       VARVE_RULE(loss_is_told, run.printed.exit_code > 1, run.printed.text());
     }
     return run;
+  }
+
+  // Whether the repair itself has done no harm, but its result lacks records of a backup.
+  static bool only_finds_earlier_loss(const RepairRun& done) {
+    return std::ranges::all_of(*done.consequences().as_array(), [](const Json& one) {
+      return text_at(one, "harm") == "none" || text_at(one, "code") == "backup_has_more";
+    });
   }
 
   Printed::Command consent_for(const RepairRun& plan) {

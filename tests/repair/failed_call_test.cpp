@@ -3,8 +3,6 @@
 // plan names the file that it could not read.
 #include <gtest/gtest.h>
 
-#include <cstdlib>
-
 #include "tests/backup/backed_up_store.hpp"
 #include "varve/repair.hpp"
 
@@ -101,8 +99,7 @@ TEST_P(FailedCallOfARepair, GivesAnErrorOrTheSamePlan) {
     ASSERT_EQ(done(plain.report).outcome, RepairOutcome::repaired);
     ASSERT_FALSE(names_unreadable_file(*plain.report));
   }
-  const char* const full = std::getenv("VARVE_TEST_FULL");  // NOLINT(concurrency-mt-unsafe)
-  const std::uint64_t stride = full != nullptr && std::string_view(full) == "1" ? 1 : 23;
+  const std::uint64_t stride = small_run() ? 23 : 1;
   std::uint64_t errors = 0;
   for (std::uint64_t call = 0; call < plain.calls; call += stride) {
     const Run run = repair_with(image, io::Fault{call});

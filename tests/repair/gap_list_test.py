@@ -51,6 +51,18 @@ class ListOfGaps(RepairTest):
                          [900, None, 950])
         self.assert_left_alone("feed", "--backups", "backups")
 
+    def test_a_restore_also_mends_the_backups_list(self):
+        gaps = self.work / "feed/varve-gaps.jsonl"
+        self.make("jss", gaps.parent, 3)
+        saved = '{"first":900,"last":909}\n'
+        for text in (saved, saved[:12] + "\0" * 12 + "\n"):
+            gaps.write_text(text)
+            self.varve("backup", "feed", "--into", "backups")
+        remove(gaps.parent)
+        self.consent(self.repair("feed", "--backups", "backups", expect=2))
+        self.assertEqual(gaps.read_text(), saved)
+        self.assert_left_alone("feed", "--backups", "backups")
+
     def test_a_deleted_list_may_have_had_newer_gaps(self):
         gaps = self.work / "feed/varve-gaps.jsonl"
         self.make("jss", gaps.parent, 3)

@@ -46,7 +46,9 @@ TEST_P(RestoreRank, WinsIfItRegainsMoreThanItUndoesAndThenNeedsConsent) {
   store_.append(1);
   const store::RepairWay way = best_way(backup);
   ASSERT_EQ(way.kind, store::RepairWay::Kind::restore);
-  EXPECT_EQ(store::count_with_code(way.consequences, "records_regained"), lost_);
+  const auto regained = std::ranges::find(way.consequences, "records_regained", &Consequence::code);
+  ASSERT_NE(regained, way.consequences.end());
+  EXPECT_EQ(regained->count, lost_);
   EXPECT_TRUE(model::consent_needed(way.facts).discard_newer);
 }
 

@@ -175,8 +175,11 @@ void ArchiveLife::salvage() {
   const ArchiveRows gone = reread();
   VARVE_RULE(repair_works, gone.empty(),
              "salvage lost " + gone.begin()->second.identity() + '\n' + done.text());
-  if (const std::string from = text_at(done.json(), "detail.fill.filled.0.from"); !from.empty()) {
-    excuse_rows_compacted_in(from.substr(0, from.rfind('/')));
+  const Json report = done.json();
+  if (const Json::Array* const filled = json_at(report, "detail.fill.filled").as_array()) {
+    for (const Json& part : *filled) {
+      excuse_rows_compacted_in(io::split_path(text_at(part, "from")).parent);
+    }
   }
   check_salvaged(must_fill, done);
   end_damage();

@@ -175,7 +175,9 @@ class QueueLife final : public FaultyQueue {
         // Otherwise a power failure during the repair brings the file back.
         std::ignore = disk.open_directory(k_store).value()->sync();
         note_outcome("policies deleted");
-        policies_.clear();
+        if (!disk.identity_of(std::string(k_store) + "/.varve-policies.copy")) {
+          policies_.clear();
+        }
         continue;
       }
       VARVE_RULE(repair_works, !told, "after the repair: " + verdict.text());
@@ -239,7 +241,6 @@ class QueueLife final : public FaultyQueue {
     return told;
   }
 
-  // Whether the only consequence is an unreadable sector in another epoch than the damaged one.
   // Whether the last segment has lost records at its end that the newest backup has.
   bool has_longer_copy() {
     if (!is_end_cut_ || damages_.size() != 1) {

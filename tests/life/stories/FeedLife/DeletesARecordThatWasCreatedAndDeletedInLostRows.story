@@ -22,8 +22,8 @@ shows missing file
 17 delete rows
 18 server outage
 19 database outage
-20 harm: flipped bit in seg_0000000008.jss; repair
-21 database outage
+20 harm: flipped bit in seg_0000000008.jss
+21 database outage: repair
 22 key
 23 delete rows
 24 crash: power failure

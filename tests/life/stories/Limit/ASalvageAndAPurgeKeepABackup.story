@@ -73,7 +73,7 @@ shows limit: salvage and purge
 82 harm: shortened file in shop
 83 repair: consent to discard; repair by restore; harmful repair
 84 change
-85 backup: backup held
+85 backup: backup verified
 86 change
 87 close
 88 crash: kill

@@ -32,24 +32,24 @@ shows repair by restore
 28 seal
 30 record
 31 backup: good backup
-32 harm
+32 harm: overwritten sector in seg_0000000002.jss
 33 seal
 34 record
-35 harm
+35 harm: zeroed sector in varve-record.json
 36 record
 37 record
 38 crash: kill
 39 record
-41 harm: flipped bit in seg_0000000003.jss
+41 harm: flipped bit in varve-gaps.jsonl
 42 record
 43 repair: repair by salvage; harmful repair
 44 record
-45 harm: overwritten sector in seg_0000000004.jss
-46 repair: repair by salvage; harmful repair
-47 harm: zeroed sector in seg_0000000001.jss
+45 harm
+46 repair
+47 harm: zeroed sector in varve-record.json
 48 record
 49 record
-50 repair: repair by fill; harmful repair
+50 repair: repair by fill; harmless repair
 51 seal
 52 record
 53 compact
@@ -63,24 +63,24 @@ shows repair by restore
 61 record
 62 record
 63 refetch
-64 harm: unreadable sector in seg_0000000001.jss
+64 harm: unreadable sector in varve-compaction.json
 65 restore: restored
 66 seal
 67 recover
 68 restore: restored
 69 record
-70 harm
+70 harm: flipped bit in varve-record.json
 71 record
 72 record
-73 harm: shortened file in seg_0000000004.jss
+73 harm: shortened file in seg_0000000002.jss
 74 outage
 75 repair: repair by salvage; harmful repair
 76 seal
 77 get
 78 seal
 79 seal
-80 harm: overwritten sector in varve-record.json
-81 harm
+80 harm: overwritten sector in varve-compaction.json
+81 harm: shortened file in seg_0000000001.jss
 82 record
 83 crash: kill
 84 restore: restored

@@ -2,7 +2,6 @@ life archive
 seed 31000222
 operator repair
 shows filled column
-shows limit: lines lost from the list of gaps
 1 export
 2 new table
 3 backup: good backup

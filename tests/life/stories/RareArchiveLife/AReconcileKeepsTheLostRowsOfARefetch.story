@@ -70,7 +70,7 @@ shows guarded reconcile
 69 export
 70 record
 71 refetch
-72 repair: repair by salvage; harmful repair
+72 repair: repair by salvage; harmless repair
 73 record
 75 harm: missing file in varve-compaction.json
 76 follow
@@ -99,7 +99,7 @@ shows guarded reconcile
 103 harm: shortened file in varve-gaps.jsonl
 104 refetch
 105 record
-106 recover: repair by fill; harmful repair
+106 recover: repair by fill; harmless repair
 107 compact
 108 new table
 109 backup: good backup

@@ -50,7 +50,7 @@ shows repair by fill
 48 crash: kill
 49 harm: overwritten sector in seg_0000000006.jss
 50 refetch
-51 repair: repair by salvage; harmful repair
+51 repair: repair by salvage; harmless repair
 53 outage
 54 seal
 55 record

@@ -116,8 +116,8 @@ shows consent to unproven data
 117 seal
 118 seal
 120 outage
-121 harm: unreadable sector in seg_0000000007.jss
+121 harm: unreadable sector in seg_0000000000.jss
 122 record
-123 harm: overwritten sector in varve-compaction.json
+123 harm: overwritten sector in varve-record.json
 124 compact
-finish: repair by fill; harmful repair
+finish: repair by fill; harmless repair

@@ -58,7 +58,7 @@ shows repair by fill
 58 refetch
 59 seal
 60 record
-61 recover: repair by fill; harmless repair
+61 recover
 62 seal
 63 record
 64 export

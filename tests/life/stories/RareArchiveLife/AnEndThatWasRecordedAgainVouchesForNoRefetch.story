@@ -47,7 +47,7 @@ shows spared last copy
 45 record
 46 harm: shortened file in varve-gaps.jsonl
 47 outage
-48 repair
+48 repair: repair by fill; harmful repair
 49 backup: good backup
 50 harm: missing file in seg_0000000003.jss
 51 record
@@ -67,7 +67,7 @@ shows spared last copy
 65 compact
 66 record
 67 backup: good backup
-68 recover
+68 recover: repair by fill; harmful repair
 69 refetch
 70 record
 71 record
@@ -81,7 +81,7 @@ shows spared last copy
 80 harm
 81 record
 82 record
-83 repair: repair by salvage; harmless repair
+83 repair: repair by salvage; harmful repair
 84 record
 85 refetch
 86 crash: kill

@@ -71,13 +71,13 @@ shows spared last copy
 72 record
 73 record
 74 record
-75 repair: repair by fill; harmless repair
+75 repair: repair by fill; harmful repair
 76 record
 77 record
 78 seal
 80 restore: restored
 81 harm: zeroed sector in seg_0000000000.jss
-82 repair: repair by fill; harmless repair
+82 repair: repair by fill; harmful repair
 83 record
 85 record
 87 record

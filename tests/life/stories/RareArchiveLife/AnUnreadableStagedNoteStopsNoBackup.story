@@ -80,10 +80,10 @@ shows unreadable sector
 79 record
 80 recover: repair by salvage; harmless repair
 82 backup: good backup
-83 harm: unreadable sector in a temporary file
+83 harm: unreadable sector in varve-compaction.json
 84 get
 85 export
-86 repair
+86 repair: repair by salvage; harmful repair
 87 backup: good backup
 89 refetch
 90 export
@@ -101,16 +101,16 @@ shows unreadable sector
 102 record
 103 reconcile
 104 seal
-105 harm: shortened file in seg_0000000000.jss
+105 harm
 106 outage
 107 new table
 108 reconcile
 109 record
 110 record
 111 new table
-112 harm: overwritten sector in seg_0000000005.jss
+112 harm: overwritten sector in seg_0000000007.jss
 113 record
-114 harm: zeroed sector in seg_0000000006.jss
+114 harm: zeroed sector in varve-gaps.jsonl
 115 export
 116 backup: failed backup
 117 seal
@@ -118,7 +118,7 @@ shows unreadable sector
 119 record
 120 backup: failed backup
 121 record
-122 harm: emptied file in seg_0000000008.jss
+122 harm: emptied file in seg_0000000006.jss
 123 reconcile
 124 record
 finish: repair by salvage; harmful repair

@@ -21,12 +21,12 @@ shows harmful repair
 16 crash: kill
 17 refetch
 18 harm: flipped bit in seg_0000000002.jss
-19 backup: failed backup
+19 backup: good backup
 20 record
 21 record
 22 record
-23 backup: failed backup
-24 backup: failed backup
+23 backup: good backup
+24 backup: good backup
 25 record
 26 seal
 27 outage
@@ -36,10 +36,10 @@ shows harmful repair
 31 outage
 32 record
 33 refetch
-34 restore
+34 restore: restored
 35 refetch
 36 get
-37 repair: repair by salvage; harmful repair
+37 repair
 38 record
 39 harm: emptied file in varve-gaps.jsonl
 40 repair

@@ -36,7 +36,7 @@ shows harmful repair
 33 backup: failed backup
 34 seal
 35 seal
-36 repair: repair by fill; harmful repair
+36 repair: repair by salvage; harmful repair
 37 harm: emptied file in varve-compaction.json
 38 record
 39 restore: restored

@@ -33,7 +33,7 @@ shows repair by restore
 35 repair: consent to discard; repair by restore; harmful repair
 36 compact
 37 harm: zeroed sector in shop
-38 backup: backup held
+38 backup: backup verified
 39 change
 40 refresh
 41 harm: shortened file in shop

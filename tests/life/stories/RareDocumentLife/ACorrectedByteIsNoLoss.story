@@ -18,7 +18,7 @@ shows harmless repair
 13 change
 14 change
 15 harm: zeroed sector in shop
-16 repair: repair by salvage; harmless repair
+16 repair: repair by fill; harmless repair
 17 crash: kill
 18 close
 19 inspect
@@ -39,7 +39,7 @@ shows harmless repair
 34 sync
 35 change
 36 sync
-37 repair: repair by fill; harmless repair
+37 repair: repair by fill; harmful repair
 38 change
 39 close
 40 refresh

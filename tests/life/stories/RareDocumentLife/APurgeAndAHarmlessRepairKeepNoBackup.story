@@ -73,7 +73,7 @@ shows limit: backup before a power failure
 80 repair: restored
 82 change
 84 change
-88 backup: backup held
+88 backup: backup verified
 89 change
 90 refresh
 91 inspect

@@ -50,7 +50,7 @@ shows limit: damage that ends without a repair
 44 sync
 45 refresh
 46 change
-47 backup: backup held
+47 backup: backup verified
 48 harm: zeroed sector in shop
 49 change
 50 backup

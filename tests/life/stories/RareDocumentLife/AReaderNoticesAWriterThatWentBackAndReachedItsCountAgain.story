@@ -187,7 +187,7 @@ shows went back
 36 flush
 37 change
 38 flush
-39 backup: backup held
+39 backup: backup verified
 40 change
 41 flush
 42 change

@@ -108,7 +108,7 @@ shows limit: repeated flush
 106 change
 107 harm: zeroed sector in shop
 108 flush
-109 backup: backup held
+109 backup: backup verified
 110 flush
 111 repair
 112 change

@@ -58,7 +58,7 @@ shows salvaged what the writer had passed over
 59 refresh
 61 transaction
 62 change
-63 backup: backup held
+63 backup: backup verified
 64 review
 65 change
 66 crash: kill

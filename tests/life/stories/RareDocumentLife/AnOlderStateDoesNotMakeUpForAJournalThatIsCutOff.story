@@ -138,6 +138,6 @@ shows shortened file
 145 inspect
 146 transaction
 147 refresh
-148 backup: backup held
+148 backup: backup verified
 149 crash: kill
 finish

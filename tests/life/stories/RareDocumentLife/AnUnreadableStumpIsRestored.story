@@ -104,7 +104,7 @@ shows repair by restore
 109 change
 110 transaction
 111 transaction
-113 backup: backup held
+113 backup: backup verified
 114 sync
 115 compact
 116 change

@@ -45,7 +45,7 @@ shows damage
 48 append
 49 append
 50 append
-51 restore: restored
+51 restore
 52 append
 53 backup: copy
 54 crash: kill

@@ -183,7 +183,7 @@ shows limit: expired job in a backup
 177 harm: overwritten sector in 00000000000000000001.tay
 178 worker dies
 179 harm
-180 operator: repair by fill; harmful repair
+180 operator: consent to unproven data; repair by fill; harmful repair
 181 operator
 182 enqueue
 183 end a run
@@ -193,10 +193,10 @@ shows limit: expired job in a backup
 187 operator
 188 crash: kill
 189 time passes
-190 harm: emptied file in CURRENT
+190 harm: emptied file in 00000000000000000001.tay
 191 disk
 192 release held jobs
-193 operator: repair by salvage; harmless repair
+193 operator: repair by salvage; harmful repair
 194 enqueue
 195 enqueue
 196 cancel

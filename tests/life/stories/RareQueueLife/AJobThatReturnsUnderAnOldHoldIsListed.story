@@ -124,7 +124,7 @@ shows jobs recovered
 119 crash
 120 end a run
 121 enqueue
-122 operator: repair by salvage; harmful repair
+122 operator: repair by salvage; harmless repair
 123 stop
 124 enqueue
 125 enqueue

@@ -196,7 +196,7 @@ shows salvage
 191 end a run
 192 end a run
 193 crash: power failure
-194 harm: missing file in 00000000000000000004.tay
+194 harm: missing file in 00000000000000000003.tay
 195 policy
 196 cancel
 197 enqueue

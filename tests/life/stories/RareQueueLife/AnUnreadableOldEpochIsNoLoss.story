@@ -93,5 +93,5 @@ operator repair
 89 crash
 90 compact
 91 enqueue
-92 operator: kill; interrupted repair; repair by fill; harmful repair; repair by fill; harmful repair
+92 operator: kill; interrupted repair; repair by fill; harmless repair; repair by fill; harmless repair
 finish

@@ -334,7 +334,7 @@ shows repair by fill
 123 end a run
 124 harm: zeroed sector in STORE-V2
 125 time passes
-126 operator: repair by fill; harmless repair
+126 operator: consent to unproven data; repair by fill; harmful repair
 127 hours pass
 128 enqueue
 129 operator
@@ -530,7 +530,7 @@ shows repair by salvage
 113 enqueue
 114 time passes
 115 enqueue
-116 operator: repair by salvage; harmful repair
+116 operator: consent to unproven data; repair by fill; harmful repair
 117 operator: restore
 118 enqueue
 119 cancel
@@ -574,7 +574,7 @@ shows repair by salvage
 157 backup
 158 harm
 159 compact
-160 operator: repair by fill; harmful repair
+160 operator: repair by fill; harmless repair
 161 backup: pruning
 162 enqueue
 163 disk

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/backup/backed_up_store.hpp"
+#include "tests/support.hpp"
 #include "varve/repair.hpp"
 
 namespace varve::test {

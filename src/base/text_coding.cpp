@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "base/text_coding.hpp"
 
-#include <simdjson.h>
-
+#include <algorithm>
 #include <array>
+#include <bit>
+#include <cstring>
 
 #if defined(__x86_64__)
 #include <tmmintrin.h>
@@ -149,6 +150,36 @@ bool is_ascii(std::string_view text) {
   return (all & k_high_bits) == 0;
 }
 
+using Utf8Block [[gnu::vector_size(16)]] = unsigned char;
+constexpr std::size_t k_utf8_context_bytes = 3;
+
+// Nonzero in each of the 16 bytes at `at` that cannot follow the three bytes before it, by the
+// Unicode standard's table of well-formed sequences.
+Utf8Block utf8_faults(const char* at) {
+  const auto earlier_by = [at](std::size_t distance) {
+    Utf8Block block;
+    std::memcpy(&block, at - distance, sizeof block);
+    return block;
+  };
+  const Utf8Block byte = earlier_by(0);
+  const Utf8Block before = earlier_by(1);
+  const auto must_continue = (before >= 0xC0) | (earlier_by(2) >= 0xE0) | (earlier_by(3) >= 0xF0);
+  const auto misplaced = must_continue ^ ((byte & 0xC0) == 0x80);
+  const auto never_used = ((byte & 0xFE) == 0xC0) | (byte >= 0xF5);
+  const auto overlong = ((before == 0xE0) & (byte <= 0x9F)) | ((before == 0xF0) & (byte <= 0x8F));
+  const auto no_scalar = ((before == 0xED) & (byte >= 0xA0)) | ((before == 0xF4) & (byte >= 0x90));
+  return reinterpret_cast<Utf8Block>(misplaced | never_used | overlong | no_scalar);
+}
+
+// The same for a block at an end of the text, which is taken to have zeros on both sides.
+Utf8Block utf8_faults_at_edge(std::string_view text, std::size_t offset) {
+  std::array<char, k_utf8_context_bytes + sizeof(Utf8Block)> padded{};
+  const std::size_t context = std::min(offset, k_utf8_context_bytes);
+  text.copy(padded.data() + k_utf8_context_bytes - context, context + sizeof(Utf8Block),
+            offset - context);
+  return utf8_faults(padded.data() + k_utf8_context_bytes);
+}
+
 }  // namespace
 
 void append_hex(std::string& out, ByteSpan bytes) {
@@ -233,7 +264,18 @@ std::optional<Bytes> from_base32(std::string_view text) {
 }
 
 bool is_utf8(std::string_view text) {
-  return is_ascii(text) || simdjson::validate_utf8(text.data(), text.size());
+  if (is_ascii(text)) {
+    return true;
+  }
+  Utf8Block faults = utf8_faults_at_edge(text, 0);
+  std::size_t offset = sizeof(Utf8Block);
+  for (; offset + sizeof(Utf8Block) <= text.size(); offset += sizeof(Utf8Block)) {
+    faults |= utf8_faults(text.data() + offset);
+  }
+  if (offset <= text.size()) {  // the zero after the text shows a sequence that was cut
+    faults |= utf8_faults_at_edge(text, offset);
+  }
+  return std::bit_cast<std::array<std::uint64_t, 2>>(faults) == std::array<std::uint64_t, 2>{};
 }
 
 void append_utf8(std::string& out, std::uint32_t code) {

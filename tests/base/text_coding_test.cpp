@@ -117,10 +117,11 @@ TEST(Utf8, AgreesWithTheTableOnRandomBytes) {
   const std::uint64_t texts = varve::test::scaled(200'000);
   std::uint64_t well_formed = 0;
   for (std::uint64_t i = 0; i < texts; ++i) {
-    std::string text(random() % 3 == 0 ? 60 + random() % 20 : 0, 'a');
+    std::string text(random() % 3 == 0 ? 0 : random() % 50, 'a');
     for (std::uint64_t left = random() % 5; left > 0; --left) {
       text += static_cast<char>(k_leads[random() % std::size(k_leads)]);
     }
+    text.append(random() % 2 == 0 ? 0 : random() % 20, 'a');
     ASSERT_EQ(is_utf8(text), other_is_utf8(text)) << to_hex(as_bytes(text));
     well_formed += other_is_utf8(text) ? 1 : 0;
   }

@@ -34,6 +34,8 @@ extern "C" int fdatasync(int descriptor) {
 
 namespace varve::bench {
 
+inline constexpr std::uint64_t k_appends_per_drop = 20;
+
 class StandaloneOutbox {
  public:
   StandaloneOutbox(const std::string& path, std::size_t record_bytes)
@@ -51,26 +53,59 @@ class StandaloneOutbox {
   }
 
  private:
-  static constexpr std::uint64_t k_appends_per_drop = 20;
   std::unique_ptr<arena::Journal> journal_;
   std::string record_;
   std::uint64_t appends_ = 0;
 };
 
-// Both kinds of consumer wait for up to `limit` records from `first` on, and return their count.
+class ConsumedPlainLog {
+ public:
+  ConsumedPlainLog(const std::string& path, std::size_t record_bytes)
+      : outbox_(path, record_bytes) {}
+
+  void append(std::uint64_t first, std::uint64_t end) {
+    outbox_.append(first, end);
+    if (++appends_ % k_appends_per_drop == 0) {
+      must(outbox_.log.drop_consumed().has_value(), "drop_consumed");
+    }
+  }
+
+ private:
+  PlainLogOutbox outbox_;
+  std::uint64_t appends_ = 0;
+};
+
+// Each kind of consumer waits for up to `limit` records from `first` on, and returns their count.
+std::uint64_t take_from_log(auto& consumer, std::uint64_t first, std::uint64_t limit) {
+  const auto batch = consumer.read_batch(limit, std::chrono::minutes(1));
+  must(batch && !batch->empty() && batch->front().number == first && consumer.commit(), "take");
+  return batch->size();
+}
+
 class LogConsumer {
  public:
   LogConsumer(const std::string& path, std::size_t /*record_bytes*/)
       : consumer_(arena::Consumer::open(io::posix_file_system(), path, "bench").value()) {}
 
   std::uint64_t take(std::uint64_t first, std::uint64_t limit) {
-    const auto batch = consumer_->read_batch(limit, std::chrono::minutes(1));
-    must(batch && !batch->empty() && batch->front().number == first && consumer_->commit(), "take");
-    return batch->size();
+    return take_from_log(*consumer_, first, limit);
   }
 
  private:
   std::unique_ptr<arena::Consumer> consumer_;
+};
+
+class PlainLogConsumer {
+ public:
+  PlainLogConsumer(const std::string& path, std::size_t /*record_bytes*/)
+      : consumer_(Consumer::open(path, "bench").value()) {}
+
+  std::uint64_t take(std::uint64_t first, std::uint64_t limit) {
+    return take_from_log(consumer_, first, limit);
+  }
+
+ private:
+  Consumer consumer_;
 };
 
 // Deletes what it has read, which notes its place and frees the space in one transaction.
@@ -186,9 +221,11 @@ inline void outbox_with_consumer(Runner& runner, const std::string& directory, s
                                                                  record_bytes);
   TwoProcesses<LmdbOutbox, TableConsumer<LmdbOutbox>> lmdb(path + "lmdb", batch, record_bytes);
   TwoProcesses<StandaloneOutbox, LogConsumer> log(path + "log", batch, record_bytes);
+  TwoProcesses<ConsumedPlainLog, PlainLogConsumer> plain(path + "plain", batch, record_bytes);
   runner.compare(measurement, {{"SQLite, WAL", k_limit, [&] { sqlite.deliver(batches); }},
                                {"LMDB", k_peer, [&] { lmdb.deliver(batches); }},
-                               {"log, standalone", k_ours, [&] { log.deliver(batches); }}});
+                               {"log, standalone", k_ours, [&] { log.deliver(batches); }},
+                               {"varve::Log", k_ours, [&] { plain.deliver(batches); }}});
   sqlite.note_syncs(runner, measurement.name + ": SQLite");
   lmdb.note_syncs(runner, measurement.name + ": LMDB, not counting its O_DSYNC write after each");
   log.note_syncs(runner, measurement.name + ": log");

@@ -13,6 +13,7 @@
 #include "base/bytes.hpp"
 #include "bench/harness.hpp"
 #include "varve/arena_reader.hpp"
+#include "varve/log.hpp"
 
 namespace varve::bench {
 
@@ -28,7 +29,7 @@ inline std::string outbox_record(std::size_t bytes = k_outbox_record_bytes) {
   return out;
 }
 
-// Each of the three stores appends, reads and drops the records [first, end).
+// Each of these stores appends, reads and drops the records [first, end).
 class VarveOutbox {
  public:
   VarveOutbox(const std::string& path, bool lazy)
@@ -58,6 +59,27 @@ class VarveOutbox {
 
  private:
   std::string record_ = outbox_record();
+};
+
+class PlainLogOutbox {
+ public:
+  explicit PlainLogOutbox(const std::string& path, std::size_t record_bytes = k_outbox_record_bytes)
+      : log(Log::open(path).value()), record_(outbox_record(record_bytes)) {}
+
+  void append(std::uint64_t first, std::uint64_t end) {
+    const std::vector<std::string_view> records(end - first, record_);
+    must(log.append_batch(records, first).has_value(), "append");
+  }
+  void read(std::uint64_t first, std::uint64_t end) {
+    const auto visit = [end](std::uint64_t number, std::string_view) { return number + 1 < end; };
+    must(log.for_each(first, visit) == end - first, "read");
+  }
+  void drop(std::uint64_t, std::uint64_t end) { must(log.drop_before(end).has_value(), "drop"); }
+
+  Log log;
+
+ private:
+  std::string record_;
 };
 
 class LmdbOutbox {
@@ -215,6 +237,7 @@ inline void outbox(Runner& runner, const std::string& directory, std::uint64_t b
   LmdbOutbox lmdb(path + "lmdb");
   SqliteOutbox sqlite(path + "sqlite");
   VarveOutbox lazy(path + "lazy", true);
+  PlainLogOutbox plain(path + "plain");
   VarveOutbox eager(path + "eager", false);
   const auto contender = [&](const char* name, Role role, auto& store, std::uint64_t rounds) {
     fill_outbox(store, backlog);
@@ -230,6 +253,7 @@ inline void outbox(Runner& runner, const std::string& directory, std::uint64_t b
   runner.compare(measurement, {contender("SQLite, WAL", k_limit, sqlite, k_rounds),
                                contender("LMDB", k_peer, lmdb, k_rounds),
                                contender("log, lazy drop", k_ours, lazy, k_rounds),
+                               contender("varve::Log", k_ours, plain, k_rounds),
                                contender("log", k_ours, eager, k_rounds / 40)});
 }
 

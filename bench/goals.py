@@ -44,6 +44,12 @@ RATIOS = [
     *((f"arena: an outbox with a consumer process, batches of {batch}, compared with {peer}", 1,
        ("arena", "outbox with a consumer process", f"batches of {batch}"), "log, standalone", peer)
       for batch in (1, 100) for peer in ("SQLite, WAL", "LMDB")),
+    *((f"arena: `varve::Log`, {kind} {batch}, compared with `Journal`", 0.95,
+       ("arena", kind, ending), "varve::Log", journal)
+      for batch in (1, 100)
+      for kind, ending, journal in (
+          ("outbox, batches of", f" {batch}, 0 waiting", "log, lazy drop"),
+          ("outbox with a consumer process, batches of", f" {batch}", "log, standalone"))),
     ("arena: opening after a crash, a million records, beside LevelDB", 1,
      ARENA_OPEN, "arena, to append", "LevelDB"),
     ("arena: read at a position, 100,000 records, compared with `pread`", 0.33,

@@ -4,14 +4,14 @@
 //   example_arena_map DIRECTORY set    reads "KEY VALUE" lines; prints "ok KEY" once it is durable
 //   example_arena_map DIRECTORY show   prints the map
 //
-// DIRECTORY/snapshot has a position on its first line, then the map as of that position.
-#include <filesystem>
+// DIRECTORY/snapshot has a record number on its first line, then the map before that record.
 #include <fstream>
 #include <iostream>
 #include <map>
 #include <string>
 
-#include "varve/arena_reader.hpp"
+#include "varve/file_system.hpp"
+#include "varve/log.hpp"
 
 namespace {
 
@@ -33,78 +33,55 @@ std::string text_of(const Map& map) {
   return text;
 }
 
-// Loads the snapshot, then replays the log from the snapshot's position.
-Result<Map> load(io::FileSystem& files, const std::string& directory) {
-  VARVE_ASSIGN(const auto reader, arena::LogReader::open(files, directory + "/log"));
-  VARVE_ASSIGN(arena::Position position, reader->first());
+// Loads the snapshot, then replays the records after it.
+Result<Map> load(const io::Directory& directory, Log& log) {
   Map map;
-  if (files.identity_of(directory + "/snapshot")) {
-    std::ifstream snapshot(directory + "/snapshot");
-    std::string line;
-    std::getline(snapshot, line);
-    const auto saved = arena::Position::parse(line);
-    if (!saved) {
-      return fail(ErrorCode::damaged, "snapshot", "the snapshot is unreadable", directory);
+  std::uint64_t next = 0;
+  if (directory.identity_of("snapshot")) {
+    std::ifstream snapshot(directory.path() + "/snapshot");
+    if (!(snapshot >> next) || !snapshot.ignore()) {
+      return fail(ErrorCode::damaged, "snapshot", "the snapshot is unreadable", directory.path());
     }
-    // In a newer generation, everything before the saved position has been dropped.
-    if (saved->generation == position.generation) {
-      position = *saved;
-    }
-    while (std::getline(snapshot, line)) {
+    for (std::string line; std::getline(snapshot, line);) {
       apply_line(map, line);
     }
   }
-  for (;;) {
-    VARVE_ASSIGN(const auto record, reader->next(position));
-    if (!record) {
-      return map;
-    }
-    apply_line(map,
-               {reinterpret_cast<const char*>(record->payload.data()), record->payload.size()});
-    position = record->next;
-  }
+  VARVE_TRY(
+      log.for_each(next, [&](std::uint64_t, std::string_view line) { apply_line(map, line); }));
+  return map;
 }
 
-// The snapshot is durable before the log that it replaces is dropped.
-Result<void> save(io::Directory& directory, arena::Journal& log, const Map& map) {
-  const arena::Position end = log.end().position;
-  const std::string text = end.text() + "\n" + text_of(map);
+// The snapshot is durable before the records that it replaces are dropped.
+Result<void> save(io::Directory& directory, Log& log, const Map& map) {
+  VARVE_ASSIGN(const LogNumbers numbers, log.numbers());
+  const std::string text = std::to_string(numbers.end) + "\n" + text_of(map);
   VARVE_ASSIGN(const auto file, directory.open_file("snapshot.new", io::OpenMode::create));
   VARVE_TRY(file->truncate(0));
   VARVE_TRY(file->write_at(std::as_bytes(std::span(text)), 0));
   VARVE_TRY(file->sync());
   VARVE_TRY(directory.rename("snapshot.new", directory, "snapshot"));
   VARVE_TRY(directory.sync());
-  VARVE_TRY(log.drop_before(end));
-  return {};
+  return log.drop_before(numbers.end);
 }
 
 Result<void> run(const std::string& path, bool show) {
-  io::FileSystem& files = io::posix_file_system();
-  VARVE_ASSIGN(const auto directory, files.make_directories(path));
-  if (!directory->identity_of("log")) {  // renamed into place, so that it is never half made
-    std::error_code ignored;
-    std::filesystem::remove_all(path + "/log.new", ignored);
-    VARVE_TRY(arena::create_store(files, path + "/log.new", {.bare = true}));
-    VARVE_TRY(directory->rename("log.new", *directory, "log"));
-    VARVE_TRY(directory->sync());
-  }
-  VARVE_ASSIGN(const auto log, arena::Journal::open(files, path + "/log"));
-  VARVE_ASSIGN(Map map, load(files, path));
+  VARVE_ASSIGN(Log log, Log::open(path + "/log"));
+  VARVE_ASSIGN(const auto directory, io::posix_file_system().open_directory(path));
+  VARVE_ASSIGN(Map map, load(*directory, log));
   if (show) {
     std::cout << text_of(map);
     return {};
   }
   int records = 0;
   for (std::string line; std::getline(std::cin, line);) {
-    VARVE_TRY(log->append(std::as_bytes(std::span(line))));
+    VARVE_TRY(log.append(line));
     apply_line(map, line);
     std::cout << "ok " << line.substr(0, line.find(' ')) << '\n' << std::flush;
     if (++records % k_records_per_snapshot == 0) {
-      VARVE_TRY(save(*directory, *log, map));
+      VARVE_TRY(save(*directory, log, map));
     }
   }
-  return log->close();
+  return log.close();
 }
 
 }  // namespace

@@ -6,46 +6,40 @@
 #include <iostream>
 #include <string>
 
-#include "varve/arena_consumer.hpp"
+#include "varve/log.hpp"
 
 namespace {
 
 using namespace varve;
 
 Result<void> send(const std::string& path) {
-  arena::JournalOptions options;
-  options.standalone = true;
-  VARVE_ASSIGN(const auto log,
-               arena::Journal::open_or_create(io::posix_file_system(), path, options));
+  VARVE_ASSIGN(Log log, Log::open(path));
   for (std::string line;;) {
     // Dropping comes first, so that a restart frees space if the last append found the disk full.
-    VARVE_ASSIGN(const arena::ConsumedRecords consumed, log->drop_consumed());
-    if (consumed.obstacle) {
-      std::cerr << consumed.obstacle->text() << '\n';
+    if (const auto dropped = log.drop_consumed(); !dropped) {
+      std::cerr << dropped.error().text() << '\n';
     }
     if (!std::getline(std::cin, line)) {
-      return log->close();
+      return log.close();
     }
-    line += '\n';
-    VARVE_TRY(log->append(std::as_bytes(std::span(line))));
+    VARVE_TRY(log.append(line + '\n'));
   }
 }
 
 Result<void> deliver(const std::string& path, const std::string& name) {
-  VARVE_ASSIGN(const auto consumer, arena::Consumer::open(io::posix_file_system(), path, name));
+  VARVE_ASSIGN(Consumer consumer, Consumer::open(path, name));
   while (true) {
-    VARVE_ASSIGN(const auto batch, consumer->read_batch(100));
+    VARVE_ASSIGN(const auto batch, consumer.read_batch(100));
     if (batch.empty()) {
       return {};
     }
-    for (const arena::NumberedRecord& record : batch) {
-      std::cout << std::string_view(reinterpret_cast<const char*>(record.payload.data()),
-                                    record.payload.size());
+    for (const LogRecord& record : batch) {
+      std::cout << record.payload;
     }
     if (!std::cout.flush()) {
       return fail(ErrorCode::io, "write", "the batch was not delivered");
     }
-    VARVE_TRY(consumer->commit());
+    VARVE_TRY(consumer.commit());
   }
 }
 

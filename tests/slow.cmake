@@ -13,7 +13,8 @@ string(JOIN "|" varve_slow_tests
   "AddressSpaceLimit" "WriterWithoutMemory" "/Interleaving" "/LiveStore" "BusyStores" "EveryBit"
   "EveryFailingCall" "FlushInterruption" "ManySmallAllocations" "EqualWordsAreLinear"
   "ArenaCompaction(Live|Memory|.AChain)" "JssNextWriter" "ShowsAsCurrent" "RecordMonth"
-  "RandomFill" "RemoteEconomy" "UnknownEntries/arena" "PushdownNever" "ArenaOutbox.EveryCrash")
+  "RandomFill" "RemoteEconomy" "UnknownEntries/arena" "PushdownNever" "ArenaOutbox.EveryCrash"
+  "PlainLogCrashes" "^compile_fail.strict_host" "^install")
 
 # Of those, the ones that take 20 seconds or more at their default size. They start before the rest.
 string(JOIN "|" varve_slowest_tests
@@ -33,7 +34,7 @@ string(JOIN "|" varve_self_scaling_tests
 string(JOIN "|" varve_shrunk_tests
   "^arena.Arena(Crashes.EveryOne|Outbox.EveryCrash|Outbox.MatchesAModel|ShortSegments.MatchAModel)"
   "^arena.ArenaCompaction(.AChain|Crashes.EveryFailingCall|Live.NothingAcknowledged)"
-  "^arena.(ProveRun.StopsInFront|TailScan.EqualWordsAreLinear)"
+  "^arena.(ProveRun.StopsInFront|TailScan.EqualWordsAreLinear|PlainLogCrashes)"
   "^cli.*(KilledExport|InterruptedExport|KilledSqliteExport|SqliteExportOnAFullDisk)"
   "^cli.All/ReplacingCommand.SurvivesAKill"
   "^damage.*(/Interleaving|/LiveStore.NoLook|/RandomFill)"

@@ -4,11 +4,13 @@
 #include <memory>
 #include <tuple>
 
+#include "arena/write/journal.hpp"
 #include "base/bytes.hpp"
 #include "io/per_process.hpp"
 #include "requests.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "varve/arena_consumer.hpp"
+#include "varve/log.hpp"
 
 namespace varve::python {
 
@@ -146,10 +148,8 @@ void define_journal(py::module_& module) {
   using arena::Journal;
   py::class_<Journal> log(module, "Log");
   log.def(py::init(&open_journal));
-  log.def("warning", [](const Journal& journal) {
-    const Json* const warning = journal.opening().written.detail.find("warning");
-    return RawText{warning != nullptr ? *warning->as_text() : ""};
-  });
+  log.def("warning",
+          [](const Journal& journal) { return RawText{arena::warning_of(journal.opening())}; });
   auto def = handle_methods(log);
   def("append_all", [](Journal& journal, const std::vector<std::string>& records, bool sync) {
     return journal.append_all(payloads_of(records), durability_of(sync));
@@ -176,6 +176,45 @@ void define_journal(py::module_& module) {
   def("truncate_after", &Journal::truncate_after);
   def("restart_at", &Journal::restart_at);
   def("close", &Journal::close);
+}
+
+// A list of (number, payload) from `from` on, of about 1 MiB at most.
+auto copied_records(Log& log, std::uint64_t from, std::uint64_t end) {
+  constexpr std::size_t k_max_bytes = std::size_t{1} << 20;
+  std::vector<std::pair<std::uint64_t, RawText>> copies;
+  std::size_t bytes = 0;
+  unwrap(log.for_each(from, [&](std::uint64_t number, std::string_view record) {
+    bytes += sizeof(RawText) + record.size();
+    copies.emplace_back(number, RawText{std::string(record)});
+    return bytes < k_max_bytes && number + 1 < end;
+  }));
+  return copies;
+}
+
+void define_numbered_log(py::module_& module) {
+  py::class_<Log> logs(module, "NumberedLog");
+  logs.def(py::init([](const std::string& path) {
+    const InHandle away;
+    return unwrap(Log::open(store::store_path(io::posix_file_system(), path)));
+  }));
+  auto def = handle_methods(logs);
+  def("warning", [](const Log& log) { return RawText{log.warning()}; });
+  def("append_batch",
+      [](Log& log, const std::vector<std::string>& records, std::optional<std::uint64_t> expected) {
+        return log.append_batch(std::vector<std::string_view>(records.begin(), records.end()),
+                                expected);
+      });
+  def("records", &copied_records);
+  def("read", [](Log& log, std::uint64_t number) { return RawText{unwrap(log.read(number))}; });
+  def("numbers", [](Log& log) {
+    const LogNumbers numbers = unwrap(log.numbers());
+    return std::pair(numbers.first, numbers.end);
+  });
+  def("drop_before", &Log::drop_before);
+  def("drop_consumed", &Log::drop_consumed);
+  def("truncate_from", &Log::truncate_from);
+  def("restart_at", &Log::restart_at);
+  def("close", &Log::close);
 }
 
 void define_log_reader(py::module_& module) {
@@ -228,6 +267,7 @@ void define_consumer(py::module_& module) {
 
 void define_log(py::module_& module) {
   define_journal(module);
+  define_numbered_log(module);
   define_log_reader(module);
   define_consumer(module);
 }

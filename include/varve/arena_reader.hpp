@@ -77,6 +77,7 @@ class LogReader {
 
  private:
   friend class Consumer;
+  friend struct BareReader;
   class Impl;
   explicit LogReader(std::unique_ptr<Impl> impl);
   // As read_batch(), but continues up to `limit`, the end of the log, damage, or a bound on memory.

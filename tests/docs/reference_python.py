@@ -13,7 +13,7 @@ TASKS = "tasks/__init__"
 LIKE = {"JobClient": "JobStore"}  # a class, and the one whose methods it offers
 # Programs get these objects from another call, so their constructors are not listed.
 NOT_CONSTRUCTED = ("Scan", "VerifyReport", "JobFailed", "JobHandle", "MemoryQueue", "QueueError",
-                   "Task", "Writer")
+                   "NumberedLog", "Task", "Writer")
 # From the first text on, these docstrings repeat another page. The second text replaces that part.
 ELSEWHERE = {
     "Log": ("`standalone`", "See [the options of a log](arena.md#standalone-logs)."),

@@ -11,6 +11,7 @@
 #include "varve/arena_reader.hpp"
 #include "varve/jss.hpp"
 #include "varve/kladde_document.hpp"
+#include "varve/log.hpp"
 #include "varve/tay.hpp"
 
 namespace varve::test {
@@ -117,6 +118,25 @@ class OfJournal : public AnyWriter {
 
  private:
   std::unique_ptr<arena::Journal> journal_;
+};
+
+class OfPlainLog final : public AnyWriter {
+ public:
+  Result<void> open(const std::string& path) {
+    VARVE_ASSIGN(log_, Log::open(path));
+    return {};
+  }
+  Result<void> add(unsigned number) override {
+    return without_value(log_->append(text_of_record(number)));
+  }
+  Result<void> upkeep() override {
+    VARVE_TRY(log_->for_each(0, [](std::uint64_t, std::string_view) {}));
+    return log_->drop_before(0);
+  }
+  Result<void> close() override { return log_->close(); }
+
+ private:
+  std::optional<Log> log_;
 };
 
 class OfNumberedJournal final : public OfJournal {
@@ -358,6 +378,8 @@ std::vector<WriterKind> writer_kinds() {
          return without_value(arena::create_store(system_files(), path, {.bare = true}));
        },
        open_writer<OfJournal>, OfJournal::stored, true},
+      {"Log", [](const std::string& path) { return without_value(Log::open(path)); },
+       open_writer<OfPlainLog>, OfJournal::stored, false},
       {"kladde_Store",
        [](const std::string& path) { return kladde::Store::create(system_files(), path); },
        open_writer<OfKladdeStore>, OfKladdeStore::stored, false},

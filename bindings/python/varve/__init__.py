@@ -27,6 +27,7 @@ from ._follow import Batch
 from ._job_client import JobClient
 from ._jobs import Job, JobFailure, JobStore, Schedule
 from ._log import Consumer, Log, LogReader, NumberedRecord, Position, Record
+from ._numbered_log import LogRecord, NumberedLog, open_log
 from ._scan import Request, Scan, Source
 from ._sql import SqlResult, extension_path
 from ._varve import Error
@@ -36,6 +37,7 @@ __all__ = ["Error", "Log", "LogReader", "Position", "Record", "Scan", "Store", "
            "version", "writer"]
 __all__ += ["DamageWarning", "Job", "JobClient", "JobStore", "NumberedRecord", "Schedule"]
 __all__ += ["Batch", "Consumer", "JobFailure", "SqlResult", "extension_path", "repair", "restore"]
+__all__ += ["LogRecord", "NumberedLog", "open_log"]
 __version__ = _varve.version()
 
 for _name, _default in {"code": "io", "exit_code": 70, "path": "", "offset": 0, "length": 0,

@@ -12,6 +12,9 @@ from ._jobs import JobStore as JobStore
 from ._jobs import Schedule as Schedule
 from ._damage import DamageWarning as DamageWarning
 from ._follow import Batch as Batch
+from ._numbered_log import LogRecord as LogRecord
+from ._numbered_log import NumberedLog as NumberedLog
+from ._numbered_log import open_log as open_log
 from ._scan import Scan as Scan
 from ._sql import SqlResult as SqlResult
 from ._sql import extension_path as extension_path

@@ -82,8 +82,9 @@ def _record(found: tuple[tuple[int, int], tuple[int, int], bytes]) -> Record:
 
 
 class Log:
-    """The writer of an arena made by `varve.create(path, "arena", bare=True)`. It takes the lock
-    and recovers the log. Threads may share it. `key_file` is the master key of an encrypted store,
+    """The writer of any arena, with every setting; for an ordinary log, use `varve.open_log`. It
+    takes the lock and recovers the log.
+    Threads may share it. `key_file` is the master key of an encrypted store,
     if that is not the store's own master.key.
 
     `standalone` is the choice for a log that only Varve uses. It implies `keep_valid_prefix`,

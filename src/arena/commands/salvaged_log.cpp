@@ -5,7 +5,7 @@
 
 #include "arena/commands/salvage_files.hpp"
 #include "arena/log/losses.hpp"
-#include "arena/log/writer_hints.hpp"
+#include "arena/read/side_files.hpp"
 #include "io/hard_link.hpp"
 
 namespace varve::arena {
@@ -13,10 +13,7 @@ namespace varve::arena {
 SalvagedLog::SalvagedLog(io::FileSystem& files, const StoreMap& map,
                          std::unique_ptr<io::Directory> arena)
     : files_(files), map_(map), arena_(std::move(arena)) {
-  // A later writer without the option has extended the last segment.
-  if (map.standalone || (!map.segments.empty() &&
-                         !map.geometry.is_full_length(map.segments.back().file_bytes, true) &&
-                         has_hint(*map.arena, Hint::without_holes))) {
+  if (is_kept_without_holes(map)) {
     shape_ = {map.geometry.segment_bytes - k_header_bytes, true};
   }
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "arena/codec/generation_name.hpp"
+#include "arena/log/bare_reader.hpp"
 #include "arena/log/consumer_place.hpp"
 #include "arena/log/durable.hpp"
 #include "arena/log/position.hpp"
@@ -159,7 +160,7 @@ class Consumer::Impl {
 
   Result<void> take_name(PlaceUse use) {
     file_.reset();
-    VARVE_ASSIGN(const StoreMap map, map_store(files_, path_));
+    VARVE_ASSIGN(const StoreMap map, map_bare_log(files_, path_));
     VARVE_TRY(require_bare_log(map));
     SavedPlace initial;
     if (start_ == Start::end && !is_registered(*map.arena, name_)) {
@@ -175,7 +176,7 @@ class Consumer::Impl {
       VARVE_TRY(take_name(PlaceUse::resume));
     }
     const PlaceFile found = read_place(*file_, name_);
-    VARVE_ASSIGN(const StoreMap map, map_store(files_, path_));
+    VARVE_ASSIGN(const StoreMap map, map_bare_log(files_, path_));
     VARVE_TRY(require_bare_log(map));
     VARVE_ASSIGN(const Place place, judge_place(with_own_floor(found, map), NumberedLog::of(map)));
     generation_ = generation_id(map.live_name);
@@ -189,7 +190,7 @@ class Consumer::Impl {
       VARVE_TRY(save(place.number, place.crc_before));
       VARVE_TRY(save(place.number, place.crc_before));
     }
-    VARVE_ASSIGN(reader_, LogReader::open(files_, path_, {"", true}));
+    VARVE_ASSIGN(reader_, BareReader::open(files_, path_, {"", true}));
     return {};
   }
 

@@ -256,7 +256,7 @@ Result<SavedPlace> place_at_end(const StoreMap& map) {
 }
 
 Result<void> require_bare_log(const StoreMap& map) {
-  if (!map.store_is_arena || map.schema_present) {
+  if (!map.is_bare()) {
     return fail(ErrorCode::invalid_argument, "not-bare",
                 "only a bare arena can have consumers, because a store's engine does not know them",
                 map.path);

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "arena/codec/generation_name.hpp"
+#include "arena/log/bare_reader.hpp"
 #include "arena/log/consumer_batch.hpp"
 #include "arena/log/position.hpp"
 #include "arena/log/position_reader.hpp"
@@ -44,8 +45,17 @@ class LogReader::Impl {
  public:
   using Records = std::span<const NumberedRecord>;
 
-  Impl(io::FileSystem& files, std::string path, const ReaderOptions& options)
-      : log_(files, std::move(path), options) {}
+  Impl(io::FileSystem& files, std::string path, const ReaderOptions& options,
+       const EngineCalls* engine)
+      : log_(files, std::move(path), options, engine) {}
+
+  static Result<std::unique_ptr<LogReader>> open(io::FileSystem& files, const std::string& path,
+                                                 const ReaderOptions& options,
+                                                 const EngineCalls* engine) {
+    auto impl = std::make_unique<Impl>(files, path, options, engine);
+    VARVE_TRY(impl->log().remap());
+    return std::unique_ptr<LogReader>(new LogReader(std::move(impl)));
+  }
 
   PositionReader& log() { return log_; }
 
@@ -357,9 +367,12 @@ LogReader::~LogReader() = default;
 
 Result<std::unique_ptr<LogReader>> LogReader::open(io::FileSystem& files, const std::string& path,
                                                    const ReaderOptions& options) {
-  auto impl = std::make_unique<Impl>(files, path, options);
-  VARVE_TRY(impl->log().remap());
-  return std::unique_ptr<LogReader>(new LogReader(std::move(impl)));
+  return Impl::open(files, path, options, &k_engine_calls);
+}
+
+Result<std::unique_ptr<LogReader>> BareReader::open(io::FileSystem& files, const std::string& path,
+                                                    const ReaderOptions& options) {
+  return LogReader::Impl::open(files, path, options, nullptr);
 }
 
 Result<Position> LogReader::first() {

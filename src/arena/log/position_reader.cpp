@@ -7,6 +7,7 @@
 #include "arena/log/durable.hpp"
 #include "arena/log/position.hpp"
 #include "arena/payload/payload.hpp"
+#include "arena/read/engine_calls.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/side_files.hpp"
 #include "io/descriptor_limit.hpp"
@@ -80,11 +81,12 @@ class FrameWindow {
 }  // namespace
 
 PositionReader::PositionReader(io::FileSystem& files, std::string path,
-                               const ReaderOptions& options)
-    : files_(files.anchored()), path_(std::move(path)), options_(options) {}
+                               const ReaderOptions& options, const EngineCalls* engine)
+    : files_(files.anchored()), path_(std::move(path)), options_(options), engine_(engine) {}
 
 Result<void> PositionReader::remap() {
-  VARVE_ASSIGN(StoreMap map, map_store(files_, path_, {"", std::nullopt, options_.key_file}));
+  VARVE_ASSIGN(StoreMap map,
+               map_store(files_, path_, {"", std::nullopt, options_.key_file, engine_}));
   if (map.refusal) {
     return std::unexpected(in_store(*map.refusal));
   }
@@ -175,7 +177,7 @@ Result<std::optional<Record>> PositionReader::find(Position position, bool cross
     VARVE_ASSIGN(record, std::move(found));
   }
   if (record && map_.key && form_of(record->payload) == TransactionForm::unknown) {
-    if (!open_envelope(*map_.key, record->payload, plain_)) {
+    if (!engine_->open_envelope(*map_.key, record->payload, plain_, {})) {
       return fail(
           ErrorCode::damaged, "bad-payload",
           "the record at " + record->position.text() + " does not open with the store's key",

@@ -23,7 +23,8 @@ class PositionReader {
   // read_frames() skips no more than this.
   static constexpr std::uint64_t k_max_skipped_bytes = 4096;
 
-  PositionReader(io::FileSystem& files, std::string path, const ReaderOptions& options);
+  PositionReader(io::FileSystem& files, std::string path, const ReaderOptions& options,
+                 const EngineCalls* engine);
 
   // Maps the store. This must succeed once before any other call.
   Result<void> remap();
@@ -78,6 +79,7 @@ class PositionReader {
   io::FileSystem& files_;
   const std::string path_;
   const ReaderOptions options_;
+  const EngineCalls* const engine_;  // null for a bare log
   StoreMap map_;
   std::uint64_t generation_ = 0;
   io::FileIdentity live_;

@@ -74,6 +74,15 @@ class FrozenLog {
     return Trim{number, from, std::nullopt};
   }
 
+  // `number` must be in [first_number(), end_number()].
+  Result<std::optional<Trim>> keep_before_number(std::uint64_t number) {
+    if (number == end_number()) {
+      return std::nullopt;
+    }
+    VARVE_ASSIGN(const LogPlace to, place_of_number(number));
+    return Trim{base_number(), {}, to, number, start_};
+  }
+
   Result<Trim> keep_from(Position position) {
     VARVE_ASSIGN(const LogPlace place,
                  place_of(position, generation_, journal_.map.geometry, journal_.path));
@@ -398,28 +407,6 @@ Result<void> Journal::Impl::prepare_standalone() {
   return {};
 }
 
-Result<RecordNumbers> Journal::numbers() {
-  VARVE_TRY(impl_->writer_guard.check());
-  const base::MutexLock held(impl_->tail_mutex);
-  VARVE_TRY(impl_->count_records());
-  impl_->counted = true;
-  return RecordNumbers{impl_->first_number + impl_->start.ordinal,
-                       impl_->first_number + *impl_->records};
-}
-
-Result<std::uint64_t> Journal::append_numbered(std::span<const std::span<const std::byte>> payloads,
-                                               Durability durability) {
-  if (payloads.empty() || !impl_->counted) {
-    VARVE_ASSIGN(const RecordNumbers now, numbers());
-    if (payloads.empty()) {
-      return now.end;
-    }
-  }
-  std::uint64_t first = 0;
-  VARVE_TRY(impl_->append_all(payloads, durability == Durability::synced, &first));
-  return first;
-}
-
 Result<Position> Journal::drop_before(Position position) {
   return trim_log(*impl_, [&](FrozenLog& log) { return log.keep_from(position); });
 }
@@ -474,11 +461,20 @@ Result<void> Journal::truncate_after(std::uint64_t number) {
     if (number + 1 < log.first_number()) {
       return number_dropped(number, log.first_number(), impl_->path);
     }
-    if (number + 1 == log.end_number()) {
-      return std::nullopt;
+    return log.keep_before_number(number + 1);
+  }));
+  return {};
+}
+
+Result<void> Journal::Impl::truncate_from(std::uint64_t number) {
+  VARVE_TRY(trim_log(*this, [&](FrozenLog& log) -> Result<std::optional<Trim>> {
+    if (number > log.end_number()) {
+      return number_ahead(number, log.end_number(), path);
     }
-    VARVE_ASSIGN(const LogPlace to, log.place_of_number(number + 1));
-    return Trim{log.base_number(), {}, to, number + 1, log.start()};
+    if (number < log.first_number()) {
+      return number_dropped(number, log.first_number(), path);
+    }
+    return log.keep_before_number(number);
   }));
   return {};
 }

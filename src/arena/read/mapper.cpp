@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "arena/codec/generation_name.hpp"
+#include "arena/read/engine_calls.hpp"
 #include "arena/read/side_files.hpp"
 #include "arena/read/store_around.hpp"
 #include "arena/read/store_map.hpp"
@@ -53,7 +54,9 @@ class Mapper {
     }
     map_.lacks_segments = map_.lacks_segments || (map_.segments.empty() && map_.refusal);
     VARVE_TRY(check_sidecars(map_));
-    VARVE_TRY(read_keys(files_, options_.key_file, map_));
+    if (options_.engine != nullptr) {
+      VARVE_TRY(options_.engine->read_keys(files_, options_.key_file, map_));
+    }
     VARVE_TRY(report_leftovers(options_.generation.empty(), map_));
     return std::move(map_);
   }

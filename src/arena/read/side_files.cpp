@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "arena/log/writer_hints.hpp"
+#include "arena/read/engine_calls.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/key_trial.hpp"
 #include "arena/read/later_generations.hpp"
@@ -154,6 +155,9 @@ Result<void> read_master_key(io::FileSystem& files, const std::string& key_file,
 
 }  // namespace
 
+constinit const EngineCalls k_engine_calls = {read_keys, open_envelope, seal_envelope,
+                                              look_at_payload, refusal_text};
+
 MapOptions MapOptions::of(const std::map<std::string, std::string>& options) {
   return {model::text_option(options, "generation"), std::nullopt,
           model::text_option(options, "key-file")};
@@ -207,6 +211,13 @@ Result<void> read_keys(io::FileSystem& files, const std::string& key_file, Store
                 "the store is not encrypted with a master key; omit --key-file", map.path);
   }
   return encrypted && map.schema->key_scheme.empty() ? check_salt(files, map) : Result<void>();
+}
+
+bool is_kept_without_holes(const StoreMap& map) {
+  // A later writer without the option has extended the last segment.
+  return map.standalone || (!map.segments.empty() &&
+                            !map.geometry.is_full_length(map.segments.back().file_bytes, true) &&
+                            has_hint(*map.arena, Hint::without_holes));
 }
 
 std::optional<LogPlace> stored_committed_end(const io::Directory& live) {

@@ -31,6 +31,9 @@ Result<void> report_leftovers(bool by_pointer, StoreMap& map);
 
 void report_renamed_segments(std::span<const io::DirectoryEntry> live_entries, StoreMap& map);
 
+// Whether the log's last writer had JournalOptions::without_holes.
+bool is_kept_without_holes(const StoreMap& map);
+
 // What committed_end says now; nullopt if it is missing or invalid.
 std::optional<LogPlace> stored_committed_end(const io::Directory& live);
 

@@ -43,13 +43,17 @@ struct Generation {
   bool live = false;
 };
 
+struct EngineCalls;
+extern const EngineCalls k_engine_calls;  // engine_calls.hpp
+
 struct MapOptions {
   // Read this generation instead of the live one: a "gen-" name, or "vectors_data.bin" for the
   // arena directory itself. Empty: the live one.
   std::string generation;
   // Replaces the geometry of its version: for tests with small segments.
   std::optional<Geometry> geometry;
-  std::string key_file = {};  // empty: master.key in the store
+  std::string key_file = {};                    // empty: master.key in the store
+  const EngineCalls* engine = &k_engine_calls;  // null: no key is read
 
   // From a command's options `generation` and `key-file`.
   static MapOptions of(const std::map<std::string, std::string>& options);
@@ -99,6 +103,8 @@ struct StoreMap {
   // The first thing that makes the format refuse to open the store (section 9), if any.
   std::optional<Error> refusal;
 
+  // A log of arbitrary bytes, not a store of the engine.
+  bool is_bare() const { return store_is_arena && !schema_present; }
   bool fresh() const { return segments.empty() && generations.empty() && !pointer_present; }
   // Whether a lost manifest stops every writer, `recover` included.
   bool lacks_manifest() const;
@@ -131,6 +137,10 @@ struct StoreMap {
 // Fails only where there is no directory, or the system refuses.
 Result<StoreMap> map_store(io::FileSystem& files, const std::string& path,
                            const MapOptions& options = {});
+// The same without keys, for a caller that accepts only a bare log.
+inline Result<StoreMap> map_bare_log(io::FileSystem& files, const std::string& path) {
+  return map_store(files, path, {"", std::nullopt, "", nullptr});
+}
 
 // Reads a whole small file; nullopt if it does not exist. Larger ones than
 // k_max_small_file_bytes, and what is not a regular file, are errors.

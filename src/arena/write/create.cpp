@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <functional>
 
 #include "arena/codec/entries.hpp"
 #include "arena/write/journal.hpp"
@@ -76,16 +77,24 @@ Result<void> create_empty_log(io::Directory& directory, const SegmentShape& shap
   return {};
 }
 
-// Makes a bare arena where there is nothing, or only what an interrupted creation left. The store's
+Result<void> create_empty_standalone_log(io::Directory& directory) {
+  // Before the manifest, which makes the directory a log.
+  VARVE_TRY(directory.open_file(k_standalone_name, io::OpenMode::create));
+  VARVE_TRY(directory.sync());
+  return create_empty_log(directory, {std::nullopt, true});
+}
+
+// Calls `create` where there is nothing, or only what an interrupted creation left. The store's
 // lock keeps a second creator away.
 Result<void> create_if_absent(io::FileSystem& files, const std::string& path,
-                              const SegmentShape& shape) {
+                              const std::function<Result<void>(io::Directory&)>& create) {
   VARVE_ASSIGN(const auto directory, files.make_directories(path));
   const auto is_staged = [](const io::DirectoryEntry& entry) {
     return entry.name.starts_with("." + std::string(k_manifest_name) + ".");
   };
   const auto is_data = [&](const io::DirectoryEntry& entry) {
-    return entry.name != k_lock_name && !is_staged(entry) && !io::is_lost_and_found(entry);
+    return entry.name != k_lock_name && entry.name != k_standalone_name && !is_staged(entry) &&
+           !io::is_lost_and_found(entry);
   };
   const auto is_of_store = [&](const io::DirectoryEntry& entry) {
     return is_data(entry) && model::kind_of(k_entries, entry.name) != model::EntryKind::unknown;
@@ -111,7 +120,7 @@ Result<void> create_if_absent(io::FileSystem& files, const std::string& path,
     }
   }
   VARVE_TRY(io::sync_ancestors(files, path));
-  return create_empty_log(*directory, shape);
+  return create(*directory);
 }
 
 }  // namespace
@@ -207,9 +216,6 @@ Result<WriteReport> create_standalone_log(io::FileSystem& files, const std::stri
   if (request.dry_run) {
     return report;
   }
-  JournalOptions options;
-  options.standalone = true;
-  options = with_stored_choice(options, StoreMap());
   const auto create = [&]() -> Result<void> {
     VARVE_ASSIGN(const auto directory, files.make_directories(path));
     VARVE_TRY(io::sync_ancestors(files, path));
@@ -217,13 +223,10 @@ Result<WriteReport> create_standalone_log(io::FileSystem& files, const std::stri
       VARVE_ASSIGN(const auto lock,
                    directory->open_file(k_lock_name, io::OpenMode::create_exclusive));
       VARVE_TRY(lock->lock(io::LockKind::exclusive));
-      // Before the manifest, which makes the directory a log.
-      VARVE_TRY(directory->open_file(k_standalone_name, io::OpenMode::create_exclusive));
-      VARVE_TRY(directory->sync());
-      VARVE_TRY(create_empty_log(*directory, {options.segment_bytes, options.without_holes}));
+      VARVE_TRY(create_empty_standalone_log(*directory));
     }
     // Opening adds the notes and the reserve with which a log restarts on a full disk.
-    VARVE_TRY(Journal::open(files, path, options));
+    VARVE_TRY(Journal::open(files, path));
     return {};
   };
   VARVE_TRY(io::create_or_undo(files, path,
@@ -233,11 +236,17 @@ Result<WriteReport> create_standalone_log(io::FileSystem& files, const std::stri
   return report;
 }
 
+Result<void> create_standalone_if_absent(io::FileSystem& files, const std::string& path) {
+  return create_if_absent(files, path, create_empty_standalone_log);
+}
+
 Result<std::unique_ptr<Journal>> Journal::open_or_create(io::FileSystem& files,
                                                          const std::string& path,
                                                          const JournalOptions& options) {
   const JournalOptions chosen = with_stored_choice(options, StoreMap());
-  VARVE_TRY(create_if_absent(files, path, {chosen.segment_bytes, chosen.without_holes}));
+  VARVE_TRY(create_if_absent(files, path, [&](io::Directory& directory) {
+    return create_empty_log(directory, {chosen.segment_bytes, chosen.without_holes});
+  }));
   return open(files, path, options);
 }
 

@@ -29,4 +29,8 @@ Result<WriteReport> create_store(io::FileSystem& files, const std::string& path,
 Result<WriteReport> create_standalone_log(io::FileSystem& files, const std::string& path,
                                           const WriteRequest& request);
 
+// Creates a standalone log unless `path` has a store already, or finishes an interrupted creation.
+// A directory with other files is refused.
+Result<void> create_standalone_if_absent(io::FileSystem& files, const std::string& path);
+
 }  // namespace varve::arena

@@ -76,8 +76,9 @@ Result<void> GenerationChange::look_behind_ends(LogPlace first, std::size_t last
   base::MutexLock held(journal_.tail_mutex);
   const bool replaced = journal_.generation != journal_.map.live_name;
   if (replaced && journal_.segment_limit() != 0) {  // it may have linked another writer's segments
-    VARVE_ASSIGN(remapped_, map_store(journal_.files, journal_.path,
-                                      {journal_.generation, journal_.geometry}));
+    VARVE_ASSIGN(remapped_,
+                 map_store(journal_.files, journal_.path,
+                           {journal_.generation, journal_.geometry, "", journal_.engine}));
   }
   held.unlock();
   if (!replaced || remapped_) {

@@ -6,18 +6,19 @@
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/log/position.hpp"
-#include "arena/payload/payload_line.hpp"
+#include "arena/read/engine_calls.hpp"
 #include "arena/write/earlier_remains.hpp"
 
 namespace varve::arena {
 
 Journal::Impl::Impl(io::FileSystem& file_system, std::string store_path,
                     const JournalOptions& journal_options,
-                    const std::optional<Geometry>& other_geometry)
+                    const std::optional<Geometry>& other_geometry, const EngineCalls* engine_calls)
     : files(file_system.anchored()),
       path(std::move(store_path)),
       options(journal_options),
       geometry(other_geometry),
+      engine(engine_calls),
       environment(options.environment != nullptr ? *options.environment : io::system_environment()),
       writer_guard(path),
       queue([this](std::span<Item* const> batch) { return commit(batch); }) {}
@@ -77,7 +78,7 @@ Result<void> Journal::Impl::check_payload(base::ByteSpan payload) const {
                   "the store has key files, but without store.json the record would not be "
                   "encrypted; restore that file from a backup");
   }
-  if (!options.check_payloads || !payloads.rules_apply) {
+  if (!options.check_payloads || !payloads.rules_apply || engine == nullptr) {
     return {};
   }
   if (payloads.encrypted && !payloads.key) {
@@ -86,9 +87,9 @@ Result<void> Journal::Impl::check_payload(base::ByteSpan payload) const {
                : refuse("unsupported-payload", "the store is encrypted but the payload is not");
   }
   thread_local PayloadScratch scratch;
-  const PayloadView view = look_at_payload(payloads, payload, scratch);
+  const PayloadView view = engine->look_at_payload(payloads, payload, scratch);
   if (view.fault) {
-    auto error = refuse(view.fault->word, refusal_text(view, payloads.rules));
+    auto error = refuse(view.fault->word, engine->refusal_text(view, payloads.rules));
     error.error().offset = view.fault->offset;
     return error;
   }
@@ -101,7 +102,7 @@ Result<void> Journal::Impl::make_frame(base::ByteSpan payload, base::Bytes& fram
     append_frame(payload, 0, frame);
     return {};
   }
-  VARVE_ASSIGN(const base::Bytes envelope, seal_envelope(*payloads.key, payload));
+  VARVE_ASSIGN(const base::Bytes envelope, engine->seal_envelope(*payloads.key, payload, {}));
   if (envelope.size() > k_max_payload_bytes) {
     return fail(ErrorCode::invalid_argument, "payload-size",
                 "the encrypted payload exceeds 52428800 bytes");
@@ -119,12 +120,17 @@ Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
     }
     bool durable = false;
     for (Item* item : batch) {
+      if (item->first != nullptr && records) {
+        item->first->actual = item->first->actual.value_or(first_number + *records);
+        if (item->first->is_unexpected()) {
+          continue;
+        }
+      }
       item->seq = writer->next_seq();
       VARVE_ASSIGN(const LogPlace place, writer->add(item->frame));
       item->position = {generation_hash, map.geometry.global_offset(place.segment, place.offset)};
       durable = durable || item->durable;
       if (records) {
-        item->number = first_number + *records;
         index.note_frame({(*records)++, place}, decode_header(item->frame.data()).crc32, item->seq);
       }
     }
@@ -168,29 +174,56 @@ Result<Appended> Journal::Impl::append(base::ByteSpan payload) {
 }
 
 Result<std::vector<Position>> Journal::Impl::append_all(
-    std::span<const base::ByteSpan> payload_list, bool durable, std::uint64_t* first_appended) {
+    std::span<const base::ByteSpan> payload_list, bool durable, FirstNumber* first) {
   std::vector<base::Bytes> frames(payload_list.size());
   for (std::size_t i = 0; i < payload_list.size(); ++i) {
     VARVE_TRY(make_frame(payload_list[i], frames[i]));
   }
-  return append_frames(frames, durable, first_appended);
+  return append_frames(frames, durable, first);
 }
 
 Result<std::vector<Position>> Journal::Impl::append_frames(std::span<const base::Bytes> frames,
-                                                           bool durable,
-                                                           std::uint64_t* first_appended) {
+                                                           bool durable, FirstNumber* first) {
   std::vector<Item> items;
   items.reserve(frames.size());
   for (const base::Bytes& frame : frames) {
-    items.push_back({frame, durable, {}, 0});
+    items.push_back({frame, durable, {}, 0, first});
   }
   std::vector<Position> positions(items.size());  // before the commit, since it may throw
   VARVE_TRY(submit(items));
   std::ranges::transform(items, positions.begin(), &Item::position);
-  if (first_appended != nullptr) {
-    *first_appended = items.front().number;
-  }
   return positions;
+}
+
+Result<std::uint64_t> Journal::Impl::append_numbered(std::span<const base::ByteSpan> payload_list,
+                                                     Durability durability,
+                                                     std::optional<std::uint64_t> expected) {
+  FirstNumber first{expected};
+  if (payload_list.empty()) {
+    VARVE_ASSIGN(const RecordNumbers now, numbers());
+    first.actual = now.end;
+  } else {
+    if (!counted) {
+      VARVE_TRY(numbers());
+    }
+    VARVE_TRY(append_all(payload_list, durability == Durability::synced, &first));
+  }
+  if (first.is_unexpected()) {
+    auto error = fail(ErrorCode::invalid_argument, "unexpected-number",
+                      "nothing was appended, because the next record has another number", path);
+    error.error().expected = Number::decimal(expected.value());
+    error.error().actual = Number::decimal(first.actual.value());
+    return error;
+  }
+  return first.actual.value();
+}
+
+Result<RecordNumbers> Journal::Impl::numbers() {
+  VARVE_TRY(writer_guard.check());
+  const base::MutexLock held(tail_mutex);
+  VARVE_TRY(count_records());
+  counted = true;
+  return RecordNumbers{first_number + start.ordinal, first_number + *records};
 }
 
 Result<void> Journal::Impl::flush() {
@@ -261,6 +294,11 @@ Result<std::vector<Position>> Journal::append_all(
     std::span<const std::span<const std::byte>> payloads, Durability durability) {
   return impl_->append_all(payloads, durability == Durability::synced);
 }
+Result<std::uint64_t> Journal::append_numbered(std::span<const std::span<const std::byte>> payloads,
+                                               Durability durability) {
+  return impl_->append_numbered(payloads, durability, std::nullopt);
+}
+Result<RecordNumbers> Journal::numbers() { return impl_->numbers(); }
 Result<void> Journal::flush() { return impl_->flush(); }
 Result<void> Journal::sync() { return impl_->sync(); }
 Result<void> Journal::close() { return impl_->close(); }

@@ -39,6 +39,9 @@ void warn_of_durable_loss(const StoreMap& map, LogPlace end, WriteReport& report
 // The update of committed_end that opening makes if the log ends at `end`, if any.
 std::optional<WriteReport::Action> committed_end_update(const StoreMap& map, LogPlace end);
 
+// The warning of opening, or "".
+std::string warning_of(const OpeningReport& opening);
+
 // The records that a drop or a truncation keeps.
 struct Trim {
   std::uint64_t first_number = 0;
@@ -64,17 +67,26 @@ Result<std::vector<WriteReport::Action>> remove_caches(const StoreMap& map, bool
 
 class Journal::Impl {
  public:
+  // The number that a caller's first record gets, if the records are counted.
+  struct FirstNumber {
+    std::optional<std::uint64_t> expected;  // with any other, none of its records is appended
+    std::optional<std::uint64_t> actual = {};
+
+    bool is_unexpected() const { return expected && actual != expected; }
+  };
   // What one caller brings to the queue.
   struct Item {
     base::ByteSpan frame;  // as append_frame() makes it
     bool durable = false;
     Position position;
     std::uint32_t seq = 0;
-    std::uint64_t number = 0;  // if the records are counted
+    FirstNumber* first = nullptr;  // shared by the items of one call
   };
 
+  // `engine_calls` may be null if the caller has checked that the log is bare.
   Impl(io::FileSystem& file_system, std::string store_path, const JournalOptions& journal_options,
-       const std::optional<Geometry>& other_geometry);
+       const std::optional<Geometry>& other_geometry,
+       const EngineCalls* engine_calls = &k_engine_calls);
   ~Impl();
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
@@ -88,12 +100,20 @@ class Journal::Impl {
   // Checks a payload, encrypts it if the store has a master key, and appends its frame to `frame`.
   Result<void> make_frame(base::ByteSpan payload, base::Bytes& frame) const;
   Result<Appended> append(base::ByteSpan payload);
-  // `first_appended`, unless null, gets the number of the first record; see `counted`.
+  // `first` must be null unless `counted` is set.
   Result<std::vector<Position>> append_all(std::span<const base::ByteSpan> payloads, bool durable,
-                                           std::uint64_t* first_appended = nullptr);
+                                           FirstNumber* first = nullptr);
   // The same for frames from make_frame().
   Result<std::vector<Position>> append_frames(std::span<const base::Bytes> frames, bool durable,
-                                              std::uint64_t* first_appended = nullptr);
+                                              FirstNumber* first = nullptr);
+  // As Journal::append_numbered(). If the first record would not get the number `expected`, it
+  // appends nothing and fails with "unexpected-number", which does not poison the journal.
+  Result<std::uint64_t> append_numbered(std::span<const base::ByteSpan> payload_list,
+                                        Durability durability,
+                                        std::optional<std::uint64_t> expected);
+  Result<RecordNumbers> numbers();
+  // Removes this record and all later ones. `number` may be that of the next record.
+  Result<void> truncate_from(std::uint64_t number);
   Result<void> flush();
   Result<void> sync();
   Result<void> close();
@@ -131,6 +151,7 @@ class Journal::Impl {
   const std::string path;
   JournalOptions options;  // constant once open() has added the stored choice
   const std::optional<Geometry> geometry;
+  const EngineCalls* const engine;
   io::Environment& environment;
   io::WriterGuard writer_guard;
 

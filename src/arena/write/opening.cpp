@@ -65,6 +65,11 @@ std::optional<WriteReport::Action> committed_end_update(const StoreMap& map, Log
                              committed_end_bytes(end).size()};
 }
 
+std::string warning_of(const OpeningReport& opening) {
+  const Json* const warning = opening.written.detail.find("warning");
+  return warning != nullptr ? *warning->as_text() : "";
+}
+
 JournalOptions with_stored_choice(JournalOptions options, const StoreMap& map) {
   if (options.standalone || map.standalone) {
     options.standalone = options.keep_valid_prefix = true;
@@ -126,7 +131,7 @@ Result<void> settle_names(const StoreMap& map) {
 }  // namespace
 
 Result<void> Journal::Impl::read_map() {
-  VARVE_ASSIGN(map, map_store(files, path, {"", geometry, options.key_file}));
+  VARVE_ASSIGN(map, map_store(files, path, {"", geometry, options.key_file, engine}));
   if (auto refusal = refusal_to_write(map)) {
     return std::unexpected(std::move(*refusal));
   }
@@ -163,7 +168,7 @@ Result<void> Journal::Impl::write_back(const WriteBackPlan& plan) {
 // Section 7.
 Result<void> Journal::Impl::open() {
   const base::MutexLock held(tail_mutex);
-  VARVE_ASSIGN(map, map_store(files, path, {"", geometry, options.key_file}));
+  VARVE_ASSIGN(map, map_store(files, path, {"", geometry, options.key_file, engine}));
   if (map.unlockable) {
     return std::unexpected(*map.unlockable);
   }

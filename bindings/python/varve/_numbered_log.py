@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The log of `varve.open_log`, which is varve::Log of <varve/log.hpp>."""
+from __future__ import annotations
+
+import os
+import warnings
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from . import _varve
+from ._log import _copies, _number
+
+
+class LogRecord(NamedTuple):
+    """A verified record of `NumberedLog.records`."""
+
+    number: int
+    payload: bytes
+
+
+class NumberedLog:
+    """The one writer of a log, from `varve.open_log`. Threads may share it. A change is durable
+    when its call returns."""
+
+    def __init__(self, native: _varve.NumberedLog) -> None:
+        self._native = native
+
+    def append(self, record: bytes, *, expected: int | None = None) -> int:
+        """Appends a record of 1 to 52,428,800 bytes, and returns its number. If that would not be
+        `expected`, it appends nothing and raises varve.Error with the reason
+        "unexpected-number"."""
+        return self.append_batch([record], expected=expected).start
+
+    def append_batch(self, records: Iterable[bytes], *, expected: int | None = None) -> range:
+        """Appends consecutive records with one sync, and returns their numbers. `expected` is that
+        of the first. A batch is not atomic: a crash may keep only its first records."""
+        copies = _copies(records)
+        first = self._native.append_batch(copies, None if expected is None else _number(expected))
+        return range(first, first + len(copies))
+
+    def records(self, start: int = 0) -> Iterator[LogRecord]:
+        """Yields the records that the log has when the iteration begins, from number `start` on.
+        0 means the oldest record; any other dropped number raises varve.Error, and so does a
+        damaged record."""
+        end = self.numbers().stop
+        while batch := self._native.records(_number(start), end):
+            yield from map(LogRecord._make, batch)
+            start = batch[-1][0] + 1
+            if start >= end:
+                return
+
+    def read(self, number: int) -> bytes:
+        """The record with this number."""
+        return self._native.read(_number(number))
+
+    def numbers(self) -> range:
+        """The numbers of the log's records; `stop` is that of the next one."""
+        return range(*self._native.numbers())
+
+    def drop_before(self, number: int) -> None:
+        """Removes the earlier records. The others keep their numbers."""
+        self._native.drop_before(_number(number))
+
+    def drop_consumed(self) -> int:
+        """Removes the records that every `Consumer` has committed, and returns their count: 0 if
+        there is no consumer. It raises varve.Error if a consumer's place is unusable; appends
+        still work then."""
+        return self._native.drop_consumed()
+
+    def truncate_from(self, number: int) -> None:
+        """Removes this record and all later ones, so that the next record gets `number`."""
+        self._native.truncate_from(_number(number))
+
+    def restart_at(self, number: int) -> None:
+        """Removes all records. The next one gets `number`."""
+        self._native.restart_at(_number(number))
+
+    def close(self) -> None:
+        """Lets another writer open the log."""
+        self._native.close()
+
+    def __enter__(self) -> NumberedLog:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+def open_log(path: str | bytes | os.PathLike[str]) -> NumberedLog:
+    """Opens a log for writing, and returns a `NumberedLog`. It creates a standalone log if `path`
+    is missing or an empty directory. An existing log is recovered, and keeps its settings."""
+    native = _varve.NumberedLog(os.fsencode(path))
+    if warning := native.warning():
+        warnings.warn(os.fsdecode(warning), stacklevel=2)
+    return NumberedLog(native)

@@ -99,6 +99,12 @@ constexpr OptionSpec k_options[] = {
      "init",
      {}},
     {"embedding-revision", "NAME", "the revision of that model (default unversioned)", "init", {}},
+    {"lines",
+     "",
+     "store each line of the input as one record of a log, without its line feed; an empty line "
+     "ends the run with an error",
+     "append",
+     {}},
     {"skip-engine-checks",
      "",
      "store records that Varve can read but that stop the format's own engine from opening the "

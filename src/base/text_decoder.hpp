@@ -32,6 +32,8 @@ class TextDecoder {
   TextDecoder(const TextDecoder&) = delete;
   TextDecoder& operator=(const TextDecoder&) = delete;
 
+  // Omits step 2, so that the bytes stay as they are. Call it before the first next().
+  void keep_encoding() { encoding_ = Encoding::utf8; }
   // Adds input. Call it only after next() returned an empty piece.
   void feed(std::string_view bytes);
   // Marks the end of the input.

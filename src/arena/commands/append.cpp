@@ -87,10 +87,10 @@ Result<std::unique_ptr<Journal::Impl>> open_with_key(io::FileSystem& files, cons
 // Lines of CONTRACT section 5 into a journal.
 class LineAppender final : public Appender {
  public:
-  LineAppender(std::unique_ptr<Journal::Impl> journal, bool sets_passphrase)
+  LineAppender(std::unique_ptr<Journal::Impl> journal, LineForm form, bool sets_passphrase)
       : journal_(std::move(journal)),
         sets_passphrase_(sets_passphrase),
-        parser_(journal_->payloads.binary),
+        parser_(journal_->payloads.binary, form),
         actions_(journal_->opening.written.actions) {}
 
   Result<void> append_line(std::string_view json) override {
@@ -370,8 +370,15 @@ Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
                                                       const std::string& path,
                                                       const WriteRequest& request) {
   std::optional<Key> key;
-  if (request.options.contains("passphrase-file")) {  // refused before recovery writes anything
+  const bool takes_lines = request.options.contains("lines");
+  // Both are refused before recovery writes anything.
+  if (request.options.contains("passphrase-file") || takes_lines) {
     VARVE_ASSIGN(const StoreMap map, map_store(files, path, map_options(request)));
+    if (takes_lines && !map.is_bare()) {
+      return fail(ErrorCode::invalid_argument, "lines",
+                  "--lines applies only to a log; the records of a Warm store are transactions",
+                  path);
+    }
     VARVE_ASSIGN(key, key_to_write(files, map, request));
   }
   VARVE_ASSIGN(auto journal, open_with_key(files, path, request, key));
@@ -383,7 +390,9 @@ Result<std::unique_ptr<Appender>> open_store_appender(io::FileSystem& files,
   if (key) {  // again, now under the lock
     VARVE_ASSIGN(trial, refuse_wrong_passphrase(journal->map, *key));
   }
-  return std::make_unique<LineAppender>(std::move(journal), trial == KeyTrial::untested);
+  const LineForm json = journal->map.is_bare() ? LineForm::any_json : LineForm::transaction;
+  return std::make_unique<LineAppender>(std::move(journal), takes_lines ? LineForm::plain : json,
+                                        trial == KeyTrial::untested);
 }
 
 Result<WriteReport> recover_store(io::FileSystem& files, const std::string& path,

@@ -58,6 +58,16 @@ Result<base::Bytes> bytes_of(std::string_view token,
   return bad_line("\"$bytes\" must be a base64 string, and \"hex\" a hexadecimal one");
 }
 
+// Whether the value is an object in which `cat` would print a payload.
+bool is_encoded_payload(std::string_view token) {
+  bool found = false;
+  const auto is_object = each_member(token, [&](std::string_view key, std::string_view) {
+    found = found || key == "$bytes" || key == "mutations";
+    return Result<void>();
+  });
+  return is_object && found;
+}
+
 std::string fault_in_mutations(std::string_view transaction, const PayloadFault& fault) {
   return "mutations" + base::json_path_at(transaction, fault.offset) + ": " + fault.what +
          fault.names;
@@ -151,7 +161,30 @@ Result<void> PayloadLineParser::take_payload(std::string_view object_token) {
   return mutations.empty() ? Result<void>() : compare_with_bytes(mutations);
 }
 
-Result<base::ByteSpan> PayloadLineParser::parse(std::string_view line) {
+Result<void> PayloadLineParser::take_value(std::string_view token) {
+  std::string scratch;
+  base::ByteSpan text = base::as_bytes(token);
+  if (token.starts_with('"')) {  // as `--payload text` prints it
+    text = base::as_bytes(unescape(token, scratch));
+  } else if (token == "null") {
+    return bad_line("the payload is null");
+  } else if (form_ == LineForm::transaction) {
+    if (!token.starts_with('{')) {
+      return bad_line("the payload must be an object with \"mutations\" or \"$bytes\"");
+    }
+    return take_payload(token);
+  } else if (is_encoded_payload(token)) {
+    auto taken = take_payload(token);
+    if (!taken) {
+      taken.error().message += "; a payload with the key \"$bytes\" or \"mutations\" is decoded";
+    }
+    return taken;
+  }
+  payload_.assign(text.begin(), text.end());
+  return {};
+}
+
+Result<void> PayloadLineParser::parse_json(std::string_view line) {
   bool has_payload = false;
   VARVE_TRY(each_member(line, [&](std::string_view key, std::string_view value) -> Result<void> {
     if (std::ranges::find(k_derived_keys, key) != k_derived_keys.end()) {
@@ -164,14 +197,8 @@ Result<base::ByteSpan> PayloadLineParser::parse(std::string_view line) {
       return bad_line("the line has more than one payload");
     }
     has_payload = true;
-    if (key == "payload" && value.starts_with('"')) {  // as `--payload text` prints it
-      std::string scratch;
-      const base::ByteSpan text = base::as_bytes(unescape(value, scratch));
-      payload_.assign(text.begin(), text.end());
-      return {};
-    }
     if (key == "payload") {
-      return take_payload(value);
+      return take_value(value);
     }
     VARVE_ASSIGN(payload_, bytes_of(value, base::from_hex));
     return {};
@@ -179,6 +206,21 @@ Result<base::ByteSpan> PayloadLineParser::parse(std::string_view line) {
   if (!has_payload) {
     return bad_line("the line has no \"payload\"");
   }
+  return {};
+}
+
+Result<base::ByteSpan> PayloadLineParser::parse(std::string_view line) {
+  if (form_ == LineForm::plain) {
+    if (line.empty()) {
+      return bad_line("the line is empty, and a log cannot store an empty record");
+    }
+    return base::as_bytes(line);
+  }
+  auto parsed = parse_json(line);
+  if (!parsed && form_ == LineForm::any_json) {
+    parsed.error().message += "; --lines stores each line as it is";
+  }
+  VARVE_TRY(parsed);
   return base::ByteSpan(payload_);
 }
 

@@ -2,6 +2,7 @@
 // One JSON line of CONTRACT section 5 as a payload.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,11 +17,18 @@ namespace varve::arena {
 // The fault of `view` with its field, as in "mutations[1].Atom.id: not a string".
 std::string refusal_text(const PayloadView& view, const PayloadRules& rules);
 
+enum class LineForm : std::uint8_t {
+  transaction,  // JSON whose "payload" is text, bytes or mutations
+  any_json,     // the same, and any other value of "payload" is stored as its JSON text
+  plain,        // the line itself is the payload
+};
+
 // Parses line after line into memory that is used again. One a thread.
 class PayloadLineParser {
  public:
   // `binary`: mutations without a "txn" key become HMS-TXN-3.
-  explicit PayloadLineParser(bool binary = false) : binary_(binary) {}
+  explicit PayloadLineParser(bool binary = false, LineForm form = LineForm::transaction)
+      : binary_(binary), form_(form) {}
 
   // The payload, good until the next call. Mutations become a transaction with its keys in the
   // format's order and without white space; bytes are taken as they are. `frame`, `seq`, `raw_len`,
@@ -29,12 +37,15 @@ class PayloadLineParser {
   Result<base::ByteSpan> parse(std::string_view line);
 
  private:
+  Result<void> parse_json(std::string_view line);
+  Result<void> take_value(std::string_view token);
   Result<void> take_payload(std::string_view object_token);
   Result<void> take_mutations(std::string_view array_token, bool binary);
   Result<void> decode_mutations(std::string_view array_token);
   Result<void> compare_with_bytes(std::string_view array_token);
 
   bool binary_;
+  LineForm form_;
   base::Bytes payload_;
   std::string text_;
   std::string encoded_;

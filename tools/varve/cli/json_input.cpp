@@ -37,8 +37,27 @@ JsonInput::JsonInput(std::string path, int standard_input, std::uint64_t max_byt
     : input_(std::move(path), standard_input),
       max_bytes_(std::min(max_bytes, longest_parsable_bytes())) {}
 
+void JsonInput::take_plain_lines() {
+  takes_plain_lines_ = true;
+  input_.keep_encoding();
+}
+
+bool JsonInput::find_line_start() {
+  // The last document ended before its line feed.
+  if (elements_ == line_ && unread().starts_with('\n')) {
+    ++begin_;
+    ++line_;
+  }
+  scan_ = {};
+  place_ = {line_, 0};
+  return !unread().empty();
+}
+
 // Skips what separates documents. Concatenated files have byte order marks there too.
 bool JsonInput::find_start() {
+  if (takes_plain_lines_) {
+    return find_line_start();
+  }
   bool found = false;
   while (!found && begin_ < buffer_.size()) {
     const char next = buffer_[begin_];
@@ -83,6 +102,9 @@ std::optional<std::size_t> JsonInput::find_end() {
   if (feed == std::string_view::npos) {
     scan.offset = text.size();
     return std::nullopt;
+  }
+  if (takes_plain_lines_) {
+    return feed;
   }
   const std::size_t last = text.find_last_not_of(k_json_space, feed);
   // Within JSON Lines an incomplete line is refused at once, without waiting for the next one.

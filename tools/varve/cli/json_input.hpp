@@ -40,6 +40,9 @@ class JsonInput {
   // that, a cut line is not taken for the start of an array, nor joined with the objects after it.
   // An array that is not closed is then an error with the reason "encoding", like a cut gzip file.
   void expect_cut_lines() { expects_cut_lines_ = true; }
+  // Every line is one document, whatever it contains, with all its bytes but the line feed. Call it
+  // before the first next().
+  void take_plain_lines();
   // Of the document returned last; after an error, of the one that was being read.
   const InputPlace& place() const { return place_; }
   const std::string& name() const { return input_.name(); }
@@ -48,6 +51,7 @@ class JsonInput {
  private:
   std::string_view unread() const { return {buffer_.data() + begin_, buffer_.size() - begin_}; }
   bool find_start();
+  bool find_line_start();
   std::optional<std::size_t> find_end();
   std::optional<std::size_t> find_closing_bracket();
   std::size_t without_swallowed_lines(std::size_t length) const;
@@ -60,10 +64,11 @@ class JsonInput {
   std::size_t begin_ = 0;  // of the current document in buffer_
   InputPlace place_;
   std::uint64_t line_ = 1;      // at begin_
-  std::uint64_t elements_ = 0;  // returned from the current array
+  std::uint64_t elements_ = 0;  // returned from the current array, or as plain lines
   bool in_array_ = false;
   bool seen_json_line_ = false;
   bool expects_cut_lines_ = false;
+  bool takes_plain_lines_ = false;
   bool ended_ = false;
 
   // Progress within the current document.

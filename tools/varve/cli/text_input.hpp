@@ -33,6 +33,8 @@ class TextInput {
   // first read, and may be a pipe.
   TextInput(std::string path, int standard_input);
 
+  // See base::TextDecoder.
+  void keep_encoding() { decoder_.keep_encoding(); }
   // The next piece of text. Input that is ready is returned even after the deadline.
   Result<InputEvent> read(Deadline deadline);
   // The path, or "standard input".

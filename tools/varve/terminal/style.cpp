@@ -117,6 +117,16 @@ std::string printable(std::string_view text) {
   return out;
 }
 
+bool is_harmless_text(std::string_view text) {
+  std::string line(text);
+  for (std::size_t at = 0; at < line.size(); ++at) {
+    if (text[at] == '\n' || text[at] == '\t' || text.substr(at).starts_with("\r\n")) {
+      line[at] = ' ';
+    }
+  }
+  return printable(line) == line;
+}
+
 std::string printable_value(const Json& value) {
   return printable(value.as_text() != nullptr ? *value.as_text() : value.text());
 }

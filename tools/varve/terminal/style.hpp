@@ -39,6 +39,8 @@ bool wants_colour(std::string_view when, bool terminal);
 // \xNN and bidirectional controls as \uNNNN, so that a hostile name cannot move the cursor, break
 // a line or reverse it.
 std::string printable(std::string_view text);
+// Whether printable() would change nothing but tabs and line ends.
+bool is_harmless_text(std::string_view text);
 
 // The same for a value of a report: a text without its quotes, and anything else as JSON.
 std::string printable_value(const Json& value);

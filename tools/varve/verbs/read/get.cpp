@@ -6,6 +6,7 @@
 #include "cli/open.hpp"
 #include "store/get.hpp"
 #include "terminal/numbers.hpp"
+#include "terminal/style.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/read/scan_verb.hpp"
 
@@ -36,11 +37,15 @@ int write_result(Session& session, const GetResult& result, const std::string& f
   const std::string bytes =
       result.raw ? *result.raw : result.document.text(session.int64_as_string()) + '\n';
   if (file == "-") {
-    if (result.raw && terminal::is_terminal(session.context().output)) {
+    const bool is_shown = result.raw && terminal::is_terminal(session.context().output);
+    if (is_shown && !terminal::is_harmless_text(bytes)) {
       return session.conclude(
           usage_error("binary output is not written to a terminal; use -o FILE or a pipe"));
     }
     session.out().print(bytes);
+    if (is_shown && !bytes.ends_with('\n')) {
+      session.out().print("\n");
+    }
     return k_done;
   }
   const auto written = write_output_file(session.context().files, session.context().environment,
@@ -93,7 +98,8 @@ const Registration k_get({
     .order = 3,
     .summary = "print one record, job, allocation or document",
     .description = "Looks up one item by its key and prints it as JSON. -o writes the item's raw "
-                   "bytes to a new file, or its JSON if it has no raw bytes.\n\n"
+                   "bytes to a new file, or its JSON if it has no raw bytes. `-o -` prints them; "
+                   "at a terminal, it does so only for text without control characters.\n\n"
                    "In a log, --number takes the number that an append returned or a consumer "
                    "shows. A plain number as KEY counts frames from the first kept record, so it "
                    "names another record after a drop, and a warning says so.\n\n"
@@ -107,7 +113,7 @@ const Registration k_get({
                   "optional when a format option such as --number or --root selects the item",
                   true}},
     .examples = {{"get events.jss 4711", "the record with that sequence number"},
-                 {"get outbox --number 120 --payload text", "record 120 of a log, as text"},
+                 {"get outbox --number 120 -o -", "record 120 of a log, as it is stored"},
                  {"get events.jss @8192", "the record that contains this byte"},
                  {"get heap.kladde 12 -o thing.bin", "the bytes of an allocation"},
                  {"get --root heap.kladde", "the root value, decoded using its type descriptor"},

@@ -131,6 +131,7 @@ Result<int> append(Session& session, const std::string& path) {
   settings.threads = target.threads;
   settings.max_line_bytes = target.max_memory_bytes;
   VARVE_ASSIGN(const std::vector<std::string> inputs, input_paths(session));
+  settings.plain_lines = target.options.contains("lines");
   settings.offers_set_aside =
       std::ranges::count(target.format->options(), "set-aside", &OptionSpec::name) != 0;
   std::optional<SetAsideFile> set_aside;
@@ -227,7 +228,7 @@ const Registration k_append({
         "and `at` are ignored. The input may be JSON Lines, pretty-printed objects or an array; "
         "UTF-8 or UTF-16; plain, gzip or zstd. A record may be 1 GiB long unless "
         "--max-memory sets another limit. For jss, input that arrives in bulk is parsed and "
-        "compressed on all cores.\n\n"
+        "compressed on all cores. For a log, --lines stores each line as it is instead.\n\n"
         "--sync each makes every record durable before the next is read. batch (the default) syncs "
         "every --batch records, and within a second of a record's arrival however slow the input "
         "is. none leaves syncing to the system. A kladde transaction waits for the line that ends "
@@ -243,7 +244,8 @@ const Registration k_append({
                  {"append --sync each --ack jobs/ < new.jsonl", "sync and acknowledge each record"},
                  {"cat a.jss | varve append b.jss", "copy a log"},
                  {R"(append events.jss <<< '{"kind":"identity","did":"did:plc:a"}')", "a jss row"},
-                 {R"(append log/ <<< '{"hex":"6869"}')", "a record of a bare arena"},
+                 {"append --lines outbox events.txt", "each line as a record of a log"},
+                 {R"(append log/ <<< '{"hex":"6869"}')", "a binary record of a log"},
                  {R"(append heap.kladde <<< '{"op":"resize","id":1,"size":8}')",
                   "a kladde record"}},
     .options = {{"sync", "WHEN", "when records are made durable (default batch)", 0, false,

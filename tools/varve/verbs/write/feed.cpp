@@ -198,6 +198,9 @@ Result<void> Feed::read(const std::string& path) {
     if (settings_.set_aside != nullptr) {
       input.expect_cut_lines();
     }
+    if (settings_.plain_lines) {
+      input.take_plain_lines();
+    }
     try {
       outcome = read_all(input);
     } catch (const std::bad_alloc&) {

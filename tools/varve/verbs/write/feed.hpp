@@ -22,6 +22,7 @@ struct FeedSettings {
   std::uint64_t max_line_bytes = std::uint64_t{1} << 30;
   unsigned threads = 0;                      // 0: all cores
   std::optional<std::uint64_t> input_bytes;  // of all inputs, if they are regular files
+  bool plain_lines = false;                  // the appender takes each line as it is, not as JSON
   bool offers_set_aside = false;             // the format has that option
   SetAsideFile* set_aside = nullptr;         // outlives the feed
 };

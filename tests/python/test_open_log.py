@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""varve.open_log, and a log's records as text in the shell."""
+
+import gzip
+import json
+import os
+import pty
+import subprocess
+import unittest
+
+import varve
+from query_support import scratch
+
+VARVE = os.environ["VARVE"]
+
+
+def program(*words, given=b"", code=0):
+    done = subprocess.run([VARVE, *map(str, words)], input=given, capture_output=True, check=False)
+    assert done.returncode == code, done
+    return done
+
+
+class WithLog(unittest.TestCase):
+    def setUp(self):
+        self.path = scratch() / self.id()
+        varve.open_log(self.path).close()
+
+    def stored(self):
+        with varve.open_log(self.path) as log:
+            return [record.payload for record in log.records()]
+
+    def assert_reason(self, reason, call, *arguments, **keywords):
+        with self.assertRaises(varve.Error) as caught:
+            call(*arguments, **keywords)
+        self.assertEqual(caught.exception.reason, reason)
+
+
+class OpenLog(WithLog):
+    def test_every_call(self):
+        self.assertTrue((self.path / "varve-standalone").exists())
+        with varve.open_log(self.path) as log:
+            self.assertEqual(list(log.records()), [])
+            self.assertEqual(log.append(b"a"), 0)
+            self.assertEqual(log.append_batch([b"b", bytearray(b"c")], expected=1), range(1, 3))
+            self.assert_reason("unexpected-number", log.append, b"x", expected=2)
+            self.assertRaises(TypeError, log.append, "text")
+            self.assertRaises(TypeError, log.append_batch, b"bytes")
+            log.truncate_from(2)
+            log.drop_before(1)
+            self.assertEqual((log.numbers(), log.read(1)), (range(1, 2), b"b"))
+            self.assertEqual(list(log.records()), [(1, b"b")])
+            with varve.Consumer(self.path, "mailer") as mailer:
+                mailer.read_batch()
+                mailer.commit()
+            self.assertEqual(log.drop_consumed(), 1)
+            self.assert_reason("number-dropped", list, log.records(1))
+            log.restart_at(7)
+            self.assertEqual(log.append(b"d"), 7)
+        self.assert_reason("poisoned", log.append, b"late")
+
+    def test_a_long_replay_ends_where_the_log_ended(self):
+        records = [b"%d" % number * 50_000 for number in range(30)]
+        with varve.open_log(self.path) as log:
+            log.append_batch(records)
+            for _, payload in log.records():
+                log.append(payload)
+        self.assertEqual(self.stored(), records * 2)
+
+    def test_an_existing_log_keeps_its_settings(self):
+        plain = self.path.with_suffix(".plain")
+        varve.Log.open_or_create(plain).close()
+        varve.open_log(plain).close()
+        self.assertFalse((plain / "varve-standalone").exists())
+
+
+class Shell(WithLog):
+    def test_lines_are_stored_as_they_are(self):
+        lines = [b"\xef\xbb\xbfmark", b'{"payload":', b"[1,", b" \t", b"dos\r", b"\r", b"\xff\0",
+                 b"long" * 50_000, b"last"]
+        program("append", "--lines", self.path, given=b"\n".join(lines))
+        program("append", "--lines", self.path, given=gzip.compress(b"\xff\xfea\n"))
+        program("append", "--lines", self.path, given=b"")
+        self.assertEqual(self.stored(), [*lines, b"\xff\xfea"])
+
+    def test_lines_stop_at_an_empty_one(self):
+        for given, line in ((b"\na\n", 1), (b"a\nb\n\nc\n", 3), (b"c\n\n", 2)):
+            done = program("append", "--lines", "--json", self.path, given=given, code=64)
+            self.assertIn(b"line %d: the line is empty" % line, done.stderr)
+            detail = json.loads(done.stdout)["written"]["detail"]
+            self.assertEqual((detail["durable"], detail["first_not_kept"]["line"]),
+                             (line - 1, line))
+        self.assertEqual(self.stored(), [b"a", b"b", b"c"])
+
+    def test_a_json_payload_is_stored_as_written(self):
+        payloads = [b'{"event": "paid", "txn":5.0}', b'["paid",5]', b"1e3", b"true", b"{}"]
+        program("append", self.path, given=b"".join(b'{"payload": %s }\n' % p for p in payloads))
+        self.assertEqual(self.stored(), payloads)
+        program("append", self.path, given=program("cat", self.path).stdout)
+        self.assertEqual(self.stored(), payloads * 2)
+
+    def test_a_refusal_names_its_cause(self):
+        warm = self.path.with_suffix(".warm")
+        program("init", "--format", "arena", warm)
+        for words, line, cause in (
+                ([self.path], b"debit 5", b"--lines stores each line"),
+                ([self.path], b'{"event":"paid"}', b"--lines stores each line"),
+                ([self.path], b'{"payload":null}', b"the payload is null"),
+                ([self.path], b'{"payload":{"$bytes":"eA","n":1}}', b'"mutations" is decoded'),
+                ([warm], b'{"payload":[1]}', b"the payload must be an object"),
+                ([warm, "--lines"], b"a", b"--lines applies only to a log")):
+            self.assertIn(cause, program("append", *words, given=line, code=64).stderr)
+        self.assertEqual(self.stored(), [])
+
+    def test_get_prints_only_harmless_text_at_a_terminal(self):
+        shown = {"für\tZoë".encode(): "für\tZoë\n".encode(), b"a\r\nb\n": b"a\nb\n",
+                 b"\x1b]0;title\x07": None, b"over\rwritten": None, b"\xff": None,
+                 "\u009b2J".encode(): None, "\u202eevil".encode(): None}
+        with varve.open_log(self.path) as log:
+            log.append_batch(shown)
+        for number, (record, expected) in enumerate(shown.items()):
+            words = ["get", self.path, "--number", str(number), "-o", "-"]
+            self.assertEqual(program(*words).stdout, record)
+            ours, theirs = pty.openpty()
+            done = subprocess.run([VARVE, *words], stdout=theirs, stderr=subprocess.DEVNULL,
+                                  check=False)
+            os.write(theirs, b"$")
+            screen = b""
+            while not screen.endswith(b"$"):
+                screen += os.read(ours, 4096).replace(b"\r", b"")
+            os.close(theirs)
+            os.close(ours)
+            self.assertEqual((done.returncode, screen[:-1]), (0, expected) if expected else (64, b""))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -32,8 +32,8 @@ list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
 include(VarveComponents)
 varve_choose_parts(${VARVE_COMPONENTS})
 if(varve_unknown)
-  message(FATAL_ERROR "VARVE_COMPONENTS names '${varve_unknown}'. The components are arena, kladde, "
-                      "tay, jss, c and varve; separate them with semicolons.")
+  message(FATAL_ERROR "VARVE_COMPONENTS names '${varve_unknown}'. The components are log, arena, "
+                      "kladde, tay, jss, c and varve; separate them with semicolons.")
 endif()
 if(NOT "rest" IN_LIST varve_parts)
   message(STATUS "Varve: building only the static library, with ${VARVE_COMPONENTS}")

@@ -7,12 +7,13 @@
 
 # Sets varve_parts from the components that a project asks for: "core" and the formats among them.
 # If it names no format, or "varve", these are all formats and the "rest", which is built on them.
-# Sets varve_unknown to the names that are not components.
+# The component "log" is a part of arena. Sets varve_unknown to the names that are not components.
 macro(varve_choose_parts)
   set(varve_formats arena kladde tay jss)
   set(varve_unknown ${ARGN})
-  list(REMOVE_ITEM varve_unknown ${varve_formats} c varve)
+  list(REMOVE_ITEM varve_unknown ${varve_formats} log c varve)
   set(varve_parts ${ARGN})
+  list(TRANSFORM varve_parts REPLACE "^log$" arena)
   list(REMOVE_ITEM varve_parts ${varve_unknown} c)
   if(NOT varve_parts OR "varve" IN_LIST varve_parts)
     set(varve_parts ${varve_formats} rest)
@@ -29,19 +30,48 @@ macro(varve_find_module part name module)
   endif()
 endmacro()
 
+# Defines varve::dependency_NAME for a library that has a CMake package, and whose usual target a
+# project may define for a copy of its own. Varve's build compiles with that target, whoever defined
+# it. The installed package must link the same library, so it ignores the target and looks for the
+# file varve_NAME_file, which VarveInstall.cmake has recorded.
+macro(varve_find_dependency name target find package)
+  if(NOT TARGET varve::dependency_${name})
+    add_library(varve::dependency_${name} INTERFACE IMPORTED)
+  endif()
+  if(varve_${name}_file)
+    get_filename_component(varve_directory "${varve_${name}_file}" DIRECTORY)
+    get_filename_component(varve_file "${varve_${name}_file}" NAME)
+    find_library(VARVE_${name}_LIBRARY "${varve_file}" PATHS "${varve_directory}" NO_DEFAULT_PATH)
+    find_library(VARVE_${name}_LIBRARY "${varve_file}")
+    if(NOT VARVE_${name}_LIBRARY)
+      set(varve_FOUND FALSE)
+      set(varve_NOT_FOUND_MESSAGE
+          "Varve was compiled with ${varve_file}; install it, or name it in VARVE_${name}_LIBRARY.")
+      return()
+    endif()
+    set(varve_link "${VARVE_${name}_LIBRARY}")
+  else()
+    if(NOT TARGET ${target})
+      cmake_language(CALL ${find} ${package} ${ARGN})
+    endif()
+    set(varve_link ${target})
+  endif()
+  set_property(TARGET varve::dependency_${name} PROPERTY INTERFACE_LINK_LIBRARIES "${varve_link}")
+endmacro()
+
 # Finds the libraries of varve_parts, calling `find` for CMake packages. Sets varve_PART_libraries,
 # their sum varve_libraries, and varve_modules, their names for pkg-config.
 macro(varve_find_libraries find)
   cmake_language(CALL ${find} Threads ${ARGN})
-  cmake_language(CALL ${find} OpenSSL ${ARGN} COMPONENTS Crypto)
-  cmake_language(CALL ${find} simdjson ${ARGN})
-  cmake_language(CALL ${find} fmt ${ARGN})
+  varve_find_dependency(CRYPTO OpenSSL::Crypto ${find} OpenSSL ${ARGN} COMPONENTS Crypto)
+  varve_find_dependency(SIMDJSON simdjson::simdjson ${find} simdjson ${ARGN})
+  varve_find_dependency(FMT fmt::fmt ${find} fmt ${ARGN})
   cmake_language(CALL ${find} PkgConfig ${ARGN})
   foreach(varve_part IN LISTS varve_parts)
     set(varve_${varve_part}_libraries "")
   endforeach()
-  set(varve_core_libraries
-      Threads::Threads ${CMAKE_DL_LIBS} OpenSSL::Crypto simdjson::simdjson fmt::fmt)
+  set(varve_core_libraries Threads::Threads ${CMAKE_DL_LIBS}
+      varve::dependency_CRYPTO varve::dependency_SIMDJSON varve::dependency_FMT)
   set(varve_modules libcrypto simdjson fmt)
   varve_find_module(core XXHASH libxxhash)
   varve_find_module(core ISAL libisal)

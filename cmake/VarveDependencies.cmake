@@ -17,3 +17,13 @@ if(VARVE_BUILD_TOOL)
   find_package(CLI11 REQUIRED)
   find_package(wslay REQUIRED)
 endif()
+# What varve/log.hpp needs once the linker has dropped the code that it does not call. Without
+# sections, or with a parent's instrumentation, the linker may be unable to drop it.
+if(varve_section_options AND PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize")
+  set(varve_log_libraries Threads::Threads ${CMAKE_DL_LIBS} varve::dependency_FMT
+      PkgConfig::VARVE_XXHASH PkgConfig::VARVE_ISAL PkgConfig::VARVE_LZ4)
+  set(varve_log_modules fmt libxxhash libisal liblz4)
+else()
+  set(varve_log_libraries ${varve_core_libraries} ${varve_arena_libraries})
+  set(varve_log_modules ${varve_modules})
+endif()

@@ -6,6 +6,9 @@ include(CMakePackageConfigHelpers)
 set(varve_config_dir "${CMAKE_INSTALL_LIBDIR}/cmake/varve")
 set(varve_components ${varve_parts} c)
 list(REMOVE_ITEM varve_components core rest)
+if("arena" IN_LIST varve_parts)
+  list(APPEND varve_components log)
+endif()
 list(TRANSFORM varve_components PREPEND varve_ OUTPUT_VARIABLE varve_component_targets)
 if("rest" IN_LIST varve_parts)
   list(APPEND varve_components varve)
@@ -16,7 +19,23 @@ if("tay" IN_LIST varve_parts)
   get_filename_component(varve_cctz_directory "${VARVE_CCTZ}" DIRECTORY)
   set(varve_pc_cctz " -lcctz")
 endif()
-install(TARGETS varve ${varve_component_targets} EXPORT varve_targets
+# The library files that Varve is compiled with, a shared one under its SONAME. A target that a
+# parent project builds has no such file, and the installed package looks for its package instead.
+foreach(name CRYPTO SIMDJSON FMT)
+  get_target_property(target varve::dependency_${name} INTERFACE_LINK_LIBRARIES)
+  get_target_property(is_imported ${target} IMPORTED)
+  get_target_property(type ${target} TYPE)
+  if(is_imported AND NOT type STREQUAL "INTERFACE_LIBRARY")
+    string(TOUPPER "${CMAKE_BUILD_TYPE}" configuration)
+    get_target_property(file ${target} LOCATION_${configuration})
+    string(REGEX REPLACE "(\\.so\\.[0-9]+)[.0-9]*$" "\\1" versioned "${file}")
+    if(EXISTS "${versioned}")
+      set(file "${versioned}")
+    endif()
+    string(APPEND varve_dependency_files "set(varve_${name}_file \"${file}\")\n")
+  endif()
+endforeach()
+install(TARGETS varve varve_hidden ${varve_component_targets} EXPORT varve_targets
         ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT Development)
 if(VARVE_BUILD_SHARED)
   install(TARGETS varve_shared EXPORT varve_targets
@@ -37,6 +56,7 @@ write_basic_package_version_file("${PROJECT_BINARY_DIR}/varve-config-version.cma
 install(FILES "${PROJECT_BINARY_DIR}/varve-config.cmake"
               "${PROJECT_BINARY_DIR}/varve-config-version.cmake"
               "${PROJECT_SOURCE_DIR}/cmake/VarveComponents.cmake"
+              "${PROJECT_SOURCE_DIR}/cmake/varve-hidden.map"
         DESTINATION "${varve_config_dir}" COMPONENT Development)
 # From the .pc file's own folder, so that the tree may be installed or moved anywhere.
 file(RELATIVE_PATH varve_pc_to_prefix "/${CMAKE_INSTALL_LIBDIR}/pkgconfig" "/")
@@ -46,6 +66,11 @@ set(varve_pc_includedir "${PROJECT_SOURCE_DIR}/include")
 set(varve_pc_library ":libvarve.a")
 configure_file("${PROJECT_SOURCE_DIR}/cmake/varve.pc.in"
                "${PROJECT_BINARY_DIR}/varve-uninstalled.pc" @ONLY)
+list(JOIN varve_log_modules " " varve_pc_log_modules)
+if(TARGET varve_log)
+  configure_file("${PROJECT_SOURCE_DIR}/cmake/varve-log.pc.in"
+                 "${PROJECT_BINARY_DIR}/varve-log-uninstalled.pc" @ONLY)
+endif()
 set(varve_pc_libdir "\${prefix}/${CMAKE_INSTALL_LIBDIR}")
 set(varve_pc_includedir "\${prefix}/${CMAKE_INSTALL_INCLUDEDIR}")
 set(varve_pc_library varve)
@@ -57,6 +82,11 @@ endif()
 configure_file("${PROJECT_SOURCE_DIR}/cmake/varve.pc.in" "${PROJECT_BINARY_DIR}/varve.pc" @ONLY)
 install(FILES "${PROJECT_BINARY_DIR}/varve.pc"
         DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT Development)
+if(TARGET varve_log)
+  configure_file("${PROJECT_SOURCE_DIR}/cmake/varve-log.pc.in" "${PROJECT_BINARY_DIR}/varve-log.pc" @ONLY)
+  install(FILES "${PROJECT_BINARY_DIR}/varve-log.pc"
+          DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT Development)
+endif()
 set(varve_doc_dir "${CMAKE_INSTALL_DATADIR}/doc")
 install(FILES "${PROJECT_SOURCE_DIR}/LICENSE-MIT" "${PROJECT_SOURCE_DIR}/LICENSE-APACHE"
               "${PROJECT_SOURCE_DIR}/README.md" "${PROJECT_SOURCE_DIR}/CHANGELOG.md"

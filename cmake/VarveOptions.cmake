@@ -51,6 +51,21 @@ target_compile_options(varve_settings INTERFACE
 if(VARVE_WERROR)
   target_compile_options(varve_settings INTERFACE -Werror)
 endif()
+if(NOT PROJECT_IS_TOP_LEVEL OR CMAKE_CXX_FLAGS MATCHES "-fno-(exceptions|rtti)")
+  # Varve's sources need both, although its headers need neither.
+  target_compile_options(varve_settings INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:-fexceptions;-frtti>")
+endif()
+if(NOT PROJECT_IS_TOP_LEVEL)
+  # A parent's include path may have another fmt than the one that is linked.
+  target_compile_definitions(varve_settings INTERFACE FMT_HEADER_ONLY=1)
+  if(NOT VARVE_WERROR)  # the parent's warnings and libraries are not those that Varve is tested with
+    target_compile_options(varve_settings INTERFACE -Wno-error)
+  endif()
+endif()
+# Lets a program's linker drop what it does not call. The builds for debugging link sooner without.
+if(NOT VARVE_SANITIZE AND NOT CMAKE_CXX_FLAGS MATCHES "-O0")
+  set(varve_section_options -ffunction-sections -fdata-sections)
+endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # False positives of g++ 12 at -O2 and above in its own standard library.
   target_compile_options(varve_settings INTERFACE

@@ -45,10 +45,7 @@ function(varve_object_library target)
   varve_batch(${target})
   # Otherwise g++ inlines no function that a shared library could export.
   target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
-  # Lets a program's linker drop what it does not call. The builds for debugging link sooner without.
-  if(NOT VARVE_SANITIZE AND NOT CMAKE_CXX_FLAGS MATCHES "-O0")
-    target_compile_options(${target} PRIVATE -ffunction-sections -fdata-sections)
-  endif()
+  target_compile_options(${target} PRIVATE ${varve_section_options})
 endfunction()
 
 varve_object_library(varve_objects ${varve_sources})
@@ -107,6 +104,21 @@ foreach(format ${varve_formats})
     target_compile_features(varve_${format} INTERFACE cxx_std_23)
   endif()
 endforeach()
+set(no_exports "LINKER:--exclude-libs=$<TARGET_FILE_NAME:varve::varve>")
+if("arena" IN_LIST varve_parts)
+  varve_component(log ${varve_log_libraries})
+  target_compile_features(varve_log INTERFACE cxx_std_23)
+  # In a shared library, exported functions would keep the code that needs the other libraries.
+  target_link_options(varve_log INTERFACE "${no_exports}")
+endif()
+
+# For a plugin, in addition to one of the other targets.
+add_library(varve_hidden INTERFACE)
+add_library(varve::hidden ALIAS varve_hidden)
+set_target_properties(varve_hidden PROPERTIES EXPORT_NAME hidden)
+target_link_options(varve_hidden INTERFACE "${no_exports}"
+  "$<BUILD_INTERFACE:LINKER:--version-script=${PROJECT_SOURCE_DIR}/cmake/varve-hidden.map>")
+
 # For varve.h: imposes no C++ standard, and names the C++ runtime, which a C linker would omit.
 # The installed package adds the libraries itself (cmake/varve-config.cmake.in).
 set(varve_cxx_runtime ${CMAKE_CXX_IMPLICIT_LINK_LIBRARIES})

@@ -256,6 +256,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   add_test(NAME compile_fail.misuse
            COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/run.py"
                    "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")
+  add_test(NAME compile_fail.strict_host
+           COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/strict_host.py"
+                   "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")
   add_test(NAME compile_fail.old_standard
            COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/old_standard.py"
                    "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")

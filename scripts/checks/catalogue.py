@@ -378,6 +378,8 @@ def install() -> list[Part]:
     scripts["debian13"] = "platforms debian13-sudo-plain"
     for name in ("deploy", "aarch64", "musl", "components", "wheels"):
         scripts[name] = f"platforms {name}"
+    for compiler in ("gcc", "clang"):
+        scripts[f"guest-{compiler}"] = f"guest {compiler}"
     paths = f"tests/install scripts/packages {BUILD_FILES} {PRODUCT}"
     return [
         part(f"install:{name}", f"tests/install/{script}", paths, None)

@@ -150,7 +150,7 @@ bool is_ascii(std::string_view text) {
   return (all & k_high_bits) == 0;
 }
 
-using Utf8Block [[gnu::vector_size(16)]] = unsigned char;
+using Utf8Block [[gnu::vector_size(16)]] = std::uint8_t;
 constexpr std::size_t k_utf8_context_bytes = 3;
 
 // Nonzero in each of the 16 bytes at `at` that cannot follow the three bytes before it, by the

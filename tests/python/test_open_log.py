@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """varve.open_log, and a log's records as text in the shell."""
 
+import glob
 import gzip
 import json
 import os
@@ -66,6 +67,14 @@ class OpenLog(WithLog):
                 log.append(payload)
         self.assertEqual(self.stored(), records * 2)
 
+    def test_a_drop_frees_segments_that_were_read(self):
+        with varve.open_log(self.path) as log:
+            log.append_batch(os.urandom(1 << 20) for _ in range(9))
+            log.read(0)
+            log.drop_before(9)
+            files = [os.path.realpath(link) for link in glob.glob("/proc/self/fd/*")]
+        self.assertEqual([name for name in files if name.endswith(".bin (deleted)")], [])
+
     def test_an_existing_log_keeps_its_settings(self):
         plain = self.path.with_suffix(".plain")
         varve.Log.open_or_create(plain).close()
@@ -113,8 +122,8 @@ class Shell(WithLog):
 
     def test_get_prints_only_harmless_text_at_a_terminal(self):
         shown = {"für\tZoë".encode(): "für\tZoë\n".encode(), b"a\r\nb\n": b"a\nb\n",
-                 b"\x1b]0;title\x07": None, b"over\rwritten": None, b"\xff": None,
-                 "\u009b2J".encode(): None, "\u202eevil".encode(): None}
+                 b"\x1b]0;title\x07": b"", b"over\rwritten": b"", b"\xff": b"",
+                 "\u009b2J".encode(): b"", "\u202eevil".encode(): b""}
         with varve.open_log(self.path) as log:
             log.append_batch(shown)
         for number, (record, expected) in enumerate(shown.items()):
@@ -129,7 +138,7 @@ class Shell(WithLog):
                 screen += os.read(ours, 4096).replace(b"\r", b"")
             os.close(theirs)
             os.close(ours)
-            self.assertEqual((done.returncode, screen[:-1]), (0, expected) if expected else (64, b""))
+            self.assertEqual((done.returncode, screen[:-1]), (0 if expected else 64, expected))
 
 
 if __name__ == "__main__":

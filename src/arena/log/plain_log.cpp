@@ -30,59 +30,53 @@ Result<Log> Log::Impl::open(io::FileSystem& files, const std::string& path) {
 Log::Impl::Impl(std::unique_ptr<arena::Journal::Impl> opened)
     : core(*opened), journal(arena::Journal::Impl::journal_of(std::move(opened))) {}
 
-std::unique_ptr<arena::LogReader> Log::Impl::take_idle_reader() {
-  const base::MutexLock held(reader_mutex_);
-  return std::move(idle_reader_);
-}
-
-void Log::Impl::keep_idle_reader(std::unique_ptr<arena::LogReader> reader) {
-  const base::MutexLock held(reader_mutex_);
-  idle_reader_ = std::move(reader);
+Log::Impl::IdleReader Log::Impl::exchange_idle(IdleReader other) {
+  const base::MutexLock held(idle_mutex_);
+  return std::exchange(idle_, std::move(other));
 }
 
 void Log::Impl::release_removed_segments() {
-  if (auto reader = take_idle_reader(); reader && reader->first_number()) {
-    keep_idle_reader(std::move(reader));
+  const std::uint64_t live = journal->end().position.generation;
+  const base::MutexLock held(idle_mutex_);
+  if (idle_.generation != live) {
+    idle_ = {};
   }
 }
 
 Result<std::uint64_t> Log::Impl::visit_records(LogNumbers range, const Visitor& visit) {
+  // Reads begin small, since the visitor may stop early.
+  constexpr std::uint64_t k_first_read_records = 128;
   if (range.first == range.end) {
     return 0;
   }
-  // An idle reader that fails may only have noticed a truncation since its last read.
-  auto reader = take_idle_reader();
-  Result<std::span<const arena::NumberedRecord>> batch;
-  if (reader) {
-    batch = reader->read_batch(range.first, range.end - range.first);
-  }
-  if (!reader || !batch) {
+  release_removed_segments();  // such a reader would report a truncation before this call
+  auto reader = exchange_idle({}).reader;
+  if (!reader) {
     VARVE_ASSIGN(reader, arena::BareReader::open(core.files, core.path, {}));
-    batch = reader->read_batch(range.first, range.end - range.first);
   }
-  std::uint64_t next = range.first;
-  for (;;) {
-    VARVE_TRY(batch);
-    if (batch->empty()) {
+  for (std::uint64_t next = range.first;;) {
+    const std::uint64_t limit =
+        std::min(range.end - next, k_first_read_records + next - range.first);
+    VARVE_ASSIGN(const auto batch, reader->read_batch(next, limit));
+    if (batch.empty()) {
       return fail(ErrorCode::invalid_argument, "truncated",
                   "the log was truncated, and no longer has record " + std::to_string(next),
                   core.path);
     }
-    for (const arena::NumberedRecord& record : *batch) {
+    for (const arena::NumberedRecord& record : batch) {
       next = record.number + 1;
       if (!visit(record.number, base::as_text(record.payload)) || next == range.end) {
-        keep_idle_reader(std::move(reader));
+        exchange_idle({std::move(reader), record.position.generation});
         return next - range.first;
       }
     }
-    batch = reader->read_batch(next, range.end - next);
   }
 }
 
 Result<void> Log::Impl::close() {
   // In a forked child, the reader's mutex may belong to a thread that does not exist.
   if (!core.writer_guard.inherited()) {
-    keep_idle_reader(nullptr);
+    exchange_idle({});
   }
   return journal->close();
 }

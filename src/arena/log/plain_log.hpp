@@ -21,7 +21,7 @@ class Log::Impl {
 
   // Visits the records of `range`, which the log must have, and returns their count.
   Result<std::uint64_t> visit_records(LogNumbers range, const Visitor& visit);
-  // Follows a drop or a truncation, whose segments keep their disk space while they are open.
+  // Closes a reader of a replaced generation, whose segments keep their disk space while open.
   void release_removed_segments();
   Result<void> close();
 
@@ -29,12 +29,15 @@ class Log::Impl {
   const std::unique_ptr<arena::Journal> journal;
 
  private:
-  std::unique_ptr<arena::LogReader> take_idle_reader();
-  void keep_idle_reader(std::unique_ptr<arena::LogReader> reader);
-
-  base::Mutex reader_mutex_;
   // It knows where the last read ended. A read takes it away, so reads can nest and overlap.
-  std::unique_ptr<arena::LogReader> idle_reader_ VARVE_GUARDED_BY(reader_mutex_);
+  struct IdleReader {
+    std::unique_ptr<arena::LogReader> reader;
+    std::uint64_t generation = 0;  // that it read last
+  };
+  IdleReader exchange_idle(IdleReader other);
+
+  base::Mutex idle_mutex_;
+  IdleReader idle_ VARVE_GUARDED_BY(idle_mutex_);
 };
 
 class Consumer::Impl {

@@ -89,7 +89,11 @@ class Examples(unittest.TestCase):
         path = pathlib.Path(self.store, name)
         with path.open("rb") as file:
             before = file.read(1 << 20)
+        # A log notes its durable end only after the write is complete.
+        notes = {note: note.read_bytes() for note in path.parent.glob("committed_end")}
         write()
+        for note, content in notes.items():
+            note.write_bytes(content)
         with path.open("r+b") as file:
             after = file.read(1 << 20)
             before = before.ljust(len(after), b"\0")

@@ -11,6 +11,7 @@
 #include <climits>
 #include <cstdio>
 #include <cstdlib>
+#include <tuple>
 
 #include "io/publish.hpp"
 #include "io/system_file.hpp"
@@ -19,16 +20,14 @@ namespace varve::io {
 
 namespace {
 
-bool apply_access(int descriptor, const Access& access, bool is_directory) {
-  if (const uid_t self = ::geteuid(); self != 0) {
-    return self == access.user;
+bool apply_access(int descriptor, const Access& access, const std::string& shown, SetBy who) {
+  const uid_t self = ::geteuid();
+  if (self == 0 || (self == access.user && who == SetBy::root_or_owner)) {
+    std::ignore = give_access(descriptor, access, shown, RootOwner::required);
+    struct stat now{};
+    return ::fstat(descriptor, &now) == 0 && now.st_uid == access.user;
   }
-  mode_t mode = access.mode & (is_directory ? 03777U : 0777U);
-  if (::fchown(descriptor, static_cast<uid_t>(-1), access.group) != 0) {
-    mode = (mode & ~070U) | ((mode & 07U) << 3U);
-  }
-  (void)::fchmod(descriptor, mode);  // some file systems have no modes
-  return ::fchown(descriptor, access.user, static_cast<gid_t>(-1)) == 0;
+  return self == access.user;
 }
 
 // A bind mount can have its parent's device.
@@ -62,15 +61,6 @@ bool is_held_by_lower_layer(int parent, const std::string& name) {
 
 }  // namespace
 
-std::optional<Access> access_of(const Directory& home, const std::string& path) {
-  const auto descriptor = descriptor_of(home);
-  struct stat info{};
-  if (!descriptor || ::fstatat(*descriptor, path.c_str(), &info, 0) != 0) {
-    return std::nullopt;
-  }
-  return Access{info.st_uid, info.st_gid, info.st_mode & 07777U};
-}
-
 Result<std::uint64_t> birth_of(const Directory& home, const std::string& name) {
   const auto descriptor = descriptor_of(home);
   if (!descriptor) {
@@ -89,14 +79,14 @@ Result<std::uint64_t> birth_of(const Directory& home, const std::string& name) {
          info.stx_btime.tv_nsec / 1000;
 }
 
-bool set_access(File& file, Access access) {
+bool set_access(File& file, const Access& access, const std::string& shown, SetBy who) {
   const auto descriptor = descriptor_of(file);
-  return !descriptor || apply_access(*descriptor, access, false);
+  return !descriptor || apply_access(*descriptor, access, shown, who);
 }
 
-bool set_access(Directory& directory, Access access) {
+bool set_access(Directory& directory, const Access& access, const std::string& shown, SetBy who) {
   const auto descriptor = descriptor_of(directory);
-  return !descriptor || apply_access(*descriptor, access, true);
+  return !descriptor || apply_access(*descriptor, access, shown, who);
 }
 
 bool is_writable(const Directory& directory) {

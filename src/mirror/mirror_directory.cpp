@@ -15,6 +15,7 @@
 #include "io/join.hpp"
 #include "io/publish.hpp"
 #include "io/small_file.hpp"
+#include "io/take_after.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/index/index_writer.hpp"
@@ -195,6 +196,10 @@ Result<bool> MirrorDirectory::publish(const std::string& name, const std::string
   VARVE_ASSIGN(const auto there, look(name));
   if (there && !there->own) {
     return false;
+  }
+  if (there) {
+    VARVE_ASSIGN(const auto file, work_->open_file(downloaded, io::OpenMode::read));
+    VARVE_TRY(io::take_after(*file, *directory_, name, io::MadeFor::reading));
   }
   VARVE_ASSIGN(const io::FileIdentity identity, work_->identity_of(downloaded));
   own_.emplace(name, Own{mark, identity.modified_ns});

@@ -124,7 +124,7 @@ Result<void> GenerationChange::make_generation() {
     name = new_name(journal_.environment.process_id(), nanos);
     nanos = generation_time_ns(name) + 1;
   } while (arena().identity_of(name) || arena().identity_of(staged_pointer_name(name)));
-  VARVE_ASSIGN(auto pointer, stage(arena(), staged_pointer_name(name), name));
+  VARVE_ASSIGN(auto pointer, stage(arena(), staged_pointer_name(name), name, k_pointer_name));
   pointer_.emplace(std::move(pointer));
   VARVE_TRY(arena().sync());
   VARVE_TRY(arena().make_directory(name, 0700));
@@ -154,20 +154,22 @@ Result<void> GenerationChange::write_manifest() {
   return publish(*new_, k_manifest_name, text);
 }
 
-// Makes a small file beside the new log that those may read who may read the old one.
+// Makes a small file that takes after the file `replaced`, or without one after the old log.
 Result<io::StagedFile> GenerationChange::stage(io::Directory& directory, std::string name,
-                                               std::string_view text) {
+                                               std::string_view text, std::string_view replaced) {
   VARVE_ASSIGN(auto staged, io::StagedFile::create(directory, std::move(name)));
   VARVE_TRY(staged.file().write_at(base::as_bytes(text), 0));
-  VARVE_TRY(
-      io::take_after(staged.file(), *old_, segment_name(carried_.segment), io::MadeFor::reading));
+  const std::string segment = segment_name(carried_.segment);
+  const std::string_view like = io::replaced_or(directory, replaced, segment);
+  VARVE_TRY(io::take_after(staged.file(), like == replaced ? directory : *old_, like,
+                           io::MadeFor::reading));
   return staged;
 }
 
 Result<void> GenerationChange::publish(io::Directory& directory, std::string_view name,
                                        std::string_view text) {
   const std::string staging = io::staging_name(journal_.environment, fmt::format(".{}.", name));
-  VARVE_ASSIGN(auto staged, stage(directory, staging, text));
+  VARVE_ASSIGN(auto staged, stage(directory, staging, text, name));
   return staged.publish(name, io::Replace::yes);
 }
 

@@ -73,7 +73,8 @@ class GenerationChange {
   Result<void> freeze();
   Result<void> make_generation();
   Result<void> write_manifest();
-  Result<io::StagedFile> stage(io::Directory& directory, std::string name, std::string_view text);
+  Result<io::StagedFile> stage(io::Directory& directory, std::string name, std::string_view text,
+                               std::string_view replaced);
   Result<void> publish(io::Directory& directory, std::string_view name, std::string_view text);
   Result<void> save_remains();
   Result<void> take_over();

@@ -109,6 +109,17 @@ bool read_listed_files(CatalogueValue list, Catalogue& out) {
   return true;
 }
 
+// Notes in `access` if the catalogue has a list that cannot be decoded.
+std::optional<io::Permissions> listed_permissions(CatalogueValue value, io::Access& access) {
+  if (value.error() == simdjson::NO_SUCH_FIELD) {
+    return std::nullopt;
+  }
+  const base::Bytes attribute = base::from_hex(catalogue_string(value)).value_or(base::Bytes());
+  auto list = io::Permissions::of_attribute(base::as_text(attribute));
+  access.lacks_list = access.lacks_list || !list;
+  return list;
+}
+
 void read_access(CatalogueValue list, Catalogue& out) {
   simdjson::ondemand::array entries;
   if (list.get_array().get(entries) != simdjson::SUCCESS) {
@@ -128,9 +139,14 @@ void read_access(CatalogueValue list, Catalogue& out) {
     };
     const std::string path = catalogue_string(entry["entry"]);
     io::Access access;
-    if (!read("user", access.user) || !read("group", access.group) || !read("mode", access.mode)) {
+    std::uint32_t mode = 0;
+    if (!read("user", access.user) || !read("group", access.group) || !read("mode", mode)) {
       return;
     }
+    access.permissions =
+        listed_permissions(entry["acl"], access).value_or(io::Permissions::of_mode(mode));
+    access.special_bits = mode & io::k_special_mode_bits;
+    access.defaults = listed_permissions(entry["default_acl"], access);
     out.access.emplace(path, access);
   }
 }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/reasons.hpp"
+#include "base/text_coding.hpp"
 #include "base/whole_number.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/earlier_backup.hpp"
@@ -46,7 +47,7 @@ std::string target_path_of(const CopyRequest& request, const CopyMember& member)
   return request.single_file ? request.store_name : request.store_name + '/' + member.path;
 }
 
-// The owner and mode of the store, of each member and of each directory.
+// The owner and permissions of the store, of each member and of each directory.
 using AccessByPath = std::map<std::string, io::Access>;
 void add_access(io::FileSystem& files, const CopyRequest& request, AccessByPath& known) {
   std::set<std::string> paths(request.directories.begin(), request.directories.end());
@@ -66,14 +67,26 @@ void add_access(io::FileSystem& files, const CopyRequest& request, AccessByPath&
   }
 }
 
+Json list_json(const io::Permissions& list) {
+  return base::to_hex(base::as_bytes(list.attribute()));
+}
+
 Json access_json(const CopyRequest& request, const AccessByPath& known) {
   Json out = Json::array();
   for (const auto& [path, access] : known) {
-    out.push(Json::object()
-                 .set("entry", request.single_file || path == "." ? std::string() : path)
-                 .set("user", access.user)
-                 .set("group", access.group)
-                 .set("mode", access.mode));
+    // Release 0.6 restores the mode alone, so that must be safe without the list.
+    Json entry = Json::object();
+    entry.set("entry", request.single_file || path == "." ? std::string() : path)
+        .set("user", access.user)
+        .set("group", access.group)
+        .set("mode", access.permissions.without_list().mode() | access.special_bits);
+    if (access.permissions.mask || access.lacks_list) {
+      entry.set("acl", access.lacks_list ? Json() : list_json(access.permissions));
+    }
+    if (access.defaults) {
+      entry.set("default_acl", list_json(*access.defaults));
+    }
+    out.push(std::move(entry));
   }
   return out;
 }

@@ -202,7 +202,7 @@ class WholeReplacement {
       return fail_errno(EEXIST, "create", request_.target);
     }
     if (const auto access = io::access_of(*work, std::string(k_staged_name)); access && vacant) {
-      io::set_access(*old_directory_, *access);
+      io::set_access(*old_directory_, *access, request_.target);
     }
     VARVE_TRY(plan_inner_swap(*work, *old_directory_, aside_));
     VARVE_TRY(staging_->publish(k_inner_swap_name));

@@ -122,7 +122,7 @@ class InPlaceSalvage {
     VARVE_TRY(guard.share_access(staged + suffix, log_files()));
     if (format_.descriptor().entries.empty()) {  // a document has no directory to take after
       VARVE_ASSIGN(const auto folder, work->open_directory(place.name + suffix));
-      io::set_access(*folder, {of_store->user, of_store->group, of_bytes->mode});
+      io::set_access(*folder, {of_store->user, of_store->group, of_bytes->permissions}, path_);
     }
     return {};
   }

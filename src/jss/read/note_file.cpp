@@ -41,7 +41,8 @@ Result<void> write_note_file(io::Directory& directory, std::string_view name, st
     return std::unexpected(std::move(removed).error());
   }
   VARVE_ASSIGN(auto staged, io::StagedFile::create(directory, staging));
-  VARVE_TRY(io::take_after(staged.file(), directory, segment, io::MadeFor::reading));
+  VARVE_TRY(io::take_after(staged.file(), directory, io::replaced_or(directory, name, segment),
+                           io::MadeFor::reading));
   VARVE_TRY(staged.file().write_at(base::as_bytes(text), 0));
   return staged.publish(name, io::Replace::yes);
 }

@@ -15,7 +15,7 @@
 
 namespace varve::store {
 
-// Sets the owners and modes of `staged`, a copy with the entries of `survey`, and syncs them.
+// Sets the owners and permissions of `staged`, a copy with the entries of `survey`, and syncs them.
 // Returns the recorded owner if the process may not give the store to that user, and 0 if
 // root keeps the store for lack of a known owner.
 Result<std::optional<std::uint32_t>> restore_access(io::FileSystem& files,

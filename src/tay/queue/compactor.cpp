@@ -167,7 +167,7 @@ Result<void> Compactor::freeze(JobEngine& engine) {
   next.source_epoch_id = old_manifest_.epoch_id;
   set_retention(next, request_.retention.value_or(retention_of(old_manifest_)));
   builder_.emplace(*epochs_, std::move(next), engine.epoch().last_order(), writer.options(),
-                   AccessPattern{old_segments_.get(), segment_name(tail_.copied.segment_id)});
+                   AccessPattern{old_segments_.get(), segment_name(tail_.copied.segment_id), true});
   report_.manifest = builder_->manifest();
   report_.kept = others_.kept;
   report_.totals.bytes_before = writer.history_bytes();

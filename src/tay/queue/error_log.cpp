@@ -145,7 +145,8 @@ std::optional<JobError> ErrorLog::find(const Id& id, std::uint64_t inserted_at) 
 
 Result<std::unique_ptr<io::File>> ErrorLog::create(std::string_view name) const {
   VARVE_ASSIGN(auto file, root_->open_file(name, io::OpenMode::create));
-  VARVE_TRY(io::take_after(*file, *root_, std::string(k_lock_name), io::MadeFor::writing));
+  VARVE_TRY(io::take_after(*file, *root_, io::replaced_or(*root_, k_errors_name, k_lock_name),
+                           io::MadeFor::writing));
   return file;
 }
 

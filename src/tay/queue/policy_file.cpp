@@ -151,7 +151,8 @@ Result<void> replace_side_file(io::Directory& root, std::string_view name,
   return io::with_reserve(root, bytes.size(), [&]() -> Result<void> {
     std::ignore = root.remove_file(stage_name);  // left by a crash
     VARVE_ASSIGN(auto staged, io::StagedFile::create(root, std::string(stage_name)));
-    VARVE_TRY(io::take_after(staged.file(), root, std::string(k_lock_name), io::MadeFor::reading));
+    VARVE_TRY(io::take_after(staged.file(), root, io::replaced_or(root, name, k_lock_name),
+                             io::MadeFor::reading));
     VARVE_TRY(staged.file().write_at(bytes, 0));
     return staged.publish(name, io::Replace::yes);
   });

@@ -22,11 +22,12 @@ constexpr std::uint64_t k_minute_ms = 60'000;
 
 Result<std::unique_ptr<io::Directory>> make_epoch_directory(io::Directory& parent,
                                                             std::string_view name,
-                                                            const AccessPattern& access) {
+                                                            const AccessPattern& access,
+                                                            const std::string& like) {
   VARVE_TRY(parent.make_directory(name, 0700));
   VARVE_ASSIGN(auto made, parent.open_directory(name));
   if (access.directory != nullptr) {
-    VARVE_TRY(io::take_after(*made, *access.directory));
+    VARVE_TRY(io::take_after(*made, *access.directory, like));
   }
   return made;
 }
@@ -186,8 +187,9 @@ EpochBuilder::~EpochBuilder() {
 
 Result<void> EpochBuilder::add_base(const std::function<Result<void>(BaseWriter&)>& fill) {
   discards_ = true;
-  VARVE_ASSIGN(epoch_, make_epoch_directory(epochs_, candidate_, access_));
-  VARVE_ASSIGN(segments_, make_epoch_directory(*epoch_, k_segments_name, access_));
+  VARVE_ASSIGN(
+      epoch_, make_epoch_directory(epochs_, candidate_, access_, access_.is_of_epoch ? ".." : "."));
+  VARVE_ASSIGN(segments_, make_epoch_directory(*epoch_, k_segments_name, access_, "."));
   BaseWriter writer(series_.emplace(*segments_, SegmentHeader{1, 1, manifest_.store_id},
                                     options_.rotation_bytes, access_));
   VARVE_TRY(fill(writer));
@@ -303,7 +305,9 @@ Result<void> EpochBuilder::write_manifest() {
     return fail(ErrorCode::limit, fault->word, "the new manifest is not valid", epoch_->path());
   }
   VARVE_ASSIGN(const auto file, epoch_->open_file(k_manifest_name, io::OpenMode::create_exclusive));
-  VARVE_TRY(access_.apply(*file, io::MadeFor::reading));
+  const AccessPattern like{
+      access_.directory, access_.is_of_epoch ? "../" + std::string(k_manifest_name) : access_.name};
+  VARVE_TRY(like.apply(*file, io::MadeFor::reading));
   VARVE_TRY(io::commit_bytes(*file, bytes, 0, {.read_back = true, .sync = false}));
   VARVE_TRY(file->sync());
   made_.current = {manifest_.store_id, manifest_.epoch_id, base::sha256(bytes)};

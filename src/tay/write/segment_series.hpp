@@ -12,10 +12,13 @@
 
 namespace varve::tay {
 
-// The file whose owner, group and mode new members of a store get; see io/take_after.hpp.
+// The file whose owner and permissions new members of a store get; see io/take_after.hpp.
 struct AccessPattern {
   const io::Directory* directory = nullptr;  // null: they keep those of the process
   std::string name;
+  // `directory` has the segments of the epoch that the new one replaces, so the new epoch's
+  // directory and manifest take after that epoch's own.
+  bool is_of_epoch = false;
 
   Result<void> apply(io::File& made, io::MadeFor use) const {
     return directory != nullptr ? io::take_after(made, *directory, name, use) : Result<void>();

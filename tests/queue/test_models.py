@@ -148,6 +148,30 @@ class Models(Application):
         with self.assertNoLogs("varve.tasks", "WARNING"):
             self.assertEqual(through(Order, value), value)
 
+    def test_a_value_that_fits_two_members_of_a_union_is_not_read_in_silence(self):
+        class Users:
+            class Deleted(BaseModel):
+                id: int
+
+        class Orders:
+            @dataclasses.dataclass
+            class Deleted:
+                id: int
+
+        class Batch(BaseModel):
+            events: list[Users.Deleted | Orders.Deleted]
+
+        value = Batch(events=[Users.Deleted(id=7)] * 2)
+        with self.assertLogs("varve.tasks", "WARNING") as logs:
+            self.assertEqual(through(Batch, value), value)
+        self.assertRegex(logs.output[0], r"value\.events\[\] of a job .* is read as .*Users\.Deleted,"
+                                         r" but also fits .*Orders\.Deleted")
+        self.assertEqual(len(logs.output), 2)  # the argument and the result
+        with self.assertRaisesRegex(TypeError, r"Users\.Deleted instead of .*Orders\.Deleted"):
+            through(Batch, Batch(events=[Orders.Deleted(7)]))
+        with self.assertNoLogs("varve.tasks", "WARNING"):
+            through(Basket, Basket({"tagged": [Cat(), Dog()]}))
+
     def test_defaults_that_do_not_fit_their_annotations_arrive_intact(self):
         changed = Loose(price="1.5")
         changed.sizes = {2}

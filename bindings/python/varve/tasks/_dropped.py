@@ -2,7 +2,7 @@
 """The stored fields that a typed task's classes lack, and that pydantic therefore drops.
 
 They are found by comparing the stored JSON with the value that was made of it, which also shows the
-member of a union that was chosen."""
+member of a union that was chosen. The same walk finds a value that two members fit."""
 from __future__ import annotations
 
 import collections
@@ -10,11 +10,12 @@ import dataclasses
 import hashlib
 import mmap
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+from typing import Any, NamedTuple, Union
 
 import pydantic
 
 from ._log import log
+from ._rivals import Rivals, qualified_name
 
 _SCHEMAS_WITH_FIELDS = ("model-fields", "dataclass-args", "typed-dict")
 _MAX_REPORTS = 4096
@@ -52,11 +53,21 @@ def _aliases(schemas: Iterable[Any]) -> dict[str, list[list[Any]]]:
     return dict(found)
 
 
+class _Ambiguity(NamedTuple):
+    path: str
+    chosen: type
+    other: type
+
+
+_Finding = Union[str, _Ambiguity]  # the first is the path of a dropped field
+
+
 class DroppedFields:
     """For one annotation, whose schema consists of `schemas`."""
 
-    def __init__(self, schemas: Iterable[Any]) -> None:
+    def __init__(self, schemas: list[Any]) -> None:
         self._aliases = _aliases(schemas)
+        self._rivals = Rivals(schemas)
 
     def _by_stored_key(self, parts: Mapping[Any, Any]) -> dict[Any, Any]:
         """The parts under every key that may have supplied them."""
@@ -65,7 +76,7 @@ class DroppedFields:
         return {**aliased, **parts}
 
     def _in_fields(self, stored: Mapping[str, Any], value: Any, names: Iterable[str],
-                   path: str) -> Iterator[str]:
+                   path: str) -> Iterator[_Finding]:
         parts = self._by_stored_key({name: getattr(value, name, None) for name in names})
         extra = getattr(value, "__pydantic_extra__", None) or getattr(value, "__dict__", {})
         for key, part in stored.items():
@@ -75,7 +86,7 @@ class DroppedFields:
                 yield f"{path}.{key}"
 
     def _in_mapping(self, stored: Mapping[str, Any], value: Mapping[Any, Any],
-                    path: str) -> Iterator[str]:
+                    path: str) -> Iterator[_Finding]:
         """Only a TypedDict drops keys. Those of other mappings are data, which no path shows."""
         if all(key in stored or key in self._aliases for key in value):
             parts = self._by_stored_key(value)
@@ -86,14 +97,20 @@ class DroppedFields:
         for stored_part, part in pairs:
             yield from self._find(stored_part, part, f"{path}[]")
 
-    def _in_items(self, stored: list[Any], value: Any, path: str) -> Iterator[str]:
+    def _in_items(self, stored: list[Any], value: Any, path: str) -> Iterator[_Finding]:
         if isinstance(value, (set, frozenset)) and len(set(map(type, value))) == 1:
             value = [next(iter(value))] * len(stored)  # their order is lost, so one stands for all
         if isinstance(value, (list, tuple, collections.deque)):
             for stored_item, item in zip(stored, value):
                 yield from self._find(stored_item, item, f"{path}[]")
 
-    def _find(self, stored: Any, value: Any, path: str) -> Iterator[str]:
+    def _find(self, stored: Any, value: Any, path: str) -> Iterator[_Finding]:
+        for other in self._rivals.other_readings(stored, value):
+            if not any(isinstance(found, str) for found in self._in_value(stored, other, path)):
+                yield _Ambiguity(path, type(value), type(other))
+        yield from self._in_value(stored, value, path)
+
+    def _in_value(self, stored: Any, value: Any, path: str) -> Iterator[_Finding]:
         if not isinstance(stored, (list, dict)):
             return
         if isinstance(value, pydantic.RootModel):
@@ -109,8 +126,15 @@ class DroppedFields:
 
     def report(self, task: str, name: str, stored: Any, value: Any) -> None:
         """Logs each once. It names no value, which may be a secret."""
-        for path in dict.fromkeys(self._find(stored, value, name)):
-            if _is_first_report(task, path):
+        for found in dict.fromkeys(self._find(stored, value, name)):
+            if not _is_first_report(task, str(found)):
+                continue
+            if isinstance(found, _Ambiguity):
+                log.warning("%s of a job of %s is read as %s, but also fits %s, and the job does "
+                            "not say which was meant; give each class a Literal field as a tag",
+                            found.path[:_MAX_PATH_LENGTH], task, qualified_name(found.chosen),
+                            qualified_name(found.other))
+            else:
                 log.warning("a job of %s has the field %s, which this process's type lacks and "
                             "ignores; if the field is new, restart this process with the new code",
-                            task, path[:_MAX_PATH_LENGTH])
+                            task, found[:_MAX_PATH_LENGTH])

@@ -39,6 +39,7 @@ if pydantic.VERSION.startswith("1."):
     raise ImportError("typed=True needs pydantic 2: pip install 'varve[pydantic]'")
 
 from ._dropped import DroppedFields
+from ._rivals import qualified_name
 
 _UNSET, _VALUE = "varve:unset", "varve:value"  # the second wraps a value that is not an object
 _RESULT = "return"  # its key among the annotations
@@ -161,7 +162,10 @@ def _change(sent: Any, back: Any, path: str) -> str | None:
     """The first difference. It names no value, which may be a secret. `==` alone would not do: it
     ignores some fields, and takes an enum for its number."""
     if type(back) is not type(sent) and (type(sent), type(back)) != (int, float):
-        return f"{path} would arrive as {type(back).__name__} instead of {type(sent).__name__}"
+        names = [type(back).__name__, type(sent).__name__]
+        if names[0] == names[1]:
+            names = [qualified_name(type(back)), qualified_name(type(sent))]
+        return f"{path} would arrive as {names[0]} instead of {names[1]}"
     parts, others = _parts(sent), _parts(back)
     if parts is None or others is None:
         return None if _is_equal(sent, back) else f"{path} would arrive with another value"

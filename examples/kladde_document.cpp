@@ -23,8 +23,7 @@ varve::Result<void> run(const std::vector<std::string>& words) {
     return varve::fail(varve::ErrorCode::invalid_argument, "usage",
                        "usage: FILE add TEXT | set NUMBER TEXT | remove NUMBER | show");
   }
-  auto& files = varve::io::posix_file_system();
-  VARVE_ASSIGN(auto document, varve::kladde::Document<Text>::open_evolving(files, words[0]));
+  VARVE_ASSIGN(auto document, varve::kladde::Document<Text>::open_evolving(words[0]));
   const auto lines = document.root().field(&Text::lines);
   const std::size_t index = wanted > 2 ? std::strtoul(words[2].c_str(), nullptr, 10) - 1 : 0;
   if (verb == "add") {

@@ -30,6 +30,40 @@
   template <>                   \
   inline constexpr bool varve::kladde::detail::is_allowed<__VA_ARGS__> = true;
 
+// The part of VARVE_KLADDE_ENUM that makes the compiler name a forgotten enumerator. It is a switch
+// in a generic lambda, so that only Codec::describe() has it checked.
+// clang-format off
+#define VARVE_KLADDE_SWITCH(Name, ...)                                                   \
+  _Pragma("GCC diagnostic push")                                                         \
+  _Pragma("GCC diagnostic warning \"-Wswitch\"")                                         \
+  _Pragma("GCC diagnostic warning \"-Wswitch-enum\"")                                    \
+  _Pragma("GCC diagnostic ignored \"-Wswitch-default\"")                                 \
+  [[maybe_unused]] constexpr auto kladde_every_enumerator_must_be_listed(Name) {         \
+    return [](auto kladde_value) {                                                       \
+      using enum Name;                                                                   \
+      switch (kladde_value) { VARVE_SCAN_256(VARVE_KLADDE_CASES(__VA_ARGS__)); }         \
+    };                                                                                   \
+  }                                                                                      \
+  _Pragma("GCC diagnostic pop")
+// A macro cannot call itself, so each scan writes four labels and defers the call for the rest.
+#define VARVE_KLADDE_CASES(first, ...) case first: __VA_OPT__(VARVE_KLADDE_CASES_2(__VA_ARGS__))
+#define VARVE_KLADDE_CASES_2(first, ...) case first: __VA_OPT__(VARVE_KLADDE_CASES_3(__VA_ARGS__))
+#define VARVE_KLADDE_CASES_3(first, ...) case first: __VA_OPT__(VARVE_KLADDE_CASES_4(__VA_ARGS__))
+#define VARVE_KLADDE_CASES_4(first, ...) \
+  case first: __VA_OPT__(VARVE_KLADDE_LATER_CASES VARVE_KLADDE_PARENTHESES (__VA_ARGS__))
+#define VARVE_KLADDE_LATER_CASES() VARVE_KLADDE_CASES
+#define VARVE_KLADDE_PARENTHESES ()
+#define VARVE_SCAN_256(...) \
+  VARVE_SCAN_64(VARVE_SCAN_64(VARVE_SCAN_64(VARVE_SCAN_64(__VA_ARGS__))))
+#define VARVE_SCAN_64(...) \
+  VARVE_SCAN_16(VARVE_SCAN_16(VARVE_SCAN_16(VARVE_SCAN_16(__VA_ARGS__))))
+#define VARVE_SCAN_16(...) \
+  VARVE_SCAN_4(VARVE_SCAN_4(VARVE_SCAN_4(VARVE_SCAN_4(__VA_ARGS__))))
+#define VARVE_SCAN_4(...) \
+  VARVE_SCAN_1(VARVE_SCAN_1(VARVE_SCAN_1(VARVE_SCAN_1(__VA_ARGS__))))
+#define VARVE_SCAN_1(...) __VA_ARGS__
+// clang-format on
+
 namespace varve::kladde::detail {
 
 template <class T>
@@ -203,6 +237,13 @@ void check_struct() {
                        }) {
     // The macro's own check does not run in a template, nor if it is given another struct's name.
     unlisted_member<T>();
+  }
+}
+
+template <class T>
+void check_enum() {
+  if constexpr (!is_allowed<T> && requires { kladde_every_enumerator_must_be_listed(T{}); }) {
+    kladde_every_enumerator_must_be_listed(T{})(T{});
   }
 }
 

@@ -28,6 +28,7 @@
 
 #include "varve/cxx23.hpp"
 #include "varve/kladde.hpp"
+#include "varve/kladde_changes.hpp"
 #include "varve/kladde_checks.hpp"
 #include "varve/kladde_types.hpp"
 #include "varve/result.hpp"
@@ -70,8 +71,10 @@
 //   enum class Color : std::uint8_t { red, green };
 //   VARVE_KLADDE_ENUM(Color, red, green)
 //
-// The enum's size and the names and values that are listed determine the file's fingerprint.
+// The enum's size and the names and values that are listed determine the file's fingerprint. The
+// compiler warns about an enumerator that is not listed, and storing it fails.
 #define VARVE_KLADDE_ENUM(Name, ...)                                           \
+  VARVE_KLADDE_SWITCH(Name, __VA_ARGS__)                                       \
   [[maybe_unused]] constexpr auto kladde_enumerators(Name) {                   \
     using enum Name;                                                           \
     return std::tuple(std::string_view(#Name), std::string_view(#__VA_ARGS__), \
@@ -143,14 +146,22 @@ VARVE_NODISCARD Result<void> put_content(Output& out, Layout layout,
 std::span<const std::byte> take_content(Input& in, Layout layout);
 // As put_content(); fails if the text is not UTF-8.
 VARVE_NODISCARD Result<void> put_utf8(Output& out, Layout layout, std::string_view text);
-std::unexpected<Error> unlisted_enumerator();
+std::unexpected<Error> unlisted_enumerator(std::string_view enum_name, const std::string& number);
 // Whether equal maps must have equal encodings, whatever their order of iteration.
 bool sorts_maps(const Heap& heap);
+
+// Contains the compiler's spelling of T, with its namespaces.
+template <class T>
+const char* spelling_of() {
+  return __PRETTY_FUNCTION__;
+}
 
 // Collects the descriptor table of a type, which may contain itself.
 struct Descriptors {
   TypeTable table;
   std::map<const void*, std::uint32_t> known;
+  // Of the alternatives of each std::variant, by its index.
+  std::map<std::uint32_t, std::vector<const char*>> spellings;
 
   // The key of a type in `known`.
   template <class T>
@@ -161,6 +172,8 @@ struct Descriptors {
   template <class T>
   std::uint32_t index_of();
   std::uint32_t add(Type type);
+  // The table as a file stores it.
+  TypeTable finish() &&;
   Type container_of(std::uint32_t element, Layout layout);
   // `names` are separated by commas.
   static Type struct_of(std::string_view name, std::string_view names,
@@ -310,13 +323,14 @@ struct Codec<T> {
   static constexpr auto listed = kladde_enumerators(T{});
   static std::uint64_t number_of(T value) { return static_cast<std::make_unsigned_t<T>>(value); }
   static Type describe(Descriptors&) {
+    check_enum<T>();
     std::vector<std::uint64_t> numbers(std::get<2>(listed).size());
     std::ranges::transform(std::get<2>(listed), numbers.begin(), number_of);
     return Descriptors::enum_of(std::get<0>(listed), size, std::get<1>(listed), numbers);
   }
   VARVE_NODISCARD static Result<void> encode(Output& out, const T& value) {
     if (std::ranges::count(std::get<2>(listed), value) == 0) {
-      return unlisted_enumerator();
+      return unlisted_enumerator(std::get<0>(listed), std::to_string(+std::to_underlying(value)));
     }
     put_number(out, number_of(value), size);
     return {};

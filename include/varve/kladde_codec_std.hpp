@@ -203,6 +203,10 @@ template <class... A>
 struct Codec<std::variant<A...>> : UnionCodec<4, A...> {
   static Type describe(Descriptors& all) {
     const std::array<Type, sizeof...(A)> variants{describe_alternative<A>(all)...};
+    if (const auto own = all.known.find(Descriptors::tag_of<std::variant<A...>>());
+        own != all.known.end()) {
+      all.spellings[own->second] = {spelling_of<A>()...};
+    }
     return Descriptors::union_of("Variant", 4, variants);
   }
   VARVE_NODISCARD static Result<void> encode(Output& out, const std::variant<A...>& value) {

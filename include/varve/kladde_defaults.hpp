@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The default member values of a document's structs, for fields that a file does not have yet. The
-// namespace `detail` is not a stable interface.
+// The default member values of a document's structs, for fields that a file does not have yet, and
+// the fields that they had before. The namespace `detail` is not a stable interface.
 #pragma once
 
 #include <functional>
@@ -20,10 +20,20 @@ struct StructDefaults {
   WithFields with_fields = nullptr;
 };
 
-// A program's type: its descriptors, and the defaults of all its structs.
+// One VARVE_KLADDE_RENAMED or VARVE_KLADDE_REMOVED, of a struct that is identified in the same way.
+struct FieldChange {
+  enum class Kind : std::uint8_t { renamed, removed };
+  std::uint32_t type = 0;
+  std::optional<std::size_t> variant;
+  Kind kind = Kind::renamed;
+  std::string_view names;  // the macro's arguments
+};
+
+// A program's type: its descriptors, and the defaults and changes of all its structs.
 struct DeclaredType {
   TypeTable table;
   std::vector<StructDefaults> defaults;
+  std::vector<FieldChange> changes;
 };
 
 template <class T>
@@ -67,6 +77,16 @@ VARVE_NODISCARD Result<void> with_elements_of(const void* value, const UseFields
   return use(elements);
 }
 
+template <Struct T>
+inline constexpr auto field_hashes = [] {
+  std::array<std::uint64_t, listed_count<T>> hashes{};
+  std::string_view names = T::kladde_field_names;
+  for (std::uint64_t& hash : hashes) {
+    hash = hash_of_name(take_name(names));
+  }
+  return hashes;
+}();
+
 // Finds the structs in a type, which may contain itself.
 class DefaultsCollector {
  public:
@@ -76,7 +96,8 @@ class DefaultsCollector {
     collector.all_.index_of<T>();
     collector.seen_.resize(collector.all_.table.size());
     collector.visit<T>();
-    return {std::move(collector.all_.table), std::move(collector.found_)};
+    return {std::move(collector.all_).finish(), std::move(collector.found_),
+            std::move(collector.changes_)};
   }
 
  private:
@@ -112,7 +133,19 @@ class DefaultsCollector {
   template <class T>
   void visit_struct(std::uint32_t index, std::optional<std::size_t> variant) {
     found_.push_back({index, variant, with_fields_of<T>});
+    if constexpr (requires { T::kladde_removed(); }) {
+      changes_.push_back({index, variant, FieldChange::Kind::removed, T::kladde_removed()});
+    }
+    [&]<std::size_t... Field>(std::index_sequence<Field...>) {
+      (visit_renaming<T, FieldTag<field_hashes<T>[Field]>>(index, variant), ...);
+    }(std::make_index_sequence<listed_count<T>>());
     visit_each(std::type_identity<decltype(std::declval<T&>().kladde_fields())>());
+  }
+  template <class T, class Tag>
+  void visit_renaming(std::uint32_t index, std::optional<std::size_t> variant) {
+    if constexpr (requires { T::kladde_renamed(Tag()); }) {
+      changes_.push_back({index, variant, FieldChange::Kind::renamed, T::kladde_renamed(Tag())});
+    }
   }
   template <class A>
   void visit_alternative(std::uint32_t index, std::size_t variant) {
@@ -131,6 +164,7 @@ class DefaultsCollector {
   Descriptors all_;
   std::vector<bool> seen_;  // by type
   std::vector<StructDefaults> found_;
+  std::vector<FieldChange> changes_;
 };
 
 }  // namespace varve::kladde::detail

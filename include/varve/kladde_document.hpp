@@ -4,7 +4,7 @@
 // chrono durations and times of the system clock, and the structs, enums and compact containers of
 // kladde_codec.hpp, nested freely.
 //
-//   VARVE_ASSIGN(auto note, kladde::Document<Note>::open_evolving(files, "note.kladde"));
+//   VARVE_ASSIGN(auto note, kladde::Document<Note>::open_evolving("note.kladde"));
 //   VARVE_TRY(note.root().field(&Note::lines).push_back("water the beans"));
 //
 // The whole value is kept in memory, so reads do no I/O. Each mutation is one transaction of the
@@ -139,7 +139,7 @@ class Document {
   // Fails without writing (ErrorCode::unsupported, reason "schema-mismatch") if the file has
   // another type, and names the difference; ErrorCode::damaged if its value is invalid;
   // ErrorCode::limit if it is larger than `options.max_memory_bytes`. With `options.read_only` it
-  // is a snapshot, and mutations fail.
+  // is a snapshot, and mutations fail. It ignores the file's version.
   VARVE_NODISCARD static Result<Document> open(io::FileSystem& files, const std::string& path,
                                                const StoreOptions& options = {}) {
     VARVE_ASSIGN(detail::HeapPointer heap, detail::open_heap(files, path, types(), options));
@@ -157,12 +157,13 @@ class Document {
   // As open_or_create(), but converts a file that an earlier declaration of T wrote. Fields,
   // enumerators and alternatives are matched by name at any depth, and may be added or reordered. A
   // new field takes its default member value. A number may be widened, a value made optional, and a
-  // container replaced by another of its kind. Any other difference fails without writing
+  // container replaced by another of its kind. VARVE_KLADDE_RENAMED and VARVE_KLADDE_REMOVED
+  // declare what became of a field. Any other difference fails without writing
   // (ErrorCode::unsupported, reason "schema-mismatch"), and so does a version above 1
   // ("unknown-version").
   //
-  // The file is replaced atomically, as by migrate(), and older programs then refuse it. With
-  // `options.read_only`, the value is converted in memory instead, now and by each refresh().
+  // The file is replaced atomically, as by migrate(). With `options.read_only`, the value is
+  // converted in memory instead, now and by each refresh().
   VARVE_NODISCARD static Result<Document> open_evolving(io::FileSystem& files,
                                                         const std::string& path,
                                                         const T& initial = {},
@@ -217,11 +218,50 @@ class Document {
                                    detail::conversion_of<Old, Old>(std::identity()), options));
     return Document(std::move(heap));
   }
+
+  // The same calls for a file of the operating system.
+  VARVE_NODISCARD static Result<Document> create(const std::string& path, const T& initial = {},
+                                                 const StoreOptions& options = {}) {
+    return create(io::posix_file_system(), path, initial, options);
+  }
+  VARVE_NODISCARD static Result<Document> open(const std::string& path,
+                                               const StoreOptions& options = {}) {
+    return open(io::posix_file_system(), path, options);
+  }
+  VARVE_NODISCARD static Result<Document> open_or_create(const std::string& path,
+                                                         const T& initial = {},
+                                                         const StoreOptions& options = {}) {
+    return open_or_create(io::posix_file_system(), path, initial, options);
+  }
+  VARVE_NODISCARD static Result<Document> open_evolving(const std::string& path,
+                                                        const T& initial = {},
+                                                        const StoreOptions& options = {}) {
+    return open_evolving(io::posix_file_system(), path, initial, options);
+  }
+  template <std::same_as<Migrations<T>> Versions>
+  VARVE_NODISCARD static Result<Document> open_evolving(const std::string& path,
+                                                        const Versions& versions,
+                                                        const T& initial = {},
+                                                        const StoreOptions& options = {}) {
+    return open_evolving(io::posix_file_system(), path, versions, initial, options);
+  }
+  VARVE_NODISCARD static Result<Document> open_versioned(const std::string& path,
+                                                         const Migrations<T>& versions,
+                                                         const T& initial = {},
+                                                         const StoreOptions& options = {}) {
+    return open_versioned(io::posix_file_system(), path, versions, initial, options);
+  }
+  template <class Old, std::invocable<Old> Convert>
+  VARVE_NODISCARD static Result<Document> migrate(const std::string& path, Convert convert,
+                                                  const StoreOptions& options = {}) {
+    return migrate<Old>(io::posix_file_system(), path, std::move(convert), options);
+  }
+
   // The descriptor table that the file stores.
   static TypeTable types() {
     detail::Descriptors all;
     all.index_of<T>();
-    return std::move(all.table);
+    return std::move(all).finish();
   }
 
   Ref<T> root() { return Ref<T>(detail::root_of(*heap_)); }

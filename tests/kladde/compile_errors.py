@@ -22,6 +22,8 @@ MISTAKES = [
     ("c++23", "{ std::vector<Plain> a;", "cannot store this type"),
     ("c++23", "{ int a; int forgotten;", "2 elements"),
     ("c++23", ": Base { int a;", "including those that the struct inherits"),
+    ("c++23", "{ int a; VARVE_KLADDE_RENAMED(a, old)", "and then the current name"),
+    ("c++23", "{ int a; VARVE_KLADDE_REMOVED(old, a)", "names that the struct no longer lists"),
 ]
 
 

@@ -44,7 +44,10 @@ struct ByTens { bool operator()(int a, int b) const { return a / 10 < b / 10; } 
 struct SameTens { bool operator()(int a, int b) const { return a / 10 == b / 10; } };
 struct SameSign { bool operator()(int a, int b) const { return (a < 0) == (b < 0); } };
 struct Hash { template <class K> std::size_t operator()(const K&) const { return 0; } };
+enum class Progress { open, paid, refunded };
+VARVE_KLADDE_ENUM(Progress, open, paid)
 using Lossy = std::tuple<
+    Progress,
     std::vector<Customer>, InPadding, OnNothing, TwoBases, std::optional<Constructed>,
     std::variant<int, Alternative>, Coloured, Counted, Pasted, Leaky<int>, Built<int>,
     std::map<string, int, NoCase>, std::set<int, ByTens>,
@@ -97,6 +100,23 @@ struct Shortest {
   }
 };
 struct Accepted : User { int cache = 0; };
+enum Sides { left, right, side_count };
+VARVE_KLADDE_ENUM(Sides, left, right,)
+extern "C" {
+enum Light { off, on };
+VARVE_KLADDE_ENUM(Light, off, on)
+}
+struct Outer {
+  struct Inner {
+    int kept;
+    VARVE_KLADDE_RENAMED(first, second, kept)
+    VARVE_KLADDE_CHECKED_STRUCT(Inner, kept)
+    VARVE_KLADDE_REMOVED(third, fourth)
+  } kept;
+  VARVE_KLADDE_CHECKED_STRUCT(Outer, kept)
+  VARVE_KLADDE_RENAMED(first, kept)
+};
+VARVE_KLADDE_ALLOW(Sides)
 VARVE_KLADDE_ALLOW(Shortest)
 VARVE_KLADDE_ALLOW(Accepted)
 VARVE_KLADDE_ALLOW(std::multimap<int, bool>)
@@ -106,7 +126,7 @@ using Complete = std::tuple<
     std::map<string, int, std::less<>>, std::set<int, std::greater<int>>,
     std::set<string, std::ranges::less>, std::unordered_map<Uuid, int, Hash>,
     std::unordered_set<string, Hash, std::equal_to<>>, varve::kladde::PackedVector<int>,
-    std::deque<bool>, Roomy<string>, Roomy<bool>, Roomy<short>>;
+    std::deque<bool>, Roomy<string>, Roomy<bool>, Roomy<short>, Sides, Light, Outer>;
 
 int main() {
   const auto complete = varve::kladde::Migrations<Complete>();
@@ -128,10 +148,17 @@ EXPECTED = {
     "container_with_members": ["Coloured", "Counted"],
     "own_key_comparison": ["ByTens", "NoCase", "SameSign", "SameTens", "std::less"],
     "repeated_keys": ["std::multimap", "std::unordered_multimap"],
+    "switch": ["refunded"],
 }
 # The function and its type, as g++ and clang print them.
-NAMED = re.compile(r"(\w+)(?:\(\) \[with T = |<)([\w:]+).* is deprecated: .*VARVE_KLADDE_ALLOW")
-FLAGS = "-std=c++23 -fsyntax-only -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror"
+NAMED = re.compile(
+    r"(?P<kind>\w+)(?:\(\) \[with T = |<)(?P<name>[\w:]+).* is deprecated: .*VARVE_KLADDE_ALLOW"
+)
+FORGOTTEN = re.compile(r"enumeration value .(?P<name>\w+). not handled in (?P<kind>switch)")
+FLAGS = (
+    "-std=c++23 -fsyntax-only -fno-exceptions -fno-rtti "
+    "-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror"
+)
 
 
 def main() -> None:
@@ -141,8 +168,8 @@ def main() -> None:
         done = subprocess.run(command, input=PROGRAM, capture_output=True, text=True, check=False)
         found: dict[str, list[str]] = {}
         for warning in re.findall("warning: (.*)", done.stderr):
-            match = NAMED.search(warning)
-            kind, name = match.groups() if match else ("other", warning)
+            match = NAMED.search(warning) or FORGOTTEN.search(warning)
+            kind, name = match.group("kind", "name") if match else ("other", warning)
             found[kind] = sorted([*found.get(kind, []), name])
         if done.returncode != 0 or found != EXPECTED:
             sys.exit(f"{done.stderr}\nwith {option}, exit {done.returncode} and these: {found}")

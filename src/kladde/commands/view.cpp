@@ -6,6 +6,7 @@
 #include "base/text_coding.hpp"
 #include "engine/function_sink.hpp"
 #include "engine/state_order.hpp"
+#include "kladde/document/versions.hpp"
 
 namespace varve::kladde {
 
@@ -156,6 +157,32 @@ Result<ScanSummary> View::explain(const ExplainRequest& request, ExplainSink& si
   });
 }
 
+// Adds the version that Migrations gave the document: nothing if it has none, and null if damage or
+// a limit hides it. The types may still be in the journal.
+Result<void> View::describe_document(const World& world, StoreInfo& info) const {
+  const auto read_types = [&]() -> Result<TypeTable> {
+    LoadRequest request = load_request(false);
+    request.sum_journal_pages = true;
+    State state(world.allocations, max_pieces());
+    VARVE_ASSIGN(const Journal journal,
+                 replay_journal(*file_, world, request, Policy::strict(path_), state));
+    CheckedPages pages(*file_, world, journal.sums);
+    VARVE_ASSIGN(const std::string bytes,
+                 bytes_of({world, state, pages}, world.header.schema_table));
+    return decode_type_table(base::as_bytes(bytes));
+  };
+  const auto types = read_types();
+  if (!types && (types.error().code == ErrorCode::io || types.error().code == ErrorCode::locked)) {
+    return std::unexpected(types.error());
+  }
+  if (!types) {
+    info.detail.set("document_version", Json());
+  } else if (const auto version = detail::version_in(*types)) {
+    info.detail.set("document_version", *version);
+  }
+  return {};
+}
+
 Result<StoreInfo> View::info_once() {
   StoreInfo out;
   out.format = "kladde";
@@ -215,6 +242,9 @@ Result<StoreInfo> View::info_once() {
   out.detail.set("journal_epoch", journal.epoch)
       .set("journal_transactions", journal.transactions)
       .set("journal_pages", std::move(pages));
+  if (header.schema_table != 0) {
+    VARVE_TRY(describe_document(*world, out));
+  }
   if (!refusal.is_null()) {
     out.detail.set("refused", refusal);
   }

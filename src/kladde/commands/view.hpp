@@ -77,6 +77,7 @@ class View final : public StoreView {
                              const RenderOptions& options, FindingSink& findings) const;
   // One look each, whatever a writer does meanwhile (live.hpp).
   Result<StoreInfo> info_once();
+  Result<void> describe_document(const World& world, StoreInfo& info) const;
   Result<VerifyReport> verify_once(const VerifyRequest& request, FindingSink& findings);
   Result<Json> plan_once(const ScanRequest& request);
   Result<GetResult> get_once(const std::string& key, const RenderOptions& options,

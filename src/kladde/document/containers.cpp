@@ -101,7 +101,9 @@ class MapSlots {
       if (const std::uint32_t type = heap_.table()[layout_.slot_type].fields[1].type;
           heap_.table()[type].kind == TypeKind::enumeration &&
           !heap_.scanner().reader().read_target(type, key, false)) {
-        return unlisted_enumerator();
+        Input in{&heap_, key.data(), false, 0};
+        return unlisted_enumerator(heap_.table()[type].name,
+                                   std::to_string(take_number(in, key.size())));
       }
       out.bytes.insert(out.bytes.end(), key.begin(), key.end());
     } else if (layout_.key_is_text) {
@@ -202,8 +204,10 @@ Result<void> put_utf8(Output& out, Layout layout, std::string_view text) {
   return put_content(out, layout, base::as_bytes(text));
 }
 
-std::unexpected<Error> unlisted_enumerator() {
-  return fail(ErrorCode::invalid_argument, "enum", "the value is not listed in VARVE_KLADDE_ENUM");
+std::unexpected<Error> unlisted_enumerator(std::string_view enum_name, const std::string& number) {
+  return fail(ErrorCode::invalid_argument, "enum",
+              "the value " + number + " of the enum " + std::string(enum_name) +
+                  " is not listed in VARVE_KLADDE_ENUM");
 }
 
 std::unexpected<Error> nested_too_deeply() {

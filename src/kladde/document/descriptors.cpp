@@ -2,6 +2,7 @@
 // The descriptors of C++ types, with upstream's layouts for containers.
 #include <algorithm>
 
+#include "kladde/document/alternative_names.hpp"
 #include "kladde/document/type_shape.hpp"
 #include "varve/kladde_codec.hpp"
 
@@ -16,19 +17,18 @@ Type wrapper_of(TypeKind kind, std::uint32_t inner) {
   return type;
 }
 
-// Removes the first name from a list such as "a, b".
-std::string take_name(std::string_view& names) {
-  names.remove_prefix(std::min(names.find_first_not_of(", "), names.size()));
-  const std::string_view name = names.substr(0, names.find_first_of(", "));
-  names.remove_prefix(name.size());
-  return std::string(name);
-}
-
 }  // namespace
 
 std::uint32_t Descriptors::add(Type type) {
   table.push_back(std::move(type));
   return static_cast<std::uint32_t>(table.size() - 1);
+}
+
+TypeTable Descriptors::finish() && {
+  for (const auto& [variant, alternatives] : spellings) {
+    add_alternative_names(table, variant, alternatives);
+  }
+  return std::move(table);
 }
 
 Type Descriptors::container_of(std::uint32_t element, Layout layout) {
@@ -50,7 +50,7 @@ Type Descriptors::struct_of(std::string_view name, std::string_view names,
   type.kind = TypeKind::structure;
   type.name = name;
   for (const std::uint32_t field : types) {
-    type.fields.push_back({take_name(names), field});
+    type.fields.push_back({std::string(take_name(names)), field});
   }
   return type;
 }
@@ -89,7 +89,7 @@ Type Descriptors::enum_of(std::string_view name, std::size_t width, std::string_
                           std::span<const std::uint64_t> values) {
   Type type = union_of(name, width, {});
   for (const std::uint64_t value : values) {
-    type.variants.push_back({value, take_name(names), {}});
+    type.variants.push_back({value, std::string(take_name(names)), {}});
   }
   std::ranges::sort(type.variants, {}, &TypeVariant::discriminant);
   return type;

@@ -13,6 +13,7 @@
 
 #include "io/disk_reserve.hpp"
 #include "kladde/codec/layout.hpp"
+#include "kladde/document/alternative_names.hpp"
 #include "kladde/document/heap.hpp"
 #include "kladde/document/value_conversion.hpp"
 #include "kladde/document/versions.hpp"
@@ -24,12 +25,12 @@ namespace {
 // What opening a file takes.
 struct EvolutionPlan {
   std::size_t position = 0;        // in the history
-  bool has_version = false;        // in the file
+  bool is_marked = false;          // the file has a version, and the alternatives' current names
   std::optional<TypeMatch> match;  // unless the file has the layout at that position
 };
 
 bool fits(const TypeTable& stored, const DeclaredType& type) {
-  return match_types(stored, type.table).has_value();
+  return match_types(stored, type.table, type.changes).has_value();
 }
 
 // Whether a file that fits the version at `oldest`, and no older one, must have that version.
@@ -113,10 +114,11 @@ Result<EvolutionPlan> plan_evolution(Store& store, const History& history,
   VARVE_ASSIGN(const std::size_t position, version ? position_of_version(history, *version, path)
                                                    : position_by_types(history, *stored, path));
   const TypeTable& declared = history.types[position].table;
-  if (found == type_fingerprint(declared)) {
-    return EvolutionPlan{position, version.has_value(), std::nullopt};
+  const bool is_marked = version && alternative_names_in(*stored) == alternative_names_in(declared);
+  if (found == type_fingerprint(declared) && !has_moved_namesakes(*stored, declared)) {
+    return EvolutionPlan{position, is_marked, std::nullopt};
   }
-  auto match = match_types(*stored, declared);
+  auto match = match_types(*stored, declared, history.types[position].changes);
   if (!match) {
     match.error().path = path;
     if (history.types.size() > 1) {
@@ -124,7 +126,7 @@ Result<EvolutionPlan> plan_evolution(Store& store, const History& history,
     }
     return std::unexpected(std::move(match).error());
   }
-  return EvolutionPlan{position, version.has_value(), *std::move(match)};
+  return EvolutionPlan{position, is_marked, *std::move(match)};
 }
 
 // Passes the value of `source`, converted to the newest type, to `store`.
@@ -187,7 +189,7 @@ Result<HeapPointer> open_at_newest(io::FileSystem& files, const std::string& pat
     VARVE_ASSIGN(HeapPointer source, load_heap(files, path, options, choose));
     source->carry_lost_header(lost_header);
     if (!plan.match && plan.position == newest) {
-      if (!plan.has_version && !options.read_only) {
+      if (!plan.is_marked && !options.read_only) {
         VARVE_TRY(store_version(*source, history));
       }
       return source;

@@ -25,6 +25,22 @@ Result<void> check_root_type(const Fingerprint& found, const Fingerprint& wanted
               path);
 }
 
+// A file that has lost its descriptors opens by its fingerprint alone.
+Result<void> check_namesakes(Store& store, const TypeTable& table, const StoreOptions& options,
+                             const std::string& path) {
+  const auto stored = schema_in(store, options, path);
+  if (!stored && stored.error().reason != word::type_table) {
+    return std::unexpected(stored.error());
+  }
+  if (!stored || !has_moved_namesakes(*stored, table)) {
+    return {};
+  }
+  return fail(ErrorCode::unsupported, k_schema_mismatch,
+              "alternatives of one name have another order in the file; Document::open_evolving "
+              "converts it",
+              path);
+}
+
 }  // namespace
 
 Result<std::optional<Fingerprint>> root_type_in(io::FileSystem& files, const std::string& path) {
@@ -118,10 +134,21 @@ Result<HeapPointer> probe_heap(io::FileSystem& files, const std::string& path,
   const Fingerprint wanted = type_fingerprint(table);
   VARVE_ASSIGN(const auto found, root_type_in(files, path));
   VARVE_TRY(check_root_type(found.value_or(wanted), wanted, path));
-  return load_heap(files, path, options, [&](Store& store) -> Result<TypeTable> {
+  const bool needs_names = has_namesakes(table);
+  const auto choose = [&](Store& store) -> Result<TypeTable> {
     VARVE_TRY(check_root_type(store.roots().root_fingerprint, wanted, path));
+    if (needs_names) {
+      VARVE_TRY(check_namesakes(store, table, options, path));
+    }
     return table;
-  });
+  };
+  if (needs_names && !options.read_only) {
+    // If the store does not open for reading, opening it for writing says why.
+    if (const auto snapshot = peek_at(files, path, options)) {
+      VARVE_TRY(choose(**snapshot));
+    }
+  }
+  return load_heap(files, path, options, choose);
 }
 
 Result<HeapPointer> open_heap(io::FileSystem& files, const std::string& path,

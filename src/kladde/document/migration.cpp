@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/text_coding.hpp"
+#include "kladde/document/alternative_names.hpp"
 #include "kladde/document/heap.hpp"
 #include "kladde/document/versions.hpp"
 
@@ -12,7 +13,8 @@ namespace varve::kladde::detail {
 
 namespace {
 
-bool has_names_of(const TypeTable& stored, const TypeTable& table) {
+bool has_names_of(const TypeTable& stored, TypeTable table) {
+  std::erase_if(table, is_names_mark);  // earlier releases wrote none
   return std::ranges::mismatch(stored, table, {}, &Type::name, &Type::name).in2 == table.end();
 }
 
@@ -105,10 +107,11 @@ Result<HeapPointer> open_versioned_heap(io::FileSystem& files, const std::string
   VARVE_TRY(
       create_missing_heap(anchored, path, versioned_schema(history, newest), initial, options));
   std::string lost_header;
+  bool is_placed = false;  // the file's version is known, so no other type is tried
   for (std::size_t index = newest;;) {
     auto opened = probe_heap(anchored, path, history.types[index].table, options);
     if (!opened && opened.error().reason == k_schema_mismatch) {
-      if (index == 0) {
+      if (index == 0 || is_placed) {
         return unlisted_layout(std::move(opened).error(), readable_schema(anchored, path, options),
                                history);
       }
@@ -120,6 +123,7 @@ Result<HeapPointer> open_versioned_heap(io::FileSystem& files, const std::string
     VARVE_ASSIGN(const TypeTable stored, heap->stored_schema());
     const auto version = version_in(stored);
     VARVE_ASSIGN(const std::size_t position, position_in(history, index, version, path));
+    is_placed = position != index;
     if (position != index) {
       index = position;
     } else if (index < newest) {

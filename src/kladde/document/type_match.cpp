@@ -9,18 +9,14 @@
 #include <array>
 #include <map>
 #include <optional>
+#include <set>
+#include <span>
+
+#include "kladde/document/namesakes.hpp"
 
 namespace varve::kladde::detail {
 
 namespace {
-
-// The positions of one name among the stored and the declared fields or variants.
-struct Namesakes {
-  std::vector<std::size_t> stored;
-  std::vector<std::size_t> declared;
-};
-// For each stored field or variant, the position of the declared one.
-using Counterparts = std::vector<std::optional<std::size_t>>;
 
 template <class Named>
 std::map<std::string_view, Namesakes> group_by_name(const std::vector<Named>& stored,
@@ -33,14 +29,6 @@ std::map<std::string_view, Namesakes> group_by_name(const std::vector<Named>& st
     groups[declared[i].name].declared.push_back(i);
   }
   return groups;
-}
-
-// Does nothing unless both sides have the name equally often.
-void pair_in_order(const Namesakes& group, Counterparts& found) {
-  for (std::size_t i = 0; group.stored.size() == group.declared.size() && i < group.stored.size();
-       ++i) {
-    found[group.stored[i]] = group.declared[i];
-  }
 }
 
 // The rules for values do not cover what the root cannot reach, but a heap examines every entry.
@@ -78,13 +66,54 @@ std::optional<Primitive> number_of_alternative(const TypeTable& table, const Typ
   return type.primitive;
 }
 
+// Whether a document can have declared the type, and all that it holds.
+bool is_declarable(const TypeTable& table, std::uint32_t root) {
+  std::set<std::uint32_t> seen;
+  for (std::vector<std::uint32_t> waiting{root}; !waiting.empty();) {
+    const std::uint32_t next = waiting.back();
+    waiting.pop_back();
+    const TypeShape shape = shape_in(table, next);
+    if (!shape.kind) {
+      return false;
+    }
+    if (!seen.insert(next).second) {
+      continue;
+    }
+    if (shape.kind == ValueKind::vector || shape.kind == ValueKind::map) {
+      waiting.push_back(shape.element);
+    } else if (shape.kind == ValueKind::choice) {
+      std::ranges::copy(table[next].references, std::back_inserter(waiting));
+    }
+    std::ranges::transform(table[next].fields, std::back_inserter(waiting), &TypeField::type);
+  }
+  return true;
+}
+
+struct TypesToMatch {
+  TypeTable stored;  // both are from with_variant_structs()
+  TypeTable declared;
+  AlternativeNames stored_names;
+  AlternativeNames declared_names;
+  std::span<const FieldChange> changes;
+
+  // The change of the declared struct that lists this name of a stored field; null if it has none.
+  const FieldChange* change_of(std::uint32_t record, FieldChange::Kind kind,
+                               std::string_view field) const {
+    const auto found = std::ranges::find_if(changes, [&](const FieldChange& change) {
+      const std::uint32_t owner =
+          change.variant ? declared[change.type].references[*change.variant] : change.type;
+      return owner == record && change.kind == kind && lists_name(change.names, field);
+    });
+    return found != changes.end() ? &*found : nullptr;
+  }
+};
+
 class TypeMatcher {
  public:
-  // The tables are from with_variant_structs(). A trial only finds out which of several
-  // alternatives of one name is meant.
+  // A trial only finds out which of several alternatives of one name is meant.
   enum class Purpose : std::uint8_t { conversion, trial };
-  TypeMatcher(const TypeTable& stored, const TypeTable& declared, Purpose purpose)
-      : stored_(stored), declared_(declared), purpose_(purpose) {}
+  TypeMatcher(const TypesToMatch& types, Purpose purpose)
+      : types_(types), stored_(types.stored), declared_(types.declared), purpose_(purpose) {}
 
   Result<TypeMatch> run(std::uint32_t stored_root, std::uint32_t declared_root) && {
     pair_of(stored_root, declared_root, "");
@@ -132,13 +161,13 @@ class TypeMatcher {
   }
   template <class Named>
   std::unexpected<Error> refuse_unmatched(std::string_view noun, const std::string& name,
-                                          const std::vector<Named>& declared) const {
+                                          const std::vector<Named>& declared,
+                                          std::string_view undo) const {
     if (std::ranges::count(declared, name, &Named::name) != 0) {
       return refuse(name, fmt::format("is the name of more than one {}, so it is ambiguous", noun),
-                    "wrap the new one in a struct");
+                    "rename the new one or wrap it in a struct");
     }
-    return refuse(name, fmt::format("is in the file, but the program has no such {}", noun),
-                  "keep it under that name");
+    return refuse(name, fmt::format("is in the file, but the program has no such {}", noun), undo);
   }
 
   Result<void> match(TypePair& pair) {
@@ -197,26 +226,63 @@ class TypeMatcher {
     return (is_payload && field == "0") || (is_slot && field == "value") ? "" : field;
   }
 
+  // The stored fields under the names that they have now. A name that both sides have always stands
+  // for the same field.
+  std::vector<TypeField> renamed_fields(const TypePair& pair) {
+    const std::vector<TypeField>& stored = stored_[pair.stored].fields;
+    const auto has = [](const std::vector<TypeField>& fields, std::string_view name) {
+      return std::ranges::count(fields, name, &TypeField::name) != 0;
+    };
+    std::vector<TypeField> fields = stored;
+    for (TypeField& field : fields) {
+      const FieldChange* const change =
+          types_.change_of(pair.declared, FieldChange::Kind::renamed, field.name);
+      if (change != nullptr && !has(declared_[pair.declared].fields, field.name) &&
+          !has(stored, last_name(change->names))) {
+        note_change(field.name, "has another name in the program");
+        field.name = last_name(change->names);
+      }
+    }
+    return fields;
+  }
+
+  // For a stored field that has no counterpart.
+  Result<void> discard_field(const TypePair& pair, const TypeField& field) {
+    const std::vector<TypeField>& declared = declared_[pair.declared].fields;
+    if (types_.change_of(pair.declared, FieldChange::Kind::removed, field.name) == nullptr) {
+      return refuse_unmatched(
+          "field", field.name, declared,
+          "declare it with VARVE_KLADDE_RENAMED or VARVE_KLADDE_REMOVED for open_evolving");
+    }
+    if (!is_declarable(stored_, field.type)) {
+      return refuse(field.name, "has a type that no document declares", "keep the file as it is");
+    }
+    note_change(field.name, "is in the file, but the program has removed it");
+    return {};
+  }
+
   Result<void> match_fields(TypePair& pair) {
     const Type& from = stored_[pair.stored];
     const Type& to = declared_[pair.declared];
+    const std::vector<TypeField> fields = renamed_fields(pair);
     if (is_positional(from) != is_positional(to) ||
-        (is_positional(to) && from.fields.size() != to.fields.size()) ||
-        (is_time(to) && (from.fields.empty() || from.fields[0].name != to.fields[0].name))) {
+        (is_positional(to) && fields.size() != to.fields.size()) ||
+        (is_time(to) && std::ranges::count(fields, to.fields[0].name, &TypeField::name) == 0)) {
       return refuse_type(pair);
     }
     pair.parts.assign(to.fields.size(), {TypePair::k_new, 0});
-    Counterparts found(from.fields.size());
-    for (const auto& [name, group] : group_by_name(from.fields, to.fields)) {
+    Counterparts found(fields.size());
+    for (const auto& [name, group] : group_by_name(fields, to.fields)) {
       pair_in_order(group, found);
     }
     for (std::size_t i = 0; i < found.size(); ++i) {
-      const TypeField& field = from.fields[i];
-      if (!found[i]) {
-        return refuse_unmatched("field", field.name, to.fields);
+      const TypeField& field = fields[i];
+      if (found[i]) {
+        pair.parts[*found[i]] = {
+            i, pair_of(field.type, to.fields[*found[i]].type, step_to(pair, field.name))};
+      } else {
+        VARVE_TRY(discard_field(pair, field));
       }
-      pair.parts[*found[i]] = {
-          i, pair_of(field.type, to.fields[*found[i]].type, step_to(pair, field.name))};
     }
     for (std::size_t i = 0; i < to.fields.size(); ++i) {
       if (pair.parts[i].position == TypePair::k_new) {
@@ -253,41 +319,25 @@ class TypeMatcher {
                     "keep it");
     }
     return refuse_unmatched(from.name == "Variant" ? "alternative" : "enumerator", variant.name,
-                            to.variants);
+                            to.variants, "keep it under that name");
   }
 
-  // For alternatives that share a name, such as two vectors of numbers. Each takes the only one of
-  // its very type, or else the only one that it fits. If a type has changed, they rather keep their
-  // order, provided that this fits.
-  void pair_by_type(const Type& from, const Type& to, const Namesakes& group,
-                    Counterparts& found) const {
-    bool fit_in_order = group.stored.size() == group.declared.size();
-    bool unchanged = true;
-    std::vector<std::size_t> chosen;
-    for (std::size_t i = 0; i < group.stored.size(); ++i) {
-      std::vector<std::size_t> same;
-      std::vector<std::size_t> fitting;
-      for (const std::size_t candidate : group.declared) {
-        const auto trial = TypeMatcher(stored_, declared_, Purpose::trial)
-                               .run(from.references[group.stored[i]], to.references[candidate]);
-        if (trial) {
-          (trial->first_change.empty() ? same : fitting).push_back(candidate);
-        } else if (candidate == group.declared[i]) {
-          fit_in_order = false;
-        }
+  AlternativeFacts facts_about(const TypePair& pair) const {
+    const Type& from = stored_[pair.stored];
+    const Type& to = declared_[pair.declared];
+    const auto names_of = [](const AlternativeNames& all, std::uint32_t index, const Type& type) {
+      return all.contains(index) ? all.at(index) : std::vector<NameWords>(type.variants.size());
+    };
+    const auto fit = [this, &from, &to](std::size_t stored, std::size_t declared) {
+      const auto trial =
+          TypeMatcher(types_, Purpose::trial).run(from.references[stored], to.references[declared]);
+      if (!trial) {
+        return Fit::none;
       }
-      unchanged = unchanged && !same.empty();
-      const std::vector<std::size_t>& best = same.empty() ? fitting : same;
-      if (best.size() == 1 && std::ranges::count(chosen, best.front()) == 0) {
-        chosen.push_back(best.front());
-      }
-    }
-    if ((fit_in_order && !unchanged) || chosen.size() != group.stored.size()) {
-      return pair_in_order(group, found);  // if they do not fit, matching them says why
-    }
-    for (std::size_t i = 0; i < chosen.size(); ++i) {
-      found[group.stored[i]] = chosen[i];
-    }
+      return trial->first_change.empty() ? Fit::same : Fit::converted;
+    };
+    return {names_of(types_.stored_names, pair.stored, from),
+            names_of(types_.declared_names, pair.declared, to), fit};
   }
 
   Result<void> match_variants(TypePair& pair) {
@@ -302,8 +352,8 @@ class TypeMatcher {
         pair_in_order(group, found);
       } else if (purpose_ == Purpose::trial) {
         return {};  // a trial within a trial would not end on a recursive type
-      } else if (group.stored.size() <= group.declared.size()) {
-        pair_by_type(from, to, group, found);
+      } else {
+        pair_alternatives(group, facts_about(pair), found);
       }
     }
     for (std::size_t i = 0; i < found.size(); ++i) {
@@ -341,6 +391,7 @@ class TypeMatcher {
     }
   }
 
+  const TypesToMatch& types_;
   const TypeTable& stored_;
   const TypeTable& declared_;
   Purpose purpose_;
@@ -365,12 +416,29 @@ std::string TypeMatch::path_of(std::size_t pair) const {
   return path;
 }
 
-Result<TypeMatch> match_types(const TypeTable& stored, const TypeTable& declared) {
-  const TypeTable from = with_variant_structs(stored);
-  const TypeTable to = with_variant_structs(declared);
-  VARVE_ASSIGN(TypeMatch match, TypeMatcher(from, to, TypeMatcher::Purpose::conversion).run(0, 0));
-  match.stored = without_unreached(stored, from);
+Result<TypeMatch> match_types(const TypeTable& stored, const TypeTable& declared,
+                              std::span<const FieldChange> changes) {
+  const TypesToMatch types{with_variant_structs(stored), with_variant_structs(declared),
+                           alternative_names_in(stored), alternative_names_in(declared), changes};
+  VARVE_ASSIGN(TypeMatch match, TypeMatcher(types, TypeMatcher::Purpose::conversion).run(0, 0));
+  match.stored = without_unreached(stored, types.stored);
   return match;
+}
+
+bool has_namesakes(const TypeTable& table) {
+  return std::ranges::any_of(alternative_names_in(table), [&](const auto& entry) {
+    const std::vector<TypeVariant>& variants = table[entry.first].variants;
+    return group_by_name(variants, {}).size() < variants.size();
+  });
+}
+
+bool has_moved_namesakes(const TypeTable& stored, const TypeTable& declared) {
+  const AlternativeNames recorded = alternative_names_in(stored);
+  if (recorded.empty() || !has_namesakes(declared) || recorded == alternative_names_in(declared)) {
+    return false;
+  }
+  const auto match = match_types(stored, declared);
+  return !match || !match->first_change.empty();
 }
 
 }  // namespace varve::kladde::detail

@@ -4,10 +4,12 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "kladde/document/type_shape.hpp"
+#include "varve/kladde_defaults.hpp"
 
 namespace varve::kladde::detail {
 
@@ -46,6 +48,13 @@ struct TypeMatch {
 
 // Both tables must break no rule. Fails with the reason "schema-mismatch", a path and a remedy if a
 // value could be dropped or reinterpreted.
-Result<TypeMatch> match_types(const TypeTable& stored, const TypeTable& declared);
+Result<TypeMatch> match_types(const TypeTable& stored, const TypeTable& declared,
+                              std::span<const FieldChange> changes = {});
+
+// Whether a variant has two alternatives of one name, which may change places without changing the
+// fingerprint.
+bool has_namesakes(const TypeTable& table);
+// For two tables with one fingerprint: whether the recorded names show such a change.
+bool has_moved_namesakes(const TypeTable& stored, const TypeTable& declared);
 
 }  // namespace varve::kladde::detail

@@ -5,6 +5,8 @@
 //
 //   varve.version.N          the version, from open_evolving() or open_versioned()
 //   varve.migrated.OLD.NEW   two fingerprints, for each step that migrate() has run
+//
+// alternative_names.hpp describes one more kind, which belongs to a type and not to a history.
 #pragma once
 
 #include <optional>

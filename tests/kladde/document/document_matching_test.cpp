@@ -81,8 +81,9 @@ TEST_F(DocumentMatching, ARenameARemovalAndANarrowingLeaveTheFileUnchanged) {
   EXPECT_EQ(renamed.reason, "schema-mismatch");
   EXPECT_EQ(renamed.path, k_path);
   EXPECT_EQ(renamed.message,
-            "/*/price is in the file, but the program has no such field; keep it under that name, "
-            "or convert the value in a step of Migrations; if a newer program wrote the file, use "
+            "/*/price is in the file, but the program has no such field; declare it with "
+            "VARVE_KLADDE_RENAMED or VARVE_KLADDE_REMOVED for open_evolving, or convert the value "
+            "in a step of Migrations; if a newer program wrote the file, use "
             "that program");
   EXPECT_THAT(refusal(Migrations<std::vector<Priced<int>>>()).message, StartsWith("/*/note is in"));
   EXPECT_THAT(refusal(Migrations<std::vector<Noted<short>>>()).message,

@@ -381,7 +381,9 @@ TEST(Containers, ReferencesThroughEnumsAndPackedVectorsAreChecked) {
   must(far.at(0).field(&Shelf::labels).push_back("moves the element"));
   EXPECT_EQ(must(crop.get()), "kale");
   EXPECT_FALSE(bed.field(&Bed::yields).value().push_back(1));
-  EXPECT_EQ(bed.field(&Bed::soil).set(static_cast<Soil>(7)).error().reason, "enum");
+  const Error unlisted = bed.field(&Bed::soil).set(static_cast<Soil>(7)).error();
+  EXPECT_EQ(unlisted.reason, "enum");
+  EXPECT_EQ(unlisted.message, "the value 7 of the enum Soil is not listed in VARVE_KLADDE_ENUM");
   must(bed.field(&Bed::use).set(Fallow{}));
   EXPECT_FALSE(crop.append("!"));
   must(far.insert(0, shelf));

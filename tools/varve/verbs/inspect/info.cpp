@@ -126,6 +126,14 @@ void add_recording(Table& table, const Json& detail) {
   }
 }
 
+std::string title_of(const StoreInfo& info) {
+  std::string title = fmt::format("{} version {}", info.format, info.version);
+  if (const Json* const version = info.detail.find("document_version")) {
+    title += ", document version " + (version->is_null() ? "unknown" : version->text());
+  }
+  return title;
+}
+
 std::string info_text(const StoreInfo& info, const Session& session) {
   Table table(2);
   const auto add = [&](const char* name, const std::string& value) {
@@ -163,8 +171,7 @@ std::string info_text(const StoreInfo& info, const Session& session) {
   }
 
   const terminal::Style& style = session.style();
-  std::string out = style.bold(fmt::format("{} version {}", info.format, info.version)) + '\n' +
-                    table.text(session.width(), 2);
+  std::string out = style.bold(title_of(info)) + '\n' + table.text(session.width(), 2);
   if (shows_queue) {
     return queue_summary(info.detail, session) + out + "\n--json prints the format's own fields.\n";
   }

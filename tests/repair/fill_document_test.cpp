@@ -217,6 +217,17 @@ TEST_F(FillOfEntries, NoTypesComeFromBeforeAMigration) {
   EXPECT_TRUE(std::ranges::any_of(salvage_without_types(), is_unusable));
 }
 
+TEST_F(FillOfEntries, NoneComesFromBeforeAMigration) {
+  run_program(900);
+  done(disk.put("/copy", done(disk.get(k_path))));
+  store_first_version();
+  ASSERT_EQ(migrate(), 1);
+  const base::Bytes intact = done(disk.get(k_path));
+  for (std::uint64_t page = 2; page < intact.size() / k_page_bytes; ++page) {
+    EXPECT_EQ(count_of(salvage_without_page(intact, page), "entries_from_backup"), 0U) << page;
+  }
+}
+
 TEST_F(FillOfEntries, NoTypesComeFromBeforeTheFirstVersion) {
   run_program(400);
   done(disk.put("/copy", done(disk.get(k_path))));

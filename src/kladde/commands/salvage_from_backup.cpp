@@ -13,6 +13,8 @@
 #include "base/assert.hpp"
 #include "kladde/codec/codec.hpp"
 #include "kladde/codec/record_count.hpp"
+#include "kladde/document/type_match.hpp"
+#include "kladde/document/versions.hpp"
 
 namespace varve::kladde {
 
@@ -359,6 +361,22 @@ Result<bool> take_saved_types(const DocumentBytes& own, const DocumentBytes& sav
   return true;
 }
 
+Result<TypeTable> types_of(const DocumentBytes& document) {
+  VARVE_ASSIGN(const HoledBytes encoded,
+               read_with_holes(document.pages, document.world, document.state,
+                               document.world.header.schema_table));
+  return decode_type_table(encoded.bytes);
+}
+
+// Both have intact types of one fingerprint. A conversion since the backup may still have changed
+// what the bytes mean, by a step or by moving alternatives of one name.
+Result<bool> mean_the_same(const DocumentBytes& own, const DocumentBytes& saved) {
+  VARVE_ASSIGN(const TypeTable now, types_of(own));
+  VARVE_ASSIGN(const TypeTable then, types_of(saved));
+  return detail::version_in(now).value_or(1) == detail::version_in(then).value_or(1) &&
+         !detail::has_moved_namesakes(then, now);
+}
+
 // False if the backup is of no use. `damage` is changed only after all of the backup has been read.
 Result<bool> graft_from(io::FileSystem& files, const std::string& path, const SalvageSource& source,
                         const DocumentBytes& own, ValueDamage& damage) {
@@ -402,6 +420,11 @@ Result<bool> graft_from(io::FileSystem& files, const std::string& path, const Sa
   if (damage.lost_types) {
     VARVE_ASSIGN(const bool has_types, take_saved_types(own, saved, load.max_memory_bytes, damage));
     if (!has_types) {
+      return false;
+    }
+  } else if (first_epoch_of(own.world) != first_epoch_of(saved.world)) {
+    VARVE_ASSIGN(const bool is_comparable, mean_the_same(own, saved));
+    if (!is_comparable) {
       return false;
     }
   }

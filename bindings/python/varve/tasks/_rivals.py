@@ -44,7 +44,7 @@ class Rivals:
                         if isinstance(schema.get("ref"), str)}
         self._rivals: dict[type, dict[type, None]] = collections.defaultdict(dict)
         for union in (schema for schema in mappings if schema.get("type") == "union"):
-            classes = [cls for choice in union["choices"]
+            classes = [cls for choice in union.get("choices", ())
                        if (cls := _class_of(choice, by_reference))]
             for cls in classes:
                 self._rivals[cls].update(dict.fromkeys(one for one in classes if one is not cls))

@@ -53,7 +53,7 @@ NOT_INCLUDED = {
 }
 # Public headers that name a format, by their prefix: varve/tay.hpp, varve/tay_store.hpp...
 PUBLIC_BASE = {"result.hpp"}
-PUBLIC_IO = PUBLIC_BASE | {"file_system.hpp"}
+PUBLIC_IO = PUBLIC_BASE | {"file_system.hpp", "warning.hpp"}
 MAX_COLUMNS = 100
 INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^>"]+)[>"]', re.M)
 

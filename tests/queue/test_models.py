@@ -164,8 +164,8 @@ class Models(Application):
         value = Batch(events=[Users.Deleted(id=7)] * 2)
         with self.assertLogs("varve.tasks", "WARNING") as logs:
             self.assertEqual(through(Batch, value), value)
-        self.assertRegex(logs.output[0], r"value\.events\[\] of a job .* is read as .*Users\.Deleted,"
-                                         r" but also fits .*Orders\.Deleted")
+        self.assertRegex(logs.output[0], r"value\.events\[\] of a job .* is read as "
+                                         r".*Users\.Deleted, but also fits .*Orders\.Deleted")
         self.assertEqual(len(logs.output), 2)  # the argument and the result
         with self.assertRaisesRegex(TypeError, r"Users\.Deleted instead of .*Orders\.Deleted"):
             through(Batch, Batch(events=[Orders.Deleted(7)]))

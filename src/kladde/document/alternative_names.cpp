@@ -17,7 +17,7 @@ namespace {
 constexpr std::string_view k_names_mark = "varve:alternatives,";
 
 // Including the empty ones.
-std::vector<std::string_view> pieces_of(std::string_view text, std::string_view separators) {
+std::vector<std::string_view> separated(std::string_view text, std::string_view separators) {
   std::vector<std::string_view> pieces;
   for (std::size_t end = 0; end != std::string_view::npos; text.remove_prefix(end + 1)) {
     end = text.find_first_of(separators);
@@ -39,11 +39,11 @@ NameWords words_of(std::string_view spelling) {
   constexpr std::string_view k_before_type = "T = ";
   spelling.remove_prefix(spelling.find(k_before_type) + k_before_type.size());
   NameWords words;
-  for (const std::string_view name : pieces_of(spelling, " ,<>(){}[]*&-'")) {
+  for (const std::string_view name : separated(spelling, " ,<>(){}[]*&-'")) {
     if (!is_of_the_program(name)) {
       continue;
     }
-    for (const std::string_view word : pieces_of(name, ":")) {
+    for (const std::string_view word : separated(name, ":")) {
       if (!word.empty() && std::ranges::count(words, word) == 0) {
         words.emplace_back(word);
       }
@@ -76,7 +76,7 @@ AlternativeNames alternative_names_in(const TypeTable& table) {
     if (!is_names_mark(type)) {
       continue;
     }
-    const auto pieces = pieces_of(std::string_view(type.name).substr(k_names_mark.size()), ",");
+    const auto pieces = separated(std::string_view(type.name).substr(k_names_mark.size()), ",");
     const auto variant = base::whole_number<std::uint32_t>(pieces.front());
     if (!variant || *variant >= table.size() || found.contains(*variant) ||
         table[*variant].variants.size() != pieces.size() - 1) {

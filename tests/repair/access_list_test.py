@@ -49,7 +49,7 @@ class AccessLists(RepairTest):
     def prepared(self, kind, listed):
         """A store that the monitor may read, or else its group."""
         store = self.work / f"{kind}-{listed}"
-        extents = self.make(kind, store)
+        extents = self.make(kind, store, records=4)
         for path in entries(store):
             for name in lists_of(path):
                 os.removexattr(path, name)

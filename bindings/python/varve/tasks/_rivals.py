@@ -30,7 +30,7 @@ def _class_of(choice: Any, by_reference: Mapping[str, Any]) -> type | None:
     return cls
 
 
-@functools.lru_cache(maxsize=None)
+@functools.cache
 def _adapter(cls: type) -> pydantic.TypeAdapter[Any]:
     return pydantic.TypeAdapter(cls)
 

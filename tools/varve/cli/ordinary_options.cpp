@@ -16,7 +16,7 @@ struct OrdinaryOptions {
 
 // The help names --help and --help-all too, so a row has at most 18 names.
 constexpr OrdinaryOptions k_ordinary_options[] = {
-    {"append", "sync batch ack json keep-valid-prefix set-aside passphrase-file"},
+    {"append", "lines sync batch ack json keep-valid-prefix set-aside passphrase-file"},
     {"cat",
      "limit reverse payload numbers number from seq since until did collection kind job type as "
      "strict json passphrase-file"},

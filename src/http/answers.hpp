@@ -17,6 +17,9 @@ HttpResponse error_answer(int status, std::string_view message);
 HttpResponse json_answer(const Json& json, int status = 200);
 HttpResponse text_answer(std::string text, std::string_view content_type, int status = 200);
 
+// Closes the connection instead of answering.
+inline HttpResponse no_answer() { return {.status = 0, .headers = {}, .body = {}}; }
+
 // The phrase behind a status in the first line of an answer.
 std::string_view reason_phrase(int status);
 

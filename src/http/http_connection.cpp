@@ -109,12 +109,7 @@ bool HttpConnection::is_authorized(const HttpRequest& request, const Route* rout
       (request.method == "OPTIONS" && route != nullptr && route->methods.contains("OPTIONS"))) {
     return true;
   }
-  constexpr std::string_view k_scheme = "Bearer ";
-  const std::string* const given = request.header("Authorization");
-  if (given == nullptr || !equal_ignoring_case(given->substr(0, k_scheme.size()), k_scheme)) {
-    return false;
-  }
-  const std::string_view key = trimmed(std::string_view(*given).substr(k_scheme.size()));
+  const std::string_view key = bearer_token(request);
   return key.size() == options.bearer_key.size() &&
          CRYPTO_memcmp(key.data(), options.bearer_key.data(), key.size()) == 0;
 }
@@ -123,6 +118,11 @@ bool HttpConnection::is_authorized(const HttpRequest& request, const Route* rout
 std::optional<HttpResponse> HttpConnection::refusal(const HttpHead& head,
                                                     const Route* route) const {
   const HttpRequest& request = head.request;
+  if (shared_.options.screen) {
+    if (auto answer = shared_.options.screen(request)) {
+      return answer;
+    }
+  }
   if (const std::string* host = request.header("Host"); host && !shared_.hosts.allows(*host)) {
     return error_answer(
         421, "this server does not accept the host name " + *host + " (--allow-host adds a name)");
@@ -171,6 +171,9 @@ HttpConnection::Step HttpConnection::serve_one(bool last) {
   const auto begin = Clock::now();
   if (!answer) {
     answer = call_handler(*route->handler(head.request.method), head.request);
+  }
+  if (answer->status == 0) {  // see no_answer()
+    return Step::closed;
   }
   const auto handling = Clock::now() - begin;
   const bool keep_alive = head.keep_alive && !last && !shared_.stopping.raised();

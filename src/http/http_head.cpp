@@ -254,6 +254,15 @@ bool equal_ignoring_case(std::string_view a, std::string_view b) {
   return std::ranges::equal(a, b, {}, ascii_lower, ascii_lower);
 }
 
+std::string_view bearer_token(const HttpRequest& request) {
+  constexpr std::string_view k_scheme = "Bearer ";
+  const std::string* const given = request.header("Authorization");
+  if (given == nullptr || !equal_ignoring_case(given->substr(0, k_scheme.size()), k_scheme)) {
+    return {};
+  }
+  return trimmed(std::string_view(*given).substr(k_scheme.size()));
+}
+
 bool has_token(std::string_view list, std::string_view token) {
   while (!list.empty()) {
     const std::string_view item = list.substr(0, list.find(','));

@@ -41,6 +41,8 @@ std::optional<std::string> percent_decoded(std::string_view text, bool plus_is_s
 
 // Whether a comma-separated header value holds the token, without regard to case.
 bool has_token(std::string_view list, std::string_view token);
+// The KEY of "Authorization: Bearer KEY"; empty if the request has none.
+std::string_view bearer_token(const HttpRequest& request);
 // Without spaces and tabs at either end.
 std::string_view trimmed(std::string_view text);
 bool equal_ignoring_case(std::string_view a, std::string_view b);

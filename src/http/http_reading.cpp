@@ -16,9 +16,6 @@ constexpr std::size_t k_read_bytes = 16384;
 constexpr std::size_t k_max_chunk_line_bytes = 4096;
 constexpr std::size_t k_max_trailer_lines = 100;
 
-// A status of 0: the connection is gone, there is nobody to answer.
-HttpResponse gone() { return {.status = 0, .headers = {}, .body = {}}; }
-
 HttpResponse too_large(std::size_t max) {
   return error_answer(413, "a request body may have at most " + std::to_string(max) + " bytes");
 }
@@ -100,7 +97,7 @@ std::optional<HttpResponse> HttpConnection::read_body(HttpHead& head) {
   }
   if (head.has_body() && head.expects_continue && pending_.empty() &&
       !socket_.write_all("HTTP/1.1 100 Continue\r\n\r\n", shared_.options.progress_timeout)) {
-    return gone();
+    return no_answer();
   }
   body_deadline_ = Clock::now() + shared_.options.body_timeout;
   auto refused = head.chunked ? read_chunked(head) : read_sized(head);
@@ -113,7 +110,7 @@ std::optional<HttpResponse> HttpConnection::read_body(HttpHead& head) {
 std::optional<HttpResponse> HttpConnection::read_sized(HttpHead& head) {
   while (pending_.size() < head.content_length) {
     if (!fill()) {
-      return gone();
+      return no_answer();
     }
   }
   head.request.body = pending_.substr(0, head.content_length);
@@ -158,7 +155,7 @@ std::optional<HttpResponse> HttpConnection::read_chunked(HttpHead& head) {
     }
     while (pending_.size() < *size + 2) {
       if (!fill()) {
-        return gone();
+        return no_answer();
       }
     }
     if (pending_.compare(*size, 2, "\r\n") != 0) {

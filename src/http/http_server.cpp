@@ -35,6 +35,9 @@ constexpr int k_look_ms = 1000;  // for threads that have ended
 
 // "127.0.0.1:8480", "[::1]:8480", and the port alone.
 std::pair<std::string, std::uint16_t> address_text(const sockaddr_storage& address) {
+  if (address.ss_family == AF_UNIX) {
+    return {"local", 0};
+  }
   std::array<char, INET6_ADDRSTRLEN> text{};
   std::uint16_t port = 0;
   if (address.ss_family == AF_INET6) {
@@ -126,9 +129,10 @@ class Refused {
 struct HttpServer::Impl {
   explicit Impl(HttpServerOptions options) : shared(std::move(options)) {}
 
+  Result<void> listen();
   void accept_loop();
   // False where the system has no more descriptors.
-  bool accept_waiting(Refused& refused);
+  bool accept_waiting(int listening, Refused& refused);
   void begin(io::Descriptor descriptor, std::string peer);
   void join_ended();
 
@@ -146,6 +150,18 @@ struct HttpServer::Impl {
   std::atomic<std::uint64_t> refusals = 0;
   std::atomic<std::uint64_t> open = 0;
 };
+
+Result<void> HttpServer::Impl::listen() {
+  VARVE_ASSIGN(listener, listen_at(shared.options.address, shared.options.port));
+  sockaddr_storage address{};
+  socklen_t size = sizeof address;
+  if (::getsockname(listener.get(), reinterpret_cast<sockaddr*>(&address), &size) != 0) {
+    return fail_errno(errno, "getsockname", shared.options.address);
+  }
+  std::tie(place, port) = address_text(address);
+  shared.hosts.bound_to(host_name(place));
+  return {};
+}
 
 void HttpServer::Impl::join_ended() {
   std::list<std::jthread> joined;  // as it ends, without the mutex
@@ -174,20 +190,22 @@ void HttpServer::Impl::begin(io::Descriptor descriptor, std::string peer) {
   descriptor.release();
 }
 
-bool HttpServer::Impl::accept_waiting(Refused& refused) {
+bool HttpServer::Impl::accept_waiting(int listening, Refused& refused) {
   constexpr int k_on = 1;
   for (;;) {
     sockaddr_storage address{};
     socklen_t size = sizeof address;
-    io::Descriptor descriptor(::accept4(listener.get(), reinterpret_cast<sockaddr*>(&address),
-                                        &size, SOCK_CLOEXEC | SOCK_NONBLOCK));
+    io::Descriptor descriptor(::accept4(listening, reinterpret_cast<sockaddr*>(&address), &size,
+                                        SOCK_CLOEXEC | SOCK_NONBLOCK));
     if (!descriptor.valid()) {
       return errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM;
     }
     accepted.fetch_add(1);
     if (open.load() >= shared.options.max_connections) {
       refusals.fetch_add(1);
-      refused.take(std::move(descriptor));
+      if (shared.options.explains_overload) {
+        refused.take(std::move(descriptor));
+      }
       continue;
     }
     ::setsockopt(descriptor.get(), IPPROTO_TCP, TCP_NODELAY, &k_on, sizeof k_on);
@@ -199,10 +217,12 @@ void HttpServer::Impl::accept_loop() {
   Refused refused;
   bool descriptors_left = true;
   while (!shared.stopping.raised()) {
+    const int listening =
+        shared.options.listening_socket ? shared.options.listening_socket() : listener.get();
     std::vector<pollfd> set{{shared.stopping.descriptor(), POLLIN, 0}};
     int timeout = k_look_ms;
     if (descriptors_left) {
-      set.push_back({listener.get(), POLLIN, 0});
+      set.push_back({listening, POLLIN, 0});
     } else {
       timeout = static_cast<int>(k_rest_without_descriptors.count());
     }
@@ -211,7 +231,7 @@ void HttpServer::Impl::accept_loop() {
     refused.tidy();
     join_ended();
     if (!shared.stopping.raised()) {
-      descriptors_left = accept_waiting(refused);
+      descriptors_left = accept_waiting(listening, refused);
     }
   }
 }
@@ -234,18 +254,9 @@ Result<void> HttpServer::start() {
   if (!impl_->shared.stopping.valid() || !impl_->shared.abort.valid()) {
     return fail_errno(EMFILE, "eventfd", {});
   }
-  auto listener = listen_at(impl_->shared.options.address, impl_->shared.options.port);
-  if (!listener) {
-    return std::unexpected(std::move(listener).error());
+  if (!impl_->shared.options.listening_socket) {
+    VARVE_TRY(impl_->listen());
   }
-  sockaddr_storage address{};
-  socklen_t size = sizeof address;
-  if (::getsockname(listener->get(), reinterpret_cast<sockaddr*>(&address), &size) != 0) {
-    return fail_errno(errno, "getsockname", impl_->shared.options.address);
-  }
-  std::tie(impl_->place, impl_->port) = address_text(address);
-  impl_->shared.hosts.bound_to(host_name(impl_->place));
-  impl_->listener = *std::move(listener);
   VARVE_ASSIGN(impl_->acceptor, base::start_thread([this] { impl_->accept_loop(); }));
   return {};
 }

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,6 +29,11 @@ struct HttpServerOptions {
   using Duration = std::chrono::milliseconds;
   std::string address = "127.0.0.1";  // or a name, or "::1"
   std::uint16_t port = 8480;          // 0: any free one
+  // If set, it replaces the address: returns a listening socket that does not block, and that stays
+  // the caller's. The accepting thread asks at least once a second, so the socket may change.
+  std::function<int()> listening_socket;
+  // Sees each request before its body is read, and before any other check. An answer refuses it.
+  std::function<std::optional<HttpResponse>(const HttpRequest&)> screen;
   // Names that a Host header may hold besides the address and those of loopback. On an address that
   // is not of loopback every name will do unless some are given.
   std::vector<std::string> allowed_hosts;
@@ -41,6 +47,7 @@ struct HttpServerOptions {
   std::size_t max_head_bytes = std::size_t{32} << 10;  // 431; 414 for the first line
   std::size_t max_body_bytes = std::size_t{2} << 20;   // 413
   std::size_t max_connections = 512;                   // beyond: 503 and the connection is closed
+  bool explains_overload = true;                       // false: closed without the 503
   std::size_t max_requests_a_connection = 100'000;
   Duration idle_timeout{60'000};      // between requests
   Duration head_timeout{30'000};      // from a head's first byte to its last: 408
@@ -77,7 +84,7 @@ class HttpServer {
 
   // Listens and begins to answer. Errors: io where the address cannot be had.
   Result<void> start();
-  // The port in use, and "http://127.0.0.1:8480/"; after start().
+  // The port in use, and "http://127.0.0.1:8480/"; after start() on an address.
   std::uint16_t port() const;
   std::string url() const;
   HttpCounts counts() const;

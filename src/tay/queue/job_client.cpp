@@ -19,6 +19,7 @@
 #include "model/job_queue_format.hpp"
 #include "tay/queue/job_socket.hpp"
 #include "tay/queue/job_wire.hpp"
+#include "tay/queue/owner_connection.hpp"
 
 namespace varve::tay {
 
@@ -27,44 +28,6 @@ namespace {
 // An owner looks for k_inner_socket_signal at least once a second.
 constexpr std::chrono::seconds k_inner_socket_wait(4);
 constexpr std::chrono::milliseconds k_inner_socket_poll(20);
-
-class OwnerConnection {
- public:
-  OwnerConnection(io::Descriptor socket, std::chrono::milliseconds timeout)
-      : socket_(std::move(socket)), deadline_(std::chrono::steady_clock::now() + timeout) {}
-
-  // The JSON text of the reply; unset if none came.
-  std::optional<std::string> exchange(std::string_view output) {
-    std::string input;
-    std::array<char, 16'384> buffer{};
-    while (std::chrono::steady_clock::now() < deadline_) {
-      base::interruption_point();
-      const bool sends = !output.empty();
-      const ssize_t count = sends
-                                ? ::send(socket_.get(), output.data(), output.size(), MSG_NOSIGNAL)
-                                : ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
-      if (count < 0 && (errno == EAGAIN || errno == EINTR)) {
-        pollfd wanted{socket_.get(), static_cast<short>(sends ? POLLOUT : POLLIN), 0};
-        ::poll(&wanted, 1, static_cast<int>(base::k_interrupt_interval.count()));
-      } else if (count <= 0) {
-        break;
-      } else if (sends) {
-        output.remove_prefix(static_cast<std::size_t>(count));
-      } else {
-        std::string_view rest = input.append(buffer.data(), static_cast<std::size_t>(count));
-        const auto frame = take_frame(rest, std::numeric_limits<std::uint32_t>::max());
-        if (frame && *frame) {
-          return std::string(**frame);
-        }
-      }
-    }
-    return std::nullopt;
-  }
-
- private:
-  OwnSocket socket_;
-  std::chrono::steady_clock::time_point deadline_;
-};
 
 std::unexpected<Error> no_listener(const std::string& store_path, const std::string& detail) {
   return fail(ErrorCode::locked, reasons::k_no_listener,
@@ -173,6 +136,71 @@ class OwnerSearch {
 
 }  // namespace
 
+bool OwnerConnection::may_wait() const {
+  base::interruption_point();
+  return std::chrono::steady_clock::now() < deadline_;
+}
+
+bool OwnerConnection::await(short events, std::chrono::milliseconds longest) const {
+  if (errno != EAGAIN && errno != EINTR) {
+    return false;
+  }
+  pollfd wanted{socket_.get(), events, 0};
+  ::poll(&wanted, 1, static_cast<int>(longest.count()));
+  return true;
+}
+
+bool OwnerConnection::send(std::string_view frames) const {
+  while (!frames.empty() && may_wait()) {
+    const ssize_t count = ::send(socket_.get(), frames.data(), frames.size(), MSG_NOSIGNAL);
+    if (count >= 0) {
+      frames.remove_prefix(static_cast<std::size_t>(count));
+    } else if (!await(POLLOUT, base::k_interrupt_interval)) {
+      break;
+    }
+  }
+  return frames.empty();
+}
+
+std::optional<std::string> OwnerConnection::receive(std::chrono::milliseconds check_interval) {
+  std::array<char, 16'384> buffer{};
+  while (may_wait()) {
+    std::string_view rest = input_;
+    if (const auto frame = take_frame(rest, std::numeric_limits<std::uint32_t>::max());
+        frame && *frame) {
+      std::string text(**frame);
+      input_.erase(0, input_.size() - rest.size());
+      return text;
+    }
+    const ssize_t count = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
+    if (count > 0) {
+      input_.append(buffer.data(), static_cast<std::size_t>(count));
+    } else if (count == 0 || !await(POLLIN, check_interval)) {
+      break;
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> OwnerConnection::exchange(std::string_view frame) {
+  if (!send(frame)) {
+    return std::nullopt;
+  }
+  return receive();
+}
+
+void OwnerConnection::shut_down() const { ::shutdown(socket_.get(), SHUT_RDWR); }
+
+Result<std::string> request_frame(std::string_view type, std::string_view request_id, Json fields) {
+  std::string frame;
+  if (append_frame(frame, type, request_id, std::move(fields)) > k_max_frame_bytes) {
+    return fail(ErrorCode::limit, "frame_bytes", "the request exceeds 1 MiB of JSON");
+  }
+  std::string_view rest = frame;
+  VARVE_TRY(decode_message(take_frame(rest, k_max_frame_bytes).value().value()));
+  return frame;
+}
+
 Result<Bytes> accepted_reply(std::string_view text) {
   VARVE_ASSIGN(WireMessage reply, decode_message(text));
   if (reply.type == "error") {
@@ -184,15 +212,15 @@ Result<Bytes> accepted_reply(std::string_view text) {
 
 Result<Bytes> ask_owner(io::FileSystem& files, const std::string& store_path, std::string_view type,
                         Json fields, std::chrono::milliseconds timeout) {
-  std::string request;
-  if (append_frame(request, type, "request", std::move(fields)) > k_max_frame_bytes) {
-    return fail(ErrorCode::limit, "frame_bytes", "the request exceeds 1 MiB of JSON", store_path);
+  auto request = request_frame(type, "request", std::move(fields));
+  if (!request) {
+    if (request.error().code == ErrorCode::limit) {
+      request.error().path = store_path;
+    }
+    return std::unexpected(std::move(request).error());
   }
-  // The owner would close the connection, which looks like a lost reply.
-  std::string_view frame = request;
-  VARVE_TRY(decode_message(take_frame(frame, k_max_frame_bytes).value().value()));
   VARVE_ASSIGN(const auto owner, OwnerSearch(files, store_path, timeout).run());
-  const auto reply = owner->exchange(request);
+  const auto reply = owner->exchange(*request);
   if (!reply) {
     return fail(ErrorCode::io, reasons::k_unknown_outcome,
                 "the store's owner did not reply, so a change may or may not be stored; check the "

@@ -191,8 +191,8 @@ Result<Json> JobProtocol::hello(Request& request) {
   request.peer.capacity = capacity;
   request.peer.runtime = cut_text(in.text("runtime_id"), k_max_process_name_bytes);
   // That is how Tay's SDK names itself. Any other worker shows it with its first run.
-  request.peer.sends_started =
-      request.peer.is_varve || in.text("runtime_id").starts_with("python-");
+  request.peer.sends_started = request.peer.is_varve || is_set(in, "acknowledges") ||
+                               in.text("runtime_id").starts_with("python-");
   if (!request.peer.is_varve) {
     return Json::object();
   }

@@ -83,13 +83,18 @@ Result<std::optional<std::string_view>> take_frame(std::string_view& input, std:
   return text;
 }
 
-Result<WireMessage> decode_message(std::string_view text) {
+Result<WireMessage> decode_wire_value(std::string_view text) {
   WireMessage out;
   if (!encode_json(text, false, out.value)) {
     out.value.clear();
     out.has_huge_integer = true;
     VARVE_TRY(encode_json(without_long_numbers(text), false, out.value));
   }
+  return out;
+}
+
+Result<WireMessage> decode_message(std::string_view text) {
+  VARVE_ASSIGN(WireMessage out, decode_wire_value(text));
   MapFields in(out.value);
   in.integer("version", 1, 1);
   out.type = in.text("type");

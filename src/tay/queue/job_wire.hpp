@@ -32,6 +32,8 @@ struct WireMessage {
   // It has an integer beyond 64 bits, and `value` has 0 for each of its long numbers.
   bool has_huge_integer = false;
 };
+// Any JSON text, without `type` and `request_id`. ErrorCode::invalid_argument if it is not JSON.
+Result<WireMessage> decode_wire_value(std::string_view text);
 // ErrorCode::invalid_argument unless the text is a message of version 1.
 Result<WireMessage> decode_message(std::string_view text);
 

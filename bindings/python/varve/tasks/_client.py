@@ -199,7 +199,9 @@ class TemporaryServer:
             self._next_start = time.monotonic() + _RESTART_SECONDS
             bundled = pathlib.Path(__file__).parents[1] / "bin"
             if not (program := shutil.which("varve", path=bundled) or shutil.which("varve")):
-                raise QueueError("the program `varve` is not on the PATH", "no_listener")
+                raise QueueError("the program `varve` is not on the PATH; to start a server, "
+                                 "install it or Varve's full wheel (`pip wheel .` in the root of "
+                                 "its source)", "no_listener")
             self._announce_creation()
             self._process = subprocess.Popen(
                 [program, "job", "serve", self._path, "--socket", self._socket_path(),

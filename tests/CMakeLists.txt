@@ -196,6 +196,8 @@ if(TARGET varve_tool)
            COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/queue/test_server.py")
   set_tests_properties(queue.server PROPERTIES ENVIRONMENT "VARVE=$<TARGET_FILE:varve_tool>")
   varve_python_cases(queue.deploy queue/test_deploy.py)
+  varve_python_cases(queue.http queue/test_http.py ONE_ENTRY)
+  varve_python_cases(queue.wheel queue/test_wheel.py ONE_ENTRY)
   foreach(name drill service)
     add_test(NAME repair.${name}
              COMMAND "${VARVE_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/repair/${name}_test.py")

@@ -24,7 +24,7 @@ THREADED = (
     "src/base src/io src/arena/write src/arena/log src/jss/read src/kladde/read src/tay/queue "
     "src/store src/http src/serve src/explorer src/remote src/mirror src/record src/feed "
     "src/encoders/parquet src/encoders/clickhouse tools/varve/cli tools/varve/terminal "
-    "tools/varve/verbs/write"
+    "tools/varve/verbs/write src/gateway"
 )
 # The first seed of fresh lives: 28 bits of the commit's hash.
 FRESH_SEEDS = "VARVE_LIFE_FIRST=$((0x$(git rev-parse HEAD | cut -c 1-7)))"
@@ -226,8 +226,8 @@ def tools() -> list[Part]:
         tool(
             "queue",
             f"tests/queue/run {VARVE}",
-            "tests/queue src/tay/queue bindings/python/varve/tasks",
-            5,
+            "tests/queue src/tay/queue src/gateway bindings/python/varve/tasks",
+            7,
             TOOL,
             DATA_PYTHON,
         ),

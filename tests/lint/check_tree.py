@@ -33,10 +33,11 @@ ALLOWED = {
     **{name: CORE | {"store", "http", "remote", "jss"} for name in ("mirror", "record")},
     "feed": CORE | {"store", "remote", "exports", "record", "jss"},
     "explorer": CORE | {"store", "http", "remote", "query", "encoders", "jss"},
+    "gateway": CORE | {"http", "tay"},
 }
 CLIENTS = {"remote", "mirror", "record", "feed"}
-# The folders above the formats that may use jss directly; the others go through the registry.
-JSS_USERS = {*CLIENTS, "serve", "explorer"}
+# The folders above the formats that speak a format's protocol; the others go through the registry.
+FORMAT_USERS = {*CLIENTS, "serve", "explorer", "gateway"}
 FORMAT_FOLDERS = {"codec", "payload", "read", "state", "write", "commands"}
 # The products that are built on a format's writer.
 PRODUCT_FOLDERS = {"tay": {"queue"}, "kladde": {"document"}}
@@ -79,7 +80,7 @@ def check_includes(path, text):
         target = header.split("/")[0]
         if target == "varve":
             owner = public_format(header)
-            if owner and room not in {owner, "store", "query", "encoders", *JSS_USERS}:
+            if owner and room not in {owner, "store", "query", "encoders", *FORMAT_USERS}:
                 yield f"{room} may not include the public header of {owner}: {header}"
             if room == "base" and header[6:] not in PUBLIC_BASE:
                 yield f"base may only include varve/result.hpp, not {header}"
@@ -95,7 +96,7 @@ def check_includes(path, text):
         elif target in ALLOWED and target != room:
             if target not in ALLOWED.get(room, set()):
                 yield f"{room} may not include {header}"
-            if target in FORMATS and room not in JSS_USERS and path.name != "registry.cpp":
+            if target in FORMATS and room not in FORMAT_USERS and path.name != "registry.cpp":
                 yield f"only the registration table may include a format: {header}"
 
 

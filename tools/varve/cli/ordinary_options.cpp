@@ -37,10 +37,10 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"info", "json full passphrase-file"},
     {"job",
      "worker args queue state error held dry-run long limit rate concurrency create socket drain "
-     "backlog-bytes metrics json"},
+     "backlog-bytes http metrics json"},
     {"job serve",
-     "socket socket-mode drain metrics fair-queues isolate-crashes create crash-counts-as-attempt "
-     "cancel-replaced-schedules schedule-timeout no-salvage json"},
+     "socket socket-mode http drain metrics fair-queues isolate-crashes create "
+     "crash-counts-as-attempt cancel-replaced-schedules schedule-timeout no-salvage json"},
     {"record",
      "keep collection did did-file kind from history compress compact-every index allow-gap "
      "refetch since metrics limit catch-up api-key-file"},

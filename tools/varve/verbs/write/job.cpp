@@ -349,6 +349,9 @@ const Registration k_job({
          {"socket", "PATH", "serve: the socket (default: where tay-client looks for it)"},
          {"socket-mode", "MODE", "serve: 600 (the default), or 660 to admit the group", 0, false,
           "600 660"},
+         {"http", "SOCKET|ADDR:PORT",
+          "serve: also serve Tay's HTTP protocol, on a Unix socket with the same mode, or on a "
+          "loopback address, which admits every local user"},
          {"crash-counts-as-attempt", "",
           "serve: a run whose worker or server dies uses an attempt"},
          {"no-salvage", "", "serve: refuse a store with an incomplete last record"},

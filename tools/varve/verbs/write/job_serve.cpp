@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <functional>
 #include <mutex>
 #include <ranges>
 #include <thread>
@@ -12,6 +13,8 @@
 #include "base/mutex.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
+#include "gateway/job_gateway.hpp"
+#include "http/host_policy.hpp"
 #include "http/monitor.hpp"
 #include "verbs/network/listen_address.hpp"
 #include "verbs/network/record_service.hpp"
@@ -22,8 +25,8 @@ namespace varve::cli {
 
 namespace {
 
-constexpr int k_max_metrics_binds = 40;
-constexpr std::chrono::milliseconds k_metrics_bind_pause(50);
+constexpr int k_max_binds = 40;
+constexpr std::chrono::milliseconds k_bind_pause(50);
 
 // Passes the server's status on to systemd and to /metrics.
 class JobMonitor {
@@ -64,6 +67,66 @@ class JobMonitor {
   serve::Metrics metrics_;
   std::unique_ptr<serve::HttpServer> server_;  // last, because its handlers use the other members
 };
+
+// A server that is stopping keeps its address until a moment after it has released the store.
+Result<void> bind_when_free(Result<void> bound, const std::function<Result<void>()>& bind) {
+  for (int tries = 0; !bound && bound.error().system_errno == EADDRINUSE && tries < k_max_binds;
+       ++tries) {
+    std::this_thread::sleep_for(k_bind_pause);
+    bound = bind();
+  }
+  return bound;
+}
+
+// The value of --http is a port, with or without an address, or else a path.
+Result<gateway::Endpoint> http_endpoint(const std::string& text) {
+  if (text.empty() || text.contains("://")) {
+    return usage_error("--http takes the path of a socket, or an address such as 127.0.0.1:8080");
+  }
+  if (text.contains('/') ||
+      (!text.contains(':') && text.find_first_not_of("0123456789") != std::string::npos)) {
+    return gateway::Endpoint{.socket_path = text};
+  }
+  serve::HttpServerOptions place;
+  VARVE_TRY(read_listen_address("http", text, place));
+  if (!serve::is_loopback(place.address)) {
+    return usage_error(
+        "--http listens only on loopback, because the protocol has no passwords; for other "
+        "machines, give it a socket and let nginx check their certificates (docs/queue/tay.md)");
+  }
+  // A name could resolve to any address.
+  return gateway::Endpoint{
+      .address = serve::is_numeric_address(place.address) ? place.address : "127.0.0.1",
+      .port = place.port};
+}
+
+// Makes `service` run `http` too, as --http asks.
+Result<void> add_http(const Session& session, const Target& target, gateway::JobGateway& http,
+                      model::JobService& service) {
+  VARVE_ASSIGN(gateway::Endpoint endpoint, http_endpoint(session.arguments().value("http")));
+  endpoint.socket_mode = service.socket_mode;
+  service.opened = [&, endpoint, opened = std::move(service.opened)]() -> Result<void> {
+    VARVE_TRY(opened());
+    const auto bind = [&] { return http.listen(endpoint, target.path); };
+    VARVE_TRY(bind_when_free(bind(), bind));
+    service.log("HTTP at " + http.place());
+    if (endpoint.socket_path.empty()) {
+      service.log(
+          "warning: every user of this machine can add, read, cancel and run jobs there; "
+          "`--http SOCKET` admits only the socket's owner or group");
+    }
+    return {};
+  };
+  service.listening = [&http, listening = std::move(service.listening)](const std::string& path) {
+    http.forward_to(path);
+    listening(path);
+  };
+  service.tick = [&http, tick = std::move(service.tick)](const model::JobServerStatus& status) {
+    http.expire_workers();
+    tick(status);
+  };
+  return {};
+}
 
 bool has_stdin_ended() {
   pollfd input{STDIN_FILENO, 0, 0};
@@ -114,10 +177,14 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
     session.err().print(lines);
     session.err().flush();
   };
+  gateway::JobGateway http(service.log);
   service.listening = [&](const std::string& socket_path) {
     if (session.json()) {
       WriteReport report;
       report.detail.set("socket", socket_path);
+      if (session.has("http")) {
+        report.detail.set("http", http.place());
+      }
       print_write_report(session, target, report);
     } else {
       session.out().print(fmt::format("serving {} on {}\n", terminal::printable(target.path),
@@ -138,16 +205,10 @@ Result<int> serve_jobs(Session& session, const Target& target, const model::JobQ
     VARVE_TRY(read_listen_address("metrics", session.arguments().value("metrics"), address));
     bound = bind();
   }
-  // A server that is stopping keeps its port until a moment after it has released the store.
-  service.opened = [&] {
-    for (int tries = 0;
-         !bound && bound.error().system_errno == EADDRINUSE && tries < k_max_metrics_binds;
-         ++tries) {
-      std::this_thread::sleep_for(k_metrics_bind_pause);
-      bound = bind();
-    }
-    return bound;
-  };
+  service.opened = [&] { return bind_when_free(bound, bind); };
+  if (session.has("http")) {
+    VARVE_TRY(add_http(session, target, http, service));
+  }
   const SignalGuard signals;
   service.stop = [temporary] {
     return SignalGuard::pending() != 0 || (temporary && has_stdin_ended());

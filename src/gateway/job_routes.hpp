@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Each request of Tay's HTTP protocol, as requests on the job server's socket.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/mutex.hpp"
+#include "gateway/job_socket_client.hpp"
+#include "gateway/worker_session.hpp"
+#include "http/http.hpp"
+
+namespace varve::gateway {
+
+// Thread-safe.
+class JobRoutes {
+ public:
+  // `client` outlives it.
+  JobRoutes(const JobSocketClient& client, std::size_t max_workers,
+            std::function<void(std::string_view)> log)
+      : client_(client), max_workers_(max_workers), log_(std::move(log)) {}
+
+  serve::HttpResponse answer(const serve::HttpRequest& request);
+  void expire_workers();
+
+ private:
+  using Answer = Result<serve::HttpResponse>;
+  using Session = std::shared_ptr<WorkerSession>;
+  struct Call {
+    const serve::HttpRequest& request;
+    std::string_view name;  // the job or queue in the path
+  };
+
+  Answer enqueue(const Call& call);
+  Answer status(const Call& call);
+  Answer cancel(const Call& call);
+  Answer result(const Call& call);
+  Answer register_worker(const Call& call);
+  Answer close_worker(const Call& call);
+  Answer claim(const Call& call);
+  Answer started(const Call& call);
+  Answer complete(const Call& call);
+
+  Answer ask_about_job(std::string_view type, const Call& call, Json fields) const;
+  Result<Session> session_of(const Call& call) const;
+
+  const JobSocketClient& client_;
+  const std::size_t max_workers_;
+  const std::function<void(std::string_view)> log_;
+
+  mutable base::Mutex mutex_;  // taken before that of a session
+  std::map<std::string, Session, std::less<>> sessions_ VARVE_GUARDED_BY(mutex_);  // by token
+};
+
+}  // namespace varve::gateway

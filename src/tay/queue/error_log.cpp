@@ -40,6 +40,13 @@ std::string storable_text(std::string_view text) {
   return out;
 }
 
+bool note_still_counts(NoteType type, const Job* job) {
+  if (type == NoteType::schedule_start || type == NoteType::longest_lease) {
+    return true;
+  }
+  return job != nullptr && (type != NoteType::run_owner || job->state == JobState::executing);
+}
+
 }  // namespace
 
 Result<std::uint64_t> ErrorLog::scan(std::uint64_t offset, const Take& take) const {
@@ -73,6 +80,7 @@ void ErrorLog::forget(const Id& id) {
   drop({id, NoteType::retry});
   drop({id, NoteType::lost_workers});
   drop({id, NoteType::postponed});
+  drop({id, NoteType::run_owner});
 }
 
 void ErrorLog::drop(const Key& key) {
@@ -92,8 +100,7 @@ Result<void> ErrorLog::load(const JobTable* jobs) {
     size_ = identity.size_bytes;
   }
   const Take take = [&](std::uint64_t offset, ByteSpan frame, const Key& key) {
-    if (jobs == nullptr || key.second == NoteType::schedule_start ||
-        jobs->find(key.first) != nullptr) {
+    if (jobs == nullptr || note_still_counts(key.second, jobs->find(key.first))) {
       index(key, offset, frame.size());
     }
   };
@@ -195,6 +202,11 @@ Result<void> ErrorLog::append(const Key& key, ByteSpan payload) {
   index(key, size_, frame.size());
   size_ += frame.size();
   return {};
+}
+
+Result<void> ErrorLog::sync() {
+  VARVE_TRY(file_->data_sync());
+  return root_->sync();
 }
 
 Result<bool> ErrorLog::copy_part() {

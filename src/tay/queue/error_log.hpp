@@ -32,6 +32,8 @@ enum class NoteType : std::uint8_t {
   schedule_start = 3,  // the schedule's `registered_at`, a declared start, and when it was declared
   lost_workers = 4,    // how many in a row disconnected during the job's runs
   postponed = 5,       // the start of the last run that asked to keep its attempt
+  run_owner = 6,       // the start of the job's current run, and its RunOwner
+  longest_lease = 7,   // with a key of zeros: the longest that a worker may hold, or 0
 };
 
 // Holds only the positions in memory. Not thread-safe.
@@ -48,8 +50,11 @@ class ErrorLog {
   // Empty if there is no such note.
   std::vector<std::uint64_t> find_times(NoteType type, const Id& key) const;
   Result<void> put_times(NoteType type, const Id& key, std::initializer_list<std::uint64_t> times);
+  // Makes the entries durable. Only after one was put.
+  Result<void> sync();
   // Everything about this job.
   void forget(const Id& id);
+  void forget(NoteType type, const Id& key) { drop({key, type}); }
   // Copies the next part of the entries that still count to a new file, and finally replaces the
   // old one. Returns true when nothing is left to do. Other calls may come between two steps.
   Result<bool> shrink_step();

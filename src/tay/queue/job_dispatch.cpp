@@ -136,10 +136,35 @@ std::optional<JobEngine::Index> JobProtocol::next_job(JobPeer& peer) {
   return index;
 }
 
+bool JobProtocol::send_run(JobPeer& peer, std::string_view id, const JobPeer::Run& run,
+                           const JobInfo& job) {
+  Json fields = run_json(id, run);
+  fields.set("task", job.definition.worker_key)
+      .set("args", Json::raw(job.definition.args_json))
+      .set("timeout_ms", job.definition.timeout_ms)
+      .set("queue", job.definition.queue_key)
+      .set("attempt", job.attempt);
+  if (peer.is_varve) {
+    fields.set("inserted_at", job.inserted_at_ms)
+        .set("max_attempts", job.definition.max_attempts)
+        .set("interrupted", run.owner.interrupted)
+        .set("alone", peer.must_run_alone(run));
+  }
+  if (peer.lease) {
+    fields.set("number", run.owner.number).set("attempted_at", job.attempted_at_ms.value_or(0));
+  }
+  const std::size_t before = peer.output.size();
+  if (append_frame(peer.output, "execute", id, std::move(fields)) > k_max_frame_bytes) {
+    peer.output.resize(before);
+    return false;
+  }
+  return true;
+}
+
 Result<bool> JobProtocol::start_one(JobPeer& peer) {
   if (peer.runs.size() - peer.silent_runs >= peer.capacity ||
       peer.output.size() >= k_max_unsent_bytes || peer.paused_until_ms > engine_.elapsed_ms() ||
-      is_frozen(peer) || offer_tasks(peer)) {
+      (peer.lease && !peer.lease->resumed) || is_frozen(peer) || offer_tasks(peer)) {
     return false;
   }
   const auto index = next_job(peer);
@@ -156,6 +181,12 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
   run.sent_at_ms = engine_.elapsed_ms();
   run.timeout_ms = job.definition.timeout_ms;
   engine_.time_run(job.id, peer.sends_started ? k_nil : run.timeout_ms);
+  run.owner.interrupted = interrupted;
+  if (peer.lease) {
+    run.owner.lease = peer.lease->id;
+    run.owner.number = ++peer.lease->last_run;
+  }
+  engine_.note_owner(*index, run.owner);
   std::string id = run.reservation;
   for (auto at = peer.runs.begin(); peer.silent_runs != 0 && at != peer.runs.end(); ++at) {
     if (at->second.job == job.id) {
@@ -165,28 +196,16 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
       set_state(peer, at->second, RunState::current);
     }
   }
-  Json fields = run_json(id, run);
-  fields.set("task", job.definition.worker_key)
-      .set("args", Json::raw(job.definition.args_json))
-      .set("timeout_ms", job.definition.timeout_ms)
-      .set("queue", job.definition.queue_key)
-      .set("attempt", job.attempt);
   if (peer.is_varve) {
     run.lost_workers = lost_workers(job.id);
-    fields.set("inserted_at", job.inserted_at_ms)
-        .set("max_attempts", job.definition.max_attempts)
-        .set("interrupted", interrupted)
-        .set("alone", peer.must_run_alone(run));
   }
-  const std::size_t before = peer.output.size();
-  if (append_frame(peer.output, "execute", id, std::move(fields)) <= k_max_frame_bytes) {
+  if (send_run(peer, id, run, job)) {
     peer.runs.insert_or_assign(id, run);
     engine_.set_held(job.id, true);
     if (!peer.process.empty()) {
       quarantine_.begin(peer.process, job.id, run.lost_workers);
     }
   } else {
-    peer.output.resize(before);
     note_failure(job.id, "the arguments do not fit in a frame of 1 MiB");
     end({run, Outcome::worker_failure});
   }
@@ -237,6 +256,7 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
     VARVE_TRY(engine_.make_due_available(k_max_due_per_round));
     return {};
   });
+  const std::optional<std::uint64_t> lease_ms = watch_leases();
   for (JobPeer* peer : peers) {
     watch_runs(*peer);
   }
@@ -258,7 +278,7 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
     }
   }
   std::optional<std::uint64_t> idle = sooner(engine_.idle_ms(), scheduler_.idle_ms());
-  idle = sooner(idle, engine_.rate_wait_ms(begun_ms));
+  idle = sooner(sooner(idle, lease_ms), engine_.rate_wait_ms(begun_ms));
   const std::uint64_t now = engine_.elapsed_ms();
   for (JobPeer* peer : peers) {
     if (peer->paused_until_ms > now) {

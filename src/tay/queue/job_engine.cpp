@@ -147,6 +147,7 @@ void JobEngine::forget_deadline(const Id& id) {
   if (const auto found = deadline_of_.find(id); found != deadline_of_.end()) {
     deadlines_.erase({found->second, id});
     deadline_of_.erase(found);
+    inherited_.erase(id);
   }
 }
 
@@ -346,7 +347,8 @@ Result<void> JobEngine::expire_overdue() {
   while (!deadlines_.empty() && deadlines_.begin()->first <= elapsed_ms()) {
     // An executing job never expires, so it is still in the table.
     const Index index = jobs_.index_of(deadlines_.begin()->second).value();
-    VARVE_TRY(finish(index, run_name(job(index)), Outcome::timeout, {}));
+    const Outcome outcome = inherited_.contains(job(index).id) ? crash_outcome_ : Outcome::timeout;
+    VARVE_TRY(finish(index, run_name(job(index)), outcome, Failure::died));
   }
   return {};
 }
@@ -451,10 +453,10 @@ Result<void> JobEngine::give_up(Index index) {
 }
 
 Result<void> JobEngine::settle(bool as_failure) {
-  const Outcome outcome = as_failure ? Outcome::worker_failure : Outcome::interrupted;
+  crash_outcome_ = as_failure ? Outcome::worker_failure : Outcome::interrupted;
   for (Index i = 0; i < jobs_.size(); ++i) {
-    if (job(i).state == JobState::executing) {
-      VARVE_TRY(finish(i, run_name(job(i)), outcome, Failure::died));
+    if (job(i).state == JobState::executing && !inherit(job(i))) {
+      VARVE_TRY(finish(i, run_name(job(i)), crash_outcome_, Failure::died));
       if (writer_.waiting_bytes() > k_settle_bytes) {
         VARVE_TRY(writer_.commit());
       }

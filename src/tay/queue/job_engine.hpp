@@ -57,6 +57,13 @@ struct JobDemand {
   std::uint32_t last_queue = ~0U;             // a Job::queue; the first turn is that of queue 0
 };
 
+// Who was given a run.
+struct RunOwner {
+  std::uint64_t lease = 0;   // 0 for a worker without one
+  std::uint64_t number = 0;  // among the runs of that lease, from 1
+  bool interrupted = false;  // the job's previous run was cut off
+};
+
 // The id for a job with a unique key: a mark, 9 bytes that derive from the task and the key, and
 // the end of `random`. The key thus needs no place in the format.
 Id keyed_job_id(std::string_view task, std::string_view key, const Id& random);
@@ -148,8 +155,20 @@ class JobEngine {
   Result<void> give_up(Index job);
   Result<std::uint64_t> make_due_available(std::uint64_t max_jobs = k_no_limit);
   // Ends the run of every executing job (after activation, before anything else): as interrupted,
-  // or with `as_failure` as an attempt whose worker died. Commits.
+  // or with `as_failure` as an attempt whose worker died. A run that may continue under a lease is
+  // inherited instead, and ends in that way after the lease, unless time_run() claims it. Commits.
   Result<void> settle(bool as_failure);
+
+  // What the next engine needs to know about leases; see inherited_runs.cpp.
+
+  // Call before a lease is granted. Durable when it returns, without a commit.
+  Result<void> expect_lease(std::uint64_t lease_ms);
+  // Call when no worker holds one.
+  void expect_no_lease();
+  // Call after start().
+  void note_owner(Index job, const RunOwner& owner);
+  // By job. The lease is 0 if the owner is unknown.
+  const std::map<Id, RunOwner>& inherited_runs() const { return inherited_; }
 
   // From now on each run that start() begins has a deadline.
   void enforce_timeouts() { enforce_timeouts_ = true; }
@@ -258,6 +277,9 @@ class JobEngine {
   Result<void> check_history(std::size_t payload_bytes) const;
   Result<void> check_retained(const Job& added) const;
   void forget_deadline(const Id& id);
+  void load_longest_lease();
+  // False if no worker can still have the run of this executing job.
+  bool inherit(const Job& job);
 
   JobTable jobs_;
   EpochState epoch_;
@@ -293,6 +315,9 @@ class JobEngine {
   // Deadlines are times of elapsed_ms().
   std::set<std::pair<std::uint64_t, Id>> deadlines_;
   std::map<Id, std::uint64_t> deadline_of_;
+  std::map<Id, RunOwner> inherited_;  // the deadline of each is the end of its lease
+  Outcome crash_outcome_ = Outcome::interrupted;
+  std::uint64_t longest_lease_ms_ = 0;  // as stored
   std::uint64_t elapsed_ms_ = 0;
   std::uint64_t last_clock_ms_ = 0;
 };

@@ -272,7 +272,8 @@ void JobListener::stay_reachable() {
 
 void JobListener::answer(Connection& connection) {
   std::string_view rest = connection.input;
-  while (connection.peer.output.size() < k_max_unsent_bytes) {
+  connection.closing = connection.closing || connection.peer.is_evicted;
+  while (!connection.peer.is_evicted && connection.peer.output.size() < k_max_unsent_bytes) {
     const auto frame = take_frame(rest, k_max_frame_bytes);
     if (frame && !*frame) {
       break;

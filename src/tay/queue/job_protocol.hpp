@@ -36,6 +36,8 @@
 // A worker that imports tasks by name cannot list them, and registers with `offers`. When it has a
 // free slot, it gets `offer_tasks` with the tasks of waiting jobs that it has not been asked about.
 // It gets no job until it has registered those that it runs, and named any `missing` ones.
+//
+// The runs of a worker with a *lease* outlast its connection; see job_leases.cpp.
 #pragma once
 
 #include <list>
@@ -78,6 +80,17 @@ struct JobPeer {
     std::optional<std::uint64_t> retry_in_ms = std::nullopt;
     bool last = false;
     std::uint64_t lost_workers = 0;  // its job's level in the Quarantine; only for varve.tasks
+    RunOwner owner = {};
+    // Under a lease: what the worker has said about the run on its present connection.
+    bool claimed = true;
+    bool timed_out = false;
+  };
+  struct Lease {
+    std::uint64_t id = 0;
+    std::uint64_t duration_ms = 0;
+    std::uint64_t ends_at_ms = 0;
+    std::uint64_t last_run = 0;  // a RunOwner::number
+    bool resumed = false;        // the worker has claimed its runs on this connection
   };
   std::string output;
   bool greeted = false;
@@ -97,7 +110,10 @@ struct JobPeer {
   std::optional<JobId> alone;  // a job that runs, or waits to run, with no other on this worker
   std::set<std::string> schedules;  // that it has declared
   bool is_varve = false;            // one of Varve's own clients, and not an SDK
-  // These and a run's times are of JobEngine::elapsed_ms().
+  std::optional<Lease> lease;
+  // Its lease has ended or moved. The caller reads no further frame, and closes the connection.
+  bool is_evicted = false;
+  // These, and the times of runs and leases, are of JobEngine::elapsed_ms().
   std::uint64_t paused_until_ms = 0;
   std::uint64_t heard_at_ms = 0;
 
@@ -119,7 +135,8 @@ class JobProtocol {
 
   // Answers one frame. After an error the caller closes the connection.
   Result<void> handle(JobPeer& peer, std::string_view frame);
-  // Gives the peer's jobs back. `lost`: the peer ended the connection, not the owner.
+  // Gives the peer's jobs back, unless it has a lease. `lost`: the peer ended the connection, not
+  // the owner. A peer with a lease must keep its address until this call.
   void disconnect(JobPeer& peer, bool lost);
   // Applies timeouts and schedules, and hands ready jobs to the peers that can run them. Returns
   // the milliseconds until it may have work without another change; unset for never.
@@ -178,6 +195,20 @@ class JobProtocol {
   Result<Json> report(Request& request);
   Result<Json> heartbeat(Request& request);
   Result<Json> unclaimed(Request& request);
+  Result<Json> renew(Request& request);
+  Result<Json> claim_run(Request& request);
+  Result<Json> resume(Request& request);
+  Result<Json> timed_out(Request& request);
+  Result<Json> end_lease(Request& request);
+
+  Result<void> grant_lease(Request& request);
+  void move_lease(JobPeer& from, JobPeer& to);
+  void await_return(JobPeer& peer);
+  void revoke_lease(JobPeer& peer);
+  // Returns the milliseconds until the next one may end.
+  std::optional<std::uint64_t> watch_leases();
+  JobPeer::Run& adopt(JobPeer& peer, std::string_view id, JobEngine::Index index);
+  void give_back(JobPeer& peer, bool lost);
 
   Result<JobEngine::Index> job_of(Request& request) const;
   Result<Json> job_json(JobEngine::Index index, bool full) const;
@@ -219,6 +250,9 @@ class JobProtocol {
   std::optional<JobEngine::Index> first_admitted(const JobPeer& peer);
   std::optional<JobEngine::Index> next_job(JobPeer& peer);
   void note_progress(const Result<void>& written);
+  // False if the order does not fit in a frame, and was not sent.
+  static bool send_run(JobPeer& peer, std::string_view id, const JobPeer::Run& run,
+                       const JobInfo& job);
   // False if the peer can take no ready job.
   Result<bool> start_one(JobPeer& peer);
 
@@ -234,8 +268,10 @@ class JobProtocol {
   ListenerStatistics statistics_;
   std::string run_prefix_;  // random, so that no execution id occurs in two listeners
   std::size_t next_peer_ = 0;
-  std::list<Ending> unrecorded_;     // for lack of disk space, or an error of the disk
-  std::set<std::string> unclaimed_;  // tasks that have available jobs and no worker
+  std::map<std::uint64_t, JobPeer*> leases_;  // each with its holder, which may be in `absent_`
+  std::map<std::uint64_t, JobPeer> absent_;   // by lease: the runs that have no connection
+  std::list<Ending> unrecorded_;              // for lack of disk space, or an error of the disk
+  std::set<std::string> unclaimed_;           // tasks that have available jobs and no worker
   std::map<TaskAndQueue, Unserved> unserved_;
   bool unserved_in_all_queues_ = false;  // each task of `unserved_`, and not only in the named one
   std::set<std::string> frozen_;         // the processes that were reported

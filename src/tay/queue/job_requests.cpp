@@ -123,11 +123,18 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
       Route{"failed", "accepted", &JobProtocol::report},
       Route{"unclaimed", "unclaimed", &JobProtocol::unclaimed},
       Route{"heartbeat", "heartbeat_ok", &JobProtocol::heartbeat},
+      Route{"renew", "renewed", &JobProtocol::renew},
+      Route{"claim_run", "run_claimed", &JobProtocol::claim_run},
+      Route{"resume", "resumed", &JobProtocol::resume},
+      Route{"timed_out", "accepted", &JobProtocol::timed_out},
+      Route{"end_lease", "lease_ended", &JobProtocol::end_lease},
   };
   VARVE_ASSIGN(const WireMessage message, decode_message(frame));
   const auto route = std::ranges::find(k_routes, message.type, &Route::request);
   Request request{peer, message, MapFields(message.value)};
-  peer.heard_at_ms = engine_.elapsed_ms();
+  if (message.type != "renew") {  // which a supervisor also sends for a frozen process
+    peer.heard_at_ms = engine_.elapsed_ms();
+  }
   Result<Json> reply;
   if (route == k_routes.end()) {
     reply = bad_call(reasons::k_unknown_type, "this type of message is not known");
@@ -186,6 +193,9 @@ Result<Json> JobProtocol::hello(Request& request) {
   if (is_given(in, "store") && !is_this_store(in.text("store"))) {
     return bad_call("other_store", "the socket belongs to another store");
   }
+  if (is_given(in, "lease")) {
+    VARVE_TRY(grant_lease(request));
+  }
   request.peer.greeted = true;
   request.peer.is_varve = is_given(in, "store");
   request.peer.capacity = capacity;
@@ -206,7 +216,8 @@ Result<Json> JobProtocol::hello(Request& request) {
   return Json::object()
       .set("serves_tasks", true)
       .set("offers_tasks", true)
-      .set("takes_heartbeats", true);
+      .set("takes_heartbeats", true)
+      .set("grants_leases", true);
 }
 
 Result<Json> JobProtocol::change_tasks(Request& request) {

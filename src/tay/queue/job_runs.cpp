@@ -182,6 +182,7 @@ void JobProtocol::release(JobPeer& peer, JobPeer::Run& run) {
   set_state(peer, run, RunState::current);
   quarantine_.end(peer.process, run.job);
   engine_.set_held(run.job, false);
+  engine_.errors().forget(NoteType::run_owner, run.job);
   progress_.erase(run.job);
   if (peer.alone == run.job) {
     peer.alone.reset();
@@ -190,7 +191,7 @@ void JobProtocol::release(JobPeer& peer, JobPeer::Run& run) {
 
 void JobProtocol::acknowledge(Request& request, JobPeer::Run& run) {
   request.peer.sends_started = true;
-  if (!std::exchange(run.started, true) && running(run)) {
+  if (!std::exchange(run.started, true) && running(run) && !request.peer.lease) {
     engine_.time_run(run.job, run.timeout_ms);
   }
   if (request.in.has("job_id")) {
@@ -264,7 +265,8 @@ JobProtocol::Ending JobProtocol::ending_at_disconnect(const JobPeer& peer, const
     return interruption;
   }
   // Such a worker is killed at its timeout, perhaps a moment before the deadline here.
-  if (peer.is_varve && !run.stuck && engine_.elapsed_ms() - run.sent_at_ms >= run.timeout_ms) {
+  if (run.timed_out || (peer.is_varve && !peer.lease && !run.stuck &&
+                        engine_.elapsed_ms() - run.sent_at_ms >= run.timeout_ms)) {
     note_failure(run.job, "the run exceeded its timeout");
     return {run, Outcome::timeout};
   }
@@ -290,6 +292,13 @@ JobProtocol::Ending JobProtocol::ending_at_disconnect(const JobPeer& peer, const
 }
 
 void JobProtocol::disconnect(JobPeer& peer, bool lost) {
+  if (peer.lease) {
+    await_return(peer);
+  }
+  give_back(peer, lost);
+}
+
+void JobProtocol::give_back(JobPeer& peer, bool lost) {
   if (!peer.runs.empty()) {
     std::erase_if(suspects_,
                   [this](const JobId& id) { return engine_.jobs().find(id) == nullptr; });

@@ -138,7 +138,9 @@ Result<void> JobStore::Impl::begin() {
       mutex.assume_held();
       return engine.settle(crash_counts_as_attempt);
     }));
+    settled -= engine.inherited_runs().size();
   }
+  engine.expect_no_lease();
   return expiry_ms || scheduler.idle_ms() ? start_timer() : Result<void>();
 }
 

@@ -11,6 +11,7 @@ import socket
 import struct
 import weakref
 from collections.abc import Callable
+from typing import Protocol
 
 _NOTE = ".varve-socket"
 _INNER_SOCKET = f"epochs/{_NOTE}"
@@ -18,9 +19,21 @@ _INNER_SOCKET = f"epochs/{_NOTE}"
 _LISTENING, _WANTS_INNER_SOCKET = 2**62 + 32, 2**62 + 34
 _FLOCK = struct.Struct("hhqqi4x")
 
+Adopt = Callable[[socket.socket], None]  # hands over the socket that `greet` is to use
+
 
 class Denied(OSError):
     """Waiting will not help."""
+
+
+class Destination(Protocol):
+    """What a connection needs of an address."""
+
+    path: str
+
+    def token(self) -> str: ...
+
+    def reach(self, adopt: Adopt, greet: Callable[[], None], timeout: float) -> None: ...
 
 
 class _Directory:
@@ -45,8 +58,12 @@ class _Directory:
 class Address:
     """Of the server of the store at `path`. With `socket`, no other socket is tried."""
 
+    is_remote = False
+    retry_seconds = 0.02
+
     def __init__(self, path: str, socket: str | None = None) -> None:
         self.path, self.socket = path, socket
+        self.store_word = path  # in a command that a message suggests
         self._asking: _Directory | None = None  # kept, so that the next server need not be asked
 
     def adjacent(self) -> str:
@@ -67,14 +84,18 @@ class Address:
                 return f"{found.st_dev}:{found.st_ino}"
         return "any" if self.socket else ""
 
+    def answer_seconds(self, timeout: float) -> float:
+        """After how much of a call's `timeout` its request is repeated on a new connection."""
+        return timeout
+
     def _check_owner(self, connected: socket.socket) -> None:
         """Any user may be able to create a socket next to the store."""
         credentials = connected.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
         if struct.unpack("iII", credentials)[1] not in (0, os.geteuid(), os.stat(self.path).st_uid):
             raise ConnectionError("the socket belongs to another user than the store")
 
-    def reach(self, connect: Callable[[str], socket.socket], greet: Callable[[], None]) -> None:
-        """Calls `connect` and `greet` for each possible socket, until neither raises an OSError.
+    def reach(self, adopt: Adopt, greet: Callable[[], None], timeout: float) -> None:
+        """Calls `adopt` and `greet` for each possible socket, until the latter raises no OSError.
         Otherwise raises one that names the path."""
         root, paths, listens, is_private = None, [self.socket] if self.socket else [], False, False
         problem: OSError = ConnectionError(f"no socket is named in {self.path}/{_NOTE}")
@@ -95,7 +116,8 @@ class Address:
         paths += [self.adjacent(), inner] if listens else [self.adjacent()] * is_private
         for position, path in enumerate(paths):
             try:
-                connected = connect(path)
+                adopt(connected := socket.socket(socket.AF_UNIX))
+                connected.connect(path)
                 if position == named:
                     self._check_owner(connected)
                 greet()

@@ -10,6 +10,7 @@ import inspect
 import os
 import pathlib
 import random
+import re
 import shlex
 import sys
 import types
@@ -27,6 +28,7 @@ from ._testing import MemoryQueue, Testing
 from ._values import MAX_ARGUMENT_BYTES, Duration, Message, check_json, milliseconds, signature_of
 
 if TYPE_CHECKING:
+    from ._tls import TlsAddress
     from ._typed import Signature
 
 if sys.version_info >= (3, 10):
@@ -48,6 +50,22 @@ _MAX_RETRIES = 65_534
 _JOBS_PER_WRITE = 500
 MAX_ASYNC_JOBS = 65_535
 _JITTER = 0.1  # so that jobs which failed together do not return together
+_URL = re.compile(r"[a-z][a-z+]*://")
+_MIN_LEASE_SECONDS, _MAX_LEASE_SECONDS = 2, 3600
+_Path = Union[str, "os.PathLike[str]"]
+
+
+def _address_of(path: _Path, socket: _Path | None,
+                *tls_files: _Path | None) -> Address | TlsAddress:
+    if isinstance(path, str) and _URL.match(path):
+        from ._tls import TlsAddress  # a Python without ssl can still use a local queue
+        if socket:
+            raise ValueError("give either a socket or an address with tls://")
+        return TlsAddress(path, *(os.path.abspath(one) if one else None for one in tls_files))
+    if any(tls_files):
+        raise ValueError("ca_file, cert_file and key_file need an address, as text of the form "
+                         "tls://HOST:PORT")
+    return Address(os.path.abspath(path), os.path.abspath(socket) if socket else None)
 
 
 def _name_of(function: Callable[..., Any]) -> str:
@@ -244,8 +262,8 @@ class Task(Generic[P, R_co]):
             raise self._misfit(error) from None
 
     def _misfit(self, error: TypeError) -> TypeError:
-        retry = shlex.join(["varve", "job", "retry", self._app._path, "--worker", self.name,
-                            "--error", "do not fit"])
+        retry = shlex.join(["varve", "job", "retry", self._app._address.store_word,
+                            "--worker", self.name, "--error", "do not fit"])
         return TypeError(f"the job's arguments do not fit {self.name} ({error}); if its "
                          "parameters have changed, let it accept these too, restart the "
                          f"workers, and run `{retry}`")
@@ -274,7 +292,11 @@ class App:
     for a process that cannot see the store, which then starts no server. `async_jobs` is the
     default of the worker's `--async-jobs`. With `typed`, arguments and results arrive as what
     their annotations name, which needs pydantic. `lifespan` is passed to the method of that name,
-    and `state` is a namespace for what it creates."""
+    and `state` is a namespace for what it creates.
+
+    On another machine, `path` is `tls://HOST:PORT`. The server is verified by the authority in
+    `ca_file`, or else by those of the system. `cert_file` and `key_file` identify this client.
+    A worker there that has not reached the server for the `lease` loses its jobs."""
 
     state: types.SimpleNamespace
 
@@ -282,14 +304,21 @@ class App:
                  timeout: Duration = 20, start_server: bool = True,
                  socket: str | os.PathLike[str] | None = None,
                  async_jobs: int | None = None, typed: bool = False,
-                 lifespan: Callable[..., Manager] | None = None) -> None:
+                 lifespan: Callable[..., Manager] | None = None,
+                 ca_file: str | os.PathLike[str] | None = None,
+                 cert_file: str | os.PathLike[str] | None = None,
+                 key_file: str | os.PathLike[str] | None = None, lease: Duration = 30) -> None:
         if async_jobs is not None and (type(async_jobs) is not int
                                        or not 1 <= async_jobs <= MAX_ASYNC_JOBS):
             raise ValueError(f"async_jobs must be an integer from 1 to {MAX_ASYNC_JOBS}")
-        self._path, self._async_jobs = os.path.abspath(path), async_jobs
-        self._address = Address(self._path, os.path.abspath(socket) if socket else None)
+        self._lease_seconds = milliseconds("lease", lease) / 1000
+        if not _MIN_LEASE_SECONDS <= self._lease_seconds <= _MAX_LEASE_SECONDS:
+            raise ValueError("lease must be from 2 seconds to an hour")
+        self._address = _address_of(path, socket, ca_file, cert_file, key_file)
+        self._path, self._async_jobs = self._address.path, async_jobs
         self._timeout = max(milliseconds("timeout", timeout), 1) / 1000
-        self._starts_server = start_server and not socket  # which might create a second store
+        # With a socket, that might create a second store.
+        self._starts_server = start_server and not socket and not self._address.is_remote
         self._server_options = (
             [] if retention is None else [f"--retention={milliseconds('retention', retention)}ms"])
         self._tasks: dict[str, Task[Any, Any]] = {}
@@ -432,7 +461,7 @@ class App:
         return (self._test_queue() or self)._exchange
 
     def _deferred(self, request: bytes) -> DeferredJob:
-        return DeferredJob(self._path, self._lasting_exchange(), request)
+        return DeferredJob(self._address.store_word, self._lasting_exchange(), request)
 
     def _exchange(self, frames: Sequence[bytes]) -> list[Message]:
         if (memory := self._test_queue()) is not None:

@@ -15,11 +15,14 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Sequence
-from typing import IO
+from typing import IO, TYPE_CHECKING
 
-from ._address import Address, Denied
+from ._address import Address, Denied, Destination
 from ._log import log
 from ._values import Message, encode
+
+if TYPE_CHECKING:
+    from ._tls import TlsAddress
 
 Exchange = Callable[[Sequence[bytes]], list[Message]]  # sends frames, and returns their replies
 
@@ -33,11 +36,11 @@ _MAX_SOCKET_PATH_BYTES = 107
 _FINAL_EXIT_CODES = (2, 3, 64, 66, 73, 77)
 
 # A forked child must not keep these open, or the other end would not notice its parent's death.
-_not_inherited: weakref.WeakSet[socket.socket | IO[bytes]] = weakref.WeakSet()
+not_inherited: weakref.WeakSet[socket.socket | IO[bytes]] = weakref.WeakSet()
 
 
 def _close_inherited() -> None:
-    for one in list(_not_inherited):
+    for one in list(not_inherited):
         one.close()
 
 
@@ -79,19 +82,19 @@ class Connection:
     waiting cannot help. With `slots`, it is a worker's, and gets jobs only while it sends
     heartbeats."""
 
-    def __init__(self, address: Address, timeout: float, slots: int = 0) -> None:
+    def __init__(self, address: Destination, timeout: float, slots: int = 0) -> None:
         self._sending = threading.Lock()
         self._close: Callable[[], object] = lambda: None
 
-        def connect(path: str) -> socket.socket:
+        def adopt(candidate: socket.socket) -> None:
             self.close()  # the previous candidate
             self.unread = bytearray()
-            self.socket = socket.socket(socket.AF_UNIX)
+            self.socket = candidate
             self._close = weakref.finalize(self, self.socket.close)
-            _not_inherited.add(self.socket)
+            not_inherited.add(self.socket)
             self.socket.settimeout(timeout)
-            self.socket.connect(path)
-            return self.socket
+            # TLS takes no flags, and relies on Python's ignoring SIGPIPE.
+            self._flags = socket.MSG_NOSIGNAL if candidate.family == socket.AF_UNIX else 0
 
         def greet() -> None:
             (reply,) = self.exchange([frame(
@@ -107,13 +110,14 @@ class Connection:
             self.offers_tasks = bool(reply.get("offers_tasks"))
             # A server of an earlier release would answer them.
             self.takes_heartbeats = bool(reply.get("takes_heartbeats"))
+            self.grants_leases = bool(reply.get("grants_leases"))
 
         try:
-            address.reach(connect, greet)
+            address.reach(adopt, greet, timeout)
         except Denied:
             time.sleep(_DENIAL_SECONDS)
             try:
-                address.reach(connect, greet)
+                address.reach(adopt, greet, timeout)
             except Denied as error:
                 raise QueueError(f"cannot connect: {error}", "no_listener") from None
 
@@ -123,7 +127,7 @@ class Connection:
 
     def send(self, frames: Sequence[bytes]) -> None:
         with self._sending:
-            self.socket.sendall(b"".join(frames), socket.MSG_NOSIGNAL)
+            self.socket.sendall(b"".join(frames), self._flags)
 
     def beat(self, heartbeat: bytes) -> None:
         """From any thread; never blocks. The kernel takes so few bytes either all or not at all."""
@@ -209,7 +213,7 @@ class TemporaryServer:
                 stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0, start_new_session=True,
                 env={name: text for name, text in os.environ.items() if name != "NOTIFY_SOCKET"})
             assert self._process.stdin is not None
-            _not_inherited.add(self._process.stdin)
+            not_inherited.add(self._process.stdin)
             atexit.register(self.stop)
 
     def stop(self, timeout: float = 5) -> None:
@@ -227,7 +231,8 @@ class TemporaryServer:
 class Client:
     """Sends requests that are safe to repeat, from any thread of the process that made it."""
 
-    def __init__(self, address: Address, timeout: float, server: TemporaryServer | None) -> None:
+    def __init__(self, address: Address | TlsAddress, timeout: float,
+                 server: TemporaryServer | None) -> None:
         self._address, self._timeout, self._server = address, timeout, server
         self._idle: list[tuple[float, Connection]] = []  # each with the time of its last use
 
@@ -246,7 +251,8 @@ class Client:
             reused = self._reusable()
             try:
                 try:
-                    connection = reused or Connection(self._address, self._timeout)
+                    connection = reused or Connection(
+                        self._address, self._address.answer_seconds(self._timeout))
                     reason, outcome = "unknown_outcome", "a change may or may not be stored"
                     replies = connection.exchange(frames)
                     self._idle.append((time.monotonic(), connection))
@@ -260,7 +266,7 @@ class Client:
                 if reused is None:  # else the server may only have closed an idle connection
                     if self._server is not None:
                         self._server.keep_running()
-                    time.sleep(RECONNECT_SECONDS)
+                    time.sleep(self._address.retry_seconds)
             except QueueError as error:
                 if error.reason != "no_listener":
                     raise

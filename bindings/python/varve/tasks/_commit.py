@@ -14,7 +14,7 @@ from ._client import Exchange, QueueError, accepted, unframe
 from ._log import log
 from ._values import Message
 
-# The server's limits.
+# The server's limits, which apply here before there is a server to ask. A test compares the two.
 _MAX_ARGUMENT_NODES = 9_966  # 10,000, less those of the record around the arguments
 _MAX_NAME_BYTES = 255
 _MAX_WORD_BYTES = 100_000  # Linux passes a program no word of more than 128 KiB

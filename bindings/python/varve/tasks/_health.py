@@ -18,12 +18,22 @@ from ._slot import CLEANUP_SECONDS, Slot
 from ._values import Message
 
 _CHECK_SECONDS = 0.5
+_REMOTE_ANSWER_SECONDS = 2
 # A server or another worker that restarts is absent for less time.
 _SERVER_PATIENCE_SECONDS = 5
 _WORKER_PATIENCE_SECONDS = 2
 _START_SECONDS = 10  # in which the jobs that waited for this worker are not reported
 _DATAGRAMS = socket.AF_UNIX, socket.SOCK_DGRAM
 _MAX_STATUS_LENGTH = 1000  # systemd drops a message of more than 4 KiB
+
+
+def connect_worker(app: App, timeout: float) -> Connection:
+    """Raises QueueError if the server cannot serve this worker."""
+    connection = Connection(app._address, timeout)
+    if app._address.is_remote and not connection.grants_leases:
+        raise QueueError(f"the server of {app._path} is from Varve 0.6 or earlier, which cannot "
+                         "serve workers on other machines; upgrade and restart it", "unknown_type")
+    return connection
 
 
 def _hangs(slots: Sequence[Slot]) -> Iterator[str]:
@@ -99,23 +109,25 @@ class Health:
         return own
 
     def _ask_server(self) -> list[str]:
-        path, now = self._app._path, time.monotonic()
+        address, now = self._app._address, time.monotonic()
         try:
-            self._connection = self._connection or Connection(self._app._address, _CHECK_SECONDS)
+            self._connection = self._connection or connect_worker(
+                self._app, _REMOTE_ANSWER_SECONDS if address.is_remote else _CHECK_SECONDS)
             (reply,) = self._connection.exchange([frame("unclaimed")])
         except (OSError, QueueError) as error:
             self._connection, self._unclaimed_since = None, {}
             if now - self._answered_at < _SERVER_PATIENCE_SECONDS:
                 return []
             self._absence = self._absence or (
-                f"waiting for a server of {path} ({error}); {self._app._address.remedy()}")
+                f"waiting for a server of {address.path} ({error}); {address.remedy()}")
             return [self._absence]
         self._answered_at, self._absence = now, ""
         # A server of an earlier release refuses the request.
         self._unclaimed_since = {name: self._unclaimed_since.get(name, now)
                                  for name in reply.get("tasks", ()) if name not in self._own_tasks}
+        cancel = ["varve", "job", "cancel", address.store_word, "--worker"]
         return [f"jobs wait for the task {name!r}, which no worker has; start a worker that has "
-                f"it, or run `{shlex.join(['varve', 'job', 'cancel', path, '--worker', name])}`"
+                f"it, or run `{shlex.join([*cancel, name])}`"
                 for name, since in self._unclaimed_since.items()
                 if now - since >= _WORKER_PATIENCE_SECONDS
                 ] + self._own_waits(reply.get("unserved", ()))

@@ -2,7 +2,8 @@
 """The slot that runs many async jobs at once, on the event loop of its process.
 
 The slot's thread connects, and then waits while a _Session serves the connection on the loop. As
-in a thread, a job outlives a lost connection, and keeps its seat until it ends."""
+in a thread, a job outlives a lost connection to a local server, and keeps its seat until it
+ends."""
 from __future__ import annotations
 
 import asyncio
@@ -91,6 +92,10 @@ class _Session:
         if not self._leaving and not self._writer.is_closing():
             self._send(answer)
 
+    def _revoke(self, execution_id: str) -> None:
+        if (revoked := self._revoked.get(execution_id)) and not revoked.done():
+            revoked.set_result(None)
+
     async def _read(self, reader: asyncio.StreamReader) -> None:
         try:
             while True:
@@ -103,14 +108,16 @@ class _Session:
                         jobs.add(job)
                         job.add_done_callback(jobs.discard)
                 elif message["type"] == "cancel_execution":
-                    if revoked := self._revoked.get(message["execution_id"]):
-                        revoked.set_result(None)
+                    self._revoke(message["execution_id"])
                 elif reply := self._replies.popleft():
                     reply.set_result(message)
         except (OSError, EOFError):
             pass
         finally:
             self._writer.transport.abort()
+            if self._slot.is_leased:  # then the lease has ended
+                for execution_id in self._revoked:
+                    self._revoke(execution_id)
             for reply in filter(None, self._replies):
                 reply.set_exception(ConnectionError("the server closed the connection"))
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import fcntl
 import logging
 import multiprocessing
 import multiprocessing.util
@@ -16,6 +17,7 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import NoReturn
 
+from ._client import not_inherited
 from ._contexts import enter_lifespans
 from ._flush import flush_logging, flush_reports
 from ._leftovers import shared_numbers
@@ -153,13 +155,30 @@ class Life:
         os._exit(0)
 
 
+class _Lifeline:
+    """Has the kernel kill a child's process group when the worker dies. The child's own watch needs
+    the GIL, which a job could hold until its lease has ended and it runs elsewhere too."""
+
+    def __init__(self) -> None:
+        reader, writer = os.pipe()
+        self.childs_end, self._workers_end = open(reader, "rb", 0), open(writer, "wb", 0)
+        not_inherited.add(self._workers_end)
+
+    def attach(self) -> None:
+        """In the child."""
+        fcntl.fcntl(self.childs_end, fcntl.F_SETOWN, -os.getpgrp())
+        fcntl.fcntl(self.childs_end, fcntl.F_SETSIG, signal.SIGKILL)
+        fcntl.fcntl(self.childs_end, fcntl.F_SETFL, os.O_ASYNC)
+
+
 class Child:
     """A forked process that runs one slot, as the worker sees it."""
 
     def __init__(self, slot: Slot) -> None:
         self._slot, self._parent = slot, os.getpid()
         self._began, self._ended = shared_numbers(1), shared_numbers(1)  # 1 once it has
-        self._was_killed = self._was_reported = False
+        self._killed_because, self._was_reported = "", False
+        self._lifeline = _Lifeline() if slot.is_leased else None
         self.started_at = time.monotonic()
         self._process = multiprocessing.get_context("fork").Process(
             target=self._run, args=[multiprocessing.get_start_method(True)])
@@ -169,15 +188,19 @@ class Child:
             self._process.start()
         finally:
             signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
+        if self._lifeline is not None:
+            self._lifeline.childs_end.close()
 
     def has_begun(self) -> bool:
         return bool(self._began[0])
 
-    def kill(self) -> None:
-        """For a job that is past its timeout."""
+    def kill(self, because: str) -> None:
+        """From any thread."""
         assert self._process.pid is not None
-        self._was_killed = True
-        os.killpg(self._process.pid, signal.SIGKILL)
+        if not self._was_reported:  # after which its id may be another's
+            self._killed_because = because
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self._process.pid, signal.SIGKILL)
 
     def is_alive(self) -> bool:
         """Logs the end of the process, unless it followed the worker's stop."""
@@ -186,9 +209,9 @@ class Child:
         if not self._was_reported:
             self._was_reported, pid, jobs = True, self._process.pid, self._slot.describe_jobs()
             is_stopping = self._slot.crew.stops_within(0)
-            if self._was_killed:
-                log.error("process %d was killed, because a job exceeded its timeout; it ran %s",
-                          pid, jobs)
+            if self._killed_because:
+                log.error("process %d was killed, because %s; it ran %s", pid,
+                          self._killed_because, jobs)
             elif code == -signal.SIGKILL and not self.has_begun() and is_stopping:
                 pass  # it gave up on its lifespan, and has logged that
             elif not self._ended[0] or (code and not self._slot.leftovers):
@@ -202,9 +225,14 @@ class Child:
                 log.warning("process %d has ended, to stop a call that hung in a thread", pid)
         return False
 
+    def _has_outlived_lease(self) -> bool:
+        """Then the worker is frozen, or it would have killed this process."""
+        return bool(0 < self._slot.lease_until[0] < time.monotonic() - WATCH_SECONDS
+                    and any(self._slot.deadlines))
+
     def _watch(self) -> None:
         flushed_for = 0.0
-        while os.getppid() == self._parent:
+        while os.getppid() == self._parent and not self._has_outlived_lease():
             time.sleep(WATCH_SECONDS)
             # The worker is about to kill this process, with the reports of its earlier jobs.
             if flushed_for < (deadline := max(self._slot.deadlines)) < time.monotonic():
@@ -216,6 +244,8 @@ class Child:
         # multiprocessing has made this process's method the default, also for the tasks' own.
         multiprocessing.set_start_method(start_method, force=True)
         os.setpgid(0, 0)  # so that a timeout also stops the programs that the task has started
+        if self._lifeline is not None:
+            self._lifeline.attach()
         for number in SIGNALS:  # systemd signals every process of a service
             signal.signal(number, lambda *_: None)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)

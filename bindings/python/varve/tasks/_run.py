@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import contextlib
 import contextvars
 import functools
@@ -145,6 +146,23 @@ class LoopRunner(Runner):
                    else Cancelled()) from error
         except KeyboardInterrupt as error:  # it ends a thread, but must not end the other jobs
             raise RuntimeError("the task raised KeyboardInterrupt") from error
+
+
+class RevocableRunner(Runner):
+    """Also cancels an async function once another thread has completed `revoked`."""
+
+    def __init__(self, block: Callable[[Any], Any], revoked: concurrent.futures.Future[None],
+                 is_interruption: Callable[[BaseException], bool]) -> None:
+        super().__init__(block, is_interruption)
+        self._revoked = revoked
+
+    async def complete(self, awaitable: Awaitable[Any], seconds: float) -> Any:
+        async def race() -> Any:
+            on_loop = LoopRunner(asyncio.wrap_future(self._revoked), time.monotonic() + seconds)
+            return await on_loop.complete(awaitable, seconds)
+
+        assert self.block is not None
+        return self.block(race())
 
 
 async def _fail(task: Task[Any, Any], job: CurrentJob, arguments: Message, runner: Runner,

@@ -11,6 +11,7 @@ its process is to be replaced."""
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import contextlib
 import enum
 import itertools
@@ -25,6 +26,7 @@ import time
 from collections.abc import Callable, Generator, Iterator, Sequence
 from typing import Any, Protocol
 
+from ._address import Destination
 from ._app import App, Task
 from ._calls import SharedLoop, new_loop
 from ._client import RECONNECT_SECONDS, Connection, QueueError, accepted, frame
@@ -32,7 +34,7 @@ from ._info import ENDED
 from ._leftovers import Leftovers, shared_numbers
 from ._log import log
 from ._progress import Reporter
-from ._run import CurrentJob, Outcome, Runner, run
+from ._run import CurrentJob, Outcome, RevocableRunner, Runner, run
 from ._values import Message
 
 GRACE_SECONDS = 0.5  # in which a slot can report a run that has just timed out
@@ -165,6 +167,15 @@ class Slot:
         self.reporters: dict[str, Reporter] = {}  # of the running jobs, by execution id
         # By time.monotonic(), while a job waits because one must run alone; else 0.
         self.kept_waiting_since = shared_numbers(1)
+        self.address: Destination = crew.app._address  # on another machine, that of the Relay
+        self.is_leased = crew.app._address.is_remote
+        self.lease_until = shared_numbers(1)  # by time.monotonic(); 0 without a lease
+        self._revocation: concurrent.futures.Future[None] | None = None  # of the latest leased run
+
+    def revoke(self) -> None:
+        """From another thread of its process, which has closed the slot's connection."""
+        if (revocation := self._revocation) and not revocation.done():
+            revocation.set_result(None)
 
     def is_overdue(self) -> bool:
         """Whether a run is past its timeout, and ending the process would interrupt no other."""
@@ -192,7 +203,7 @@ class Slot:
             self.retires[0] = 0
         self._free_seats()
         self.leftovers.keep_only([])
-        self.kept_waiting_since[0] = 0
+        self.kept_waiting_since[0] = self.lease_until[0] = 0
 
     def _takes(self, is_async: bool) -> bool:
         return self.is_async == (is_async and bool(self.crew.app._async_jobs))
@@ -236,8 +247,9 @@ class Slot:
             _LABEL.pack_into(self.crew.labels, seat * _LABEL.size,
                              f"job {order['job_id']} ({task.name})".encode())
         if self.crew.framework is not None:
+            # Another machine's clock cannot be compared with the server's.
             _RUN.pack_into(self.crew.unannounced, seat * _RUN.size, order["job_id"].encode(),
-                           time.time() * 1000)
+                           order.get("attempted_at") or time.time() * 1000)
         return _report("started", order, task._terms(order["attempt"]))
 
     @contextlib.contextmanager
@@ -304,15 +316,21 @@ class Slot:
         self._own_loop = self._own_loop or new_loop()
         return self._own_loop.run_until_complete(coroutine)
 
+    def _runner(self) -> Runner:
+        if not self.is_leased:
+            return Runner(self._complete, self.crew.watch_for_ctrl_c())
+        self._revocation = concurrent.futures.Future()
+        return RevocableRunner(self._complete, self._revocation, self.crew.watch_for_ctrl_c())
+
     def _execute(self, connection: Connection, order: Message) -> Outcome:
         task, job = self.job_of(order)
         seconds = task._timeout_ms / 1000 + (CLEANUP_SECONDS if task._is_async else 0)
         for pause in self.crew.turn(self, self.seats[0], order["alone"], seconds):
             time.sleep(pause)
+        runner = self._runner()  # first, so that either it is revoked or the next line fails
         connection.send([self.start_report(self.seats[0], order, task)])
         with self.reporting(order) as reporter:
-            return run(task, job, order["args"],
-                       Runner(self._complete, self.crew.watch_for_ctrl_c()), reporter)
+            return run(task, job, order["args"], runner, reporter)
 
     def _execute_and_release(self, connection: Connection, order: Message) -> tuple[Outcome, int]:
         """Lets `beat` release earlier runs meanwhile, and also returns how many reports it sent.
@@ -404,7 +422,7 @@ class Slot:
         while ((not self.retires[0] or self.owes_announcements())
                and not self.crew.stops_within(RECONNECT_SECONDS)):
             try:
-                connection = Connection(app._address, app._timeout, slots=len(self.seats))
+                connection = Connection(self.address, app._timeout, slots=len(self.seats))
             except (OSError, QueueError):  # the main thread reports that
                 continue
             with contextlib.suppress(OSError), contextlib.closing(connection):

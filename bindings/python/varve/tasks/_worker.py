@@ -4,7 +4,8 @@
 Slots (_slot.py, _loop.py) run the jobs, each in a thread or a process (_process.py). The main
 thread runs no task: it replaces slots, kills those past their timeout, reports problems
 (_health.py), and keeps a temporary server on standby. With threads, the worker is itself the
-process that runs the jobs, and is replaced by executing its command again."""
+process that runs the jobs, and is replaced by executing its command again. On another machine than
+the server's, the slots connect through _relay.py."""
 from __future__ import annotations
 
 import argparse
@@ -16,16 +17,20 @@ import signal
 import sys
 import threading
 import time
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
+from ._address import Address
 from ._app import MAX_ASYNC_JOBS, App
 from ._client import RECONNECT_SECONDS, Connection, QueueError, TemporaryServer, accepted, frame
-from ._health import Health
+from ._health import Health, connect_worker
 from ._log import PrintableFormatter, log
 from ._loop import LoopSlot
 from ._process import SIGNALS, WATCH_SECONDS, Child, Command, Life, reset_signals
 from ._slot import Crew, Framework, Retirement, Slot
 from ._values import Message
+
+if TYPE_CHECKING:
+    from ._relay import Relay
 
 _RETRY_SECONDS = 2  # between the starts of a process whose lifespan fails
 _FAILING = "a process cannot start, because its lifespan fails; the log has the error"
@@ -101,6 +106,19 @@ class Worker:
             self._server = TemporaryServer(app._path, "worker", [
                 "--fair-queues", "--isolate-crashes", f"--drain={self._drain_ms}ms",
                 *app._server_options])
+        self._relay: Relay | None = None
+        if not isinstance(app._address, Address):
+            from . import _relay  # which needs ssl
+            self._relay = _relay.Relay(app._address, self._slots + self._spares, self._stop_jobs)
+
+    def _stop_jobs(self, slot: Slot) -> None:
+        """On the relay's thread, when the slot's lease ends."""
+        if isinstance(child := self._running.get(slot), Child):
+            child.kill("its lease has ended")
+        else:
+            slot.revoke()
+            log.error("a lease has ended, so its jobs run again; async functions are cancelled, "
+                      "but only --processes can stop a plain one")
 
     def _start(self, slot: Slot, retired: bool = False) -> Any:
         slot.restart(retired)
@@ -116,7 +134,8 @@ class Worker:
         if self._app._lifespans:
             self._health.check([])
         failed = not self._options.processes and not self._life.begin()
-        self._running = {} if failed else {slot: self._start(slot) for slot in self._slots}
+        for slot in () if failed else self._slots:
+            self._running[slot] = self._start(slot)
         starting = list(self._running.values()) if self._options.processes else []
         while starting and not failed and not self._crew.stops_within(RECONNECT_SECONDS):
             self._tend_server()
@@ -195,18 +214,20 @@ class Worker:
                 continue
             if (name := old["task"]) not in tasks and not self._takes_all:
                 log.warning("this worker lacks the scheduled task %s; if it was removed, run "
-                            "`varve job unschedule %s %s`", name, self._app._path, old["id"])
+                            "`varve job unschedule %s %s`", name, self._app._address.store_word,
+                            old["id"])
             elif name not in tasks or tasks[name]._schedule is None:
                 ask(name, "cancel_schedule", schedule_id=old["id"])
 
     def _prepare(self) -> None:
+        address = self._app._address
         while not self._stopping:
             self._tend_server()
             with contextlib.suppress(OSError):
-                self._declare(Connection(self._app._address, self._app._timeout))
+                self._declare(connect_worker(self._app, address.answer_seconds(self._app._timeout)))
                 return
             self._health.check([])
-            time.sleep(RECONNECT_SECONDS)
+            time.sleep(address.retry_seconds)
 
     def _stop(self) -> None:
         self._stopping = True
@@ -243,7 +264,7 @@ class Worker:
             if not slot.is_overdue():
                 busy = True
             elif self._options.processes:
-                one.kill()
+                one.kill("a job exceeded its timeout")
         return busy
 
     def _describe_slots(self) -> str:
@@ -267,6 +288,8 @@ class Worker:
             except TypeError as error:
                 log.error("%s; its jobs will fail", error)
         self._prepare()
+        if self._relay is not None:
+            self._relay.start()
         if not self._stopping:
             self._start_all()
         if not self._stopping and not self._crew.retirement:
@@ -315,6 +338,8 @@ class Worker:
         finally:
             self._finish_jobs()
             self._life.end()
+            if self._relay is not None:
+                self._relay.close()
             # The server would wait for a thread that hangs, which ends only with this process.
             if self._server is not None:
                 hangs = any(self._crew.deadlines) or self._life.has_hung_work()

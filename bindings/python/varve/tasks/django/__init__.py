@@ -39,7 +39,7 @@ framework, _base, _signals, _exceptions = (
 _BaseTaskBackend: Any = import_string(f"{_PACKAGE}.backends.base.BaseTaskBackend")
 
 _APP_OPTIONS = ("path", "retention", "start_server", "socket", "async_jobs", "lifespan",
-                "isolate_tests")
+                "isolate_tests", "ca_file", "cert_file", "key_file", "lease")
 _TASK_OPTIONS = ("retries", "backoff", "max_backoff", "timeout")
 _MISSING_TASK_SECONDS = 10
 _STATUS = {"executing": "RUNNING", "completed": "SUCCESSFUL", "discarded": "FAILED",

@@ -18,6 +18,7 @@ from served import PATIENCE_S, until
 # isort: split
 from varve.tasks import JobFailed, QueueError
 from varve.tasks._client import TemporaryServer
+from varve.tasks._commit import _MAX_ARGUMENT_NODES, _MAX_NAME_BYTES
 
 SHOP = NOTE + """
 import asyncio, http.client, os, subprocess, time
@@ -179,6 +180,17 @@ class Tasks(Application):
         with self.assertRaises(QueueError) as refused:
             echo.enqueue_many([("x" * 262_124,), ([0] * 20_000,), (3,)])
         self.assertEqual(list(refused.exception.enqueued), [0, 2])
+
+    def test_a_job_that_waits_for_a_commit_has_the_limits_of_the_server(self):
+        shop = self.load("from varve.tasks import App\napp = App('jobs')\n"
+                         "task = app.task(name='task')(lambda values: None)")
+        most = _MAX_ARGUMENT_NODES - 3  # the object of the arguments, its key and the list
+        for values, queue, fits in [(most, 1, True), (most + 1, 1, False),
+                                    (0, _MAX_NAME_BYTES, True), (0, _MAX_NAME_BYTES + 1, False)]:
+            request = shop.task.using(queue="q" * queue)._request([[0] * values], {})
+            self.assertEqual(shop.app._exchange([request])[0]["type"] == "enqueued", fits)
+            with contextlib.nullcontext() if fits else self.assertRaises(ValueError):
+                shop.app._deferred(request)
 
     def test_threads_and_forks_enqueue_without_a_server_and_after_a_cut_write(self):
         def produce(base):

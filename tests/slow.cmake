@@ -7,7 +7,7 @@ string(JOIN "|" varve_slow_tests
   "\\.on_nfs$" "postgres_life" "^docs.(check_pages|cookbook|examples|services_test)"
   "^python.(lookups|meaning|options|package|pages|queries|tables)"
   "^repair.(command|drill|nightly|replaced_store|service|single_damage)"
-  "^queue.(access|calls|http|lifespan|loop|server|tasks|waits|wheel|workers)"
+  "^queue.(access|calls|http|lifespan|loop|machines|remote|server|tasks|waits|wheel|workers)"
   "^record.(endurance|failover|history|record|refetch|unattended)" "^cli.Repair" "KilledExport"
   "^kladde.compile_" "^compile_fail.old_standard" "^store.Pruning.*/arena"
   "AddressSpaceLimit" "WriterWithoutMemory" "/Interleaving" "/LiveStore" "BusyStores" "EveryBit"

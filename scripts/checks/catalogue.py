@@ -357,6 +357,12 @@ def scale() -> list[Part]:
             TOOL,
         ),
         large(
+            "machines",
+            f"VARVE_TASKS_FULL=1 {PYTHON} tests/queue/test_machines.py",
+            "tests/queue src/tay/queue bindings/python/varve/tasks",
+            TOOL,
+        ),
+        large(
             "record",
             f"VARVE_RECORD_SEEDS=200 {gtest('serve', 'RecordMonth.*')}; VARVE_RECORD_KILLS=50 "
             f"VARVE_RECORD_EVENTS=1000000 {PYTHON} tests/record/endurance_test.py",

@@ -116,6 +116,8 @@ CEILINGS = [
     ("job_server", "time per job, of huey's", 0.5, "times"),
     ("job_tasks", "time per job in threads, of huey's", 0.5, "times"),
     ("job_tasks", "time per job in processes, of huey's", 0.5, "times"),
+    ("job_tasks", "time per job in remote threads, of local ones", 2, "times"),
+    ("job_tasks", "time per job in remote processes, of local ones", 2, "times"),
     ("job_tasks", "time per job with the paused queue", 1.1, "times"),
     ("job_tasks", "1,000 async jobs that each wait a second", 5, "s"),
     ("job_tasks", "job list of the paused queue", 250, "MiB"),

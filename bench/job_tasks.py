@@ -6,13 +6,20 @@ processes run the jobs and store their results. Both queues sync before they ack
 runs from the first enqueue until every result is stored. The same work is then done in a store
 that also has a paused queue of --paused jobs, and that queue is listed.
 
+The remote rows have the same producers and workers behind the deploy guide's nginx, with TLS on
+loopback, and a permanent server. huey uses Redis without TLS there, once as Debian configures it,
+without syncs, and once with a sync before each acknowledgement. `--only remote` measures just
+these, and the local rate that they are compared with.
+
 `--only async` measures just this: one worker runs 1,000 async jobs that each wait a second. The
 clock runs from the first enqueue until every result has been read.
 """
+import collections
 import contextlib
 import itertools
 import os
 import pathlib
+import socket
 import statistics
 import subprocess
 import sys
@@ -22,18 +29,25 @@ from collections.abc import Iterator
 from job_backlog import BATCH, Connection, server
 from measure import VARVE, Report, options, scratch_directory
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "tests/queue"))
+import proxy
+
+KINDS = ("threads", "processes")
+REDIS_OPTIONS = {"without syncs": "", "with syncs": "--appendonly yes --appendfsync always"}
 PRODUCERS = 4
 TASK = """
 @app.task()
 def send(to, order):
     return f"{to} {order}"
 """
+LOCAL_APPS = {"varve": 'app = App("jobs", timeout=600)',
+              "huey": 'app = huey.SqliteHuey(filename="huey.db", fsync=True, timeout=600)'}
 MODULES = {
     "varve": f"""from varve.tasks import App
-app = App("jobs", timeout=600){TASK}
+APP{TASK}
 enqueue, wait = send.enqueue, lambda job: job.result()""",
-    "huey": f"""from huey import SqliteHuey
-app = SqliteHuey(filename="huey.db", fsync=True, timeout=600){TASK}
+    "huey": f"""import huey
+APP{TASK}
 enqueue, wait = send, lambda job: job.get(blocking=True, max_delay=0.1)"""}
 PRODUCER = """import shop, sys
 shop.wait(shop.enqueue("", 0))
@@ -90,8 +104,8 @@ def async_seconds() -> float:
                                                  cwd=directory))
 
 
-def rate(directory: pathlib.Path, queue: str, kind: str, jobs: int) -> float:
-    install(directory, MODULES[queue])
+def rate(directory: pathlib.Path, queue: str, kind: str, jobs: int, app: str = "") -> float:
+    install(directory, MODULES[queue].replace("APP", app or LOCAL_APPS[queue]))
     worker = (f"varve.tasks shop --quiet --{kind} 4" if queue == "varve" else
               "huey.bin.huey_consumer shop.app -q -n -w 4 -d 0.001 -m 0.01 -k "
               + ("thread" if kind == "threads" else "process"))
@@ -105,6 +119,57 @@ def rate(directory: pathlib.Path, queue: str, kind: str, jobs: int) -> float:
         assert all(one.stdout and one.stdout.readline() for one in producers)
         seconds = time.monotonic() - began
     return jobs * PRODUCERS / seconds
+
+
+def remote_rate(kind: str, jobs: int) -> float:
+    with scratch_directory() as name:
+        store = pathlib.Path(name, "jobs")
+        with server(str(VARVE), store, "--create"):
+            nginx = proxy.Proxy(store.parent, f"{store}.sock")
+            try:
+                return rate(store.parent, "varve", kind, jobs, nginx.app("timeout=600"))
+            finally:
+                nginx.stop()
+
+
+def redis_rate(kind: str, jobs: int, settings: list[str]) -> float:
+    port = proxy.free_port()
+    with scratch_directory() as name, subprocess.Popen(
+            ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--dir", name, *settings],
+            stdout=subprocess.DEVNULL) as redis:
+        try:
+            while True:
+                with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)):
+                    break
+                assert redis.poll() is None, "redis-server did not start"
+                time.sleep(0.01)
+            return rate(pathlib.Path(name), "huey", kind, jobs,
+                        f'app = huey.RedisHuey(host="127.0.0.1", port={port})')
+        finally:
+            redis.kill()
+
+
+def note_rates(report: Report, rates: dict[str, list[float]]) -> dict[str, float]:
+    """Returns their medians."""
+    medians = {name: statistics.median(values) for name, values in rates.items()}
+    for name, values in rates.items():
+        report.note(name, medians[name], "jobs/s")
+        report.note(f"{name}, spread", (max(values) - min(values)) / medians[name], "of the median")
+    return medians
+
+
+def measure_remote(report: Report, rounds: int, jobs: int) -> None:
+    rates: dict[str, list[float]] = collections.defaultdict(list)
+    for _, kind in itertools.product(range(rounds), KINDS):
+        with scratch_directory() as directory:
+            rates[f"varve, local {kind}"].append(rate(pathlib.Path(directory), "varve", kind, jobs))
+        rates[f"varve, remote {kind}"].append(remote_rate(kind, jobs))
+        for name, settings in REDIS_OPTIONS.items():
+            rates[f"huey on Redis {name}, {kind}"].append(redis_rate(kind, jobs, settings.split()))
+    medians = note_rates(report, rates)
+    for kind in KINDS:
+        report.note(f"time per job in remote {kind}, of local ones",
+                    medians[f"varve, local {kind}"] / medians[f"varve, remote {kind}"], "times")
 
 
 def fill_paused(store: pathlib.Path, jobs: int) -> None:
@@ -131,6 +196,11 @@ def main() -> None:
     parser.add_argument("--paused", type=int, default=1_000_000, help="a multiple of 1,000")
     arguments = parser.parse_args()
     report = Report("job_tasks")
+    if arguments.only in ("", "remote"):
+        measure_remote(report, arguments.rounds, arguments.jobs)
+    if arguments.only == "remote":
+        report.write(arguments.json)
+        return
     waits = [async_seconds() for _ in range(arguments.rounds)]
     report.note(ASYNC_ROW, statistics.median(waits), "s")
     report.note(f"{ASYNC_ROW}, slowest round", max(waits), "s")
@@ -146,15 +216,12 @@ def main() -> None:
             for _ in range(arguments.rounds):
                 rates.setdefault("varve, with the paused queue", []).append(
                     rate(store.parent, "varve", "threads", arguments.jobs))
-                for kind, queue in itertools.product(("threads", "processes"), MODULES):
+                for kind, queue in itertools.product(KINDS, MODULES):
                     with scratch_directory() as directory:
                         rates.setdefault(f"{queue}, {kind}", []).append(
                             rate(pathlib.Path(directory), queue, kind, arguments.jobs))
-    medians = {name: statistics.median(values) for name, values in rates.items()}
-    for name, values in rates.items():
-        report.note(name, medians[name], "jobs/s")
-        report.note(f"{name}, spread", (max(values) - min(values)) / medians[name], "of the median")
-    for kind in "threads", "processes":
+    medians = note_rates(report, rates)
+    for kind in KINDS:
         report.note(f"time per job in {kind}, of huey's",
                     medians[f"huey, {kind}"] / medians[f"varve, {kind}"], "times")
     report.note("time per job with the paused queue",

@@ -176,6 +176,7 @@ class Machines(Application):
             machine.producer = self.start(*machine.prefix, sys.executable, "-c", PRODUCER,
                                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         count = full_count if FULL_SIZE else len(faults)
+        self.addCleanup(lambda: print(self.log.read_text()[-5000:]))
         for label, fault in zip(range(count), itertools.cycle(faults)):
             self.run_batch(label, fault, longest)
         for machine in self.machines:
@@ -193,7 +194,7 @@ class Machines(Application):
         faults = [self.cut_briefly, self.reset, self.kill_server, self.lose_answers,
                   self.restart_proxy, self.restart_server]
         for job, runs in self.endure(8, faults, 24, longest=0.5):
-            self.assertEqual((job.state, runs), ("completed", 1), f"{job}\n{self.log.read_text()}")
+            self.assertEqual((job.state, runs), ("completed", 1), job)
 
     def test_longer_faults_lose_nothing_and_overlap_nothing(self):
         faults = [self.cut_for_long, self.kill_worker, self.kill_process]

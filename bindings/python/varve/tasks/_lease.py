@@ -26,7 +26,7 @@ from ._client import frame
 from ._values import Message
 
 _RENEWAL_PART, _SILENCE_PART, _STOP_PART = 0.1, 0.3, 0.9
-DIAL_PART = 0.125  # for a handshake, and again for `hello`; both fit between 0.6 and 0.9
+DIAL_PART = 0.15  # for a handshake; one that a cut has spoilt and the next fit between 0.6 and 0.9
 # So long a `started` waits for the end of a short job, which saves a third of all packets.
 _START_DELAY_SECONDS = 0.02
 _RENEW, _END_LEASE = frame("renew"), frame("end_lease")
@@ -71,8 +71,7 @@ class Lease:
         self.is_finished = False  # the server has confirmed `end_lease`
         self._is_lost = False  # the server has given one of its runs to another worker
         self._slot_is_greeted = self._server_is_greeted = False
-        # When the latest `hello` or `renew` was sent, and how long its reply may take; or 0.
-        self._asked_at = self._patience = 0.0
+        self._asked_at, self._is_answered = 0.0, False  # of the latest `hello` or `renew`
         self._unanswered: collections.deque[_Request] = collections.deque()  # the repeated ones
         self._sent: collections.deque[_Request] = collections.deque()  # on this connection
         self._registrations: dict[bytes, None] = {}  # the answered ones, in order
@@ -106,7 +105,7 @@ class Lease:
         """There is a new connection to the server. Only after the slot's `hello`."""
         assert self.hello is not None
         members = {**self.hello, "lease": self._id, "lease_ms": math.ceil(self.seconds * 1000)}
-        self._asked_at, self._patience = time.monotonic(), self.seconds * DIAL_PART
+        self._asked_at, self._is_answered = time.monotonic(), False
         self._send(_Request(frame("hello", **members), self._resume, not self._slot_is_greeted))
 
     def disconnect(self) -> None:
@@ -139,17 +138,17 @@ class Lease:
 
     def _renew(self) -> None:
         def extend(_: Message) -> None:
-            self.renewed_at, self._patience = self._asked_at, 0
+            self.renewed_at, self._is_answered = self._asked_at, True
 
-        self._asked_at, self._patience = time.monotonic(), self.seconds * _SILENCE_PART
+        self._asked_at, self._is_answered = time.monotonic(), False
         self._send(_Request(_RENEW, extend))
 
     def tend_connection(self) -> None:
         """Call before reading from the server, so that a process that was frozen starts no job."""
-        waited = time.monotonic() - self._asked_at
-        if waited > (self._patience or self.seconds * (_RENEWAL_PART + _SILENCE_PART)):
+        part = (time.monotonic() - self._asked_at) / self.seconds
+        if part > _SILENCE_PART + (_RENEWAL_PART if self._is_answered else 0):
             raise TimeoutError("the server does not answer")
-        if not self._patience and self.has_slot and waited >= self.seconds * _RENEWAL_PART:
+        if self._is_answered and self.has_slot and part >= _RENEWAL_PART:
             self._renew()
 
     def report_timeouts(self) -> None:

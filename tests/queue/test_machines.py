@@ -176,7 +176,7 @@ class Machines(Application):
             machine.producer = self.start(*machine.prefix, sys.executable, "-c", PRODUCER,
                                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         count = full_count if FULL_SIZE else len(faults)
-        self.addCleanup(lambda: print(self.log.read_text()[-5000:]))
+        self.addCleanup(lambda: print("the end of the log:", self.log.read_text()[-3000:]))
         for label, fault in zip(range(count), itertools.cycle(faults)):
             self.run_batch(label, fault, longest)
         for machine in self.machines:

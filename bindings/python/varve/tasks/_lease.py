@@ -26,7 +26,7 @@ from ._client import frame
 from ._values import Message
 
 _RENEWAL_PART, _SILENCE_PART, _STOP_PART = 0.1, 0.3, 0.9
-DIAL_PART = 0.15  # for a handshake; one that a cut has spoilt and the next fit between 0.6 and 0.9
+_CONNECT_PART = 0.15  # an attempt that a cut has spoilt and the next one fit between 0.6 and 0.9
 # So long a `started` waits for the end of a short job, which saves a third of all packets.
 _START_DELAY_SECONDS = 0.02
 _RENEW, _END_LEASE = frame("renew"), frame("end_lease")
@@ -89,6 +89,15 @@ class Lease:
         if not self._working:
             return math.inf
         return 0 if self._is_lost else self.valid_until()
+
+    def connect_seconds(self) -> float:
+        return self.seconds * _CONNECT_PART
+
+    def handshake_seconds(self) -> float:
+        """As long as leaves time for another attempt. When all workers return at once, a proxy that
+        is kept busy with abandoned handshakes would never complete one."""
+        left = self.valid_until() - time.monotonic()
+        return max(left / 2, self.connect_seconds()) if left > 0 else self.seconds
 
     def _send(self, request: _Request) -> None:
         self._sent.append(request)

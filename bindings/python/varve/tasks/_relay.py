@@ -19,7 +19,7 @@ from collections.abc import Callable, Sequence
 
 from ._address import Adopt
 from ._client import not_inherited
-from ._lease import DIAL_PART, Lease
+from ._lease import Lease
 from ._log import log
 from ._slot import Slot
 from ._tls import TlsAddress
@@ -130,6 +130,11 @@ class _Link:
             return False
         return (lease.has_slot and not is_stopping) or time.monotonic() < lease.valid_until()
 
+    def _wait_in_dial(self, server: socket.socket, events: int, seconds: float) -> bool:
+        if not self._is_worth_retrying():
+            raise ConnectionAbortedError("the connection is no longer needed")
+        return self._wait(server, events, seconds)
+
     def _run(self) -> None:
         lease, pause = self.lease, _FIRST_PAUSE_SECONDS
         try:
@@ -139,7 +144,8 @@ class _Link:
                 renewed_at = lease.renewed_at
                 # The main thread reports why the server cannot be reached.
                 with contextlib.suppress(OSError), self._address.dial(
-                        lease.seconds * DIAL_PART, self._wait) as server:
+                        lease.connect_seconds(), lease.handshake_seconds(),
+                        self._wait_in_dial) as server:
                     not_inherited.add(server)
                     self._converse(server)
                 lease.disconnect()

@@ -37,6 +37,23 @@ def _wait(waiting: socket.socket, events: int, seconds: float) -> bool:
     return bool(poller.poll(seconds * 1000))
 
 
+def _await(waiting: socket.socket, events: int, deadline: float, wait: Wait) -> None:
+    while not wait(waiting, events, max(deadline - time.monotonic(), 0)):
+        if time.monotonic() >= deadline:
+            raise socket.timeout("timed out")
+
+
+def _connect(plain: socket.socket, target: tuple[object, ...], deadline: float, wait: Wait) -> None:
+    plain.setblocking(False)
+    plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    try:
+        plain.connect(target)
+    except BlockingIOError:
+        _await(plain, select.POLLOUT, deadline, wait)
+    if code := plain.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+        raise OSError(code, os.strerror(code))
+
+
 def _der_items(data: bytes) -> list[tuple[int, bytes]]:
     """The tag and the contents of each."""
     items = []
@@ -50,7 +67,7 @@ def _der_items(data: bytes) -> list[tuple[int, bytes]]:
     return items
 
 
-def validity(path: str) -> list[datetime.datetime]:
+def _validity(path: str) -> list[datetime.datetime]:
     """The first and the last moment of the file's first certificate (RFC 5280, section 4.1). The
     module ssl shows them only for a peer's. Empty if they cannot be read."""
     try:
@@ -123,24 +140,8 @@ class TlsAddress:
             self._loaded = files, self._load()
         return self._loaded[1]
 
-    def _secure(self, plain: socket.socket, target: tuple[object, ...], seconds: float,
+    def _secure(self, plain: socket.socket, context: ssl.SSLContext, deadline: float,
                 wait: Wait) -> ssl.SSLSocket:
-        def await_events(waiting: socket.socket, events: int) -> None:
-            while not wait(waiting, events, max(deadline - time.monotonic(), 0)):
-                if time.monotonic() >= deadline:
-                    raise socket.timeout("timed out")
-
-        with _in_openssl:
-            context = self._context()
-        deadline = time.monotonic() + seconds
-        plain.setblocking(False)
-        plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        try:
-            plain.connect(target)
-        except BlockingIOError:
-            await_events(plain, select.POLLOUT)
-        if code := plain.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
-            raise OSError(code, os.strerror(code))
         with _in_openssl:
             secured = context.wrap_socket(plain, server_hostname=self._host,
                                           do_handshake_on_connect=False)
@@ -151,22 +152,26 @@ class TlsAddress:
                         secured.do_handshake()
                     return secured
                 except ssl.SSLWantReadError:
-                    await_events(secured, select.POLLIN)
+                    _await(secured, select.POLLIN, deadline, wait)
                 except ssl.SSLWantWriteError:
-                    await_events(secured, select.POLLOUT)
+                    _await(secured, select.POLLOUT, deadline, wait)
         except BaseException:
             secured.close()
             raise
 
-    def dial(self, seconds: float, wait: Wait = _wait) -> ssl.SSLSocket:
-        """Returns a non-blocking socket to the verified proxy, or raises OSError. Each address of
-        the host gets `seconds`."""
+    def dial(self, connect_seconds: float, total_seconds: float, wait: Wait) -> ssl.SSLSocket:
+        """Returns a non-blocking socket to the verified proxy, or raises OSError. The times are for
+        each address of the host, without and with the handshake."""
+        with _in_openssl:
+            context = self._context()
         problems: list[OSError] = []
         for family, kind, _, _, target in socket.getaddrinfo(self._host, self._port,
                                                              type=socket.SOCK_STREAM):
+            began = time.monotonic()
             try:
                 with socket.socket(family, kind) as plain:
-                    return self._secure(plain, target, seconds, wait)
+                    _connect(plain, target, began + connect_seconds, wait)
+                    return self._secure(plain, context, began + total_seconds, wait)
             except ssl.SSLCertVerificationError as error:
                 raise ConnectionError(
                     f"the server's certificate is not valid for {self._host} by "
@@ -180,7 +185,7 @@ class TlsAddress:
         """nginx says nothing when it refuses a client, nor when it cannot reach the server."""
         if not self._cert_file:
             return "the App has no cert_file"
-        now, period = datetime.datetime.now(datetime.timezone.utc), validity(self._cert_file)
+        now, period = datetime.datetime.now(datetime.timezone.utc), _validity(self._cert_file)
         if period and now < period[0]:
             return f"{self._cert_file} is not valid before {period[0]:%Y-%m-%d %H:%M} UTC"
         if period and now > period[-1]:
@@ -189,7 +194,7 @@ class TlsAddress:
 
     def reach(self, adopt: Adopt, greet: Callable[[], None], timeout: float) -> None:
         """As Address.reach."""
-        adopt(self.dial(timeout))
+        adopt(self.dial(timeout, timeout, _wait))
         try:
             greet()
         except (ConnectionError, ssl.SSLError):

@@ -26,8 +26,8 @@ from ._tls import TlsAddress
 
 _TICK_SECONDS = 0.05  # a quarter of the time in which the shortest lease must stop its jobs
 _RECEIVE_BYTES = 65_536  # more than a record of TLS, so that OpenSSL keeps nothing back
-_FIRST_PAUSE_SECONDS = 0.02
-_MAX_PAUSE_PART = 1 / 40  # of the lease
+# Between the starts of two attempts. Each costs a handshake, even while the server is stopped.
+_FIRST_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.1, 1
 _WOULD_BLOCK = BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError
 
 
@@ -141,7 +141,7 @@ class _Link:
             while lease.hello is None and lease.has_slot:
                 self._wait(None, 0, _TICK_SECONDS)
             while lease.hello is not None:
-                renewed_at = lease.renewed_at
+                began, renewed_at = time.monotonic(), lease.renewed_at
                 # The main thread reports why the server cannot be reached.
                 with contextlib.suppress(OSError), self._address.dial(
                         lease.connect_seconds(), lease.handshake_seconds(),
@@ -152,9 +152,8 @@ class _Link:
                 if lease.is_finished or not self._is_worth_retrying():
                     break
                 pause = (_FIRST_PAUSE_SECONDS if lease.renewed_at > renewed_at
-                         else min(2 * pause, lease.seconds * _MAX_PAUSE_PART))
-                retry_at = time.monotonic() + pause
-                while (left := retry_at - time.monotonic()) > 0:
+                         else min(2 * pause, lease.connect_seconds(), _MAX_PAUSE_SECONDS))
+                while (left := began + pause - time.monotonic()) > 0:
                     self._wait(None, 0, left)
         except ConnectionAbortedError:
             pass

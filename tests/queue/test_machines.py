@@ -193,7 +193,7 @@ class Machines(Application):
     def test_faults_within_the_lease_repeat_nothing(self):
         faults = [self.cut_briefly, self.reset, self.kill_server, self.lose_answers,
                   self.restart_proxy, self.restart_server]
-        for job, runs in self.endure(8, faults, 24, longest=0.5):
+        for job, runs in self.endure(12, faults, 24, longest=0.5):
             self.assertEqual((job.state, runs), ("completed", 1), job)
 
     def test_longer_faults_lose_nothing_and_overlap_nothing(self):

@@ -51,6 +51,9 @@
 #define VARVE_KLADDE_CASES_3(first, ...) case first: __VA_OPT__(VARVE_KLADDE_CASES_4(__VA_ARGS__))
 #define VARVE_KLADDE_CASES_4(first, ...) \
   case first: __VA_OPT__(VARVE_KLADDE_LATER_CASES VARVE_KLADDE_PARENTHESES (__VA_ARGS__))
+// After the last scan, the rest of a very long list remains as a call of this, which does nothing.
+// NOLINTNEXTLINE(readability-identifier-naming): it must have the macro's name
+inline constexpr auto VARVE_KLADDE_LATER_CASES = [] { return [](auto...) {}; };
 #define VARVE_KLADDE_LATER_CASES() VARVE_KLADDE_CASES
 #define VARVE_KLADDE_PARENTHESES ()
 #define VARVE_SCAN_256(...) \

@@ -123,7 +123,8 @@ class Habits : public testing::Test {
 
   void check_progress(const cli::Command& command) {
     // These answer at once, or wait for others.
-    if (cli::lists_word("info get plan init help man completions follow serve job", command.name)) {
+    if (cli::lists_word("info get plan init help man completions follow serve job gaps",
+                        command.name)) {
       return;
     }
     ASSERT_NE(command.shared & cli::k_progress_option, 0U);

@@ -199,7 +199,7 @@ class Repair(StoreTest):
         (self.work / "q/CURRENT").unlink()
         for options, code in ([], 3), (["--create"], 73):
             said = self.varve("job", "serve", "q", "--socket", "s", *options, expect=code).stderr
-            self.assertIn("`varve verify q` names the repair", said)
+            self.assertIn("varve repair q", said)
         self.make("jss", self.work / "a", 1)
         said = self.varve("job", "serve", "a", "--socket", "s", "--create", expect=73).stderr
         self.assertNotIn("repair", said)

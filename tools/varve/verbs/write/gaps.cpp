@@ -50,7 +50,7 @@ const Registration k_gaps({
     .operands = {{"ARCHIVE", "the directory of a jss archive"}},
     .examples = {{"gaps archive/", "list the gaps"},
                  {"gaps --accept 5d1c0a7be3f49a26 archive/", "stop the warnings about one"}},
-    .options = {{"accept", "ID", "mark this gap as accepted; may be repeated", 0, true}},
+    .options = {{"accept", "ID", "mark this gap as accepted", 0, true}},
     .shared = k_json_option | k_dry_run_option,
     .run = run_gaps,
     .page = "docs/safety/gaps.md",

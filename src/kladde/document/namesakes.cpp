@@ -130,6 +130,14 @@ void pair_alternatives(const Namesakes& group, const AlternativeFacts& facts, Co
     }
     return;
   }
+  // While others have kept their names, one that has lost its own was replaced or removed.
+  const auto is_gone = [&](std::size_t stored) {
+    const NameWords& name = facts.stored_names[stored];
+    return !name.empty() && owner_of_name(name, by_name) == nullptr;
+  };
+  if (std::ranges::any_of(group.stored, is_gone) && !std::ranges::all_of(group.stored, is_gone)) {
+    return;
+  }
   pair_by_elimination(group, facts, found);
   // The layouts must not contradict the names that are known.
   for (const auto& [name, named] : by_name) {

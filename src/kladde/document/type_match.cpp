@@ -165,7 +165,7 @@ class TypeMatcher {
                                           std::string_view undo) const {
     if (std::ranges::count(declared, name, &Named::name) != 0) {
       return refuse(name, fmt::format("is the name of more than one {}, so it is ambiguous", noun),
-                    "rename the new one or wrap it in a struct");
+                    "keep each one that the file has, in its namespace, and rename a new one");
     }
     return refuse(name, fmt::format("is in the file, but the program has no such {}", noun), undo);
   }

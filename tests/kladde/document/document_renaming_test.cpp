@@ -82,8 +82,10 @@ TEST(DocumentNamesakes, TheRecordedNamesDecide) {
   EXPECT_THAT((places<variant<ByUser, ByOrder>, variant<ByOrder, ByUser>>()), ElementsAre(1, 0));
 }
 
-TEST(DocumentNamesakes, AMovedTypeKeepsItsPlaceButDoesNotTakeThatOfARemovedOne) {
-  EXPECT_THAT((places<Events, variant<users::Deleted, carts::Deleted>>()), ElementsAre(0, 1));
+TEST(DocumentNamesakes, NoTypeTakesThePlaceOfARemovedOne) {
+  EXPECT_THAT((places<Events, variant<users::Deleted, carts::Deleted>>()), IsEmpty());
+  using Keys = variant<Key<users::Deleted>, Key<orders::Deleted>>;
+  EXPECT_THAT((places<Keys, variant<Key<users::Deleted>, Key<carts::Deleted>>>()), IsEmpty());
   EXPECT_THAT((places<Events, variant<orders::Deleted, carts::Deleted>>()), IsEmpty());
   EXPECT_THAT((places<variant<carts::Deleted>, Events>()), IsEmpty());
 }

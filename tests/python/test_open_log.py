@@ -37,6 +37,18 @@ class WithLog(unittest.TestCase):
 
 
 class OpenLog(WithLog):
+    def test_a_replay_does_not_mix_two_histories(self):
+        for cut, size in (1, 10), (3, 10), (1, 1 << 20), (3, 1 << 20):
+            with self.subTest(cut=cut, size=size), varve.open_log(self.path) as log:
+                log.restart_at(0)
+                log.append_batch([b"o" * size] * 5)
+                replay = log.records()
+                seen = [next(replay), next(replay)]
+                log.truncate_from(cut)
+                log.append_batch([b"n"] * 5)
+                self.assert_reason("truncated", seen.extend, replay)
+                self.assertEqual([one.payload[:1] for one in seen], [b"o"] * max(cut, 2))
+
     def test_every_call(self):
         self.assertTrue((self.path / "varve-standalone").exists())
         with varve.open_log(self.path) as log:

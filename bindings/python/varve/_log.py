@@ -49,7 +49,11 @@ class NumberedRecord(NamedTuple):
 
 
 def _copies(payloads: Iterable[bytes]) -> list[bytes]:
-    return [bytes(memoryview(payload)) for payload in payloads]
+    try:
+        return [bytes(memoryview(payload)) for payload in payloads]
+    except TypeError as error:
+        raise TypeError(f"{error}; a record is bytes, such as text.encode(), and a batch is a "
+                        "list of records") from error
 
 
 def _number(number: int) -> int:

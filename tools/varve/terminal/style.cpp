@@ -120,7 +120,8 @@ std::string printable(std::string_view text) {
 bool is_harmless_text(std::string_view text) {
   std::string line(text);
   for (std::size_t at = 0; at < line.size(); ++at) {
-    if (text[at] == '\n' || text[at] == '\t' || text.substr(at).starts_with("\r\n")) {
+    if (text[at] == '\n' || text[at] == '\t' || text.substr(at).starts_with("\r\n") ||
+        text.substr(at) == "\r") {
       line[at] = ' ';
     }
   }

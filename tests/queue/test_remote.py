@@ -181,6 +181,15 @@ class Remote(Application):
         self.assertEqual(worker.wait(PATIENCE_S), 0)
         self.assertEqual((job.state(), self.notes()["began"]), ("completed", 1))
 
+    def test_a_stopping_worker_names_the_result_that_it_could_not_deliver(self):
+        job = self.shop(f"lease={SHORT_LEASE}").gated.enqueue()
+        worker = self.worker()
+        self.await_note("began")
+        self.server.kill()
+        worker.terminate()
+        self.write("gate", "")
+        self.await_log(f"whatever their results here: {job.id}")
+
     def test_a_worker_stops_while_the_server_is_away(self):
         self.shop()
         worker = self.worker("--status-file", "status")

@@ -23,6 +23,7 @@ from ._commit import DeferredJob
 from ._contexts import Manager, check_factory
 from ._handle import JobHandle
 from ._info import JobInfo, list_jobs
+from ._log import log
 from ._run import CurrentJob
 from ._testing import MemoryQueue, Testing
 from ._values import MAX_ARGUMENT_BYTES, Duration, Message, check_json, milliseconds, signature_of
@@ -51,6 +52,7 @@ _JOBS_PER_WRITE = 500
 MAX_ASYNC_JOBS = 65_535
 _JITTER = 0.1  # so that jobs which failed together do not return together
 _URL = re.compile(r"[a-z][a-z+]*://")
+_HOST_AND_PORT = re.compile(r"[\w.-]+:\d+")
 _MIN_LEASE_SECONDS, _MAX_LEASE_SECONDS = 2, 3600
 _Path = Union[str, "os.PathLike[str]"]
 
@@ -65,6 +67,8 @@ def _address_of(path: _Path, socket: _Path | None,
     if any(tls_files):
         raise ValueError("ca_file, cert_file and key_file need an address, as text of the form "
                          "tls://HOST:PORT")
+    if isinstance(path, str) and _HOST_AND_PORT.fullmatch(path) and not os.path.exists(path):
+        log.warning("%s is taken for a directory; a server's address is tls://%s", path, path)
     return Address(os.path.abspath(path), os.path.abspath(socket) if socket else None)
 
 

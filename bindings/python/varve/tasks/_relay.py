@@ -32,12 +32,12 @@ _WOULD_BLOCK = BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError
 
 
 class _Link:
-    """One connection of a slot. Other threads may call only `end` and `drain`, and read `lease`."""
+    """One connection of a slot. Other threads may call its public methods, and read `lease`."""
 
     def __init__(self, slot: Slot, local: socket.socket, address: TlsAddress) -> None:
         self.slot, self._local, self._address = slot, local, address
         self.lease = Lease(slot.crew.app._lease_seconds)
-        self.has_ended = False
+        self.has_ended = self._has_named_losses = False
         self._closing = threading.Lock()  # or `_shut` could reach the next owner of the descriptor
         not_inherited.add(local)
         local.set_inheritable(False)
@@ -47,6 +47,14 @@ class _Link:
     def _shut(self, how: int) -> None:
         with self._closing, contextlib.suppress(OSError):
             self._local.shutdown(how)
+
+    def name_losses(self) -> None:
+        """Logs, once, the runs whose results the server has not accepted."""
+        jobs = [run.claim["job_id"] for run in list(self.lease.runs.values())]
+        if jobs and not self.lease.is_finished and not self._has_named_losses:
+            self._has_named_losses = True
+            log.error("the server was not reached within the lease, so these jobs count as "
+                      "interrupted, whatever their results here: %s", ", ".join(jobs))
 
     def end(self) -> None:
         """Says nothing more to the server, which waits for the rest of the lease."""
@@ -158,6 +166,7 @@ class _Link:
         except ConnectionAbortedError:
             pass
         finally:
+            self.name_losses()
             self._shut(socket.SHUT_RDWR)
             with self._closing:
                 self._local.close()
@@ -223,3 +232,4 @@ class Relay:
             link.drain()
         for link in self._links:
             link.thread.join(max(link.lease.valid_until() - time.monotonic(), 0))
+            link.name_losses()

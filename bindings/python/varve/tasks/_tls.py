@@ -125,7 +125,10 @@ class TlsAddress:
             if self._cert_file:  # without a password, OpenSSL would ask for one
                 context.load_cert_chain(self._cert_file, self._key_file, password="")
         except OSError as error:
-            raise Denied(f"{self._cert_file} and {self._key_file or self._cert_file} must be a "
+            if not self._key_file:
+                raise Denied(f"{self._cert_file} has no usable key, so give key_file ({error})"
+                             ) from None
+            raise Denied(f"{self._cert_file} and {self._key_file} must be a "
                          f"readable certificate and its key, without a password ({error})"
                          ) from None
         return context
@@ -200,4 +203,4 @@ class TlsAddress:
         except (ConnectionError, ssl.SSLError):
             raise ConnectionError(
                 f"the proxy closed the connection, either because {self._refusal()}, or because "
-                "the job server is stopped") from None
+                "the job server is stopped, or its socket does not admit nginx") from None

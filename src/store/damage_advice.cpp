@@ -70,7 +70,11 @@ std::string text_with_advice(const Error& error) {
   }
   io::FileSystem& files = io::posix_file_system();
   const auto store = serve::is_remote(error.path) ? error.path : store_around(files, error.path);
-  return store ? text + "; " + damage_advice(files, *store) : text;
+  if (store) {
+    return text + "; " + damage_advice(files, *store);
+  }
+  // Some errors name only a file within the store.
+  return files.identity_of(error.path) ? text : text + "; run `varve repair` on the store";
 }
 
 }  // namespace varve::store

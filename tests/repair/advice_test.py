@@ -84,6 +84,41 @@ class Monitoring(RepairTest):
         self.assertEqual(len(list(self.work.glob("backups/*/varve-keep"))), 1)
         self.problems(expect=0)
 
+    def test_a_queue_that_was_created_again_fails(self):
+        store, _ = self.backed_up("tay2")
+        remove(store)
+        self.make("tay2", store, 1)
+        self.varve("backup", store, "--into", "backups", "--keep-last", 1)
+        self.assertEqual(self.problems(), {"tay2": ["unexplained_loss"]})
+
+    def test_a_return_to_the_kept_backup_ends_the_warning(self):
+        store, _ = self.backed_up("jss")
+        first = next(self.work.glob("backups/*/jss"))
+        remove(store)
+        self.make("jss", store, 1)
+        self.varve("backup", store, "--into", "backups")
+        self.varve("repair", store, "--restore", first, "--yes", expect=1)
+        self.add("jss", store, 3)
+        self.assertNotIn("--restore", self.varve("repair", store, "--backups", "backups").stdout)
+        self.varve("backup", store, "--into", "backups")
+        self.problems(expect=0)
+
+    def test_a_moved_store_continues_its_series_and_a_namesake_does_not(self):
+        def series():
+            done = self.varve("verify", "backups", "--max-age", "2d", "--json")
+            return len(json.loads(done.stdout)["stores"])
+
+        store, _ = self.backed_up("jss")
+        for name in "moved", "other":
+            (self.work / name).mkdir()
+        store.symlink_to(store.rename(self.work / "moved/jss"))
+        self.varve("backup", store, "--into", "backups")
+        self.assertEqual(series(), 1)
+        self.make("jss", self.work / "other/jss", 1)
+        remove(self.work / "moved")
+        self.varve("backup", "other/jss", "--into", "backups")
+        self.assertEqual(series(), 2)
+
     def test_a_directory_without_backups_fails(self):
         (self.work / "backups").mkdir()
         self.varve("verify", "backups", "--max-age", "2d", expect=66)

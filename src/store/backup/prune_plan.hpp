@@ -44,7 +44,10 @@ enum class BackupFate : std::uint8_t {
 
 // Whether later runs must keep the backup, even if they cannot see the loss any more.
 constexpr bool is_held(BackupFate fate, const BackupFacts& facts) {
-  return fate == BackupFate::last_copy || fate == BackupFate::before_replacement ||
+  const bool is_of_lost_store = facts.use == BackupFacts::Use::of_another_store &&
+                                facts.succession == model::Succession::lost;
+  return is_of_lost_store || fate == BackupFate::last_copy ||
+         fate == BackupFate::before_replacement ||
          (facts.held && (fate == BackupFate::in_use || fate == BackupFate::unchecked));
 }
 

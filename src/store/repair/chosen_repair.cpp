@@ -142,7 +142,8 @@ Result<model::Succession> compare_with_plan(const RepairSubject& store, const Re
 
 // Names the newest backup with records that the store had lost before, unless the operator has
 // given them up. Pruning has marked each such backup whose loss a later one no longer shows.
-void warn_of_earlier_loss(const RepairSubject& store, RepairPlan& plan) {
+void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory& history,
+                          RepairPlan& plan) {
   using Cause = model::Changes::Cause;
   if (plan.report.harm() >= Harm::lost || plan.report.method == RepairMethod::restore ||
       store.are_backups_doubtful) {
@@ -153,7 +154,12 @@ void warn_of_earlier_loss(const RepairSubject& store, RepairPlan& plan) {
     if (backup.changes.cause == Cause::accepted || backup.changes.is_abandoned) {
       continue;
     }
+    // The mark stays until the next backup, even if the store has taken this one whole since.
+    const bool was_taken_whole =
+        backup.id != 0 && !backup.changes.may_have_lost_records() &&
+        std::ranges::count(history.events, backup.id, &model::StoreEvent::base) != 0;
     const bool is_held =
+        !was_taken_whole &&
         store.files.identity_of(io::join(io::split_path(backup.path).parent, k_hold_name))
             .has_value();
     if (!is_held && !(backup.verified && backup.changes.may_have_lost_records() &&
@@ -184,17 +190,13 @@ void warn_of_earlier_loss(const RepairSubject& store, RepairPlan& plan) {
   }
 }
 
-Result<void> warn_of_damaged_journal(const RepairSubject& store, RepairPlan& plan) {
-  VARVE_ASSIGN(const model::StoreHistory history,
-               model::read_history(store.format.descriptor().entries, store.files,
-                                   model::absolute_origin(store.files, store.path)));
+void warn_of_damaged_journal(const model::StoreHistory& history, RepairPlan& plan) {
   if (!history.damaged_journal.empty()) {
     plan.passed_over.push_back({"journal_damaged", Harm::none, Bound::exact, 1,
                                 history.damaged_journal +
                                     " is damaged, so an earlier repair or restore may be unknown; "
                                     "no record is affected, and you can delete that file"});
   }
-  return {};
 }
 
 // A plan names each file that it could not read in full, since it may rest on that.
@@ -356,8 +358,11 @@ Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan) {
   plan_rewinds(store, plan);
   plan_for_other_files(store, plan);
   plan_settings_after_restore(store, plan);
-  warn_of_earlier_loss(store, plan);
-  VARVE_TRY(warn_of_damaged_journal(store, plan));
+  VARVE_ASSIGN(const model::StoreHistory history,
+               model::read_history(store.format.descriptor().entries, store.files,
+                                   model::absolute_origin(store.files, store.path)));
+  warn_of_earlier_loss(store, history, plan);
+  warn_of_damaged_journal(history, plan);
   name_unreadable_files(store, plan);
   return {};
 }

@@ -201,6 +201,10 @@ std::string error_with_remedy(const Session& session, const Error& error,
   }
   const std::string next = next_step(session, error, store);
   // The library's own mention of the repair names no store, and knows no variant.
+  constexpr std::string_view k_plain_advice = "; run `varve repair`";
+  if (text.ends_with(k_plain_advice) && next.contains("`varve repair")) {
+    text.resize(text.size() - k_plain_advice.size());
+  }
   return next.empty() || text.contains(model::repair_command(store)) ? text : text + "; " + next;
 }
 

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <cmath>
 #include <optional>
@@ -36,19 +37,46 @@ struct BackupProblem {
   std::string message;
 };
 
-// Stores of one name differ by their paths. One that has moved continues under its new path, so its
-// earlier backups are not expected to be recent.
-std::vector<MonitoredSeries> group_backups(io::FileSystem& files,
-                                           const std::vector<store::SeriesEntry>& entries) {
+// Unset if a catalogue cannot be read.
+std::optional<model::Changes> changes_between_backups(io::FileSystem& files,
+                                                      const std::string& earlier,
+                                                      const std::string& later) {
+  const auto then = model::read_catalogue(files, earlier);
+  const auto now = model::read_catalogue(files, later);
+  if (!then || !now) {
+    return std::nullopt;
+  }
+  return model::changes_between(then->history, now->history);
+}
+
+// Stores of one name differ by their paths. One that was moved keeps its files and continues under
+// its new path, so its earlier backups are not expected to be recent.
+Result<std::vector<MonitoredSeries>> group_backups(io::FileSystem& files,
+                                                   const std::string& directory) {
+  VARVE_ASSIGN(const auto entries, store::list_series(files, directory));
   std::vector<MonitoredSeries> all;
   for (const store::SeriesEntry& entry : entries) {
-    auto series = std::ranges::find_if(all, [&entry](const MonitoredSeries& one) {
+    const std::string place = io::join(directory, entry.name);
+    if (auto opened = files.open_directory(place);
+        !opened && opened.error().system_errno == EACCES) {
+      opened.error().message += "; run this as root, or as the user who made the backups";
+      return std::unexpected(std::move(opened).error());
+    }
+    const auto has_same_path = [&entry](const MonitoredSeries& one) {
       return one.newest.stem == entry.stem &&
              (one.newest.origin == entry.origin || one.newest.origin.empty());
-    });
-    if (series == all.end() && (entry.origin.empty() || !files.identity_of(entry.origin))) {
-      series = std::ranges::find(all, entry.stem,
-                                 [](const MonitoredSeries& one) { return one.newest.stem; });
+    };
+    const auto was_moved_to = [&](const MonitoredSeries& one) {
+      if (one.newest.stem != entry.stem) {
+        return false;
+      }
+      const auto changes =
+          changes_between_backups(files, place, io::join(directory, one.newest.name));
+      return entry.origin.empty() || (changes && !changes->has_unrecorded_change);
+    };
+    auto series = std::ranges::find_if(all, has_same_path);
+    if (series == all.end()) {
+      series = std::ranges::find_if(all, was_moved_to);
     }
     if (series == all.end()) {
       series = all.insert(all.end(), {entry});
@@ -79,16 +107,6 @@ Result<void> require_intact_backup(Session& session, const std::string& place) {
               has_lost ? "it lacks records" : fmt::format("it is {}", to_text(report.verdict)));
 }
 
-// Whether a restore or a repair between the two backups has knowingly given up the earlier one's
-// records. A catalogue that cannot be read explains nothing.
-bool is_loss_accepted(io::FileSystem& files, const std::string& earlier, const std::string& later) {
-  const auto then = model::read_catalogue(files, earlier);
-  const auto now = model::read_catalogue(files, later);
-  return then && now &&
-         model::changes_between(then->history, now->history).cause ==
-             model::Changes::Cause::accepted;
-}
-
 std::vector<BackupProblem> problems_of(Session& session, const std::string& place,
                                        const MonitoredSeries& series, std::optional<double> age_s,
                                        double max_age_s) {
@@ -103,18 +121,21 @@ std::vector<BackupProblem> problems_of(Session& session, const std::string& plac
   // A time in the future would hide that the backups have stopped.
   if (age_s && std::abs(*age_s) > max_age_s) {
     problems.push_back({"too_old", *age_s > 0
-                                       ? "it is too old; check the job that takes the backups"
+                                       ? "it is too old; check the job that takes the backups, or "
+                                         "rename them if the store is no longer at that path"
                                        : "its time is in the future; check the clock"});
   }
   for (const std::string& name : series.held) {
-    if (is_loss_accepted(session.context().files, io::join(io::split_path(place).parent, name),
-                         place)) {
+    const auto changes = changes_between_backups(
+        session.context().files, io::join(io::split_path(place).parent, name), place);
+    if (changes && changes->cause == model::Changes::Cause::accepted) {
       continue;
     }
     problems.push_back(
         {"unexplained_loss",
-         name + " is kept, because it may have records that the store has lost; run `varve repair` "
-                "on the store with --backups, or rename or delete that backup"});
+         name +
+             " is kept, because it may have records that the store has lost; run `varve repair` "
+             "on the store with --backups and take its next backup, or rename or delete that one"});
   }
   return problems;
 }
@@ -127,8 +148,7 @@ Result<int> verify_backups(Session& session, const std::string& directory) {
   const bool is_one_backup = store::store_in_backup(files, directory).has_value();
   std::vector<MonitoredSeries> all(1);
   if (!is_one_backup) {
-    VARVE_ASSIGN(const auto entries, store::list_series(files, directory));
-    all = group_backups(files, entries);
+    VARVE_ASSIGN(all, group_backups(files, directory));
   }
   if (all.empty()) {
     return fail(ErrorCode::not_a_store, "not_a_store",

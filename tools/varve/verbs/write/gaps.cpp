@@ -32,6 +32,9 @@ Result<int> run_gaps(Session& session, const std::string& path) {
   } else {
     session.out().print(gaps.empty() ? "the archive lists no gap\n"
                                      : table.text(session.width(), 0));
+    if (session.has("dry-run")) {
+      session.out().print("this was a dry run; nothing was changed\n");
+    }
   }
   return k_done;
 }

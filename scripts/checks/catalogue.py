@@ -133,7 +133,7 @@ SANITIZED_FOLDERS = {
     "process": Folder(2, ("test_process",), "src/base src/io include"),
     "life": Folder(10, ("test_life",), "src/store src/record src/feed"),
     "docs": Folder(4, ("test_docs",), "tools/varve"),
-    "queue": Folder(3, (), "src/tay/queue"),
+    "queue": Folder(3, (), "src/tay/queue src/gateway"),
     "aged": Folder(12, (), "tools/varve"),
     "capi": Folder(0.5, (), "bindings/c"),
     "python": Folder(1, (), "tools/varve/terminal"),

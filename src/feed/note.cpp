@@ -74,7 +74,8 @@ std::string note_text(const Note& note) {
 
 Result<std::optional<Note>> parse_note(std::string_view text) {
   jss::NoteJson reader;
-  const bool is_intact = jss::checksum_of_note(text) == jss::NoteChecksum::matches;
+  const bool is_intact =
+      jss::checksum_of_note(text) == jss::NoteChecksum::matches && text.ends_with('\n');
   const auto parsed = is_intact ? reader.parse(text) : std::nullopt;
   if (!parsed) {
     return std::nullopt;

@@ -69,6 +69,7 @@ OF_STORES = [
     ("explorer.table explorer.tables explorer.accounts explorer.activity", "not-recording", "*",
      (), "not an archive", "only an archive has typed tables"),
     ("plan", "not-recording", "*", (64,), "does not support `plan`", "only an archive has plans"),
+    ("gaps", "not-recording", "*", (64,), "not a local archive", "only an archive lists gaps"),
     ("index", "not-recording", "*", (64,), "only a local jss archive", "only an archive has one"),
     ("feed record mirror", "not-recording", LOCAL, (73,), "this is an? \\w+ store",
      "they write only archives"),
@@ -88,7 +89,7 @@ OF_STORES = [
 OF_ADDRESSES = [
     ("job.* python.client c.jobs python.jobs", "*", REMOTE, (64, 66, 73),
      "local|for job stores|No such file|data directory", "a queue's own calls need a directory"),
-    (f"{CHANGES} {COPIES} {LOG_CALLS} init init.as", "*", REMOTE, (64, 66, 73),
+    (f"{CHANGES} {COPIES} {LOG_CALLS} init init.as gaps", "*", REMOTE, (64, 66, 73),
      "can only be read|local|at a URL|only a part|only to: arena|this is an? \\w+ store",
      "an address can only be read, and only by the calls that take every format"),
     ("*", "not-recording", "served", (64, 66), NO_ARCHIVE, "a server offers only archives"),

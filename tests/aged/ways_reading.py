@@ -236,6 +236,11 @@ def plan(at):
          [(days[day][0], days[day][-1]) for day in kept], "the segments")
 
 
+@way("gaps")
+def gaps(at):
+    same(report("gaps", at.path)["gaps"], [], "the gaps")
+
+
 @way("serve")
 def serve(at):
     with serving(at.path) as url:

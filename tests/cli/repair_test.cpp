@@ -231,7 +231,7 @@ TEST_F(Repair, AnOffsetInACorruptJobRecordIsDamage) {
   must("varve init --format tay q; for n in 1 2 3 4; do varve job add q --worker mail; done");
   refuses("varve get q @999999", 64, "no intact record");
   corrupt("$(echo q/segments/*1.tay)", 600);
-  refuses("varve get q @600", 2, "`varve verify");
+  refuses("varve get q @600", 2, "`varve repair q`");
 }
 
 // Read as dialect b, such a file has no data pages and so no corrupt one.
@@ -243,9 +243,9 @@ TEST_F(Repair, ACorruptDataPageIsNotTakenForAnotherDialect) {
   ASSERT_THAT(must("varve verify --dialect b k"), HasSubstr("content-without-size"));
   for (const std::string verb : {"append", "compact", "recover"}) {
     refuses("varve " + verb + " k </dev/null", 2, verb + " refused: k");
-    refuses("varve " + verb + " k </dev/null", 2, "`varve salvage k`");
+    refuses("varve " + verb + " k </dev/null", 2, "`varve repair k`");
   }
-  refuses("varve get k 1", 2, "`varve verify k`");
+  refuses("varve get k 1", 2, "`varve repair k`");
   EXPECT_EQ(shell("varve salvage k --replace").exit_code, 2);
   EXPECT_THAT(must("ls k.before-salvage-*; varve state k"), HasSubstr(R"("size":150)"));
 }

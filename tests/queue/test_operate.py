@@ -79,7 +79,7 @@ class Operate(Served):
         self.assertIn("no policy", self.job("policy", "q", "--reset"))
         os.truncate(pathlib.Path(self.store, ".varve-policies"), 30)
         self.varve("verify", self.store, code=2)
-        self.assertIn("delete this file", self.job("serve", "--socket", self.socket, code=2))
+        self.assertIn("varve repair", self.job("serve", "--socket", self.socket, code=2))
 
     def test_a_salvage_holds_jobs_until_they_are_released_through_the_server(self):
         ids = [self.job("add", "--worker", "w").strip() for _ in range(4)]

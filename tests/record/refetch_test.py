@@ -203,7 +203,7 @@ class Refetches(Network):
             self.record(url, "--refetch", what, "--keep", "1G", *IDLE)
             self.assertEqual([one["rkey"] for one in log(self.copy, "--kind", "delete")],
                              [rows[at]["rkey"] for at in ended])
-            self.assertIn("recorded-gap", varve("verify", self.copy).stdout)
+            self.assertIn("  refetched  ", varve("gaps", self.copy).stdout)
         self.check()
 
     def test_a_rewind_takes_the_records_of_an_account_that_returned_in_a_gap(self) -> None:

@@ -69,9 +69,12 @@ def of_segments(at: list[Extent]) -> dict[str, Damage]:
 
 class Drill(StoreTest):
     def follow_messages(self, store: Path, user: int | None) -> tuple[bool, str]:
-        """Runs the last repair that each output offers. Returns whether one ran, and the output."""
-        words = ["verify", str(store)]
-        said = ""
+        """Repairs by hand: from `salvage` on, runs the last command that each output offers.
+        Returns whether one ran, and the output."""
+        verified = self.varve("verify", store, user=user, expect=None)
+        said = verified.stdout + verified.stderr
+        self.assertRegex(said, r"varve\s+repair")
+        words = ["salvage", str(store)]
         for _ in range(MAX_COMMANDS):
             writes = words[0] == "recover" or "--replace" in words
             done = self.varve(*words, user=user, expect=None)
@@ -113,7 +116,7 @@ class Drill(StoreTest):
                     if name in (hopeless or {}):
                         repaired, said = self.follow_messages(store, user)
                         self.assertFalse(repaired, said)
-                        self.assertRegex(said, r"a\s+backup")
+                        self.assertIn("backup", said)
                         continue
                     left = {number for number, extent in enumerate(extents)
                             if extent.read(store) == extent.read(intact)}
@@ -148,7 +151,7 @@ class Drill(StoreTest):
 
     def test_an_emptied_file_of_any_name_gets_advice(self) -> None:
         (self.work / "settings").touch()
-        self.assertIn("restore a backup", self.varve("verify", "settings", expect=66).stderr)
+        self.assertIn("--backups DIR", self.varve("verify", "settings", expect=66).stderr)
 
     def test_a_queue_that_is_shorter_than_its_backup_has_not_merely_crashed(self) -> None:
         store = self.work / "jobs"

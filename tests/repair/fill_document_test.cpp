@@ -257,7 +257,7 @@ TEST_F(FillOfEntries, ARepairNamesABackupFromBeforeAMigrationThatHasItsLostEntri
     const RepairReport plan = done(repair(k_path, request));
     if (plan.method == RepairMethod::salvage && plan.harm() == Consequence::Harm::lost) {
       ++salvages;
-      EXPECT_THAT(to_json(plan).text(), ::testing::HasSubstr("varve restore /backups/")) << page;
+      EXPECT_THAT(to_json(plan).text(), ::testing::HasSubstr("--restore /backups/")) << page;
     }
   }
   EXPECT_GT(salvages, 0);

@@ -387,8 +387,14 @@ TEST(Fill, PutsBackMissingPoliciesOnlyFromTheSameQueue) {
   const std::string copy = store.back_up();
   const auto before = store.files_of();
   done(store.disk.erase(std::string(store.k_path) + "/.varve-policies"));
-  EXPECT_THAT(store.fill(copy).detail.text(), HasSubstr("varve job policy"));
+  EXPECT_THAT(store.fill(copy).detail.text(), ::testing::Not(HasSubstr("varve job policy")));
   EXPECT_EQ(store.files_of(), before);
+
+  for (const char* const name : {"/.varve-policies", "/.varve-policies.copy"}) {
+    done(store.disk.erase(std::string(store.k_path) + name));
+  }
+  EXPECT_THAT(store.fill(copy).detail.text(), HasSubstr("varve job policy"));
+  EXPECT_EQ(store.files_of().at(".varve-policies"), before.at(".varve-policies"));
 
   done(store.disk.erase(store.k_path));
   done(store.format.init(store.disk, store.k_path, store.writing({{"format-version", "2"}})));

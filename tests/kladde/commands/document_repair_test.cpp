@@ -205,7 +205,8 @@ TEST_F(DocumentRepair, ASalvageIsNotAdvisedWhereItCannotHelp) {
     transaction.free(store->roots().root_allocation);
     must(store->commit(transaction));
   }
-  EXPECT_THAT(Stock::open(files, "/d").error().message, ::testing::EndsWith("restore a backup"));
+  EXPECT_THAT(Stock::open(files, "/d").error().message,
+              ::testing::EndsWith("run `varve repair` with --backups DIR"));
   EXPECT_TRUE(
       counts(model::consequences_in(salvage().report.detail)).contains("document_unusable"));
 }

@@ -43,7 +43,7 @@ TEST(PrunePlan, EachCombinationOfFactsHasItsFate) {
       {{true, false, Use::unknown, contained}, unchecked, recent, false},
       {{true, false, Use::written_to, contained}, in_use, recent, false},
       {{true, false, Use::has_other_files, contained}, in_use, recent, false},
-      {{true, false, Use::of_another_store, lost}, in_use, last_copy, false},
+      {{true, false, Use::of_another_store, lost}, in_use, last_copy, true},
       {{true, false, Use::unused, contained, true, true}, remove, recent, false},
       {{true, false, Use::unused, undecided, true}, before_replacement, before_replacement, true},
       {{true, false, Use::unused, undecided, false, true},

@@ -360,6 +360,7 @@ Result<void> Journal::Impl::resume_numbers(LogPlace end, std::uint64_t last_segm
 
 Result<FirstRecord> Journal::Impl::note_start(std::string_view of_generation,
                                               const RecordMark& mark, Durability durability) {
+  VARVE_TRY(writer_guard.check());
   const bool may_be_new = start.ordinal == 0;
   const bool is_durable = may_be_new || durability == Durability::synced;
   VARVE_ASSIGN(const auto note,
@@ -377,7 +378,12 @@ Result<FirstRecord> Journal::Impl::note_start(std::string_view of_generation,
                            start.free_slot * k_first_record_slot_bytes));
   const auto seen_by_all = LeaseClock::now() + k_lease;
   if (is_durable) {
-    VARVE_TRY(may_be_new ? note->sync() : note->data_sync());
+    if (may_be_new) {
+      VARVE_TRY(note->sync());
+    } else if (auto synced = note->data_sync(); !synced) {
+      writer_guard.abandon();  // a second sync would prove nothing
+      return std::unexpected(std::move(synced).error());
+    }
     is_start_synced = true;
   }
   std::this_thread::sleep_until(seen_by_all);
@@ -403,6 +409,11 @@ Result<void> Journal::Impl::prepare_standalone() {
   auto noted = note_start(generation, {});
   if (!noted && !io::is_out_of_space(noted.error())) {  // the first drop can use the reserve
     return std::unexpected(std::move(noted).error());
+  }
+  // After a failed sync, no later one proves that the file is durable. So a drop must create it.
+  if (!noted &&
+      map.arena->identity_of(k_first_record_name).value_or(io::FileIdentity()).size_bytes != 0) {
+    return map.arena->remove_file(k_first_record_name);
   }
   return {};
 }

@@ -17,7 +17,7 @@
  * Callbacks must return normally: they may neither throw nor jump out.
  *
  * Lifecycle: each call says since which version it is there. No name is changed or dropped
- * (docs/library/stability.md); the shared library's SONAME carries the minor version. Values of
+ * (docs/reference/library.md); the shared library's SONAME carries the minor version. Values of
  * enumerations are never reused, and option structs only grow at their end; other structs do not
  * change within a minor version. */
 #ifndef VARVE_H
@@ -245,7 +245,7 @@ varve_code varve_scan(varve_store* store, const varve_scan_options* options, var
                       varve_error** error);
 
 /* Makes `stream` an Arrow C stream with the rows that the options ask for, as struct arrays with
- * the columns of docs/query/arrow.md. The stream looks at the store anew and stands by itself: it
+ * the columns of docs/guide/export.md. The stream looks at the store anew and stands by itself: it
  * may outlive the handle, and ends with its release(), on any thread. `finding`, unless NULL, is
  * called from within get_next(), on the thread that calls that, so `user` must live until the
  * stream has given its end or is released; of what nobody reads it is told nothing. On failure

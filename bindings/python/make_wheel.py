@@ -20,7 +20,7 @@ License: MIT OR Apache-2.0
 Requires-Python: >=3.9
 Description-Content-Type: text/markdown
 
-Python for Varve. `help(varve)` begins; the guide is docs/query/python.md in the source.
+Python for Varve. `help(varve)` begins; the guide is docs/guide/export.md in the source.
 """
 WHEEL = """Wheel-Version: 1.0
 Generator: varve

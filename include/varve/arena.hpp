@@ -64,7 +64,7 @@ struct JournalOptions {
   std::optional<std::uint64_t> reserve_bytes = {};
   // Restart after a power failure: opening keeps the valid prefix of the log under its numbers and
   // saves the rest in lost+found. It still refuses to lose records that it knows were durable, and
-  // keeps the file committed_end to know that. docs/embed/log.md says what it cannot tell.
+  // keeps the file committed_end to know that. docs/guide/logs.md says what it cannot tell.
   bool keep_valid_prefix = false;
   // A bare arena begins a new segment once the last has so many bytes, which bounds what a drop or
   // a truncation copies. Unset: a sixteenth of the log, from 4 to 12 MiB. 0: segments are filled,
@@ -186,7 +186,7 @@ using ChunkText = std::function<std::optional<std::string>(
 // A store open for appending. Holds `.hms.lock`. Its calls may come from several threads; appends
 // of several threads share writes and syncs. After a failed write or sync every append returns
 // ErrorCode::poisoned: what is at the end is unknown until the store is opened again. The same
-// holds after an exception during a write, and in a forked child (docs/library/process.md).
+// holds after an exception during a write, and in a forked child (docs/reference/library.md).
 class Journal {
  public:
   // Takes the lock, recovers, writes back. ErrorCode::locked if another handle has the store;

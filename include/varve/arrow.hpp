@@ -13,7 +13,7 @@ namespace varve {
 
 // Makes `out` a stream of struct arrays with the rows of the scan, in its order. Its columns are
 // those the request names, or all but the computed ones; dotted names become members of structs,
-// fields of repeated text dictionaries with int32 indices. docs/query/arrow.md has the table of
+// fields of repeated text dictionaries with int32 indices. docs/guide/export.md has the table of
 // types.
 //
 // The scan runs on a thread of the stream's own, a few batches ahead of the consumer. Releasing the

@@ -35,7 +35,7 @@ struct WriterOptions {
 //
 // Rows are durable once sync() has returned. After a failed write or sync every later call returns
 // ErrorCode::poisoned: retrying could put rows into the file twice. Reopening recovers. The same
-// holds after an exception during a call, and in a forked child (docs/library/process.md).
+// holds after an exception during a call, and in a forked child (docs/reference/library.md).
 class Writer {
  public:
   // Makes a new store with one empty active segment: a file if the name ends with ".jss", else a

@@ -114,7 +114,7 @@ struct StoreStatus {
 // anything happens; a full disk met while room is made (ErrorCode::io, ENOSPC) leaves the store as
 // it was; after any other failed write or sync every call gives ErrorCode::poisoned, and the store
 // must be opened anew. The same holds after an exception during a call, and for a writer in a
-// forked child (docs/library/process.md); exists(), size(), ids() and status() then answer as for
+// forked child (docs/reference/library.md); exists(), size(), ids() and status() then answer as for
 // an empty store.
 class Store {
  public:

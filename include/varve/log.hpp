@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A log: a directory of records, which are any bytes, under consecutive numbers from 0.
-// docs/embed/log.md is the guide. arena.hpp has Warm's stores, unsynced appends and other settings.
+// docs/guide/logs.md is the guide. arena.hpp has Warm's stores, unsynced appends and other
+// settings.
 #pragma once
 
 #include <chrono>

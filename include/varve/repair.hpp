@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Repairs a store of any format in place, as `varve repair` does (docs/safety/recovery.md).
+// Repairs a store of any format in place, as `varve repair` does (docs/guide/backup.md).
 //
 //   varve::RepairRequest request;
 //   request.backups = "/mnt/backups";

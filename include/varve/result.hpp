@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Errors as values: every call that can fail returns a Result. The only exceptions that leave the
 // library are std::bad_alloc and those thrown by the caller's own callbacks
-// (docs/library/process.md).
+// (docs/reference/library.md).
 #pragma once
 
 #include <cstdint>

@@ -342,7 +342,7 @@ class Format {
                                                      const std::string& target,
                                                      const WriteRequest& request) const;
   // Writes a new store of every intact record that it can hold, and lost+found with the rest (see
-  // varve/salvage.hpp, docs/safety/salvage.md). Findings of the source go to the sink. `path` is
+  // varve/salvage.hpp, docs/reference/repair.md). Findings of the source go to the sink. `path` is
   // never written to, nor locked. Errors: ErrorCode::damaged, reason "max_loss", if more would be
   // missing than allowed.
   VARVE_NODISCARD virtual Result<SalvageReport> salvage(io::FileSystem& files,

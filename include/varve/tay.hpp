@@ -79,7 +79,7 @@ struct JobStoreStatistics {
 // the change is in the log is unknown; the object is then poisoned, and every later call fails with
 // ErrorCode::poisoned. Destroy it and open the store again: a change that is found there counts.
 // The same holds after an exception during a change, and in a forked child
-// (docs/library/process.md).
+// (docs/reference/library.md).
 //
 // Errors of calls: invalid_argument with the reason `unknown_job`, `invalid_transition` (the job's
 // state does not allow it, or the execution is not its current one), `conflict` (the id is taken by

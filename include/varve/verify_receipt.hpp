@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The receipt of a `verify` run: what was proven, and by what a later run knows that it still
-// stands. See docs/safety/verify.md.
+// stands. See docs/guide/verify.md.
 #pragma once
 
 #include <cstdint>

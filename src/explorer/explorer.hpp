@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The explorer: one page for any store of any format, and the JSON that it is drawn from
-// (docs/safety/explorer.md). Everything it looks at stores through only reads.
+// (docs/guide/verify.md). Everything it looks at stores through only reads.
 #pragma once
 
 #include <memory>

@@ -15,7 +15,7 @@
 
 namespace varve::exports {
 
-// The options of `varve export`, which docs/query/export.md describes. Lists are separated by
+// The options of `varve export`, which docs/guide/export.md describes. Lists are separated by
 // commas.
 struct ExportOptions {
   std::string to = {};      // empty: by `partition_by`, or the ending of `output`

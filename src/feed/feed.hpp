@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Keeps an application's database current from Jetstream servers, and repairs itself
-// (docs/archives/feed.md). It repeats these steps:
+// (docs/guide/feed.md). It repeats these steps:
 //
 // 1. Prepare the archive's directory, and settle its retention and filter (archive_home.hpp).
 // 2. Run the recorder, with the exporter and a check of the segments in the background. The

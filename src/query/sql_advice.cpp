@@ -182,7 +182,7 @@ std::string doubt_of_column(const std::string& name, const std::string& text, bo
            "'create_resync')";
   }
   if (name == "did" && !is_pattern && text.contains('.') && !text.contains(':')) {
-    return fmt::format("'{}' looks like a handle, not a DID; see docs/archives/recipes.md#handles",
+    return fmt::format("'{}' looks like a handle, not a DID; see docs/guide/query.md#handles",
                        text);
   }
   if (field.text_list && !is_pattern && !text.starts_with('[')) {

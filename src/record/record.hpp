@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Keeps a local jss archive current from one or more Jetstream servers. record_states.hpp has the
-// algorithm, and docs/archives/record.md the behaviour.
+// algorithm, and docs/guide/archive.md the behaviour.
 #pragma once
 
 #include <atomic>

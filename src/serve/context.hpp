@@ -31,7 +31,7 @@ struct ServedStore {
 struct ServeSettings {
   std::uint64_t cache_age_s = 0;  // of segments and blocks; 0: must be revalidated
   jss::SnapshotLimits limits;
-  std::vector<std::string> zstd_dictionaries;  // files; of the streams (docs/archives/serving.md)
+  std::vector<std::string> zstd_dictionaries;  // files; of the streams (docs/guide/share.md)
   std::uint64_t look_back_s = 36 * 3600;       // how far back cursors of streams reach; 0: nowhere
   bool cross_origin = false;                   // pages of other origins may read the XRPC endpoints
   bool explorer = true;

@@ -86,7 +86,7 @@ class ChangeFeed {
 std::string unrecorded_warning(const std::string& table, const model::ChangeDecoder& decoder,
                                io::FileSystem& files, const std::string& path);
 
-// Makes follow() print the tables' changes as docs/query/follow.md describes, with statuses and
+// Makes follow() print the tables' changes as docs/guide/query.md describes, with statuses and
 // handles if `with_accounts` is set. It also applies the option `active-only`.
 Result<void> print_changes(const Format& format, io::FileSystem& files, const TableChoice& choice,
                            bool with_accounts, FollowRequest& request);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The programs of docs/embed/log.md and docs/embed/documents.md, driven through stdin.
+// The programs of docs/guide/logs.md and docs/guide/documents.md, driven through stdin.
 //
 //   aged_embedder log|pantry|dated-pantry PATH
 //

@@ -134,7 +134,7 @@ class Schedules(abc.ABC):
         """Store v2: makes or replaces a schedule, which inserts a job at each time of the `cron`
         expression in `timezone`, or once in `every`. Declaring the same schedule again changes
         nothing, unless `start_at` is another fixed time.
-        See docs/queue/schedules.md for `catch_up` and `overlap`."""
+        See docs/guide/tasks.md for `catch_up` and `overlap`."""
         if every is not None and not isinstance(every, datetime.timedelta):
             raise TypeError("every must be a timedelta")
         args = _arguments(args)
@@ -156,7 +156,7 @@ class JobStore(Schedules):
     `create=True` makes a new store of `format_version` 1 or 2 in a directory that must not exist,
     unless `exist_ok=True`; see `open_or_create`.
     Only a Store v2 removes ended jobs, once they are older than its `retention`. The other options
-    are those of the C++ JobStoreOptions; see docs/queue/embed.md."""
+    are those of the C++ JobStoreOptions; see docs/guide/library.md."""
 
     def __init__(self, path: str | bytes | os.PathLike[str], *, create: bool = False,
                  format_version: int = 1,
@@ -280,7 +280,7 @@ class JobStore(Schedules):
 
     def set_policy(self, queue: str, **changes: int) -> None:
         """Changes the given members of a queue's policy: `concurrency`, `rate`, `rate_period_ms`,
-        `priority`, `paused`, `backoff_ms` and `max_backoff_ms`. See docs/queue/policies.md."""
+        `priority`, `paused`, `backoff_ms` and `max_backoff_ms`. See docs/guide/tasks.md."""
         self._native.set_policy(queue, json.dumps(changes))
 
     def policies(self) -> dict[str, dict[str, int]]:

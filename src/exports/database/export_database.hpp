@@ -29,7 +29,7 @@ struct KeptTable {
   std::string collection;
 };
 
-// docs/archives/database.md describes these.
+// docs/guide/feed.md describes these.
 struct DatabaseOptions {
   store::FollowRequest source;  // its filters select accounts; the database supplies the start
   store::TableChoice choice;

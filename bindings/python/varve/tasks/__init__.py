@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Background tasks in a durable queue; see docs/queue/first-job.md.
+"""Background tasks in a durable queue; see docs/guide/tasks.md.
 
     app = App("jobs")
 

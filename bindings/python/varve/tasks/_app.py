@@ -353,7 +353,7 @@ class App:
              max_backoff: Duration = 86_400, timeout: Duration = 3600, cron: str | None = None,
              every: Duration | None = None, timezone: str = "UTC",
              at_most_once: bool = False, typed: bool | None = None) -> Any:
-        """Decorates a plain or async function. See docs/queue/tasks.md for the options."""
+        """Decorates a plain or async function. See docs/guide/tasks.md for the options."""
         timeout_ms = milliseconds("timeout", timeout)
         if not 1 <= timeout_ms <= _DAY * 1000:
             raise ValueError("timeout must be from 1 ms to 24 hours")
@@ -387,7 +387,7 @@ class App:
     def queue(self, name: str, *, concurrency: int = 0, rate: int = 0, per: Duration = 1,
               priority: int = 0, backoff: Duration = 0, max_backoff: Duration = 86_400) -> None:
         """Declares the policy of a queue, which a worker stores when it starts. That does not end
-        a pause. See docs/queue/policies.md."""
+        a pause. See docs/guide/tasks.md."""
         self._policies[name] = {
             "concurrency": concurrency, "rate": rate, "rate_period_ms": milliseconds("per", per),
             "priority": priority, "backoff_ms": milliseconds("backoff", backoff),

@@ -52,7 +52,7 @@ class JobHandle(Generic[R]):
             pause = min(pause * 1.5, _LAST_POLL_SECONDS)
 
     def state(self) -> str:
-        """One of the states of docs/queue/states.md."""
+        """One of the states of docs/guide/queue.md."""
         return str(self._ask("status")["status"])
 
     def info(self) -> JobInfo:

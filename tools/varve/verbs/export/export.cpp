@@ -301,7 +301,7 @@ const Registration k_export({
         "--partition-by writes a directory of Parquet files; repeating the command adds the new "
         "rows.\n\n"
         "--follow keeps tables of a SQLite or PostgreSQL database current with a jss archive, "
-        "until it is stopped. It stops before damage or a gap (docs/archives/database.md).\n\n"
+        "until it is stopped. It stops before damage or a gap (docs/guide/feed.md).\n\n"
         "Damage does not stop an export of the log: every intact row is written, each gap is "
         "reported on stderr, and the exit code is 2. The state, and a live table such as `posts`, "
         "then need --partial. A dataset, a ClickHouse load and --resume stop before a "
@@ -374,7 +374,7 @@ const Registration k_export({
     .run = export_store,
     .stdout_option = "output",
     .no_dry_run = "the store is only read; --plan shows which parts",
-    .page = "docs/query/export.md",
+    .page = "docs/guide/export.md",
 });
 
 }  // namespace

@@ -308,7 +308,7 @@ const Registration k_diff({
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options |
               k_read_progress,
     .run = diff,
-    .page = "docs/query/read.md",
+    .page = "docs/guide/query.md",
 });
 
 }  // namespace

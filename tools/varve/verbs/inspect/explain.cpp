@@ -269,7 +269,7 @@ const Registration k_explain({
                  {"explain --json events.jss", "everything, as JSON"}},
     .shared = k_json_option | k_findings_option | k_open_options | k_read_progress,
     .run = run_explain,
-    .page = "docs/safety/inspect.md",
+    .page = "docs/guide/verify.md",
 });
 
 }  // namespace

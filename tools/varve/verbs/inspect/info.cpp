@@ -254,7 +254,7 @@ const Registration k_info({
                  {"info --json archive/ | jq .records", "extract one value in a script"}},
     .shared = k_json_option | k_open_options,
     .run = run_info,
-    .page = "docs/start/quickstart.md",
+    .page = "docs/guide/start.md",
 });
 
 }  // namespace

@@ -184,7 +184,7 @@ const Registration k_map({
     .shared = k_json_option | k_open_options | k_read_progress,
     .run = run_map,
     .stdout_option = "html",
-    .page = "docs/safety/inspect.md",
+    .page = "docs/guide/verify.md",
 });
 
 }  // namespace

@@ -142,7 +142,7 @@ const Registration k_stats({
                  {"stats --json events.jss", "the same as JSON"}},
     .shared = k_json_option | k_findings_option | k_open_options | k_read_progress,
     .run = stats,
-    .page = "docs/safety/inspect.md",
+    .page = "docs/guide/verify.md",
 });
 
 }  // namespace

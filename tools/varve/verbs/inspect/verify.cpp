@@ -320,7 +320,7 @@ const Registration k_verify({
                 {"force", "", "replace the receipt file if it exists"}},
     .shared = k_json_option | k_findings_option | k_open_options | k_progress_option,
     .run = run_verify,
-    .page = "docs/safety/verify.md",
+    .page = "docs/guide/verify.md",
 });
 
 }  // namespace

@@ -304,7 +304,7 @@ const Registration k_feed({
     .run = [](Session& session, const std::string&) { return run_as_recorder(session, keep_feed); },
     .no_dry_run = "what it writes depends on events that have not arrived yet; try --catch-up with "
                   "a new database",
-    .page = "docs/archives/feed.md",
+    .page = "docs/guide/feed.md",
 });
 
 }  // namespace

@@ -240,7 +240,7 @@ const Registration k_mirror({
     .run = run_mirror,
     .no_dry_run = "only a downloaded segment shows what must change; without --prune, a run lists "
                   "the segments that --prune would remove",
-    .page = "docs/archives/mirror.md",
+    .page = "docs/guide/share.md",
 });
 
 }  // namespace

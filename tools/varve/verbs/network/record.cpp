@@ -117,7 +117,7 @@ const Registration k_record({
     .run = [](Session& session, const std::string&) { return run_as_recorder(session, record); },
     .no_dry_run = "what it writes depends on events that have not arrived yet; try --limit N with "
                   "a new archive",
-    .page = "docs/archives/record.md",
+    .page = "docs/guide/archive.md",
 });
 
 }  // namespace

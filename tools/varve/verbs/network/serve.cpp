@@ -192,7 +192,7 @@ const Registration k_serve({
         "its WebSocket streams, the explorer for every store at /, /healthz, and "
         "Prometheus metrics at /metrics. Stores are opened read-only; other processes "
         "may append to, seal and compact them concurrently. A STORE given as a URL is a "
-        "remote archive (docs/archives/remote.md), for which only the explorer is served.\n\n"
+        "remote archive (docs/guide/share.md), for which only the explorer is served.\n\n"
         "On a loopback address, requests are accepted only for loopback host names, "
         "numeric addresses and names given with --allow-host. SIGINT or SIGTERM shuts "
         "down gracefully: pending responses finish and streams are closed.",
@@ -225,7 +225,7 @@ const Registration k_serve({
          {"grace", "DURATION", "how long to wait for pending responses at shutdown (default 10s)"}},
     .shared = k_open_options,
     .run = serve_stores,
-    .page = "docs/archives/serving.md",
+    .page = "docs/guide/share.md",
 });
 
 }  // namespace

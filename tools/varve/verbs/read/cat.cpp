@@ -40,7 +40,7 @@ const Registration k_cat({
     .shared = k_json_option | k_log_options | k_payload_option | k_findings_option |
               k_open_options | k_read_progress,
     .run = cat,
-    .page = "docs/query/read.md",
+    .page = "docs/guide/query.md",
 });
 
 }  // namespace

@@ -202,7 +202,7 @@ const Registration k_follow({
          {"allow-gap", "", "warn and continue where records are missing"}},
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
     .run = follow,
-    .page = "docs/query/follow.md",
+    .page = "docs/guide/query.md",
 });
 
 }  // namespace

@@ -123,7 +123,7 @@ const Registration k_get({
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options,
     .run = get,
     .stdout_option = "output",
-    .page = "docs/query/read.md",
+    .page = "docs/guide/query.md",
 });
 
 }  // namespace

@@ -54,7 +54,7 @@ const Registration k_plan({
                  "only sequence numbers A to B, inclusive; either end may be omitted"}},
     .shared = k_json_option | k_open_options,
     .run = plan,
-    .page = "docs/archives/serving.md",
+    .page = "docs/guide/share.md",
 });
 
 }  // namespace

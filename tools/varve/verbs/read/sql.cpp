@@ -260,7 +260,7 @@ const Registration k_sql({
     .description =
         "Runs one SQL statement over the tables `log`, `state`, `units`, `segments` and "
         "`findings`; jss stores also have `records`, `posts`, `likes`, `reposts`, `follows`, "
-        "`blocks`, `profiles`, `accounts` and the tables of their feed (docs/archives/tables.md). "
+        "`blocks`, `profiles`, `accounts` and the tables of their feed (docs/guide/query.md). "
         "`log` has the columns of `export`, "
         "plus `line`, the row as `cat` prints it. Conditions on seq, times, ids, DIDs, URIs, "
         "collections, kinds, types and jobs use headers, indexes and bloom filters to skip data, "
@@ -307,7 +307,7 @@ const Registration k_sql({
                 {"plan", "", "print the read plan instead of the rows"}},
     .shared = k_json_option | k_findings_option | k_open_options | k_read_progress,
     .run = sql,
-    .page = "docs/query/sql.md",
+    .page = "docs/guide/query.md",
 });
 
 }  // namespace

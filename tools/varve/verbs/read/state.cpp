@@ -34,7 +34,7 @@ const Registration k_state({
     .shared = k_json_option | k_payload_option | k_findings_option | k_open_options |
               k_read_progress,
     .run = print_state,
-    .page = "docs/query/read.md",
+    .page = "docs/guide/query.md",
 });
 
 }  // namespace

@@ -168,7 +168,7 @@ const Registration k_torture({
     .shared = k_json_option | k_open_options | k_progress_option,
     .run = run_rounds,
     .no_dry_run = "it tests real writes, and changes only the stores that it creates",
-    .page = "docs/safety/inspect.md",
+    .page = "docs/guide/verify.md",
 });
 
 }  // namespace

@@ -103,7 +103,7 @@ const Registration k_backup({
          {"keep-last", "N", "with --into, then remove all but the newest N backups of this store"}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_backup,
-    .page = "docs/safety/backup.md",
+    .page = "docs/guide/backup.md",
 });
 
 }  // namespace

@@ -27,7 +27,7 @@ const Registration k_compact({
                  {"compact --dry-run heap.kladde", "show what would be rewritten"}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_compact,
-    .page = "docs/safety/disk-space.md",
+    .page = "docs/guide/backup.md",
 });
 
 }  // namespace

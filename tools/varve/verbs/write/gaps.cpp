@@ -56,7 +56,7 @@ const Registration k_gaps({
     .options = {{"accept", "ID", "mark this gap as accepted", 0, true}},
     .shared = k_json_option | k_dry_run_option,
     .run = run_gaps,
-    .page = "docs/safety/gaps.md",
+    .page = "docs/guide/backup.md",
 });
 
 }  // namespace

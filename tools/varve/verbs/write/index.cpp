@@ -31,7 +31,7 @@ const Registration k_index({
     .options = {{"remove", "", "remove the index instead"}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_index,
-    .page = "docs/archives/lookups.md",
+    .page = "docs/guide/query.md",
 });
 
 }  // namespace

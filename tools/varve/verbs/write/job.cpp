@@ -97,10 +97,8 @@ Command job_action_help(const Command& verb, std::string_view action) {
       "`{}` {} `varve job --help-all` also lists the format's options, such as its budgets.",
       out.name, usage.description);
   out.operands = {{"STORE"}};
-  out.page = usage.operand == "QUEUE"      ? "docs/queue/policies.md"
-             : action == "serve"           ? "docs/queue/deploy.md"
-             : action.contains("schedule") ? "docs/queue/schedules.md"
-                                           : "docs/queue/states.md";
+  const bool is_about_tasks = usage.operand == "QUEUE" || action.contains("schedule");
+  out.page = is_about_tasks ? "docs/guide/tasks.md" : "docs/guide/queue.md";
   if (!usage.operand.empty()) {
     out.operands.push_back(
         {std::string(usage.operand), "", lists_word("retry cancel release policy", action)});
@@ -401,7 +399,7 @@ const Registration k_job({
          {"reset", "", "policy: remove the queue's limits and its pause first"}},
     .shared = k_json_option | k_open_options,
     .run = run_job,
-    .page = "docs/queue/states.md",
+    .page = "docs/guide/queue.md",
     .actions = job_action_names(" "),
     .action_help = job_action_help,
 });

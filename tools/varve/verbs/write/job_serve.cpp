@@ -92,7 +92,8 @@ Result<gateway::Endpoint> http_endpoint(const std::string& text) {
   if (!serve::is_loopback(place.address)) {
     return usage_error(
         "--http listens only on loopback, because the protocol has no passwords; for other "
-        "machines, give it a socket and let nginx check their certificates (docs/queue/tay.md)");
+        "machines, give it a socket and let nginx check their certificates "
+        "(docs/guide/engines.md)");
   }
   // A name could resolve to any address.
   return gateway::Endpoint{

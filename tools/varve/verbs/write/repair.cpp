@@ -300,7 +300,7 @@ const Registration k_repair({
                 {"list", "", "show the whole plan, and name the jobs or entries that it affects"}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_repair,
-    .page = "docs/safety/recovery.md",
+    .page = "docs/guide/backup.md",
 });
 
 }  // namespace

@@ -24,7 +24,7 @@ const Registration k_seal({
                  {"seal --dry-run events.jss", "show what sealing would write"}},
     .shared = k_json_option | k_open_options | k_dry_run_option | k_read_progress,
     .run = run_seal,
-    .page = "docs/archives/jss.md",
+    .page = "docs/guide/archive.md",
 });
 
 }  // namespace

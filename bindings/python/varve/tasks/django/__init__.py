@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""A backend for Django's Tasks framework; see docs/queue/django.md.
+"""A backend for Django's Tasks framework; see docs/guide/web.md.
 
 A job has the path of its Django task as its name, and the arguments `args` and `kwargs`."""
 from __future__ import annotations

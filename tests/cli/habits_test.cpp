@@ -175,6 +175,7 @@ TEST_F(Habits, EveryCommandHasThem) {
     check_progress(*command);
   }
   check_width({"--help"});
+  check_width({"--help-all"});
   check_width({"job", "list", store("tay")});
   check_width({"job", "list", store("tay"), "--long"});
 }

@@ -25,7 +25,7 @@ TEST(CommandTable, EveryVerbHasASummaryAnExampleAndHelpThatBeginsWithIt) {
     EXPECT_EQ(help.exit_code, 0);
     EXPECT_THAT(help.out, StartsWith("  varve " + command->examples.front().arguments));
     EXPECT_EQ(run_fake({"help", command->name}).out, help.out);
-    EXPECT_THAT(run_fake({"--help"}).out, HasSubstr("\n  " + command->name + " "));
+    EXPECT_THAT(run_fake({"--help-all"}).out, HasSubstr("\n  " + command->name + " "));
     const std::string all = run_fake({command->name, "--help-all"}).out;
     for (const cli::Option& option : cli::listed_options_of(*command, fake_formats())) {
       EXPECT_THAT(all, HasSubstr("--" + option.name));
@@ -34,8 +34,19 @@ TEST(CommandTable, EveryVerbHasASummaryAnExampleAndHelpThatBeginsWithIt) {
   }
 }
 
+TEST(CommandTable, OrdinaryHelpLeavesOutTheLowLevelCommands) {
+  const std::string help = run_fake({"--help"}).out;
+  for (const std::string name : {"feed", "job", "append", "state", "verify", "repair", "backup"}) {
+    EXPECT_THAT(help, HasSubstr("\n  " + name + " "));
+  }
+  for (const std::string name : {"salvage", "recover", "seal", "explain", "torture", "man"}) {
+    EXPECT_THAT(help, testing::Not(HasSubstr("\n  " + name + " ")));
+  }
+  EXPECT_THAT(help, HasSubstr("`varve --help-all`"));
+}
+
 TEST(CommandTable, HelpFollowsTheUsersTasks) {
-  EXPECT_THAT(run_fake({"--help"}).out,
+  EXPECT_THAT(run_fake({"--help-all"}).out,
               testing::ContainsRegex("Bluesky feed\n  feed .*job queue\n  job .*document\n  init "
                                      ".*About varve\n  help [^\n]*\n[^\n]*\n[^\n]*\n\n"));
   for (const std::string& action : cli::split_words(cli::find_command("job")->actions)) {

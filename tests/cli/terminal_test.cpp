@@ -168,6 +168,29 @@ TEST_F(UserOutput, FormulasInCsvAreDefusedOrWarnedOfOnce) {
   }
   EXPECT_EQ(run_real({"sql", store_, "--csv", "--spreadsheet", "select -1 as n"}).out,
             "n\r\n-1\r\n");
+  EXPECT_EQ(run_real({"sql", store_, "--csv", "--spreadsheet",
+                      "select '  =1+1' as a, char(10) || '@x' as b, ' 1=1' as c, ' ' as d"})
+                .out,
+            "a,b,c,d\r\n'  =1+1,\"'\n@x\", 1=1, \r\n");
+}
+
+TEST_F(UserOutput, JsonEscapesUnicodeControlsOnlyForATerminal) {
+  ASSERT_EQ(run_real({"append", store_},
+                     R"({"kind":"create","did":"did:plc:a","collection":"a.b.c","rkey":"k",)"
+                     R"("record":{"text":"a\u009b2J\u202eb\u00e9"}})")
+                .exit_code,
+            0);
+  for (const std::vector<std::string>& words : {std::vector<std::string>{"cat", store_},
+                                                {"state", store_},
+                                                {"get", store_, "at://did:plc:a/a.b.c/k"},
+                                                {"export", store_, "--to", "jsonl"},
+                                                {"sql", store_, "--json", "select * from log"}}) {
+    EXPECT_THAT(on_terminal(200, words).out, HasSubstr("a\\u009B2J\\u202Eb\u00e9"))
+        << words.front();
+    EXPECT_THAT(run_real(words).out, HasSubstr("a\xC2\x9B"
+                                               "2J"))
+        << words.front();
+  }
 }
 
 TEST_F(UserOutput, ATimeInSecondsGetsAWarningUnlessItsUnitIsGiven) {

@@ -40,7 +40,8 @@ TEST(Csv, WritesNumbersOfEveryLength) {
 // One odd value among plain ones, of every length around that of a short field.
 TEST(Csv, FindsTheOneTextThatIsNotPlain) {
   const Schema schema{{{.name = "t", .nullable = true}, {.name = "d", .repeated_text = true}}};
-  for (const std::string_view odd : {"plain", "a,b", "a\"b", "a\nb", "a\rb", "=1", "-1", "\t"}) {
+  for (const std::string_view odd :
+       {"plain", "a,b", "a\"b", "a\nb", "a\rb", "=1", "-1", "\t", " =1", " a"}) {
     for (const std::size_t place : {0U, 70U, 149U}) {
       Dictionary texts;
       std::vector<std::uint8_t> codes;

@@ -21,9 +21,15 @@ namespace varve::output {
 
 namespace {
 
-bool starts_formula(char first) {
-  return first == '=' || first == '+' || first == '-' || first == '@' || first == '\t' ||
-         first == '\r';
+bool is_formula_sign(char c) { return c == '=' || c == '+' || c == '-' || c == '@'; }
+
+bool is_white_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
+
+// An import can trim a field, so white space does not hide the sign after it.
+bool starts_formula(std::string_view text) {
+  const auto first = std::ranges::find_if_not(text, is_white_space);
+  return text.starts_with('\t') || text.starts_with('\r') ||
+         (first != text.end() && is_formula_sign(*first));
 }
 
 bool needs_quotes(char c) { return c == ',' || c == '"' || c == '\r' || c == '\n'; }
@@ -118,7 +124,7 @@ void append_written(std::string& out, std::size_t most, Write write) {
 }  // namespace
 
 char* FormulaGuard::write_text(char* to, std::string_view text) const {
-  const bool formula = !text.empty() && starts_formula(text.front());
+  const bool formula = starts_formula(text);
   if (formula && !defuse_ && !wrote_formula_) {
     wrote_formula_ = true;
   }
@@ -202,14 +208,14 @@ char* write_csv_value(char* to, ColumnType type, const Column& column, std::size
   return tens | (twos - 10 * tens) << 8;
 }
 
-// Whether none of these values needs quotes or starts a formula. One pass over all of them costs
+// Whether none of these values needs quotes or can start a formula. One pass over all of them costs
 // far less than a check of each.
 bool is_plain_text(const std::uint32_t* offsets, std::size_t count, const char* data) {
   const std::string_view all(data + offsets[0], offsets[count] - offsets[0]);
   return std::ranges::none_of(std::string_view("\",\r\n"),
                               [&](char c) { return all.contains(c); }) &&
          std::none_of(offsets, offsets + count, [&](std::uint32_t at) {
-           return at != offsets[count] && starts_formula(data[at]);
+           return at != offsets[count] && (is_formula_sign(data[at]) || is_white_space(data[at]));
          });
 }
 

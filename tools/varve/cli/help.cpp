@@ -115,24 +115,30 @@ std::string full_description(const Command& command) {
 }
 
 std::vector<HelpSection> help_sections() {
-  constexpr std::pair<const char*, const char*> k_tasks[] = {
-      {"Keep and query a Bluesky feed", "feed record sql export index serve mirror plan seal"},
+  struct Task {
+    const char* title;
+    const char* names;
+    bool is_low_level = false;
+  };
+  constexpr Task k_tasks[] = {
+      {"Keep and query a Bluesky feed", "feed record sql export index serve mirror"},
       {"Run a job queue", "job"},
-      {"Write and read a log or a document", "init append cat follow get state compact convert"},
+      {"Write and read a log or a document", "init append cat follow get state compact"},
       {"Check and repair", "info verify repair gaps backup restore"},
-      {"Repair by hand", "recover salvage"},
-      {"Inspect in detail", "stats map explain diff torture"}};
+      {"Work with a format's parts", "plan seal convert", true},
+      {"Repair by hand", "recover salvage", true},
+      {"Inspect in detail", "stats map explain diff torture", true}};
   std::vector<HelpSection> sections;
   std::vector<const Command*> others(commands().begin(), commands().end());
-  for (const auto& [title, names] : k_tasks) {
-    sections.push_back({title, {}});
+  for (const auto& [title, names, is_low_level] : k_tasks) {
+    sections.push_back({title, {}, is_low_level});
     for (const std::string& name : split_words(names)) {
       if (const Command* const command = find_command(name); std::erase(others, command) != 0) {
         sections.back().commands.push_back(command);
       }
     }
   }
-  sections.push_back({"About varve", std::move(others)});
+  sections.push_back({"About varve", std::move(others), true});
   return sections;
 }
 
@@ -169,12 +175,15 @@ std::string option_text(const Option& option) {
   return text;
 }
 
-std::string program_help(std::span<const Format* const> formats, const Style& style,
-                         std::size_t width) {
+std::string program_help(std::span<const Format* const> formats, HelpDetail detail,
+                         const Style& style, std::size_t width) {
   std::string out = example_lines(first_steps(), style, width);
   out += "\nvarve VERB [OPTIONS] STORE...\n\n";
   out += paragraphs(program_description(), width);
   for (const HelpSection& section : help_sections()) {
+    if (section.is_low_level && detail == HelpDetail::ordinary) {
+      continue;
+    }
     Table verbs(2);
     for (const Command* command : section.commands) {
       verbs.add({command->name, command->summary});
@@ -187,6 +196,9 @@ std::string program_help(std::span<const Format* const> formats, const Style& st
       table.add({std::string(format->name()), std::string(format->summary())});
     }
     out += style.bold("Formats") + '\n' + table.text(width, 2) + '\n';
+  }
+  if (detail == HelpDetail::ordinary) {
+    out += "`varve --help-all` also lists the low-level commands.\n";
   }
   out += "`varve VERB --help` describes a command; `varve help exit-codes` lists the exit codes.\n";
   return terminal::fitted(out + manual_paragraph() + '\n', width);

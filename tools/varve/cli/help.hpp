@@ -12,10 +12,10 @@
 
 namespace varve::cli {
 
-// `varve --help`
-std::string program_help(std::span<const Format* const> formats, const terminal::Style& style,
-                         std::size_t width);
 enum class HelpDetail : std::uint8_t { ordinary, all };
+// `varve --help` and `varve --help-all`
+std::string program_help(std::span<const Format* const> formats, HelpDetail detail,
+                         const terminal::Style& style, std::size_t width);
 // `varve VERB --help` and `varve VERB --help-all`
 std::string command_help(const Command& command, std::span<const Format* const> formats,
                          HelpDetail detail, const terminal::Style& style, std::size_t width);
@@ -34,6 +34,7 @@ std::string option_text(const Option& option);
 struct HelpSection {
   std::string title;
   std::vector<const Command*> commands;
+  bool is_low_level = false;  // only --help-all lists it
 };
 // Every command once, under the task that it serves most.
 std::vector<HelpSection> help_sections();

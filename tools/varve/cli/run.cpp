@@ -83,10 +83,11 @@ std::string unknown_verb(const std::string& word) {
 // --help or --version. Without any word, the help is a complaint.
 int describe_program(const Context& context, const std::string& word) {
   Session session(context, k_no_verb, {});
+  const HelpDetail detail = word == "--help-all" ? HelpDetail::all : HelpDetail::ordinary;
   (word.empty() ? session.err() : session.out())
       .print(lists_word("--version -V", word)
                  ? version_text(context.formats)
-                 : program_help(context.formats, session.style(), session.width()));
+                 : program_help(context.formats, detail, session.style(), session.width()));
   return finish(session, word.empty() ? k_usage : k_done);
 }
 

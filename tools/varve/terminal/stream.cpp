@@ -10,6 +10,7 @@
 #include <cstdlib>
 
 #include "terminal/log_relay.hpp"
+#include "terminal/style.hpp"
 
 namespace varve::terminal {
 
@@ -18,6 +19,9 @@ namespace {
 constexpr std::size_t k_buffer_bytes = 64 * 1024;
 
 }  // namespace
+
+OutputStream::OutputStream(int descriptor)
+    : descriptor_(descriptor), is_terminal_(is_terminal(descriptor)) {}
 
 OutputStream::~OutputStream() { flush(); }
 
@@ -47,6 +51,11 @@ void OutputStream::write_now(std::string_view bytes) {
 }
 
 Result<bool> OutputStream::write(std::string_view bytes) {
+  std::string escaped;
+  if (is_terminal_) {
+    escaped = without_unicode_controls(bytes);
+    bytes = escaped;
+  }
   if (buffer_.size() + bytes.size() < k_buffer_bytes) {
     buffer_ += bytes;
   } else {

@@ -27,13 +27,13 @@ struct SharedProgress {
 class OutputStream final : public output::ByteSink {
  public:
   // `descriptor` stays the caller's.
-  explicit OutputStream(int descriptor) : descriptor_(descriptor) {}
+  explicit OutputStream(int descriptor);
   OutputStream(const OutputStream&) = delete;
   OutputStream& operator=(const OutputStream&) = delete;
   ~OutputStream() override;
 
   // False once the reader has closed the pipe: stop producing. Errors come back once from here
-  // and are kept for finish().
+  // and are kept for finish(). A terminal gets the text without_unicode_controls().
   Result<bool> write(std::string_view bytes) override;
   // For texts whose fate is only looked at in the end.
   void print(std::string_view text) { std::ignore = write(text); }
@@ -53,6 +53,7 @@ class OutputStream final : public output::ByteSink {
   void write_now(std::string_view bytes);
 
   int descriptor_;
+  bool is_terminal_;
   std::string buffer_;
   bool closed_ = false;
   int failed_errno_ = 0;

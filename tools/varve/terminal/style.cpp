@@ -117,6 +117,23 @@ std::string printable(std::string_view text) {
   return out;
 }
 
+std::string without_unicode_controls(std::string_view text) {
+  std::string out;
+  while (!text.empty()) {
+    auto [point, bytes] = first_character(text);
+    if (bytes > 1 && !base::is_utf8(text.substr(0, bytes))) {
+      out += text.front();
+      bytes = 1;
+    } else if (bytes > 1 && (point < 0xA0 || is_among(point, k_layout_controls))) {
+      out += fmt::format("\\u{:04X}", std::uint32_t{point});
+    } else {
+      out += text.substr(0, bytes);
+    }
+    text.remove_prefix(bytes);
+  }
+  return out;
+}
+
 bool is_harmless_text(std::string_view text) {
   std::string line(text);
   for (std::size_t at = 0; at < line.size(); ++at) {

@@ -39,6 +39,8 @@ bool wants_colour(std::string_view when, bool terminal);
 // \xNN and bidirectional controls as \uNNNN, so that a hostile name cannot move the cursor, break
 // a line or reverse it.
 std::string printable(std::string_view text);
+// Writes the controls beyond ASCII, which JSON need not escape, as \uNNNN. JSON keeps its value.
+std::string without_unicode_controls(std::string_view text);
 // Whether printable() would change nothing but tabs and line ends.
 bool is_harmless_text(std::string_view text);
 

@@ -16,7 +16,8 @@ Result<int> run_help(Session& session, const std::string& verb) {
   const std::vector<std::string>& operands = session.arguments().operands;
   const std::span<const Format* const> formats = session.context().formats;
   if (operands.empty()) {
-    session.out().print(program_help(formats, session.style(), session.width()));
+    session.out().print(
+        program_help(formats, HelpDetail::ordinary, session.style(), session.width()));
     return k_done;
   }
   const std::string topic = fmt::format("{}", fmt::join(operands, " "));

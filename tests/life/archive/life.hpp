@@ -120,8 +120,12 @@ class ArchiveLife final : public ProductLife {
   // Whether the notes allow for a compaction since that backup, and a gap may hide the deletions
   // that it applied. The copy is then not proven.
   bool could_revive();
-  // Whether the archive has no row of that backup from the damaged segment on.
+  // Whether the archive has no row of that backup from the damaged segment on, or cannot show
+  // that it shares the events which the backup's compaction applied.
   bool lacks_witness();
+  // A compaction applies only sealed segments. If its watermark is in the active one, those events
+  // were lost and their seqs used again.
+  bool has_lost_compacted_end(const std::string& archive);
 
   ArchiveNow now_{*this};
   LifeNetwork network_{*this, now_.truth};

@@ -4,6 +4,7 @@
 
 #include "base/bytes.hpp"
 #include "engine/fill/fill_rules.hpp"
+#include "engine/get.hpp"
 #include "jss/codec/encode.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "tests/life/archive/life.hpp"
@@ -278,8 +279,27 @@ bool ArchiveLife::could_revive() {
 bool ArchiveLife::lacks_witness() {
   const ArchiveRows copy = read_archive(disk, backups().back() + damaged_.begin()->first.substr(5));
   const ArchiveRows all = read_archive(disk, backups().back() + "/feed");
-  return !copy.empty() &&
-         now_.rows.lower_bound(copy.begin()->first) == now_.rows.upper_bound(all.rbegin()->first);
+  if (copy.empty()) {
+    return false;
+  }
+  return now_.rows.lower_bound(copy.begin()->first) == now_.rows.upper_bound(all.rbegin()->first) ||
+         has_lost_compacted_end(backups().back() + "/feed");
+}
+
+bool ArchiveLife::has_lost_compacted_end(const std::string& archive) {
+  const auto note = disk.get(archive + "/varve-compaction.json");
+  if (!note) {
+    return false;
+  }
+  const Json parsed = model::parse_line(base::as_text(*note), model::JsonNumbers::verbatim);
+  const std::uint64_t watermark = number_at(parsed, "watermark").value_or(0);
+  std::vector<std::string> segments = files_below(archive);
+  std::erase_if(segments, [](const std::string& path) { return !path.ends_with(".jss"); });
+  const std::string last = std::ranges::max(segments);  // the caller has read one of them
+  const std::vector<std::byte> bytes = disk.get(last).value_or(std::vector<std::byte>());
+  const ArchiveRows rows = read_archive(disk, last);
+  return base::as_text(bytes).starts_with(base::as_text(jss::active_header())) && !rows.empty() &&
+         rows.begin()->first <= watermark;
 }
 
 }  // namespace varve::test

@@ -78,15 +78,22 @@ inline std::string readable_bytes(io::FileSystem& files, const std::string& path
   return bytes;
 }
 
-// Whether the bytes contain the payload's frame, with any seq. Payloads do not compress.
-inline bool contains_frame(const std::string& bytes, const std::string& payload) {
-  const std::size_t at = bytes.find(payload);
-  if (at == bytes.npos || at < arena::k_header_bytes) {
-    return false;
+// Where the payload next lies in a frame, with any seq; npos if nowhere. Payloads do not compress.
+inline std::size_t find_frame(const std::string& bytes, const std::string& payload,
+                              std::size_t from = 0) {
+  std::size_t at = bytes.find(payload, std::max<std::size_t>(from, arena::k_header_bytes));
+  for (; at != bytes.npos; at = bytes.find(payload, at + 1)) {
+    const std::byte* const header = base::as_bytes(bytes).data() + at - arena::k_header_bytes;
+    if (base::u32le(header) == base::crc32(base::as_bytes(payload)) &&
+        base::u32le(header + 4) == payload.size() && base::u32le(header + 8) == payload.size()) {
+      break;
+    }
   }
-  const std::byte* const header = base::as_bytes(bytes).data() + at - arena::k_header_bytes;
-  return base::u32le(header) == base::crc32(base::as_bytes(payload)) &&
-         base::u32le(header + 4) == payload.size() && base::u32le(header + 8) == payload.size();
+  return at;
+}
+
+inline bool contains_frame(const std::string& bytes, const std::string& payload) {
+  return find_frame(bytes, payload) != bytes.npos;
 }
 
 // Checks rules 1 and 2 on the log at a path, or on a copy of it.

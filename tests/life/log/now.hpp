@@ -86,13 +86,33 @@ struct LogNow {
   // Dropped records count as hurt only if they were stored until now.
   void find_hurt(const std::string& before = {}) {
     const std::string bytes = segments_in(live_directory());
+    std::size_t from = 0;
     for (const auto& [number, payload] : model.records) {
-      if (contains_frame(bytes, payload)) {
+      const std::size_t at = find_own_frame(bytes, number, from);
+      if (at != bytes.npos) {
         model.hurt.erase(number);
+        from = at + 1;
       } else if (number >= model.first || contains_frame(before, payload)) {
         model.hurt.insert(number);
       }
     }
+  }
+
+  // A fill without proof can store a payload twice. Such a record's own frame lies after `from`,
+  // where that of the previous record is, and before that of the next one.
+  std::size_t find_own_frame(const std::string& bytes, std::uint64_t number,
+                             std::size_t from) const {
+    const std::string& payload = model.records.at(number);
+    const auto is_twin = [&](const auto& other) {
+      return other.first != number && other.first >= model.first && other.second == payload;
+    };
+    if (number < model.first || std::ranges::none_of(model.records, is_twin)) {
+      return find_frame(bytes, payload);
+    }
+    const std::size_t at = find_frame(bytes, payload, from);
+    const auto next = model.records.upper_bound(number);
+    const bool is_later = next != model.records.end() && find_frame(bytes, next->second, from) < at;
+    return is_later ? bytes.npos : at;
   }
 
   ProductLife& life;

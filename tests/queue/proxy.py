@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""The certificates, the nginx and the App of docs/queue/deploy.md, with a test's addresses."""
+"""The certificates, the nginx and the App of docs/guide/queue.md, with a test's addresses."""
 import os
 import pathlib
 import shutil
@@ -12,7 +12,7 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "docs"))
 import pages
 
-GUIDE, GUIDE_HOST, GUIDE_PORT = "docs/queue/deploy.md", "jobs.example.org", "9483"
+GUIDE, GUIDE_HOST, GUIDE_PORT = "docs/guide/queue.md", "jobs.example.org", "9483"
 SYSTEM_PATH = os.environ["PATH"] + ":/usr/sbin"
 NGINX = shutil.which("nginx", path=SYSTEM_PATH)
 MODULE = pathlib.Path("/usr/lib/nginx/modules/ngx_stream_module.so")

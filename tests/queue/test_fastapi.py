@@ -22,7 +22,7 @@ from served import PATIENCE_S, until
 # isort: split
 import pages
 
-GUIDE = "docs/queue/async.md"
+GUIDE = "docs/guide/web.md"
 # No span would be sent before a restart.
 TELEMETRY = """
 from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
@@ -85,7 +85,7 @@ class FastAPI(Web):
         self.enterContext(mock.patch.dict(os.environ, no_proxy="127.0.0.1",
                                           PRICES_URL=f"http://{address}",
                                           SENTRY_DSN=f"http://key@{address}/1"))
-        self.shop = pages.block(GUIDE, "A FastAPI application", "python")
+        self.shop = pages.block(GUIDE, "FastAPI", "python")
         for before, after in (("timeout=10", "timeout=120"), ("timeout=30", "timeout=120"),
                               ('shop.db"', 'shop.db?timeout=120", pool_timeout=120'),
                               ("retries=3, ", ""), ("AsyncClient(", "AsyncClient(timeout=120, ")):
@@ -102,13 +102,13 @@ class FastAPI(Web):
 
     def test_the_commands_of_the_guide_and_a_reload(self):
         self.uvicorn()
-        command = pages.block(GUIDE, "A FastAPI application", "sh").splitlines()[1]
+        command = pages.block(GUIDE, "FastAPI", "sh").splitlines()[1]
         # A shell's background job ignores SIGINT, and the watcher would inherit that.
         self.addCleanup(signal.signal, signal.SIGINT,
                         signal.signal(signal.SIGINT, signal.default_int_handler))
         watcher = self.python("-m", *shlex.split(command.replace("python3", sys.executable)),
                               start_new_session=True)
-        self.follow(GUIDE, "A FastAPI application")
+        self.follow(GUIDE, "FastAPI")
         self.assertEqual(self.log.read_text().count("running the jobs"), 1)
         self.write("shop.py", self.shop.replace("* order.count", "* order.count + 1"))
         until(lambda: self.log.read_text().count("running the jobs") == 2)
@@ -119,7 +119,7 @@ class FastAPI(Web):
         watcher.wait(PATIENCE_S)
 
     def test_the_test_suite_of_the_application(self):
-        self.write("test_shop.py", pages.block(GUIDE, "Test it", "python") + """
+        self.write("test_shop.py", pages.block(GUIDE, "Test the application", "python") + """
 from unittest import mock
 import fastapi.testclient
 @pytest.mark.parametrize("eager", [False, True])
@@ -151,7 +151,7 @@ def test_a_job_without_a_result(monkeypatch):
         self.write("shop.py",
                    self.shop + pages.block(GUIDE, "Errors and traces", "python") + TELEMETRY)
         (options,) = re.findall(r"ExecStart=.* -m varve.tasks shop (.*)",
-                                pages.Page("docs/queue/deploy.md").text)
+                                pages.Page("docs/guide/queue.md").text)
         worker = self.worker(*options.split())
         with self.traffic("restarts", True):
             for _ in range(RESTARTS):

@@ -12,7 +12,7 @@ from served import VARVE
 import pages
 
 FRAMEWORK = "django.tasks" if django.VERSION >= (6,) else "django_tasks"
-GUIDE = "docs/queue/django.md"
+GUIDE = "docs/guide/web.md"
 SETTINGS = f"""
 import pathlib
 BASE_DIR = pathlib.Path(__file__).parent

@@ -36,7 +36,7 @@ class Sessions(Application):
         return {job.args["to"] for job in self.shop.app.jobs()}
 
     def test_the_example_of_the_guide(self):
-        program, shown = (one.text for one in pages.Page("docs/queue/transactions.md").blocks
+        program, shown = (one.text for one in pages.Page("docs/guide/web.md").blocks
                           if one.heading == "SQLAlchemy")
         self.assertEqual(self.script("-c", program), shown)
 

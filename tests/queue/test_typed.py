@@ -135,7 +135,8 @@ class Typed(Application):
             return self.echo(annotation, returns).enqueue(value).result()
 
     def test_the_example_of_the_guide(self):
-        program, shown = (one.text for one in pages.Page("docs/queue/typed.md").blocks)
+        program, shown = (one.text for one in pages.Page("docs/guide/tasks.md").blocks
+                          if one.heading == "Typed arguments and results")
         self.assertEqual(self.script("-c", program), shown)
 
     def test_a_worker_gets_the_types_and_the_store_has_plain_json(self):

@@ -53,7 +53,7 @@ class Wagtail(Application):
         self.script("-m", "wagtail.bin.wagtail", "start", "mysite", ".")
         with open("mysite/settings/base.py", "a") as settings:
             for heading in "Settings", "SQLite", "Wagtail":
-                settings.write(pages.block("docs/queue/django.md", heading, "python"))
+                settings.write(pages.block("docs/guide/web.md", heading, "python"))
         self.serve("--create")
         self.script("manage.py", "migrate")
         editor = self.python(*SHELL, EDITOR, stdin=subprocess.PIPE, stdout=subprocess.PIPE,

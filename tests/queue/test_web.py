@@ -19,7 +19,7 @@ FRAMEWORK = "django.tasks" if django.VERSION >= (6,) else "django_tasks"
 @needs("flask")
 class Flask(Web):
     def test_the_application_of_the_guide(self):
-        guide = pages.block("docs/queue/first-job.md", "The application", "python")
+        guide = pages.block("docs/guide/web.md", "Flask", "python")
         self.write("shop.py", guide.replace("timeout=10", "timeout=120") + NOTE + """
 import time
 @app.task
@@ -30,7 +30,7 @@ web.post("/work/<name>")(lambda name: work.enqueue(name).id)
 """)
         self.gunicorn("shop:web")
         worker = self.worker()
-        self.follow("docs/queue/first-job.md", "The worker")
+        self.follow("docs/guide/web.md", "Flask")
         self.stop(worker)
         job_id = self.request("POST", "/greetings/Ada")
         self.endure()
@@ -143,7 +143,7 @@ for unknown in "x", "1" * 32:
 class Django(Web):
     def setUp(self):
         super().setUp()
-        guide = "".join(pages.block("docs/queue/django.md", heading, "python")
+        guide = "".join(pages.block("docs/guide/web.md", heading, "python")
                         for heading in ("Settings", "Queues, retries and schedules"))
         guide = guide.replace('"backoff": 10', '"backoff": 0').replace("0 8 * * *", "0 8 29 2 *")
         self.write("settings.py", SETTINGS + guide)
@@ -154,7 +154,7 @@ class Django(Web):
         return self.python("-m", "django", "varve_worker", "--settings", "settings", *options)
 
     def test_the_tasks_of_the_guide(self):
-        tasks, calls, shown = (one.text for one in pages.Page("docs/queue/django.md").blocks
+        tasks, calls, shown = (one.text for one in pages.Page("docs/guide/web.md").blocks
                                if one.heading == "Tasks")
         self.write("shop/tasks.py", tasks.replace("django.tasks", FRAMEWORK))
         self.write("web.py", "urlpatterns = []")

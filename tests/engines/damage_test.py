@@ -40,7 +40,7 @@ def damages(path, dice):
 
 
 def is_listed_difference(name, ours, theirs):
-    """The differences of `--exit-codes hms` that docs/safety/engines.md lists."""
+    """The differences of `--exit-codes hms` that docs/spec/arena.md lists."""
     if name.endswith("documents.ckpt"):  # the engine reads it only with --deep
         return theirs == 0
     if name.startswith(("nsg_index", "ivf_index", "audit.bin", "indices.json")):

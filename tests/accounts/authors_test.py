@@ -44,7 +44,7 @@ class Authors(ApplicationTest):
                  f"asked_us = asked_us - {minutes * MINUTE_US}")
 
     def test_the_manual(self):
-        page = (pathlib.Path(__file__).parents[2] / "docs/archives/authors.md").read_text()
+        page = (pathlib.Path(__file__).parents[2] / "docs/guide/feed.md").read_text()
         lexicon, session = re.findall(r"```(?:sh|console)\n(.*?)```", page, re.DOTALL)[:2]
         feed, query = re.findall(r"^\$ (.*)", session, re.MULTILINE)
         for name, status, key in ("ada", "🙂", "3mptb22222222"), ("bob", "🌊", "3mptb22222223"):

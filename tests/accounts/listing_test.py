@@ -72,8 +72,9 @@ class Listings(RecordTest):
         return {one["did"]: one["reason"] for one in self.detail().get("missing_accounts", [])}
 
     def test_the_manual(self):
-        page = pathlib.Path(__file__).parents[2] / "docs/archives/history.md"
-        command, *shown = page.read_text().split("```console\n$ ")[1].split("```")[0].splitlines()
+        page = pathlib.Path(__file__).parents[2] / "docs/guide/archive.md"
+        section = page.read_text().split("### History without an API key\n")[1]
+        command, *shown = section.split("```console\n$ ")[1].split("```")[0].splitlines()
         for _ in range(3):
             self.account()
         run = varve(*command.split()[1:-2], *self.network.options(), self.stream.url, self.copy)

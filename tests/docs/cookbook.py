@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Runs the nginx configurations of docs/archives/serving.md on loopback, and copies
-an archive through them. Exits 77 where nginx is absent.
+"""Runs the nginx configurations of docs/guide/share.md and docs/reference/jss.md on loopback, and
+copies an archive through them. Exits 77 where nginx is absent.
 
     cookbook.py VARVE ROOT"""
 import filecmp
@@ -34,7 +34,7 @@ http {{
 
 
 def block(heading, language="nginx"):
-    return pages.block("docs/archives/serving.md", heading, language)
+    return pages.block("docs/reference/jss.md", heading, language)
 
 
 def segment_name(number):
@@ -188,7 +188,7 @@ def check_tls(scratch, archive, origin):
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test",
                     "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", scratch / "key.pem",
                     "-out", certificate], check=True, capture_output=True)
-    configuration = pages.block("docs/archives/serving.md", "TLS", "nginx")
+    configuration = pages.block("docs/guide/share.md", "TLS", "nginx")
     front = nginx(scratch / "tls", configuration.replace("/etc/ssl/varve", str(scratch)),
                   {"127.0.0.1": origin})
     source = ("--ca-file", certificate, f"https://127.0.0.1:{front.port}")

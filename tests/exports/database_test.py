@@ -525,7 +525,7 @@ class Sqlite(AnyDatabase, OnSqlite, ChangingArchive):
         self.export()
         script = ROOT / "examples/feed_generator.py"
         self.assertLess(len(script.read_text().splitlines()), 80)
-        units = (ROOT / "docs/archives/feed-generator.md").read_text()
+        units = (ROOT / "docs/guide/feed.md").read_text()
         host, feed = re.search(
             r"ExecStart=.*generator.py \S+ \\\s+(\S+) (\S+) \d+", units
         ).groups()

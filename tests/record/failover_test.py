@@ -326,7 +326,7 @@ class Restores(Recording):
 @unittest.skipUnless(PROMTOOL, "promtool is absent; run scripts/packages promtool")
 class Alerts(RecordTest):
     def test_each_rule_of_the_manual_fires_when_it_should(self) -> None:
-        page = (ROOT / "docs/archives/deploy.md").read_text(encoding="utf-8")
+        page = (ROOT / "docs/guide/archive.md").read_text(encoding="utf-8")
         for number, rules in enumerate(re.findall(r"```yaml\n(.*?)```", page, re.S)):
             (self.directory / f"{number}.yaml").write_text(rules)
         # One sample per minute, and whether the alert fires at some minutes.

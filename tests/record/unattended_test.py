@@ -373,7 +373,7 @@ class OneHost(Unattended):
 
         wait_until(lambda: ask("GET", "/healthz") == (200, b"ok\n"), "health")
         self.assertEqual([ask("HEAD", path) for path in ("/healthz", "/metrics")], [(200, b"")] * 2)
-        page = (pathlib.Path(__file__).parents[2] / "docs/archives/deploy.md").read_text("utf-8")
+        page = (pathlib.Path(__file__).parents[2] / "docs/guide/archive.md").read_text("utf-8")
         alerts = set(re.findall(r"varve_record_\w+", page.split("```yaml")[1]))
         self.assertEqual(len(alerts), 3)
         self.assertLessEqual(alerts, set(ask("GET", "/metrics")[1].decode().split()))

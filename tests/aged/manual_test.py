@@ -20,7 +20,7 @@ import pages
 from single_damage_test import Damage, Trials
 from terminal import Session
 
-BACKUP, REPAIR = "docs/safety/backup.md", "docs/safety/recovery.md"
+GUIDE, REFERENCE = "docs/guide/backup.md", "docs/reference/repair.md"
 SAMPLE = re.compile(r"(?<= )(archive|damaged|unlucky|notes)(?= |$)")
 SAMPLE_BACKUPS = re.compile(r"(?<= )(nightly|nights)(?= |$)")
 ENVIRONMENT = os.environ | {"PATH": f"{os.path.dirname(VARVE)}:{os.environ['PATH']}"}
@@ -54,7 +54,7 @@ class Examples:
         return " ".join(printed.split())
 
     def back_up(self):
-        self.assertNotIn("warning", self.follow(*commands(BACKUP, "Backup and restore")))
+        self.assertNotIn("warning", self.follow(*commands(GUIDE, "Back up a store")))
         self.assertEqual(len(list(self.store.backups.glob("[!.]*"))), 7)
 
     def damage(self):
@@ -66,13 +66,13 @@ class Examples:
         yield file.relative_to(self.trials.original.home), self.trials.used_bytes[file] // 2
 
     def test_a_restore_returns_to_last_night(self):
-        self.follow(*commands(BACKUP, "Restoring"))
+        self.follow(*commands(REFERENCE, "Restore"))
         contents.check(self.store.path, self.store.last_night()[1])
 
     def test_a_repair_with_backups_loses_nothing(self):
         self.back_up()
         self.damage()
-        first, again = commands(REPAIR, "Repair a store")
+        first, again = commands(GUIDE, "Repair a store")
         self.assertIn("is repaired. Nothing was lost.", self.follow(first))
         self.assertIn("is healthy. Nothing was changed.", self.follow(again))
         contents.check(self.store.path, self.store.model)
@@ -81,7 +81,7 @@ class Examples:
 
     def test_a_repair_without_backups_needs_consent(self):
         self.damage()
-        plan, consent = commands(REPAIR, "If something is lost")
+        plan, consent = commands(GUIDE, "If something is lost")
         self.assertIn("Nothing was changed.", self.follow(plan, answers=["n"]))
         self.assertIn("is repaired.", self.follow(consent))
         self.assertEqual(report("verify", self.store.path)["verdict"], "clean")
@@ -95,7 +95,7 @@ class Examples:
 
 
 class Log(Examples, unittest.TestCase):
-    kind, guide = "log", ("docs/embed/log.md", "Look at it, back it up and repair it")
+    kind, guide = "log", ("docs/guide/logs.md", "Back up and repair")
 
     def live_places(self):
         """Most of the files' records have been dropped."""
@@ -106,25 +106,25 @@ class Log(Examples, unittest.TestCase):
     @unittest.skipUnless(shutil.which("restic"), "restic is not installed")
     def test_another_machine_takes_over(self):
         self.follow("echo example > password; export RESTIC_CACHE_DIR=$PWD/cache",
-                    *commands(BACKUP, "On another machine"))
+                    *commands(GUIDE, "On another machine"))
         contents.check(self.store.home / "recovered", self.store.model)
 
 
 class Queue(Examples, unittest.TestCase):
-    kind, guide = "queue", ("docs/queue/first-job.md", "Look at it, back it up and repair it")
+    kind, guide = "queue", ("docs/guide/queue.md", "Back up and repair")
 
 
 class Recording(Examples, unittest.TestCase):
     kind, guide = "recording", ("README.md", "Check and repair")
 
     def test_a_backup_reuses_compacted_segments(self):
-        self.assertIn("reuse", self.follow(*commands(BACKUP, "Archives that are compacted")))
-        self.follow(*commands(BACKUP, "Restoring"))
+        self.assertIn("reuse", self.follow(*commands(REFERENCE, "Archives that are compacted")))
+        self.follow(*commands(REFERENCE, "Restore"))
         contents.same_lines(self.store.model, "state", lines("state", self.store.path))
 
 
 class Document(Examples, unittest.TestCase):
-    kind, guide = "document", ("docs/embed/documents.md", "A full disk and damage")
+    kind, guide = "document", ("docs/guide/documents.md", "Back up and repair")
 
     def live_places(self):
         """Every copy of one key, since free pages can have it too."""

@@ -157,9 +157,9 @@ add_subdirectory(released EXCLUDE_FROM_ALL)
 add_test(NAME lint.tree COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_tree.py"
          "${PROJECT_SOURCE_DIR}")
 
-add_test(NAME lint.damage_table
-         COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/damage/damage_table.py"
-                 "${PROJECT_SOURCE_DIR}" --check)
+add_test(NAME lint.damage_kinds
+         COMMAND "${VARVE_PYTHON}" "${CMAKE_CURRENT_SOURCE_DIR}/damage/check_kinds.py"
+                 "${PROJECT_SOURCE_DIR}")
 # Every mutant of the catalogue still applies. Running them is `scripts/mutants`.
 add_test(NAME lint.mutants COMMAND "${VARVE_PYTHON}" -B "${PROJECT_SOURCE_DIR}/scripts/mutants" --check)
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """`varve export --to clickhouse` against servers of Debian's package clickhouse-server on loopback:
-a load that is killed and repeated, a damaged store, and the cluster of docs/query/clickhouse.md
+a load that is killed and repeated, a damaged store, and the cluster of docs/reference/export.md
 with two servers. Skipped where the package is absent.
 
     clickhouse.py VARVE"""
@@ -175,7 +175,7 @@ def check_continuity(varve, server, scratch):
 
 
 def check_cluster(varve, servers, store, wanted):
-    """The cluster of docs/query/clickhouse.md. This old server lacks CRC32, so the sharding key is
+    """The cluster of docs/reference/export.md. This old server lacks CRC32, so the sharding key is
     checked by clickhouse_current.py."""
     for node, server in enumerate(servers):
         run = load(varve, server, store, "--table", "shard", "--create", "--partition",

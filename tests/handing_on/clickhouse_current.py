@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Runs the blocks of docs/query/clickhouse.md on a current engine (the npm package chdb).
+"""Runs the manual's examples for ClickHouse on a current engine (the npm package chdb).
 
     clickhouse_current.py VARVE
 """
@@ -26,7 +26,7 @@ VARVE = pathlib.Path(sys.argv[1]).resolve()
 
 
 def block(heading, language):
-    return pages.block("docs/query/clickhouse.md", heading, language)
+    return pages.block("docs/reference/export.md", heading, language)
 
 
 class Engine:
@@ -51,7 +51,7 @@ def rows_of_node_0():
 
 def check_types(engine):
     wanted = sums_of_cat(VARVE, "archive")
-    script, shown = pages.session("docs/query/clickhouse.md", "ClickHouse")
+    script, shown = pages.session("docs/guide/export.md", "ClickHouse")
     for _ in range(2):
         expect(engine.run(script), shown, "the first example")
     expect(engine.ask(SUMS.format("events")), wanted, "loaded twice")

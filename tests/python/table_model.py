@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""The typed tables, computed from events as JSON by the rules of docs/archives/tables.md."""
+"""The typed tables, computed from events as JSON by the rules of docs/reference/sql.md."""
 
 import datetime
 import re

@@ -6,10 +6,12 @@ import json
 import os
 import pathlib
 import subprocess
+import sys
 import unittest
 import warnings
 
 import duckdb
+import examples
 import pages
 import pandas
 import polars
@@ -121,7 +123,7 @@ class Arrow(ArchiveTest):
     def test_the_duckdb_extension_reads_json_from_s3(self):
         address = self.enterContext(s3_server(ARCHIVE))
         database = extended()
-        query = pages.block("docs/query/extensions.md", "DuckDB", "sql")
+        query = pages.block("docs/reference/sql.md", "DuckDB", "sql")
         query = query.replace("archive", address)
         texts = [json.loads(text) for (text,) in database.execute(query).fetchall()]
         records = [row.get("record") or {} for row in STORE.log(collection="app.bsky.feed.post")]
@@ -295,6 +297,16 @@ class LazyFrames(unittest.TestCase):
         wanted = (polars.col("seq") < 1000) & (polars.col("collection") == "app.bsky.feed.like")
         found = STORE.state().to_polars().filter(wanted).collect()
         assert_frame_equal(found, polars.DataFrame(STORE.state()).filter(wanted))
+
+
+class Manual(ArchiveTest):
+    def test_the_guide_plots_the_posts_per_hour(self):
+        program, shown = (pages.block("docs/guide/export.md", "pandas and Polars", language)
+                          for language in ("python", "text"))
+        examples.make_sample(ROOT, self.scratch)
+        printed = subprocess.check_output([sys.executable, "-c", program], cwd=self.scratch)
+        self.assertEqual(printed.decode(), shown)
+        self.assertTrue((self.scratch / "posts.png").is_file())
 
 
 class Pushdown(ArchiveTest):

@@ -235,7 +235,7 @@ def tools() -> list[Part]:
             "wagtail",
             f"tests/queue/wagtail {VARVE}",
             "tests/queue/wagtail tests/queue/environment tests/queue/test_wagtail.py "
-            "bindings/python/varve/tasks docs/queue/django.md",
+            "bindings/python/varve/tasks docs/guide/web.md",
             3,
             TOOL,
         ),
@@ -265,9 +265,9 @@ def tools() -> list[Part]:
         tool(
             "bucket",
             f"export {WITH_RCLONE}; {PYTHON} tests/remote/buckets.py {VARVE}; "
-            f"{PYTHON} tests/docs/examples.py {VARVE} --no-skip docs/archives/remote.md; "
+            f"{PYTHON} tests/docs/examples.py {VARVE} --no-skip docs/guide/share.md; "
             f"{ctest} -R '^aged\\.'",
-            "tests/remote tests/aged src/remote docs/archives/remote.md",
+            "tests/remote tests/aged src/remote docs/guide/share.md",
             5,
             EVERYTHING,
             DATA_PYTHON,

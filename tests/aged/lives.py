@@ -159,7 +159,7 @@ class Queue:
 
 
 class Recording:
-    """The recorder of docs/archives/deploy.md. `events` has the rows of its log."""
+    """The recorder of docs/guide/archive.md. `events` has the rows of its log."""
 
     kind, name, format = "recording", "feed", "jss"
     COLLECTIONS = ("app.bsky.feed.post", "app.bsky.feed.like", "app.bsky.graph.follow")

@@ -15,18 +15,16 @@ import pages
 import reference
 
 INDEX = "docs/README.md"
-MESSAGES = "docs/safety/troubleshooting.md"
-OLD_ALERTS = "docs/record.md"  # where release 0.2 had the recorder's alert rules
-HEADINGS = ["Start", "Bluesky archives", "Job queue", "Logs and documents", "Query and export",
-            "Keep data safe", "The library", "Reference", "Internals"]
+MESSAGES = "docs/guide/troubleshooting.md"
+HEADINGS = ["Guides", "Reference", "Internals"]
 # What a reader must reach from the README in two links: the page, and a text in one of its blocks.
 TASKS = {
-    "check a store": ("docs/safety/verify.md", "varve verify"),
-    "repair a store after a crash": ("docs/safety/recovery.md", "varve repair"),
-    "record a feed": ("docs/archives/record.md", "varve record"),
-    "query from Python": ("docs/query/python.md", "import varve"),
-    "run a task": ("docs/queue/first-job.md", "@app.task"),
-    "embed a queue": ("docs/queue/embed.md", "JobStore"),
+    "check a store": ("docs/guide/verify.md", "varve verify"),
+    "repair a store after a crash": ("docs/guide/backup.md", "varve repair"),
+    "record a feed": ("docs/guide/archive.md", "varve record"),
+    "query from Python": ("docs/guide/export.md", "import varve"),
+    "run a task": ("docs/guide/tasks.md", "@app.task"),
+    "embed a queue": ("docs/guide/library.md", "JobStore"),
 }
 FORMATS = ("arena", "kladde", "tay", "jss")
 SOURCE_FOLDERS = ("bench", "bindings", "cmake", "docs", "examples", "fuzz", "include", "scripts",
@@ -150,7 +148,7 @@ def unknown_messages(root):
 def wrong_structure(root):
     if re.findall(r"^## (.*)", prose(pages.Page(INDEX, root)), re.M) != HEADINGS:
         yield f"{INDEX}: the headings must be {', '.join(HEADINGS)}"
-    listed = reachable(root, INDEX, 1) | {OLD_ALERTS}
+    listed = reachable(root, INDEX, 1)
     for page in pages.find(root, "docs/**/*.md"):
         if page.name not in listed and page.path.parent.name != "site":
             yield f"{INDEX} does not list {page.name}"
@@ -172,12 +170,6 @@ def missing_cited_pages(root: pathlib.Path) -> Iterator[str]:
                         yield f"{path.relative_to(root)} cites {name}, which does not exist"
 
 
-def outdated_alerts() -> Iterator[str]:
-    rules = pages.block("docs/archives/deploy.md", "Monitoring", "yaml")
-    if pages.block(OLD_ALERTS, "Recording", "yaml") != rules:
-        yield f"{OLD_ALERTS}: the rules differ from those of docs/archives/deploy.md"
-
-
 def report(problems: list[str]) -> int:
     print("\n".join([*problems, f"{len(problems)} problems"]))
     return 1 if problems else 0
@@ -190,7 +182,7 @@ def main():
                        for problem in broken_links(page, root)])
     root, program = pages.ROOT, reference.Program(sys.argv[1])
     problems = [*wrong_structure(root), *unsourced_figures(root), *unresolved_citations(root),
-                *unknown_messages(root), *missing_cited_pages(root), *outdated_alerts(),
+                *unknown_messages(root), *missing_cited_pages(root),
                 *finding_codes.problems(root)]
     for page in pages.find(root, "*.md", *(f"{folder}/**/*.md" for folder in SOURCE_FOLDERS)):
         found = [*broken_links(page, root), *wrong_paths(page, root)]

@@ -13,8 +13,8 @@ from collections.abc import Iterator
 import pages
 
 TYPES = {"INTEGER": "integer", "TEXT": "text", "BLOB": "bytes", "": "text"}
-HEAD = """These are the tables of [SQL](../query/sql.md), with the types that SQLite gives them.
-Exports and Python have the same names; see [Arrow](../query/arrow.md) for their types.
+HEAD = """These are the tables of [SQL](../guide/query.md), with the types that SQLite gives them.
+Exports and Python have the same names; see [Arrow](../guide/export.md#types) for their types.
 A boolean is the integer 0 or 1, a list is JSON text, and a time is an integer that counts
 microseconds or milliseconds since 1970. `select *` leaves out a column marked †, so name it to
 get it."""

@@ -18,8 +18,8 @@ HISTOGRAM = "varve_http_handling_seconds"
 HEAD = f"""Each service answers at `/metrics` in the text format of Prometheus. `serve` does so on
 its own address; the others need `--metrics ADDR:PORT`. A name that ends in `_total` is a
 counter, which starts at 0 with each process. `{HISTOGRAM}` is a histogram, and the
-others are gauges. The guides have alerts for [a recorder](../archives/deploy.md#monitoring) and for
-[a job queue](../queue/deploy.md#monitoring)."""
+others are gauges. The guides have alerts for [a recorder](../guide/archive.md#monitoring) and for
+[a job queue](../guide/queue.md#monitoring)."""
 
 
 @contextlib.contextmanager

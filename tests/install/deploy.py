@@ -5,7 +5,7 @@
     deploy.py ROOT
 
 `tests/install/platforms deploy` prepares ROOT. A loopback `varve serve` stands in for the public
-servers, and the build that install.md begins with was done outside."""
+servers, and the build that start.md begins with was done outside."""
 import json
 import pathlib
 import re
@@ -59,21 +59,22 @@ class Machine:
     def wait_for(self, condition: str) -> None:
         self.run(f"until {condition}; do sleep 0.5; done")
 
-    def follow(self, name: str, result: str) -> None:
-        """Saves the page's files and runs its commands, the last of which must print `result`."""
-        printed = ""
+    def follow(self, name: str, *results: str) -> None:
+        """Saves the page's files and runs its commands, whose last blocks must print `results`."""
+        last_lines: list[str] = []
         for block in pages.Page(name).blocks:
             if block.language == "ini":
                 unit = re.sub(r"https://\S+west\S+", "http://localhost:8480", block.text)
                 unit = re.sub(r"https://\S+", "http://127.0.0.1:8480", unit)
                 (ROOT / block.lines[0].removeprefix("# /")).write_text(unit)
-            elif block.language == "python":
-                shop = pages.block("docs/queue/first-job.md", "The application", "python")
+            elif block.language == "python" and block.tested_by == "tests/install/deploy.py":
+                shop = pages.block("docs/guide/web.md", "Flask", "python")
                 (ROOT / "opt/app/shop.py").write_text(re.sub(r"app = .*", block.text, shop))
             elif block.tested_by == "tests/install/deploy.py":
-                printed = self.run(block.text)
-        if result not in printed.splitlines()[-1]:
-            raise SystemExit(f"{name} ended with {printed!r}, not with {result!r}")
+                last_lines += self.run(block.text).splitlines()[-1:]
+        for result, line in zip(results, last_lines[-len(results):], strict=True):
+            if result not in line:
+                raise SystemExit(f"{name} printed {line!r}, not {result!r}")
 
     def start_source(self) -> None:
         self.wait_for("systemctl is-active multi-user.target 2>/dev/null")
@@ -87,18 +88,17 @@ class Machine:
 
 
 def main() -> None:
-    installation = pages.block("docs/start/install.md", "The program and the library", "sh")
+    installation = pages.block("docs/guide/start.md", "The program and the library", "sh")
     with Machine() as machine:
         machine.run(installation.splitlines()[-1].removeprefix("sudo "))
         machine.run("varve init --format jss /srv/source")
         machine.publish("create", "earlier")
         machine.start_source()
-        machine.follow("docs/archives/deploy.md", "ok")
-        machine.follow("docs/archives/feed.md", "ok")
-        machine.follow("docs/archives/feed-generator.md", "generator/rivers")
+        machine.follow("docs/guide/archive.md", "ok")
+        machine.follow("docs/guide/feed.md", "ok", "generator/rivers")
         machine.publish("create", "first")
         machine.wait_for(f"{FEED} | grep first")
-        machine.follow("docs/queue/deploy.md", "Hello, Ada")
+        machine.follow("docs/guide/queue.md", "Hello, Ada")
         machine.run("systemctl restart app-worker app-web; systemctl restart varve-jobs")
         machine.run("systemctl stop app-worker varve-record varve-feed")
         job = machine.run("curl -fs -X POST http://127.0.0.1:8000/greetings/Bob")

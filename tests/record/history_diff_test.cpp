@@ -4,61 +4,11 @@
 
 #include <gmock/gmock.h>
 
-#include <sstream>
-
-#include "jss/payload/dag_cbor_encode.hpp"
 #include "jss/state/tombstones.hpp"
-#include "tests/jss/crash_support.hpp"
+#include "tests/record/recorded_story.hpp"
 
 namespace varve::serve::test {
 namespace {
-
-constexpr std::int64_t k_diff_hour_us = 3'600'000'000;
-
-// Events of one account, each a letter, a key and an hour: "ca1" creates record a at hour 1. The
-// letters are create, update, delete, resent, sync, end of the account, and takedown.
-std::vector<jss::test::Row> parse_story(const std::string& story) {
-  using enum jss::Kind;
-  constexpr std::array k_kinds{create, update, remove, create_resync, sync, account, account};
-  std::vector<jss::test::Row> rows;
-  std::istringstream words(story);
-  for (std::string word; words >> word;) {
-    jss::test::Row& row = rows.emplace_back();
-    row.seq = rows.size();
-    row.kind = static_cast<std::uint8_t>(k_kinds.at(std::string_view("cudrset").find(word[0])));
-    row.witnessed_at = std::stoi(word.substr(2)) * k_diff_hour_us;
-    row.did = "did:plc:ada";
-    row.rev = word[0] == 'e' || word[0] == 't' ? "" : word.substr(2);
-    if (jss::is_commit(row.kind)) {
-      row.collection = "org.example.post";
-      row.rkey = word.substr(1, 1);
-    }
-    const std::string status = word[0] == 'e' ? "deleted" : word[0] == 't' ? "takendown" : word;
-    base::Bytes body;
-    EXPECT_EQ(jss::encode_dag_cbor(R"({"active":false,"status":")" + status + "\"}", body),
-              nullptr);
-    row.payload = word[0] == 'd' ? "" : base::as_text(body);
-  }
-  return rows;
-}
-
-struct RecordedStory {
-  explicit RecordedStory(const std::string& story) {
-    options.threads = 1;
-    options.notify = [](const std::string&) {};
-    archive = RecordedArchive::open(world, "/recorded", options, counters).value();
-    EXPECT_TRUE(archive->resume());
-    for (const jss::test::Row& row : parse_story(story)) {
-      EXPECT_TRUE(archive->append(std::array{row.event()}));
-    }
-  }
-
-  io::SimulatedFileSystem files;
-  RecordOptions options;
-  RecordCounters counters;
-  RecordWorld world{files, io::system_environment()};
-  std::unique_ptr<RecordedArchive> archive;
-};
 
 // The letters and keys of the rows that are appended.
 std::string difference_of(const std::string& recorded, const std::string& fetched,
@@ -127,6 +77,46 @@ TEST(RecordDifference, RestatesAValueThatHasReturnedButNoneThatIsMerelyListed) {
     ASSERT_TRUE(diff.compare({}, [] { return false; }));
     EXPECT_EQ(diff.changes.next().value().size(), is_listing ? 0U : 1U);
   }
+}
+
+// It has one record that the archive no longer has.
+class ReaderOfAnExpiredRecord final : public RepairOrders {
+ public:
+  bool has_order() override { return false; }
+  RepairOrder take_order() override { return {}; }
+  void finish_order(const RepairResult&) override {}
+  Result<void> records_before(const AccountTimes& cuts, const UriVisitor& visit,
+                              const std::function<bool()>&) override {
+    EXPECT_TRUE(cuts.contains("did:plc:ada"));
+    return visit({"at://did:plc:ada/org.example.post/a", "at://did:plc:ada/org.example.post/x"});
+  }
+  Result<std::vector<std::string>> stored_accounts(const std::function<bool()>&) override {
+    return {};
+  }
+  Result<std::vector<ReadAccount>> read_accounts(const std::vector<std::string>&,
+                                                 const std::function<bool()>&) override {
+    return {};
+  }
+};
+
+TEST(RecordDifference, OfAListingDeletesARecordThatOnlyTheReaderHas) {
+  const RecordedStory story("ca1");
+  ReaderOfAnExpiredRecord reader;
+  HistoryDiff diff(*story.archive, {.scope = HistoryScope::of({}),
+                                    .last_seq = 1,
+                                    .incomplete = {},
+                                    .reader = &reader,
+                                    .is_listing = true});
+  std::vector<jss::test::Row> listing = parse_story("s-5 ra5");
+  listing.back().payload = parse_story("ca1").front().payload;
+  for (const jss::test::Row& row : listing) {
+    ASSERT_TRUE(diff.add_fetched(row.event()));
+  }
+  ASSERT_TRUE(diff.compare({}, [] { return false; }));
+  const std::vector<jss::Event> rows = diff.changes.next().value();
+  ASSERT_EQ(rows.size(), 1U);
+  EXPECT_TRUE(is_kind(rows[0].kind, jss::Kind::remove));
+  EXPECT_EQ(rows[0].rkey, "x");
 }
 
 TEST(RecordSpans, IncludeEveryLaterTimeThatTheArchiveLacks) {

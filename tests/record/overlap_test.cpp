@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Which events of a rewind are stored.
+#include "record/stream/overlap.hpp"
+
+#include "tests/record/recorded_story.hpp"
+
+namespace varve::serve::test {
+namespace {
+
+class StoredKeys final : public Overlap::Target {
+ public:
+  Result<void> take_judged(const jss::Event& event, bool is_new) override {
+    keys += is_new ? event.rkey : "";
+    return {};
+  }
+  Result<void> keep_newer_records(const jss::Event&) override { return {}; }
+  Result<void> abandon(const Resync&) override { return {}; }
+  bool was_cut(std::uint64_t) const override { return false; }
+
+  std::string keys;
+};
+
+std::string stored_by_rewind(const std::string& recorded, const std::string& replayed) {
+  const RecordedStory story(recorded);
+  const jss::RecordNote note;
+  AccountLedger ledger(*story.archive, note, story.options, [] { return false; });
+  StoredKeys target;
+  Overlap overlap(*story.archive, ledger, target, story.options, {.cursor_us = 0},
+                  {.seq = story.counters.last_seq, .time_us = story.counters.last_time_us});
+  for (const jss::test::Row& row : parse_story(replayed)) {
+    EXPECT_TRUE(overlap.offer(row.event()));
+  }
+  return target.keys;
+}
+
+TEST(RecordOverlap, ALateRowDoesNotShowThatARewindBeganAfterADeletion) {
+  // An earlier rewind has appended A after the deletion, although it is older.
+  EXPECT_EQ(stored_by_rewind("ca1 e-4 cA2 cc7", "cA2 cb3 e-4 cd6 cc7"), "d");
+  EXPECT_EQ(stored_by_rewind("ca1 e-4 cA5 cc7", "cA5 cb6 cc7"), "b");
+}
+
+}  // namespace
+}  // namespace varve::serve::test

@@ -100,6 +100,22 @@ struct Pair {
   std::size_t to = 0;
 };
 
+// Ignores the spare bits of the last digit, as RFC 4648 allows and the protocol's tests expect.
+std::optional<base::Bytes> from_loose_base64(std::string text) {
+  for (int pads = text.size() % 4 == 0 ? 2 : 0; pads > 0 && text.ends_with('='); --pads) {
+    text.pop_back();
+  }
+  const std::size_t digits = text.size();
+  if (digits % 4 == 1 || text.ends_with('=')) {
+    return std::nullopt;
+  }
+  auto bytes = base::from_base64(text.append((4 - digits % 4) % 4, 'A'));
+  if (bytes) {
+    bytes->resize(digits * 6 / 8);
+  }
+  return bytes;
+}
+
 class Encoder {
  public:
   explicit Encoder(base::Bytes& out, OddValues odd = OddValues::refuse) : out_(out), odd_(odd) {
@@ -325,7 +341,9 @@ class Encoder {
     at += info < 24 ? 1 : 1 + (std::size_t{1} << (info - 24));
     const std::string content(base::as_text(base::ByteSpan(out_).subspan(at)));
     if (!link) {
-      const auto bytes = base::from_base64(content);
+      // A server writes no spare bits, so in its stream such a text is that of a plain map.
+      const auto bytes =
+          odd_ == OddValues::refuse ? from_loose_base64(content) : base::from_base64(content);
       if (!bytes) {
         return "$bytes is not valid base64";
       }

@@ -190,6 +190,7 @@ TEST(DagCborEncode, PutsKeysInOrderAndRefusesWhatHasNoForm) {
   EXPECT_EQ(encoded("{\"aa\":[{\"z\":1,\"y\":2}],\"b\":{}}"), "a26162a062616181a2617902617a01");
   EXPECT_EQ(encoded(" { \"a\" : -0 } "), "a1616100");
   EXPECT_EQ(encoded("{\"$bytes\":\"AQ==\"}"), "4101");
+  EXPECT_EQ(encoded("{\"$bytes\":\"123\"}"), "42d76d");
   EXPECT_EQ(encoded("{\"\\u0061\":1}"), "a1616101");
   EXPECT_EQ(encoded("1.5"), "a record cannot contain floating-point numbers");
   EXPECT_EQ(encoded("1e3"), encoded("1000"));

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <iterator>
-#include <ranges>
 #include <utility>
 
 #include "base/assert.hpp"
@@ -17,7 +16,7 @@
 #include "model/consequences.hpp"
 #include "model/descriptor.hpp"
 #include "model/gap_list.hpp"
-#include "model/table_options.hpp"
+#include "model/option_values.hpp"
 
 namespace varve::model {
 
@@ -132,14 +131,13 @@ Result<void> FilledStore::prepare(const SalvageRequest& request) {
 
 Result<void> FilledStore::find_requested_copies(const SalvageRequest& request) {
   const auto named = request.options.find(k_fill_from_option);
-  if (named == request.options.end()) {
+  if (named == request.options.end() || named->second.empty()) {
     return {};
   }
   VARVE_TRY(refuse_part_of_store(format_, files_, path_));
   VARVE_TRY(files_.identity_of(path_));
-  for (const auto part : std::views::split(named->second, k_value_separator)) {
-    VARVE_ASSIGN(const auto found,
-                 find_copies(format_, files_, path_, std::string(part.begin(), part.end())));
+  for (const std::string& place : option_values(request.options, k_fill_from_option)) {
+    VARVE_ASSIGN(const auto found, find_copies(format_, files_, path_, place));
     outcome_.copies.insert(outcome_.copies.end(), found.begin(), found.end());
   }
   std::ranges::transform(outcome_.copies, std::back_inserter(change_context(surveying_).copies),

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <map>
 #include <set>
-#include <sstream>
 #include <utility>
 
 #include "base/words.hpp"
@@ -15,8 +14,8 @@
 #include "jss/read/note_file.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "model/bluesky_types.hpp"
+#include "model/option_values.hpp"
 #include "model/table_names.hpp"
-#include "model/table_options.hpp"
 #include "varve/json.hpp"
 
 namespace varve::jss {
@@ -27,17 +26,6 @@ using TableOptions = model::TypedTables::Options;
 
 constexpr std::string_view k_lexicon_note_schema = "varve.lexicons/1";
 constexpr std::size_t k_max_lexicon_tables = 1000;
-
-std::vector<std::string> option_values(const TableOptions& options, const char* name) {
-  std::vector<std::string> values;
-  if (const auto found = options.find(name); found != options.end()) {
-    std::istringstream list(found->second + model::k_value_separator);
-    for (std::string value; std::getline(list, value, model::k_value_separator);) {
-      values.push_back(value);
-    }
-  }
-  return values;
-}
 
 bool is_reserved_table(std::string_view name) {
   return name.ends_with("_log") ||
@@ -232,8 +220,7 @@ class CatalogBuilder {
         std::ranges::count(fixed_, brief, &NamedType::name) == 0) {
       catalog_.warnings.push_back(
           fmt::format("{} and {} have the same short name; unless they already have names, {} is "
-                      "the table of the "
-                      "former, and {} that of the latter",
+                      "the table of the former, and {} that of the latter",
                       rival->collection, type, brief, name));
     }
     return name;
@@ -252,9 +239,9 @@ Result<std::shared_ptr<const TableCatalog>> TableCatalog::read(const TableOption
   if (archive != options.end() && !options.contains("lexicon")) {
     return std::make_shared<const TableCatalog>(CatalogBuilder().from_note(archive->second));
   }
-  CatalogInput input{.fixed_names = option_values(options, model::k_fixed_names_option),
+  CatalogInput input{.fixed_names = model::option_values(options, model::k_fixed_names_option),
                      .is_app = options.contains(model::k_app_option)};
-  for (const std::string& path : option_values(options, "lexicon")) {
+  for (const std::string& path : model::option_values(options, "lexicon")) {
     VARVE_ASSIGN(auto files, read_lexicon_files(io::posix_file_system(), path));
     input.paths.emplace_back(path, std::move(files));
   }

@@ -14,7 +14,6 @@
 #include "feed/damaged_bytes.hpp"
 #include "feed/round.hpp"
 #include "feed/tables.hpp"
-#include "jss/read/note_file.hpp"
 #include "record/accounts/account_search.hpp"
 #include "record/stream/stream_address.hpp"
 #include "varve/repair.hpp"
@@ -69,13 +68,6 @@ class Supervisor {
   }
 
  private:
-  std::optional<Note> read_note() const {
-    const auto directory = world_.files.open_directory(options_.archive);
-    const auto text = directory ? jss::read_note_file(**directory, k_feed_note_name, SIZE_MAX)
-                                : Result<std::string>();
-    return parse_note(text.value_or("")).value_or(std::nullopt);
-  }
-
   // A server, or a database that was down, can refuse a command only after its settings are stored.
   bool is_at_start(const PartFault& fault) const {
     const bool has_worked = fault.part == Part::exporter ? counters_.database.transactions != 0
@@ -98,7 +90,7 @@ class Supervisor {
   }
 
   std::optional<PartFault> run_round() {
-    const std::optional<Note> earlier = read_note();
+    const std::optional<Note> earlier = read_note(world_.files, options_.archive);
     auto home = ArchiveHome::open(world_, options_);
     if (!home) {
       return PartFault{Part::preparation, std::move(home).error()};
@@ -133,12 +125,16 @@ class Supervisor {
             .ends_by_itself = options_.record.ends_by_itself()};
   }
 
+  const std::string& place_of(const Error& error) const {
+    return error.path.empty() ? options_.archive : error.path;
+  }
+
   Error returning_damage(const Error& last) const {
     return fail(ErrorCode::damaged, "damage-returns",
-                fmt::format("the archive is damaged again after {} repairs within a day ({}); "
+                fmt::format("the archive is damaged again after {} repairs within a day ({}: {}); "
                             "check the disk, and whether another program changes these files, and "
                             "then start the command again",
-                            k_max_recent_repairs, last.text()),
+                            k_max_recent_repairs, place_of(last), last.reason),
                 options_.archive)
         .error();
   }
@@ -155,11 +151,10 @@ class Supervisor {
     }
     const bool replaces = remedy == Remedy::replace_archive;
     // The error's own advice is for a person who has no such supervisor.
-    notify(
-        replaces
-            ? fmt::format("warning: {}: the archive is lost; beginning a new one", options_.archive)
-            : fmt::format("warning: {}: found damage ({}); repairing the archive",
-                          error.path.empty() ? options_.archive : error.path, error.reason));
+    notify(replaces ? fmt::format("warning: {}: the archive is lost; beginning a new one",
+                                  options_.archive)
+                    : fmt::format("warning: {}: found damage ({}); repairing the archive",
+                                  place_of(error), error.reason));
     counters_.repairing = 1;
     Result<void> done = replaces ? replace_archive() : repair_archive();
     counters_.repairing = 0;
@@ -230,6 +225,19 @@ class Supervisor {
   std::set<std::string> said_;             // about the settings
 };
 
+Result<void> check_refetch_request(const serve::RecordOptions& record) {
+  if (std::ranges::count(record.refetch, "gaps") != 0) {
+    return fail(ErrorCode::invalid_argument, "refetch",
+                "a feed fetches its gaps by itself at each start; --refetch takes a DID, or all");
+  }
+  // Only then does the database know which rows the application has deleted.
+  if (!record.refetch.empty() && !record.history) {
+    return fail(ErrorCode::invalid_argument, "refetch",
+                "--refetch asks the accounts' own servers, so it needs --history");
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<void> run(serve::RecordWorld& world, FeedOptions options,
@@ -241,6 +249,7 @@ Result<void> run(serve::RecordWorld& world, FeedOptions options,
   }
   VARVE_TRY(choose_tables(options));
   VARVE_TRY(apply_app_defaults(options));
+  VARVE_TRY(check_refetch_request(options.record));
   std::erase_if(options.record.filters, [](const FilterTerm& term) { return term.name != "did"; });
   options.asked.database_lists_accounts = !options.record.filters.empty();
   options.asked.lists_accounts =

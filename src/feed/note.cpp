@@ -5,6 +5,7 @@
 #include <array>
 #include <utility>
 
+#include "jss/read/note_file.hpp"
 #include "jss/read/note_json.hpp"
 #include "record/record_world.hpp"
 #include "varve/json.hpp"
@@ -94,6 +95,15 @@ Result<std::optional<Note>> parse_note(std::string_view text) {
     note.fetched_gaps[one["gap"].text()] = one["last_seq"].number().value_or(UINT64_MAX);
   }
   return note;
+}
+
+std::optional<Note> read_note(io::FileSystem& files, const std::string& archive) {
+  const auto directory = files.open_directory(archive);
+  if (!directory) {
+    return std::nullopt;
+  }
+  const auto text = jss::read_note_file(**directory, k_feed_note_name, SIZE_MAX);
+  return parse_note(text.value_or("")).value_or(std::nullopt);
 }
 
 }  // namespace varve::feed

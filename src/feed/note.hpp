@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "feed/settings.hpp"
+#include "varve/file_system.hpp"
 
 namespace varve::feed {
 
@@ -30,5 +31,7 @@ struct Note {
 std::string note_text(const Note& note);
 // Nullopt if the text is damaged. Errors: ErrorCode::unsupported for the note of a later release.
 Result<std::optional<Note>> parse_note(std::string_view text);
+// Nullopt if the archive has no usable note. It takes no lock.
+std::optional<Note> read_note(io::FileSystem& files, const std::string& archive);
 
 }  // namespace varve::feed

@@ -26,15 +26,18 @@ void warn_of_dropped_deletions(const jss::RowFilter& filter, const RecordOptions
   if (!wants(jss::Kind::create) && !wants(jss::Kind::update) && !wants(jss::Kind::create_resync)) {
     return;
   }
+  const auto remedy = [&](const char* of_recorder) -> std::string {
+    return options.orders != nullptr ? "remove the parameter kinds from the URL" : of_recorder;
+  };
   if (!wants(jss::Kind::account)) {
     options.notify(
         "warning: the filter drops account deletions, so the records of deleted accounts stay in "
-        "the archive; add --kind account --kind sync");
+        "the archive; " +
+        remedy("add --kind account --kind sync"));
   }
   if (!wants(jss::Kind::remove)) {
-    options.notify(
-        "warning: the filter drops deletes, so deleted records stay in the archive; add --kind "
-        "delete");
+    options.notify("warning: the filter drops deletes, so deleted records stay in the archive; " +
+                   remedy("add --kind delete"));
   }
 }
 

@@ -218,11 +218,15 @@ Flow<> Recorder::copy_run(SourceArchive& source, std::uint64_t last_seq) {
       skipped);
   VARVE_TRY(Flow<>(copied));
   if (!read && read.error().code == ErrorCode::damaged && !attempt_.skips_damage) {
+    Error error = read.error();
+    if (!options_.allow_gap) {
+      error.message += "; pass --allow-gap to continue without the damaged rows";
+    }
     if (!hosts_.report_lack(counters_.last_time_us, false)) {
-      return turn(Cause::events_missing, read.error());
+      return turn(Cause::events_missing, std::move(error));
     }
     attempt_.skips_damage = true;
-    return turn(options_.allow_gap ? Cause::history_needed : Cause::fatal, read.error());
+    return turn(options_.allow_gap ? Cause::history_needed : Cause::fatal, std::move(error));
   }
   VARVE_TRY(Result<void>(read));
   if (damage) {

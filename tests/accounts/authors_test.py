@@ -200,7 +200,6 @@ class Authors(ApplicationTest):
             self.feed()
             self.assertEqual(self.names(ada), ("ada.example.org", "Ada"), statement)
 
-    @unittest.skipUnless(databases.INITDB, "PostgreSQL is not installed")
     def test_a_record_may_have_a_foreign_key_to_its_author(self):
         self.feed()
         self.sql("alter table note add column author as (did) references authors (did)")
@@ -213,6 +212,21 @@ class Authors(ApplicationTest):
         self.assertEqual(self.shown(), ["ada's"])
         self.assertEqual(self.sql("select did from authors where pds is not null"), [ada.did])
 
+    def test_a_trigger_alone_makes_no_hidden_account_an_author(self):
+        self.feed()
+        self.sql("create table seen (did text)")
+        self.sql("create trigger watch after insert on note begin select 1; end")
+        self.sql("create trigger greet after insert on authors "
+                 "begin insert into seen values (new.did); end")
+        ada, bob = self.account(), self.account()
+        bob.set_status("deactivated")
+        ada.put(NOTE, "a", {"text": "ada's"})
+        bob.put(NOTE, "b", {"text": "bob's"})
+        self.feed()
+        self.assertEqual(self.sql("select count(*) from note"), [2])
+        self.assertEqual(self.sql("select did from seen"), [ada.did])
+
+    @unittest.skipUnless(databases.INITDB, "PostgreSQL is not installed")
     def test_in_postgres(self):
         database = self.enterContext(contextlib.closing(databases.Server())).database()
         self.database, self.sql = database.url, database.rows

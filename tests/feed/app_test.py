@@ -5,7 +5,6 @@ import contextlib
 import json
 import os
 import pathlib
-import re
 import shutil
 import sqlite3
 import sys
@@ -15,7 +14,7 @@ import urllib.request
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "record"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "exports"))
 import databases  # noqa: E402
-from recording import RecordTest, varve  # noqa: E402
+from recording import RecordTest, varve, wait_until  # noqa: E402
 
 SHARED = os.environ.get("VARVE_SHARED_DIR", pathlib.Path(__file__).resolve().parents[3] / "shared")
 SAMPLES = pathlib.Path(SHARED, "samples/lexicons")
@@ -136,7 +135,8 @@ class Validation(AppTest):
             self.sql(f"insert into status (uri, did, seq, text, invalid) "
                      f"values ('{name}', '{name}', 0, '{name}', {reason})")
         self.lexicon(STATUS, {"text": TEXT | {"minLength": 2}})
-        self.assertIn("active_status hides 2 more row(s), and shows 1 again", self.feed())
+        self.assertIn("active_status hides 2 more row(s), and shows 1 again; 2 row(s) could not be "
+                      "checked", self.feed())
         self.assertEqual(self.sql("select text from active_status order by 1"), ["cc", "ddd", "x"])
         self.assertEqual(self.sql("select count(*) from status"), [6])
         self.assertNotIn("checked the rows", self.feed())
@@ -146,9 +146,7 @@ class Validation(AppTest):
         self.folder = SAMPLES / "interop/catalog"
         cases = []
         for kind in ("valid", "invalid"):
-            text = (SAMPLES / f"interop/record-data-{kind}.json").read_text()
-            # `append` takes only the canonical base64 of these two bytes.
-            cases += json.loads(re.sub(r'("\$bytes": *)"123"', r'\1"120"', text))
+            cases += json.loads((SAMPLES / f"interop/record-data-{kind}.json").read_text())
         self.put("example.lexicon.record", *(case["data"] for case in cases), rkey="demo")
         reasons = self.reasons("record")
         accepted = [case["name"] for case, why in zip(cases, reasons, strict=True) if not why]
@@ -298,6 +296,25 @@ class Refusals(AppTest):
         said = self.feed(code=2, until=["--catch-up"])
         self.assertEqual(said.count("the database rejected 1 change"), 1)
         self.assertIn("less 1 rejected", said)
+
+    def test_a_metric_counts_the_rejections_of_earlier_runs(self):
+        self.lexicon(STATUS, {})
+        self.put(STATUS, {})
+        self.feed()
+        self.sql("create trigger shut before insert on status begin select raise(abort, 'no'); end")
+        self.put(STATUS, {}, {})
+        self.feed(code=2, until=["--catch-up"])
+        feed = self.start("feed", self.url, "--app", self.folder, *self.output,
+                          "--metrics", "127.0.0.1:0")
+        address = feed.wait_for(r"metrics at (\S+metrics)")[1]
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+        def metrics():
+            with opener.open(address) as answer:
+                return answer.read().decode()
+
+        wait_until(lambda: "\nvarve_export_rejected_rows 2\n" in metrics())
+        self.assertIn("\nvarve_export_rejected_total 0\n", metrics())
 
 
 class OnPostgres(AppTest):

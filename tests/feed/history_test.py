@@ -113,6 +113,35 @@ class History(RecordTest):
         self.feed("--accept-gaps")
         self.assertEqual(self.sql("select count(*) from varve_gaps"), [0])
 
+    def test_accepting_a_gap_gives_up_on_its_missing_accounts(self):
+        self.history()
+        shutil.rmtree(self.archive)
+        self.bob.server.hook = lambda _: refusal("InternalServerError", 500)
+        self.assertIn("the history of 1 account is missing", self.history("--accept-gaps"))
+        self.assertEqual(self.sql("select count(*) from varve_gaps"), [0])
+
+    def test_it_fetches_one_account_again(self):
+        self.history()
+        self.sql("delete from posts where text = 'a'")
+        with self.network.unseen():
+            self.ada.delete(POST, "b")
+            self.ada.put(POST, "d", {"text": "d"})
+        self.assertIn("needs --history", self.feed("--refetch", self.ada.did, code=64))
+        self.assertIn("by itself", self.history("--refetch", "gaps", code=64))
+        self.bob.server.requests.clear()
+        self.history("--refetch", self.ada.did)
+        self.assertEqual((self.posts(), self.bob.server.requests), ("cdx", []))
+
+    def test_the_recorders_refetch_keeps_the_feeds_collections(self):
+        self.history()
+        with self.network.unseen():
+            self.ada.put(POST, "d", {"text": "d"})
+        varve("record", self.stream.url, self.archive, "--refetch", self.ada.did, "--catch-up",
+              "--history-from", "accounts", *self.network.options())
+        self.assertEqual(varve("cat", self.archive, "--collection", LIKE).stdout, "")
+        self.history()
+        self.assertEqual(self.posts(), "abcdx")
+
     def test_an_outage_lists_each_account_once_although_the_database_is_late(self):
         def start_before_the_database(message):
             with contextlib.closing(sqlite3.connect(self.database)) as database:

@@ -199,6 +199,16 @@ class Feed(RecordTest):
         self.assertEqual(self.note()["collections"], [POST])
         self.assertEqual(varve("cat", self.archive, "--collection", OWN).stdout, "")
 
+    def test_it_warns_of_a_filter_that_the_server_does_not_take(self):
+        options = [word for n in range(99) for word in ("--collection", f"org.example.c{n}")]
+        self.assertNotIn("does not take", self.catch_up("--table", "posts", *options))
+        self.assertIn("more than 100 collections",
+                      self.catch_up("--table", "posts", "--collection", LIKE))
+        members = self.directory / "members"
+        members.write_text("".join(f"did:web:u{n}.example.org\n" for n in range(10_001)))
+        self.assertIn("traffic of the whole feed\n",
+                      self.catch_up("--table", "posts", "--narrow", "--did-file", members))
+
     def test_a_lexicon_alone_chooses_its_tables(self):
         lexicon = self.directory / "status.json"
         lexicon.write_text(json.dumps({"lexicon": 1, "id": OWN, "defs": {"main": {
@@ -243,7 +253,8 @@ class Feed(RecordTest):
         feed = self.start(*self.words("--table", "posts"))
         self.wait_for_posts(feed, 3)
         self.catch_up("--table", "posts", "--keep", "1h", code=75)
-        self.catch_up("--table", "posts", "--archive", self.copy, code=75)
+        self.assertIn("another feed or exporter",
+                      self.catch_up("--table", "posts", "--archive", self.copy, code=75))
         feed.stop()
         self.assertEqual(self.note()["keep_us"], 7 * 86400 * 10**6)
         self.assertIn("--reconcile",

@@ -3,6 +3,7 @@ if(VARVE_PYTHON AND TARGET varve_tool)
   varve_python_cases(feed.program feed/program_test.py)
   varve_python_cases(feed.app feed/app_test.py)
   varve_python_cases(feed.history feed/history_test.py)
+  varve_python_cases(feed.messages feed/messages_test.py ONE_ENTRY)
   varve_python_cases(feed.frontpage feed/frontpage_test.py)
   add_test(NAME feed.postgres_life
            COMMAND "${VARVE_PYTHON}" -B "${PROJECT_SOURCE_DIR}/tests/life/with_postgres.py"

@@ -12,6 +12,7 @@
 
 #include "base/in_quotes.hpp"
 #include "base/whole_number.hpp"
+#include "exports/database/foreign_keys.hpp"
 #include "exports/export_target.hpp"
 #include "model/bluesky_types.hpp"
 
@@ -217,7 +218,15 @@ Result<void> AuthorTable::add_rows(const Database::Texts& dids) {
 }
 
 Result<void> AuthorTable::add_ahead_of(const Table& table, std::span<const SqlRow> rows) {
-  if (!exists_ || !makes_authors(table)) {
+  if (!exists_ || !makes_authors(table) || rows.empty()) {
+    return {};
+  }
+  if (!is_referenced_.has_value()) {
+    VARVE_ASSIGN(const auto keys, read_foreign_keys(database_));
+    is_referenced_ =
+        std::ranges::count(keys, layout_.own_name(k_authors_table), &ForeignKey::parent) != 0;
+  }
+  if (is_referenced_ == false) {
     return {};
   }
   Dids writers;
@@ -372,6 +381,7 @@ Result<void> AuthorTable::write() {
 }
 
 void AuthorTable::committed() {
+  is_referenced_.reset();
   if (stored_answers_ != 0) {
     source_->acknowledge(std::exchange(stored_answers_, 0));
   }

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -38,7 +39,7 @@ class AuthorTable {
   void see_records(const Table& table, std::span<const SqlRow> rows);
   void see_removals(const Table& table, std::span<const std::string> uris);
   void see_accounts(const PendingAccounts& accounts);
-  // Adds the authors ahead of their records, which may have a foreign key to them. The next write()
+  // Adds the authors ahead of their records, if a foreign key refers to them. The next write()
   // removes those that turn out to be hidden or to have no row.
   Result<void> add_ahead_of(const Table& table, std::span<const SqlRow> rows);
 
@@ -79,6 +80,7 @@ class AuthorTable {
   std::string authors_;  // the quoted names
   std::string checks_;
 
+  std::optional<bool> is_referenced_;  // by a foreign key, as of this transaction
   Dids writers_;
   Dids removers_;
   Dids changed_;  // by an event of their identity or status

@@ -23,6 +23,8 @@ constexpr std::chrono::seconds k_quiet_commit_interval(5);
 constexpr std::chrono::seconds k_filter_check_interval(30);
 // The application's own tables are searched this often for the parents that records wait for.
 constexpr std::chrono::seconds k_parent_search_interval(1);
+// The application may empty varve_rejected, so only a count of its rows is right.
+constexpr std::chrono::seconds k_rejected_count_interval(15);
 // The recorder that has announced the last rows will probably announce the next ones.
 constexpr std::chrono::milliseconds k_least_wait_after_ring(250);
 
@@ -186,6 +188,10 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
       VARVE_TRY(session_.writer.retry(WaitingRecords::Search::next_keys));
       parent_search_at_ = DatabaseClock::now() + k_parent_search_interval;
     }
+    if (committed_at_ - rejected_counted_at_ >= k_rejected_count_interval) {
+      VARVE_TRY(session_.count_rejected());
+      rejected_counted_at_ = committed_at_;
+    }
     VARVE_TRY(session_.commit(reached_));
     report_health();
     stored_ = reached_;
@@ -298,6 +304,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
   std::map<std::string, DatabaseClock::time_point, std::less<>> resyncs_;
   DatabaseClock::time_point filter_checked_at_;
   DatabaseClock::time_point committed_at_ = DatabaseClock::now();
+  DatabaseClock::time_point rejected_counted_at_ = committed_at_;
   DatabaseClock::time_point polled_at_ = DatabaseClock::now();
   DatabaseClock::time_point parent_search_at_;
   bool has_rung_ = false;       // during the last wait

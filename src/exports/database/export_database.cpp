@@ -49,15 +49,6 @@ Result<void> run_session(DatabaseRun& run, Database& database, io::FileSystem& f
   }
 }
 
-// The connections name the options of `export`.
-void name_feed_options(Error& error) {
-  if (error.reason == "url") {
-    error.message.replace(0, error.message.find(':'), "-o");
-  } else if (error.reason == "libpq") {
-    error.message.replace(0, error.message.find(" needs"), "PostgreSQL");
-  }
-}
-
 // Holds a run from its first connection on, because the database decides what its tables contain.
 class DatabaseExporter {
  public:
@@ -87,14 +78,11 @@ class DatabaseExporter {
     return may_depend_on_database ? Result<void>() : started;
   }
 
-  Result<std::unique_ptr<Database>> connect(bool is_feed) const {
-    auto opened = options_.sqlite_path.empty()
-                      ? open_postgres(options_.postgres_url, options_.prefix)
-                      : open_sqlite(files_, options_.sqlite_path, options_.prefix);
-    if (!opened && is_feed) {
-      name_feed_options(opened.error());
+  Result<std::unique_ptr<Database>> connect(Access access) const {
+    if (options_.sqlite_path.empty()) {
+      return open_postgres(options_.postgres_url, options_.prefix, access);
     }
-    return opened;
+    return open_sqlite(files_, options_.sqlite_path, options_.prefix, access);
   }
 
   Result<Verdict> run(Database& database) {
@@ -179,7 +167,7 @@ Result<void> check_database(const Format& format, io::FileSystem& files,
   DatabaseCounters counters;
   DatabaseExporter exporter(format, files, options, observer, counters);
   VARVE_TRY(exporter.check());
-  VARVE_ASSIGN(const auto database, exporter.connect(true));
+  VARVE_ASSIGN(const auto database, exporter.connect(Access::feed));
   return exporter.check_tables(*database, records);
 }
 
@@ -207,7 +195,7 @@ Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
   bool has_connected = false;
   for (auto pause = k_first_reconnect;; pause = std::min(2 * pause, k_longest_reconnect)) {
     const std::int64_t transactions = counters.transactions;
-    auto database = exporter.connect(options.keeper != nullptr);
+    auto database = exporter.connect(options.keeper != nullptr ? Access::feed : Access::exporter);
     // After a failure, only the feed's own progress shows that the database can be written.
     if (database && said.empty() && counters.health == DatabaseCounters::Health::waiting) {
       counters.health = DatabaseCounters::Health::writing;

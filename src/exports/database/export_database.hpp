@@ -67,6 +67,8 @@ struct DatabaseCounters {
   Count connected, loading, open_resyncs, last_seq, last_time_us;
   Count settled;  // of the rejected changes, those that have since been applied or superseded
   Count waiting;  // of the others, the records that wait for their parent
+  // In the database's lists, including those of earlier runs. They are counted now and then.
+  Count rejected_rows, waiting_rows;
   std::int64_t still_rejected() const { return rejected - settled; }
   // Only for the exporter: those that `rejected` includes. A feed runs it several times.
   OpenRefusals open_refusals;

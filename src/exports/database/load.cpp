@@ -127,7 +127,10 @@ Result<void> DatabaseLoad::refresh(std::size_t table, const std::function<Result
       }
       const bool is_same = stored != cids.end() && stored->second == target.cid_of(one);
       const bool keeps = target.keeps(one);
-      if (one.seq() <= guarded_seq && !is_same) {
+      const bool only_waits = stored != cids.end() && stored->second.empty();
+      const bool is_guarded = one.seq() <= guarded_seq && !is_same;
+      refreshed_rows[table] += keeps && !only_waits && !is_guarded ? 1 : 0;
+      if (is_guarded) {
         counts.guarded += keeps ? 1 : 0;
       } else if (one.seq() <= guarded_seq && keeps) {
         completed.push_back(one);
@@ -139,7 +142,9 @@ Result<void> DatabaseLoad::refresh(std::size_t table, const std::function<Result
         (stored == cids.end() ? counts.added : counts.changed) += keeps && !is_same ? 1 : 0;
       }
     }
-    VARVE_TRY(seen ? seen(decided) : Result<void>());
+    if (seen) {
+      VARVE_TRY(seen(decided));
+    }
     if (session.run.options.dry_run) {
       return {};
     }

@@ -2,6 +2,8 @@
 // Fills a database's tables from one snapshot of the store, within the caller's transaction.
 #pragma once
 
+#include <map>
+
 #include "exports/database/session.hpp"
 
 namespace varve::exports {
@@ -20,6 +22,8 @@ struct DatabaseLoad {
   // archive has lost would look the same.
   bool removes_absent_rows = session.run.options.trust != Trust::database;
   bool has_other_filters = false;  // than those with which the tables were filled
+  // By table: how many of its rows refresh() has written from the archive's records.
+  std::map<std::size_t, std::int64_t> refreshed_rows = {};
 
   // What a table needs in order to equal the archive's live records.
   struct Difference {

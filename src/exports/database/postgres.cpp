@@ -95,6 +95,7 @@ class PostgresDatabase final : public Database {
   Result<void> open(const std::string& url, const std::string& prefix, Access access) {
     url_ = url;
     prefix_ = prefix;
+    access_ = access;
     VARVE_TRY(connect());
     if (access == Access::reader) {
       return {};
@@ -232,9 +233,10 @@ class PostgresDatabase final : public Database {
     return found;
   }
 
-  // The transaction has failed, and ends here, if the error comes from a trigger's code.
+  // An error with a context has failed the transaction, which ends here. The catalogue then shows
+  // whether that context has a trigger's function.
   Result<Texts> name_trigger(Result<Texts> done) {
-    if (done || failure_of(done.error()) != Failure::lasting || !context_.contains("()")) {
+    if (done || failure_of(done.error()) != Failure::lasting || context_.empty()) {
       return done;
     }
     const std::string context = context_;
@@ -300,7 +302,7 @@ class PostgresDatabase final : public Database {
 
   std::unexpected<Error> other_exporter(const char* reason) const {
     return fail(ErrorCode::locked, reason,
-                std::string("another `varve export --follow` keeps this database, or a feed does") +
+                std::string(second_exporter_text(access_)) +
                     (is_pooled_ ? ", or the connection pooler has kept the lock of an earlier "
                                   "one; in that case, restart the pooler"
                                 : ""),
@@ -363,8 +365,9 @@ class PostgresDatabase final : public Database {
       const int answer = ping_();
       if (answer == PostgresLibrary::k_bad_address) {  // libpq's message would quote it
         return fail(ErrorCode::invalid_argument, "url",
-                    "--url: libpq rejects the address or one of its settings; expected "
-                    "postgresql://[USER@][HOST][:PORT]/DATABASE[?SETTING=VALUE]");
+                    std::string(access_ == Access::exporter ? "--url" : "-o") +
+                        ": libpq rejects the address or one of its settings; expected "
+                        "postgresql://[USER@][HOST][:PORT]/DATABASE[?SETTING=VALUE]");
       }
       if (answer != PostgresLibrary::k_accepts) {
         return connection_error();
@@ -472,6 +475,7 @@ class PostgresDatabase final : public Database {
   const PostgresLibrary& pq_;
   std::string url_;
   std::string prefix_;
+  Access access_ = Access::exporter;
   std::function<int()> ping_;
   Owned connection_;
   PostgresEncoder encoder_;
@@ -491,7 +495,8 @@ Result<std::unique_ptr<Database>> open_postgres(const std::string& url, const st
   const PostgresLibrary* const pq = PostgresLibrary::get();
   if (pq == nullptr) {
     return fail(ErrorCode::unsupported, "libpq",
-                "--to postgres needs libpq.so.5; install it (on Debian and Ubuntu: libpq5)");
+                std::string(access == Access::exporter ? "--to postgres" : "PostgreSQL") +
+                    " needs libpq.so.5; install it (on Debian and Ubuntu: libpq5)");
   }
   auto database = std::make_unique<PostgresDatabase>(*pq);
   VARVE_TRY(database->open(url, prefix, access));

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/json_writer.hpp"
+#include "base/whole_number.hpp"
 
 namespace varve::exports {
 
@@ -134,6 +135,22 @@ Result<void> DatabaseSession::pass(Finding finding, bool may_skip_damage) {
   }
   run.observer.add(std::move(finding));
   return passed;
+}
+
+Result<std::int64_t> count_rows(Database& database, const std::string& source) {
+  VARVE_ASSIGN(const auto counted, database.run("select count(*) from " + source));
+  return base::whole_number<std::int64_t>(counted.at(0)).value_or(0);
+}
+
+Result<void> DatabaseSession::count_rejected() {
+  VARVE_ASSIGN(const std::int64_t listed, count_rows(database, run.layout.own("varve_rejected")));
+  std::int64_t waiting = 0;
+  if (writer.waiting.exists()) {
+    VARVE_ASSIGN(waiting, count_rows(database, run.layout.own(k_waiting_table)));
+  }
+  run.counters.rejected_rows = std::max<std::int64_t>(listed - waiting, 0);
+  run.counters.waiting_rows = waiting;
+  return {};
 }
 
 Result<void> DatabaseSession::commit(const model::Cursor& cursor) {

@@ -45,6 +45,8 @@ struct DatabaseSession {
   Result<void> pass_with_keeper(const model::Continuity& how, std::int64_t read_us);
   // Ends the transaction, which has stored `cursor`.
   Result<void> commit(const model::Cursor& cursor);
+  // Sets DatabaseCounters::rejected_rows and waiting_rows, within a transaction.
+  Result<void> count_rejected();
 };
 
 // Creates and loads what is missing, or reconciles, and returns the stored cursor. Nullopt, with
@@ -70,5 +72,8 @@ Result<bool> has_events_of(const model::LogGap& gap, const Format& format, Store
 // A further sentence if events expired before the database read them, and otherwise nothing.
 // `last_time_us` is the time of its last event, or 0.
 std::string refetch_advice(const model::Continuity& how, std::int64_t last_time_us);
+
+// `source` is a quoted name, or a subquery with an alias.
+Result<std::int64_t> count_rows(Database& database, const std::string& source);
 
 }  // namespace varve::exports

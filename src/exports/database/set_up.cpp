@@ -101,8 +101,9 @@ class DatabaseSetUp final : private FindingSink {
     }
     VARVE_TRY(session_.writer.begin());
     for (std::size_t at = 0; at < needs_.size(); ++at) {
-      VARVE_TRY(needs_[at] == Need::first_load ? Result<void>()
-                                               : session_.writer.start(layout_.tables[at]));
+      if (needs_[at] != Need::first_load) {
+        VARVE_TRY(session_.writer.start(layout_.tables[at]));
+      }
     }
     const auto load_if_needed = [&]() -> Result<void> {
       if (loads) {
@@ -110,7 +111,7 @@ class DatabaseSetUp final : private FindingSink {
       }
       return {};
     };
-    VARVE_ASSIGN(const auto rechecked, count_validity_changes(session_, needs_, load_if_needed));
+    VARVE_ASSIGN(const auto rechecked, count_validity_changes(load_, needs_, load_if_needed));
     VARVE_TRY(session_.writer.authors.open(options_.authors, loads));
     using Search = WaitingRecords::Search;
     VARVE_TRY(session_.writer.retry(loads ? Search::all_tables : Search::all_keys));
@@ -121,6 +122,7 @@ class DatabaseSetUp final : private FindingSink {
                                {reached_.text(), filters()}));
     session_.place_version = version.empty() ? "" : version.front();
     VARVE_TRY(recall_last_events(session_, reached_));
+    VARVE_TRY(session_.count_rejected());
     VARVE_TRY(session_.commit(reached_));
     for (const std::string& message : rechecked) {
       run_.observer.say(message);
@@ -280,7 +282,9 @@ class DatabaseSetUp final : private FindingSink {
       session_.gaps.note_ahead_until(*ahead_us);
     }
     if (how.kind != Answer::continues && takes_all) {
-      const std::string advice = refetch_advice(how, place_ ? place_->time_us.value_or(0) : 0);
+      const bool has_recorder = place_ && options_.keeper == nullptr;
+      const std::string advice =
+          refetch_advice(how, has_recorder ? place_->time_us.value_or(0) : 0);
       session_.warn_of_gap(how.text(), advice.empty() ? "" : advice + ", unless you have done so");
     } else if (how.kind != Answer::continues) {
       return session_.pass(how);

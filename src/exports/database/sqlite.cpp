@@ -58,7 +58,7 @@ class SqliteDatabase final : public Database {
 
   Result<void> open(io::FileSystem& files, const std::string& prefix, Access access) {
     sqlite3* opened = nullptr;
-    const int creates = access == Access::exporter ? SQLITE_OPEN_CREATE : 0;
+    const int creates = access != Access::reader ? SQLITE_OPEN_CREATE : 0;
     // With a directory, the name cannot be a URI or ":memory:".
     const int code =
         sqlite3_open_v2(((path_.starts_with('/') ? "" : "./") + path_).c_str(), &opened,
@@ -92,8 +92,7 @@ class SqliteDatabase final : public Database {
     VARVE_ASSIGN(lock_, files.open_file(lock, io::OpenMode::create));
     auto locked = lock_->lock(io::LockKind::exclusive);
     if (!locked && locked.error().code == ErrorCode::locked) {
-      return fail(ErrorCode::locked, k_second_exporter,
-                  "another `varve export --follow` keeps this database, or a feed does", path_);
+      return fail(ErrorCode::locked, k_second_exporter, second_exporter_text(access), path_);
     }
     return locked;
   }

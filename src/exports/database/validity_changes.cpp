@@ -10,11 +10,11 @@
 
 namespace varve::exports {
 
-Result<Database::Texts> count_validity_changes(DatabaseSession& session,
+Result<Database::Texts> count_validity_changes(const DatabaseLoad& loaded,
                                                std::span<const DatabaseLayout::Need> needs,
                                                const std::function<Result<void>()>& load) {
-  Database& database = session.database;
-  const std::vector<DatabaseLayout::Table>& tables = session.run.layout.tables;
+  Database& database = loaded.session.database;
+  const std::vector<DatabaseLayout::Table>& tables = loaded.session.run.layout.tables;
   const auto uris = [&](std::size_t at, const char* condition) {
     return fmt::format("select uri from {} where {} {}", base::in_quotes(tables[at].name),
                        base::in_quotes(tables[at].validation.column), condition);
@@ -31,17 +31,24 @@ Result<Database::Texts> count_validity_changes(DatabaseSession& session,
   Database::Texts messages;
   for (const std::size_t at : checked) {
     const auto count = [&](const char* condition, const char* operation) {
-      return database.run(
-          fmt::format("select count(*) from ({} {} select uri from varve_invalid_{}) t",
-                      uris(at, condition), operation, at));
+      return count_rows(database, fmt::format("({} {} select uri from varve_invalid_{}) t",
+                                              uris(at, condition), operation, at));
     };
-    VARVE_ASSIGN(const auto hidden, count("is not null", "except"));
-    VARVE_ASSIGN(const auto shown, count("is null", "intersect"));
+    VARVE_ASSIGN(const std::int64_t hidden, count("is not null", "except"));
+    VARVE_ASSIGN(const std::int64_t shown, count("is null", "intersect"));
+    VARVE_ASSIGN(std::int64_t unchecked, count_rows(database, base::in_quotes(tables[at].name)));
+    if (loaded.refreshed_rows.contains(at)) {
+      unchecked -= loaded.refreshed_rows.at(at);
+    }
     VARVE_TRY(database.run(fmt::format("drop table varve_invalid_{}", at)));
     messages.push_back(fmt::format(
         "checked the rows of {} that the archive still has against the lexicon: {} hides {} more "
         "row(s), and shows {} again",
-        tables[at].name, tables[at].view, hidden.front(), shown.front()));
+        tables[at].name, tables[at].view, hidden, shown));
+    if (unchecked > 0) {
+      messages.back() +=
+          fmt::format("; {} row(s) could not be checked, and stay as they were", unchecked);
+    }
   }
   return messages;
 }

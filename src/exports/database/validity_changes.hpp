@@ -5,13 +5,13 @@
 #include <functional>
 #include <span>
 
-#include "exports/database/session.hpp"
+#include "exports/database/load.hpp"
 
 namespace varve::exports {
 
-// Runs `load` in the caller's transaction, and returns a message for each existing table that it
-// has checked again.
-Result<Database::Texts> count_validity_changes(DatabaseSession& session,
+// Runs `load`, which uses `loaded`, in the caller's transaction. Returns a message for each
+// existing table that it has checked again.
+Result<Database::Texts> count_validity_changes(const DatabaseLoad& loaded,
                                                std::span<const DatabaseLayout::Need> needs,
                                                const std::function<Result<void>()>& load);
 

@@ -22,7 +22,7 @@ std::unexpected<Error> scratch_error(int system_errno, const std::string& direct
                      "cannot use this directory for scratch data (" +
                          std::generic_category().message(system_errno) +
                          "); choose another with --scratch-dir, or reduce the need with "
-                         "--unordered or --partition",
+                         "--partition",
                      directory)
                     .error();
   error.system_errno = system_errno;

@@ -247,7 +247,7 @@ std::string describe_retention(io::Directory& directory, jss::Archive& archive,
 }
 
 std::string describe_displacement(const jss::Archive& archive, std::uint64_t keep_bytes,
-                                  std::uint64_t added_bytes) {
+                                  std::uint64_t added_bytes, std::string_view remedy) {
   std::uint64_t bytes = 0;
   for (const jss::Member& segment : archive.members()) {
     bytes += segment.identity.size_bytes;
@@ -269,9 +269,8 @@ std::string describe_displacement(const jss::Archive& archive, std::uint64_t kee
   }
   return fmt::format(
       "warning: this fetch reads up to {}, and --keep has {} free, so it may remove {}; to keep "
-      "them, stop now, and repeat the command with a larger --keep, a later --since, or "
-      "--refetch gaps",
-      size_in_words(added_bytes), free, rows);
+      "them, stop now, and repeat the command with {}",
+      size_in_words(added_bytes), free, rows, remedy);
 }
 
 Result<void> remove_saved_tails(io::Directory& directory, const std::string& segment) {

@@ -54,9 +54,10 @@ Result<std::uint64_t> apply_retention(io::Directory& directory, jss::Archive& ar
 std::string describe_retention(io::Directory& directory, jss::Archive& archive,
                                const Retention& keep, std::int64_t now_us);
 
-// Which recorded rows `keep_bytes` removes if a fetch appends up to `added_bytes`.
+// Which recorded rows `keep_bytes` removes if a fetch appends up to `added_bytes`. `remedy`:
+// the options with which the command would spare them.
 std::string describe_displacement(const jss::Archive& archive, std::uint64_t keep_bytes,
-                                  std::uint64_t added_bytes);
+                                  std::uint64_t added_bytes, std::string_view remedy);
 
 // Removes the bytes that recovery has cut off this segment, if there are any.
 Result<void> remove_saved_tails(io::Directory& directory, const std::string& segment);

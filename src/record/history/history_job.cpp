@@ -85,7 +85,10 @@ void HistoryKeeper::announce(const Job& job, std::uint64_t bytes) const {
       bytes == 0 ? "" : (is_partial ? ": up to " : ", whose archive has ") + size_in_words(bytes)));
   if (options_.keep.bytes && job.diff.terms.last_seq != 0) {
     if (const auto listed = archive_.list()) {
-      options_.notify(describe_displacement(**listed, *options_.keep.bytes, bytes));
+      const char* const remedy = options_.orders != nullptr
+                                     ? "a larger --keep"
+                                     : "a larger --keep, a later --since, or --refetch gaps";
+      options_.notify(describe_displacement(**listed, *options_.keep.bytes, bytes, remedy));
     }
   }
 }

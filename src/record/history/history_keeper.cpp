@@ -142,7 +142,7 @@ Result<void> HistoryKeeper::load(const RemoteOptions& remote) {
   if ((options_.history || !only_gaps) && !options_.keep.empty()) {
     options_.notify(
         "warning: --keep also removes fetched history, which is not fetched again; to keep all "
-        "live records, use only --compact-every");
+        "live records, pass --keep all with --compact-every");
   }
   // A stored account is dropped only once the stored scope no longer covers it.
   VARVE_TRY(set_covered(std::move(scope)));

@@ -26,9 +26,6 @@ class SourceFindings final : public FindingSink {
       skipped_(fault);
       return;
     }
-    if (finding.verdict == Verdict::damaged) {
-      fault.message += "; pass --allow-gap to continue without the damaged rows";
-    }
     error = std::move(fault);
   }
 

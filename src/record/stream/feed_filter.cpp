@@ -46,12 +46,11 @@ std::string hash_of_filters(const std::vector<FilterTerm>& filters) {
 
 }  // namespace
 
-std::string whole_feed_warning(std::size_t accounts) {
+std::string whole_feed_warning(std::size_t accounts, const RecordOptions& options) {
   return fmt::format(
       "warning: the server does not take a list of {} DIDs; fetching the events of all accounts "
-      "and filtering them locally, which costs the traffic of the whole feed; --compress and "
-      "--collection reduce it",
-      accounts);
+      "and filtering them locally, which costs the traffic of the whole feed{}",
+      accounts, options.compress ? "" : "; --compress and --collection reduce it");
 }
 
 FeedFilter::FileVersion FeedFilter::file_version() const {
@@ -121,7 +120,14 @@ Result<void> FeedFilter::load() {
   }
   request_ = plan_request_of(predicate).value_or(jss::SnapshotRequest());
   if (rows_.has_dids() && request_.dids.empty()) {
-    options_.notify(whole_feed_warning(rows_.did_keys().size()));
+    options_.notify(whole_feed_warning(rows_.did_keys().size(), options_));
+  }
+  const bool wants_commits =
+      request_.kinds.empty() || std::ranges::count(request_.kinds, "commit") != 0;
+  if (wants_commits && !rows_.collections().empty() && request_.collections.empty()) {
+    options_.notify(
+        "warning: the server does not take a list of more than 100 collections; fetching the "
+        "events of all collections and filtering them locally, which costs their whole traffic");
   }
   hash_ = std::move(hash);
   terms_ = std::move(predicate.terms);

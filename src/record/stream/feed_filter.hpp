@@ -12,7 +12,7 @@
 
 namespace varve::serve {
 
-std::string whole_feed_warning(std::size_t accounts);
+std::string whole_feed_warning(std::size_t accounts, const RecordOptions& options);
 
 // Not thread-safe.
 class FeedFilter {

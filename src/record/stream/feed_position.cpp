@@ -87,7 +87,7 @@ Result<void> FeedPosition::load(const std::string& first_host) {
   }
   if (options_.from.seq <= 1U && options_.from.seq && (note_.from_time_us || note_.from_seq > 1U) &&
       !note_.is_unplaced(1)) {
-    const bool can_refetch = options_.orders == nullptr;  // a feed has no such option
+    const bool can_refetch = options_.orders == nullptr;  // a feed would need --history too
     options_.notify(std::string("--from applies only to an empty archive") +
                     (can_refetch ? "; --refetch all fetches earlier records" : ""));
   }

@@ -40,7 +40,7 @@ Result<void> take_url_parameter(std::string_view name, std::string value, Record
   } else {
     return fail(ErrorCode::invalid_argument, "usage",
                 "cannot use the parameter \"" + std::string(name) +
-                    "\" of the URL; remove it, and use --from, --did, --collection or --kind");
+                    "\" of the URL; remove it, and use --from, --did or --collection");
   }
   return {};
 }

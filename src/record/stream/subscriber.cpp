@@ -138,7 +138,7 @@ bool Subscriber::adapt(const UpgradeFailure& failure, bool dictionary_is_fresh,
     return true;
   }
   if ((status == 400 || status == 414 || status == 431) && filter.dids.size() > 1) {
-    options_.notify(whole_feed_warning(filter.dids.size()));
+    options_.notify(whole_feed_warning(filter.dids.size(), options_));
     refused_dids_ = std::exchange(filter.dids, {}).size();
     return true;
   }

@@ -227,7 +227,8 @@ Result<int> keep_feed(Session& session) {
   if (counters.record.rejected != 0 || counters.database.still_rejected() != 0) {
     return exit_code(Verdict::damaged);
   }
-  return counters.record.failed_accounts != 0 ? k_accounts_missing : k_done;
+  const bool has_given_up = session.has("accept-gaps") && counters.open_gaps == 0;
+  return counters.record.failed_accounts != 0 && !has_given_up ? k_accounts_missing : k_done;
 }
 
 std::vector<Option> options_of_feed() {
@@ -257,6 +258,8 @@ std::vector<Option> options_of_feed() {
       {"all-accounts", "", "record all accounts from now on, although the archive had a list"},
       {"history", "",
        "ask the accounts' own servers for their earlier records, and for those of a gap"},
+      {"refetch", "DID|all",
+       "with a history: ask for this account's records again, and apply the differences", 0, true},
       {"handle-resolver", "URL",
        "--app: the service that confirms an author's handle (default: Bluesky's)"},
       {"index", "", "index each sealed segment for fast lookups (stored)"},
@@ -269,7 +272,8 @@ std::vector<Option> options_of_feed() {
        "first make the tables agree with the archive, as after a change of --containing; this "
        "brings back the rows that you have deleted"},
       {"trust-archive", "", "load even if the archive lost changes that the database has"},
-      {"trust-database", "", "when loading, keep the changes that the archive has lost"}};
+      {"trust-database", "", "when loading, keep the changes that the archive has lost"},
+      {"max-memory", "SIZE", "the memory for loading a table from the archive (default 1G)"}};
   for (Option& option : recorder_options()) {
     if (lists_word("from did-file seal-size seal-age zstd-dictionary switch-source timeout metrics "
                    "idle-exit threads api-key-file ca-file plc relay trust-host max-accounts",

@@ -2,12 +2,16 @@
 // `varve record`: a local archive that follows a Jetstream server.
 #include "record/record.hpp"
 
+#include <algorithm>
+#include <iterator>
 #include <optional>
 #include <utility>
 
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/remote_session.hpp"
+#include "feed/note.hpp"
+#include "feed/tables.hpp"
 #include "record/record_world.hpp"
 #include "remote/remote_view.hpp"
 #include "verbs/network/record_options.hpp"
@@ -35,6 +39,27 @@ Result<std::optional<serve::AccountOptions>> history_source(const Session& sessi
   return std::nullopt;
 }
 
+// A refetch repairs a feed's archive, and must not fill it with what the feed has left out.
+void keep_filter_of_feed(Session& session, const std::string& path, serve::RecordOptions& options) {
+  const auto note = feed::read_note(session.context().files, path);
+  if (!note) {
+    return;
+  }
+  const auto has_filter = [&](std::string_view name) {
+    return std::ranges::count(options.filters, name, &FilterTerm::name) != 0;
+  };
+  if (!has_filter("collection") && !note->settings.collections.is_all) {
+    session.message("this is a feed's archive, so only the feed's collections are recorded");
+    std::ranges::copy(feed::filter_terms(note->settings.collections),
+                      std::back_inserter(options.filters));
+  }
+  if (note->settings.lists_accounts && !has_filter("did") && options.did_file.empty()) {
+    session.warn_once(
+        "the feed records only some accounts in this archive, but this command records all; pass "
+        "the feed's --did-file");
+  }
+}
+
 Result<int> record(Session& session) {
   const Arguments& arguments = session.arguments();
   const std::vector<std::string> urls(arguments.operands.begin(), arguments.operands.end() - 1);
@@ -49,6 +74,9 @@ Result<int> record(Session& session) {
   options.history |= session.has("history-from") && options.refetch.empty();
   VARVE_ASSIGN(serve::RemoteOptions remote, serve::remote_options(credential_options(session)));
   VARVE_TRY(check_archive_place(session, path));
+  if (!options.refetch.empty()) {
+    keep_filter_of_feed(session, path, options);
+  }
   const SignalGuard guard;
   serve::RecordCounters counters;
   RecordStatus status(session, path, counters);

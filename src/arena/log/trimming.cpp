@@ -285,6 +285,32 @@ Result<Position> trim_log(Journal::Impl& journal, Choose choose,
                   journal.map.geometry.global_offset(start.segment, start.offset)};
 }
 
+// Removes record `number` and all later ones. An error names the caller's own number, `given`.
+Result<void> truncate_log(Journal::Impl& journal, std::uint64_t number, std::uint64_t given) {
+  VARVE_TRY(trim_log(journal, [&](FrozenLog& log) -> Result<std::optional<Trim>> {
+    if (number > log.end_number()) {
+      return number_ahead(given, log.end_number(), journal.path);
+    }
+    if (number < log.first_number()) {
+      return number_dropped(given, log.first_number(), journal.path);
+    }
+    return log.keep_before_number(number);
+  }));
+  return {};
+}
+
+// Passes on the outcome of a step that makes first_record durable. After a failure, no later sync
+// would prove that the file is durable. So it is removed if it notes no start yet, and the next
+// drop creates it again. Otherwise the writer stops.
+Result<void> settle_start_file(Journal::Impl& journal, Result<void> outcome)
+    VARVE_REQUIRES(journal.tail_mutex) {
+  if (!outcome &&
+      (journal.start.ordinal != 0 || !journal.map.arena->remove_file(k_first_record_name))) {
+    journal.writer_guard.abandon();
+  }
+  return outcome;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<io::Directory>> Journal::Impl::open_generation() const {
@@ -371,24 +397,24 @@ Result<FirstRecord> Journal::Impl::note_start(std::string_view of_generation,
     VARVE_TRY(io::take_after(*note, *live, segment_name(0), io::MadeFor::writing));
   }
   if (!is_start_synced && of_generation != generation) {
-    VARVE_TRY(note->data_sync());  // the slot to be overwritten may have the only durable start
+    // The slot to be overwritten may have the only durable start.
+    VARVE_TRY(settle_start_file(*this, note->data_sync()));
   }
   is_start_synced = false;
-  VARVE_TRY(note->write_at(base::as_bytes(first_record_slot(of_generation, mark)),
-                           start.free_slot * k_first_record_slot_bytes));
+  const auto written = note->write_at(base::as_bytes(first_record_slot(of_generation, mark)),
+                                      start.free_slot * k_first_record_slot_bytes);
+  if (may_be_new) {  // half a slot would look like a corrupt file
+    VARVE_TRY(settle_start_file(*this, written));
+  }
+  VARVE_TRY(written);
   const auto seen_by_all = LeaseClock::now() + k_lease;
   if (is_durable) {
-    if (may_be_new) {
-      VARVE_TRY(note->sync());
-    } else if (auto synced = note->data_sync(); !synced) {
-      writer_guard.abandon();  // a second sync would prove nothing
-      return std::unexpected(std::move(synced).error());
-    }
+    VARVE_TRY(settle_start_file(*this, may_be_new ? note->sync() : note->data_sync()));
     is_start_synced = true;
   }
   std::this_thread::sleep_until(seen_by_all);
   if (may_be_new) {
-    VARVE_TRY(map.arena->sync());
+    VARVE_TRY(settle_start_file(*this, map.arena->sync()));
   }
   if (mark.ordinal != 0 && (may_be_new || of_generation != generation)) {
     put_hint(*map.arena, Hint::lazy_start, of_generation);
@@ -410,12 +436,7 @@ Result<void> Journal::Impl::prepare_standalone() {
   if (!noted && !io::is_out_of_space(noted.error())) {  // the first drop can use the reserve
     return std::unexpected(std::move(noted).error());
   }
-  // After a failed sync, no later one proves that the file is durable. So a drop must create it.
-  if (!noted &&
-      map.arena->identity_of(k_first_record_name).value_or(io::FileIdentity()).size_bytes != 0) {
-    return map.arena->remove_file(k_first_record_name);
-  }
-  return {};
+  return writer_guard.check();
 }
 
 Result<Position> Journal::drop_before(Position position) {
@@ -465,29 +486,11 @@ Result<ConsumedRecords> Journal::drop_consumed() {
 }
 
 Result<void> Journal::truncate_after(std::uint64_t number) {
-  VARVE_TRY(trim_log(*impl_, [&](FrozenLog& log) -> Result<std::optional<Trim>> {
-    if (number >= log.end_number()) {
-      return number_ahead(number, log.end_number(), impl_->path);
-    }
-    if (number + 1 < log.first_number()) {
-      return number_dropped(number, log.first_number(), impl_->path);
-    }
-    return log.keep_before_number(number + 1);
-  }));
-  return {};
+  return truncate_log(*impl_, number == UINT64_MAX ? number : number + 1, number);
 }
 
 Result<void> Journal::Impl::truncate_from(std::uint64_t number) {
-  VARVE_TRY(trim_log(*this, [&](FrozenLog& log) -> Result<std::optional<Trim>> {
-    if (number > log.end_number()) {
-      return number_ahead(number, log.end_number(), path);
-    }
-    if (number < log.first_number()) {
-      return number_dropped(number, log.first_number(), path);
-    }
-    return log.keep_before_number(number);
-  }));
-  return {};
+  return truncate_log(*this, number, number);
 }
 
 Result<void> Journal::restart_at(std::uint64_t number) {

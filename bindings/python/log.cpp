@@ -3,7 +3,9 @@
 #include <atomic>
 #include <memory>
 #include <tuple>
+#include <utility>
 
+#include "arena/log/plain_log.hpp"
 #include "arena/write/journal.hpp"
 #include "base/bytes.hpp"
 #include "io/per_process.hpp"
@@ -178,20 +180,26 @@ void define_journal(py::module_& module) {
   def("close", &Journal::close);
 }
 
-// A list of (number, payload) from `from` on, of about 1 MiB at most.
-auto copied_records(Log& log, std::uint64_t from, std::uint64_t end) {
+// The next records of a replay as (number, payload), of about 1 MiB at most. Empty at its end.
+auto copied_records(Log& log, Log::Impl::Replay& replay) {
   constexpr std::size_t k_max_bytes = std::size_t{1} << 20;
+  unwrap(log.numbers());  // fails if the log was closed, or belongs to another process
+  Log::Impl& inside = Log::Impl::of(log);
   std::vector<std::pair<std::uint64_t, RawText>> copies;
   std::size_t bytes = 0;
-  unwrap(log.for_each(from, [&](std::uint64_t number, std::string_view record) {
+  unwrap(inside.resume(replay, [&](std::uint64_t number, std::string_view record) {
     bytes += sizeof(RawText) + record.size();
     copies.emplace_back(number, RawText{std::string(record)});
-    return bytes < k_max_bytes && number + 1 < end;
+    return bytes < k_max_bytes;
   }));
+  if (replay.rest.first == replay.rest.end) {
+    inside.end_replay(std::exchange(replay, {}));
+  }
   return copies;
 }
 
 void define_numbered_log(py::module_& module) {
+  const py::class_<Log::Impl::Replay> replays(module, "Replay");
   py::class_<Log> logs(module, "NumberedLog");
   logs.def(py::init([](const std::string& path) {
     const InHandle away;
@@ -204,6 +212,8 @@ void define_numbered_log(py::module_& module) {
         return log.append_batch(std::vector<std::string_view>(records.begin(), records.end()),
                                 expected);
       });
+  def("begin_replay",
+      [](Log& log, std::uint64_t from) { return unwrap(Log::Impl::of(log).begin_replay(from)); });
   def("records", &copied_records);
   def("read", [](Log& log, std::uint64_t number) { return RawText{unwrap(log.read(number))}; });
   def("numbers", [](Log& log) {

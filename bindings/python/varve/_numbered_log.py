@@ -18,19 +18,12 @@ class LogRecord(NamedTuple):
     payload: bytes
 
 
-def _truncated(number: int) -> Exception:
-    error = _varve.Error(f"the log was truncated, and no longer has record {number}")
-    error.code, error.exit_code, error.reason = "invalid_argument", 64, "truncated"
-    return error
-
-
 class NumberedLog:
     """The one writer of a log, from `varve.open_log`. Threads may share it. A change is durable
     when its call returns."""
 
     def __init__(self, native: _varve.NumberedLog) -> None:
         self._native = native
-        self._cuts: list[int] = []  # the first number that each truncation has removed
 
     def append(self, record: bytes, *, expected: int | None = None) -> int:
         """Appends a record of 1 to 52,428,800 bytes, and returns its number. If that would not be
@@ -48,18 +41,11 @@ class NumberedLog:
     def records(self, start: int = 0) -> Iterator[LogRecord]:
         """Yields the records that the log has when the iteration begins, from number `start` on.
         0 means the oldest record; any other dropped number raises varve.Error, and so does a
-        damaged record, or one that a truncation has removed meanwhile."""
-        known_cuts, end = len(self._cuts), self.numbers().stop
-        while batch := self._native.records(_number(start), end):
-            for number, payload in batch:
-                if len(self._cuts) > known_cuts and number >= min(self._cuts[known_cuts:]):
-                    raise _truncated(number)
-                yield LogRecord(number, payload)
-            start = batch[-1][0] + 1
-            if start >= end:
-                return
-            if start >= min(self._cuts[known_cuts:], default=end):
-                raise _truncated(start)
+        damaged record. After a truncation it yields what it has read ahead, and then raises the
+        reason "truncated" if any record that it has read was removed."""
+        replay = self._native.begin_replay(_number(start))
+        while batch := self._native.records(replay):
+            yield from map(LogRecord._make, batch)
 
     def read(self, number: int) -> bytes:
         """The record with this number."""
@@ -81,12 +67,10 @@ class NumberedLog:
 
     def truncate_from(self, number: int) -> None:
         """Removes this record and all later ones, so that the next record gets `number`."""
-        self._cuts.append(_number(number))
-        self._native.truncate_from(number)
+        self._native.truncate_from(_number(number))
 
     def restart_at(self, number: int) -> None:
         """Removes all records. The next one gets `number`."""
-        self._cuts.append(0)
         self._native.restart_at(_number(number))
 
     def close(self) -> None:

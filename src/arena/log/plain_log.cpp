@@ -11,7 +11,19 @@
 
 namespace varve {
 
+namespace {
+
+Result<void> require_log_path(const std::string& path) {
+  if (path.empty()) {
+    return fail(ErrorCode::invalid_argument, "path", "the path is empty; name the log's directory");
+  }
+  return {};
+}
+
+}  // namespace
+
 Result<Log> Log::Impl::open(io::FileSystem& files, const std::string& path) {
+  VARVE_TRY(require_log_path(path));
   VARVE_TRY(arena::create_standalone_if_absent(files, path));
   VARVE_ASSIGN(const arena::StoreMap map, arena::map_bare_log(files, path));
   if (!map.is_bare()) {
@@ -30,7 +42,7 @@ Result<Log> Log::Impl::open(io::FileSystem& files, const std::string& path) {
 Log::Impl::Impl(std::unique_ptr<arena::Journal::Impl> opened)
     : core(*opened), journal(arena::Journal::Impl::journal_of(std::move(opened))) {}
 
-Log::Impl::IdleReader Log::Impl::exchange_idle(IdleReader other) {
+Log::Impl::Reading Log::Impl::exchange_idle(Reading other) {
   const base::MutexLock held(idle_mutex_);
   return std::exchange(idle_, std::move(other));
 }
@@ -43,33 +55,57 @@ void Log::Impl::release_removed_segments() {
   }
 }
 
-Result<std::uint64_t> Log::Impl::visit_records(LogNumbers range, const Visitor& visit) {
+Result<Log::Impl::Reading> Log::Impl::take_reading() {
+  release_removed_segments();  // such a reader would report a truncation before this call
+  Reading reading = exchange_idle({});
+  if (!reading.reader) {
+    VARVE_ASSIGN(reading.reader, arena::BareReader::open(core.files, core.path, {}));
+  }
+  return reading;
+}
+
+Result<Log::Impl::Replay> Log::Impl::begin_replay(std::uint64_t from) const {
+  VARVE_ASSIGN(const arena::RecordNumbers now, journal->numbers());
+  if (from != 0 && from < now.first) {
+    return arena::number_dropped(from, now.first, core.path);
+  }
+  if (from > now.end) {
+    return arena::number_ahead(from, now.end, core.path);
+  }
+  return Replay{{std::max(from, now.first), now.end}};
+}
+
+Result<void> Log::Impl::resume(Replay& replay, const Visitor& visit) {
   // Reads begin small, since the visitor may stop early.
   constexpr std::uint64_t k_first_read_records = 128;
-  if (range.first == range.end) {
-    return 0;
+  auto& [rest, reading] = replay;
+  if (rest.first != rest.end && !reading.reader) {
+    VARVE_ASSIGN(reading, take_reading());
   }
-  release_removed_segments();  // such a reader would report a truncation before this call
-  auto reader = exchange_idle({}).reader;
-  if (!reader) {
-    VARVE_ASSIGN(reader, arena::BareReader::open(core.files, core.path, {}));
-  }
-  for (std::uint64_t next = range.first;;) {
-    const std::uint64_t limit =
-        std::min(range.end - next, k_first_read_records + next - range.first);
-    VARVE_ASSIGN(const auto batch, reader->read_batch(next, limit));
-    if (batch.empty()) {
-      return fail(ErrorCode::invalid_argument, "truncated",
-                  "the log was truncated, and no longer has record " + std::to_string(next),
-                  core.path);
-    }
-    for (const arena::NumberedRecord& record : batch) {
-      next = record.number + 1;
-      if (!visit(record.number, base::as_text(record.payload)) || next == range.end) {
-        exchange_idle({std::move(reader), record.position.generation});
-        return next - range.first;
+  for (std::uint64_t visited = 0; rest.first != rest.end; ++visited) {
+    if (reading.unvisited.empty() || reading.unvisited.front().number != rest.first) {
+      const std::uint64_t limit = std::min(rest.end - rest.first, k_first_read_records + visited);
+      reading.unvisited = {};
+      VARVE_ASSIGN(reading.unvisited, reading.reader->read_batch(rest.first, limit));
+      if (reading.unvisited.empty()) {
+        return fail(ErrorCode::invalid_argument, "truncated",
+                    "the log was truncated, and no longer has record " + std::to_string(rest.first),
+                    core.path);
       }
+      reading.generation = reading.unvisited.front().position.generation;
     }
+    const base::ByteSpan payload = reading.unvisited.front().payload;
+    reading.unvisited = reading.unvisited.subspan(1);
+    if (!visit(rest.first++, base::as_text(payload))) {
+      break;
+    }
+  }
+  return {};
+}
+
+void Log::Impl::end_replay(Replay replay) {
+  if (replay.reading.reader) {
+    exchange_idle(std::move(replay.reading));
   }
 }
 
@@ -103,14 +139,12 @@ Result<std::uint64_t> Log::append_batch(std::span<const std::string_view> record
 }
 
 Result<std::uint64_t> Log::replay(std::uint64_t from, const Visitor& visit) {
-  VARVE_ASSIGN(const LogNumbers now, numbers());
-  if (from != 0 && from < now.first) {
-    return arena::number_dropped(from, now.first, impl_->core.path);
-  }
-  if (from > now.end) {
-    return arena::number_ahead(from, now.end, impl_->core.path);
-  }
-  return impl_->visit_records({std::max(from, now.first), now.end}, visit);
+  VARVE_ASSIGN(Impl::Replay pass, impl_->begin_replay(from));
+  const std::uint64_t first = pass.rest.first;
+  VARVE_TRY(impl_->resume(pass, visit));
+  const std::uint64_t count = pass.rest.first - first;
+  impl_->end_replay(std::move(pass));
+  return count;
 }
 
 Result<std::string> Log::read(std::uint64_t number) {
@@ -122,10 +156,12 @@ Result<std::string> Log::read(std::uint64_t number) {
     return arena::number_ahead(number, now.end, impl_->core.path);
   }
   std::string copy;
-  VARVE_TRY(impl_->visit_records({number, number + 1}, [&](std::uint64_t, std::string_view record) {
+  Impl::Replay pass{{number, number + 1}};
+  VARVE_TRY(impl_->resume(pass, [&](std::uint64_t, std::string_view record) {
     copy = record;
     return true;
   }));
+  impl_->end_replay(std::move(pass));
   return copy;
 }
 
@@ -167,6 +203,7 @@ Result<void> Log::close() { return impl_->close(); }
 
 Result<Consumer> Consumer::Impl::open(io::FileSystem& files, const std::string& path,
                                       const std::string& name, Start start) {
+  VARVE_TRY(require_log_path(path));
   const auto open_at = start == Start::end ? arena::Consumer::open_at_end : arena::Consumer::open;
   auto impl = std::make_unique<Impl>();
   VARVE_ASSIGN(impl->consumer, open_at(files, path, name));

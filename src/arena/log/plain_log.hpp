@@ -4,6 +4,7 @@
 #pragma once
 
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -16,11 +17,29 @@ namespace varve {
 
 class Log::Impl {
  public:
+  // A reader that knows where its last read ended, and so notices a truncation before that place.
+  struct Reading {
+    std::unique_ptr<arena::LogReader> reader;
+    std::uint64_t generation = 0;  // that it read last
+    // The rest of its last batch. Reading that again would cost a search for its place.
+    std::span<const arena::NumberedRecord> unvisited;
+  };
+  // One pass over records that the log had when the pass began. For one thread at a time.
+  struct Replay {
+    LogNumbers rest;
+    Reading reading = {};
+  };
+
   static Result<Log> open(io::FileSystem& files, const std::string& path);
+  static Impl& of(Log& log) { return *log.impl_; }
   explicit Impl(std::unique_ptr<arena::Journal::Impl> opened);
 
-  // Visits the records of `range`, which the log must have, and returns their count.
-  Result<std::uint64_t> visit_records(LogNumbers range, const Visitor& visit);
+  // `from` is as for Log::for_each().
+  Result<Replay> begin_replay(std::uint64_t from) const;
+  // Visits the rest of the records, or until `visit` returns false.
+  Result<void> resume(Replay& replay, const Visitor& visit);
+  // Keeps the reader for the next replay.
+  void end_replay(Replay replay);
   // Closes a reader of a replaced generation, whose segments keep their disk space while open.
   void release_removed_segments();
   Result<void> close();
@@ -29,15 +48,12 @@ class Log::Impl {
   const std::unique_ptr<arena::Journal> journal;
 
  private:
-  // It knows where the last read ended. A read takes it away, so reads can nest and overlap.
-  struct IdleReader {
-    std::unique_ptr<arena::LogReader> reader;
-    std::uint64_t generation = 0;  // that it read last
-  };
-  IdleReader exchange_idle(IdleReader other);
+  Result<Reading> take_reading();
+  Reading exchange_idle(Reading other);
 
   base::Mutex idle_mutex_;
-  IdleReader idle_ VARVE_GUARDED_BY(idle_mutex_);
+  // A replay takes it away, so replays can nest and overlap.
+  Reading idle_ VARVE_GUARDED_BY(idle_mutex_);
 };
 
 class Consumer::Impl {

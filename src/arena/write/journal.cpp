@@ -49,7 +49,9 @@ void Journal::Impl::set_generation(std::string name) {
 Result<void> Journal::Impl::refuse_if_dead() const {
   if (dead) {
     return fail(ErrorCode::poisoned, "poisoned",
-                "the journal is closed, or an earlier write failed; reopen it", path);
+                writer ? "an earlier change of the log failed; close it, and open it again"
+                       : "the log is closed; open it again",
+                path);
   }
   return writer_guard.check();
 }
@@ -65,7 +67,9 @@ Result<void> Journal::Impl::check_payload(base::ByteSpan payload) const {
     return fail(ErrorCode::invalid_argument, std::move(word), std::move(message));
   };
   if (payload.empty() || payload.size() > k_max_payload_bytes) {
-    auto error = refuse("payload-size", "a payload must have 1 to 52428800 bytes");
+    auto error =
+        refuse("payload-size", payload.empty() ? "a log cannot store an empty record"
+                                               : "a payload must have 1 to 52428800 bytes");
     error.error().actual = Number::decimal(payload.size());
     return error;
   }

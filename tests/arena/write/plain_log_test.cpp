@@ -166,6 +166,51 @@ TEST_F(PlainLog, ReadsTheNextRecordAtTheSameCostInALongerLog) {
   EXPECT_LE(cost(5000), small + 1);
 }
 
+TEST_F(PlainLog, ReadsNoMoreForAVisitorThatStopsThanAReaderDoesForItsBatches) {
+  constexpr std::uint64_t k_records = 3000;
+  const std::string record = noise(100);
+  varve::Log log = with_records(std::vector<std::string_view>(k_records, record));
+  const auto reader = LogReader::open(files_, "/log").value();
+  for (const std::uint64_t batch : {10U, 100U}) {
+    const auto reads_of = [&](const auto& take_batch) {
+      EXPECT_TRUE(take_batch(0));
+      return calls_of(files_, io::mask_of(io::CallKind::read), [&] {
+        bool is_taken = true;
+        for (std::uint64_t first = batch; first < k_records; first += batch) {
+          is_taken = is_taken && take_batch(first);
+        }
+        return is_taken;
+      });
+    };
+    const std::size_t of_visitor = reads_of([&](std::uint64_t first) {
+      const auto visit = [&](std::uint64_t number, auto) { return number + 1 < first + batch; };
+      return log.for_each(first, visit) == batch;
+    });
+    const std::size_t of_reader =
+        reads_of([&](std::uint64_t first) { return reader->read_batch(first, batch).has_value(); });
+    EXPECT_LE(of_visitor, of_reader) << batch;
+  }
+}
+
+TEST_F(PlainLog, ForgetsWhatItHasReadAheadAtATruncation) {
+  varve::Log log = with_records({"a", "old", "older"});
+  ASSERT_EQ(log.for_each(0, [](auto, auto) { return false; }), 1U);
+  ASSERT_TRUE(log.truncate_from(1) && log.append("new"));
+  EXPECT_EQ(replay_from(log, 1).value(), (NumberedTexts{{1, "new"}}));
+}
+
+TEST_F(PlainLog, NamesTheCauseOfARefusal) {
+  const auto expect_text = [](const auto& result, std::string_view text) {
+    EXPECT_TRUE(result.error().text().contains(text)) << result.error().text();
+  };
+  expect_text(varve::Log::Impl::open(files_, ""), "the path is empty");
+  expect_text(varve::Consumer::Impl::open(files_, "", "mailer", {}), "the path is empty");
+  varve::Log log = open_plain(files_).value();
+  expect_text(log.append(""), "a log cannot store an empty record");
+  ASSERT_TRUE(log.close());
+  expect_text(log.append("late"), "/log: the log is closed");
+}
+
 TEST_F(PlainLog, DropsWhatConsumersTookAndFailsIfAPlaceIsUnusable) {
   using Start = varve::Consumer::Start;
   varve::Log log = with_records({"a", "b"});
@@ -237,6 +282,34 @@ TEST(PlainLogCrashes, EveryCrashLeavesAStandaloneLogWithWhatWasAcknowledged) {
   };
   expect_no_problem("create, append, drop and truncate a varve::Log",
                     io::SimulatedFileSystem().image(), run, check, 50);
+}
+
+TEST(PlainLogCrashes, ADropThatIsRepeatedAfterAFailedSyncIsDurable) {
+  JournalOptions options = quiet_options();
+  options.lazy_drop = options.without_holes = true;
+  options.reserve_bytes = 0;
+  io::SimulatedFileSystem before;
+  const std::vector<base::ByteSpan> records(3, base::as_bytes("record"));
+  ASSERT_TRUE(Journal::open_or_create(before, "/log", options)
+                  .value()
+                  ->append_numbered(records, Durability::synced));
+  // The first drop creates first_record, and the second overwrites it.
+  const auto run = [&](io::SimulatedFileSystem& files, Promises& promises) {
+    const auto journal = Journal::open(files, "/log", options);
+    for (std::uint64_t first = 1; journal && first <= 2; ++first) {
+      if (!(*journal)->drop_before_number(first) && !(*journal)->drop_before_number(first)) {
+        return;
+      }
+      promises.acknowledge(first);
+    }
+  };
+  const auto check = [](io::SimulatedFileSystem& files, const Claim& claim) -> std::string {
+    return map_store(files, "/log").value().first_number() < claim.owed() ? "a drop is undone" : "";
+  };
+  CallOptions syncs;
+  syncs.calls = k_sync_calls;
+  const CallOutcome outcome = every_call(before.image(), run, check, syncs);
+  EXPECT_EQ(outcome.problems, 0U) << outcome.first_problem;
 }
 
 }  // namespace

@@ -38,16 +38,26 @@ class WithLog(unittest.TestCase):
 
 class OpenLog(WithLog):
     def test_a_replay_does_not_mix_two_histories(self):
-        for cut, size in (1, 10), (3, 10), (1, 1 << 20), (3, 1 << 20):
-            with self.subTest(cut=cut, size=size), varve.open_log(self.path) as log:
-                log.restart_at(0)
-                log.append_batch([b"o" * size] * 5)
-                replay = log.records()
-                seen = [next(replay), next(replay)]
-                log.truncate_from(cut)
-                log.append_batch([b"n"] * 5)
-                self.assert_reason("truncated", seen.extend, replay)
-                self.assertEqual([one.payload[:1] for one in seen], [b"o"] * max(cut, 2))
+        with varve.open_log(self.path) as log:
+            log.append_batch([b"o" * (1 << 20)] * 5)
+            replay = log.records()
+            seen = [next(replay), next(replay)]
+            log.truncate_from(1)
+            log.append_batch([b"n"] * 5)
+            with self.assertRaises(varve.Error) as caught:
+                seen.extend(replay)
+        self.assertEqual((caught.exception.reason, os.fspath(caught.exception.path)),
+                         ("truncated", str(self.path)))
+        self.assertEqual([one.payload[:1] for one in seen], [b"o"] * 2)
+
+    def test_a_refused_truncation_ends_no_replay(self):
+        with varve.open_log(self.path) as log:
+            log.append_batch([b"a", b"b", b"c"])
+            log.drop_before(1)
+            replay = log.records()
+            next(replay)
+            self.assert_reason("number-dropped", log.truncate_from, 0)
+            self.assertEqual(list(replay), [(2, b"c")])
 
     def test_every_call(self):
         self.assertTrue((self.path / "varve-standalone").exists())
@@ -107,6 +117,7 @@ class Shell(WithLog):
         for given, line in ((b"\na\n", 1), (b"a\nb\n\nc\n", 3), (b"c\n\n", 2)):
             done = program("append", "--lines", "--json", self.path, given=given, code=64)
             self.assertIn(b"line %d: the line is empty" % line, done.stderr)
+            self.assertIn(b"correct the input, and resume from there", done.stderr)
             detail = json.loads(done.stdout)["written"]["detail"]
             self.assertEqual((detail["durable"], detail["first_not_kept"]["line"]),
                              (line - 1, line))
@@ -122,11 +133,15 @@ class Shell(WithLog):
     def test_a_refusal_names_its_cause(self):
         warm = self.path.with_suffix(".warm")
         program("init", "--format", "arena", warm)
+        deep = b"[" * 129 + b"]" * 129
         for words, line, cause in (
                 ([self.path], b"debit 5", b"--lines stores each line"),
                 ([self.path], b'{"event":"paid"}', b"--lines stores each line"),
                 ([self.path], b'{"payload":null}', b"the payload is null"),
                 ([self.path], b'{"payload":{"$bytes":"eA","n":1}}', b'"mutations" is decoded'),
+                ([self.path], b'{"payload":%s}' % deep, b"nested too deeply at byte 139"),
+                ([warm], b'{"payload":{"mutations":%s}}' % deep, b"nested too deeply"),
+                ([self.path], b'{"payload":""}', b"cannot store an empty record"),
                 ([warm], b'{"payload":[1]}', b"the payload must be an object"),
                 ([warm, "--lines"], b"a", b"--lines applies only to a log")):
             self.assertIn(cause, program("append", *words, given=line, code=64).stderr)

@@ -184,10 +184,12 @@ bool JsonReader::value(std::string_view& token, unsigned depth) {
   if (c == '"') {
     return string(token);
   }
-  if (c == '{') {
-    good = depth > 0 && object([&](std::string_view) { return value(part, depth - 1); });
+  if (depth == 0 && (c == '{' || c == '[')) {
+    is_too_deep_ = true;
+  } else if (c == '{') {
+    good = object([&](std::string_view) { return value(part, depth - 1); });
   } else if (c == '[') {
-    good = depth > 0 && array([&] { return value(part, depth - 1); });
+    good = array([&] { return value(part, depth - 1); });
   } else if (c == 't' || c == 'f') {
     good = boolean(part);
   } else if (c == 'n') {

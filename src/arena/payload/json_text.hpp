@@ -19,6 +19,8 @@ class JsonReader {
 
   std::size_t position() const { return position_; }
   std::string_view text() const { return text_; }
+  // Whether a value was refused because it has more than k_max_depth levels.
+  bool is_too_deep() const { return is_too_deep_; }
   // The next character that is not white space; 0 at the end.
   char peek();
   // Takes the next character if it is `c`.
@@ -69,6 +71,7 @@ class JsonReader {
 
   std::string_view text_;
   std::size_t position_ = 0;
+  bool is_too_deep_ = false;
 };
 
 // The text that a string token stands for: a view into the token if it has no escapes, else into

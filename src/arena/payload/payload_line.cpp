@@ -41,6 +41,10 @@ Result<void> each_member(std::string_view text, Take take) {
   if (!taken) {
     return taken;
   }
+  if (reader.is_too_deep()) {
+    return bad_line(fmt::format("the JSON is nested too deeply at byte {}; the limit is {} levels",
+                                reader.position(), JsonReader::k_max_depth));
+  }
   if (!whole || !reader.at_end()) {
     return bad_line("not a JSON object, or malformed at byte " + std::to_string(reader.position()));
   }
@@ -212,7 +216,9 @@ Result<void> PayloadLineParser::parse_json(std::string_view line) {
 Result<base::ByteSpan> PayloadLineParser::parse(std::string_view line) {
   if (form_ == LineForm::plain) {
     if (line.empty()) {
-      return bad_line("the line is empty, and a log cannot store an empty record");
+      return bad_line(
+          "the line is empty, and a log cannot store an empty record; `grep -av '^$'` removes such "
+          "lines");
     }
     return base::as_bytes(line);
   }

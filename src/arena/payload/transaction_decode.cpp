@@ -45,7 +45,8 @@ class Decoder {
   bool refuse(const char* what, const char* word = "bad-payload") {
     if (!refused_) {
       refused_ = true;
-      fault_ = {word, reader_.position(), what};
+      fault_ = {word, reader_.position(),
+                reader_.is_too_deep() ? "a value that is nested too deeply" : what};
     }
     return false;
   }

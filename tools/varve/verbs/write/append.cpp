@@ -109,15 +109,29 @@ void say_result(Session& session, const Target& target, const Appender& appender
                                   : fmt::format("{} durable", terminal::grouped(feed.durable()))));
 }
 
+enum class AppendStop : std::uint8_t { refused_input, failed_write, other };
+
+AppendStop stop_at_error(const Error& error, bool is_closed) {
+  if (!is_closed) {
+    return AppendStop::failed_write;
+  }
+  return error.code == ErrorCode::invalid_argument ? AppendStop::refused_input : AppendStop::other;
+}
+
+std::string_view resume_advice(const Feed& feed, AppendStop stop) {
+  if (stop == AppendStop::failed_write && feed.in_doubt() != 0) {
+    return "may not be kept; check the store's last record";
+  }
+  return stop == AppendStop::refused_input
+             ? "was not kept; correct the input, and resume from there"
+             : "was not kept; resume from there";
+}
+
 // Says where to resume after an incomplete run, on stderr and in `detail`.
-void say_first_not_kept(Session& session, const Feed& feed, bool failed, Json& detail) {
-  const Feed::Origin origin = feed.first_not_kept(failed);
-  const std::string name = origin.input_name();
-  session.message(fmt::format(
-      failed && feed.in_doubt() != 0
-          ? fmt::runtime("{}: {} is the first that may not be kept; check the store's last record")
-          : fmt::runtime("{}: {} is the first that was not kept; resume from there"),
-      name, origin.place.text()));
+void say_first_not_kept(Session& session, const Feed& feed, AppendStop stop, Json& detail) {
+  const Feed::Origin origin = feed.first_not_kept(stop == AppendStop::failed_write);
+  session.message(fmt::format("{}: {} is the first that {}", origin.input_name(),
+                              origin.place.text(), resume_advice(feed, stop)));
   Json place = Json::object().set("file", *origin.path).set("line", origin.place.line);
   if (origin.place.element != 0) {
     place.set("element", origin.place.element);
@@ -200,7 +214,7 @@ Result<int> append(Session& session, const std::string& path) {
     if (feed.could_set_aside()) {
       session.message("--set-aside FILE saves such lines and continues");
     }
-    say_first_not_kept(session, feed, !closed, report.detail);
+    say_first_not_kept(session, feed, stop_at_error(error, closed.has_value()), report.detail);
     const int code = exit_code(error);
     if (session.json()) {
       session.print_json(output::error_json(error, code).set("written", document()));
@@ -210,7 +224,7 @@ Result<int> append(Session& session, const std::string& path) {
   const int signal = SignalGuard::pending();
   if (signal != 0) {
     session.message("interrupted; what is reported above is in the store");
-    say_first_not_kept(session, feed, false, report.detail);
+    say_first_not_kept(session, feed, AppendStop::other, report.detail);
   }
   if (session.json()) {
     session.print_json(document());

@@ -66,6 +66,7 @@ inline constexpr model::EntryRule k_entries[] = {
     {"kel.json", model::EntryKind::metadata, model::EntryRule::unchecked},
     {"dense-vectors", model::EntryKind::metadata, model::EntryRule::unchecked},
     {"dense-ids.log", model::EntryKind::metadata, model::EntryRule::unchecked},
+    {"purge.pending", model::EntryKind::metadata, model::EntryRule::unchecked},
     {"experience.wex[pj]", model::EntryKind::metadata, model::EntryRule::unchecked},
 
     // A server's data directory.

@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve init`: a new, empty store.
 #include <fmt/format.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
+#include <system_error>
 
 #include "cli/exit_codes.hpp"
+#include "io/access.hpp"
 #include "model/consequences.hpp"
 #include "verbs/inspect/verify_text.hpp"
 #include "verbs/output_file.hpp"
@@ -25,16 +30,32 @@ struct ImpliedOption {
 struct StoreUse {
   std::string_view name;
   std::array<ImpliedOption, 3> options;
-  std::string_view next_command;  // {} is the store
+  std::string (*next_command)(io::FileSystem& files, const std::string& path);
 };
 
+std::string first_append_command(io::FileSystem& /*files*/, const std::string& path) {
+  return R"(echo '{"payload":"hello"}' | varve append )" + shell_word(path);
+}
+
+// A user's queues share the default socket, so each gets one next to its store, if it can be there.
+std::string first_serve_command(io::FileSystem& files, const std::string& path) {
+  std::string socket = io::resolve_last_component(files, path);
+  socket.erase(socket.find_last_not_of('/') + 1);
+  socket += ".sock";
+  std::error_code failure;
+  const std::filesystem::path absolute = std::filesystem::absolute(socket, failure);
+  const bool is_possible = !failure && absolute.native().size() < sizeof(sockaddr_un::sun_path) &&
+                           ::access(absolute.parent_path().c_str(), W_OK) == 0;
+  return fmt::format("varve job serve {} --fair-queues --isolate-crashes{}", shell_word(path),
+                     is_possible ? " --socket " + shell_word(socket) : "");
+}
+
 constexpr std::array k_store_uses = {
-    StoreUse{"log",
-             {{{"format", "arena"}, {"bare", "1"}, {"standalone", "1"}}},
-             R"(echo '{{"payload":"hello"}}' | varve append {})"},
+    StoreUse{
+        "log", {{{"format", "arena"}, {"bare", "1"}, {"standalone", "1"}}}, first_append_command},
     StoreUse{"queue",
              {{{"format", "tay"}, {"format-version", "2"}, {"retention", "7d", true}}},
-             "varve job serve {} --fair-queues --isolate-crashes"},
+             first_serve_command},
 };
 
 Result<Target> target_for_use(const Session& session, const StoreUse& use,
@@ -54,7 +75,7 @@ Result<Target> target_for_use(const Session& session, const StoreUse& use,
 void print_report_for_use(Session& session, const Target& target, const StoreUse& use,
                           WriteReport made) {
   model::remove_member(made.detail, "note");  // it concerns the format's original engine
-  const std::string next = fmt::format(fmt::runtime(use.next_command), shell_word(target.path));
+  const std::string next = use.next_command(session.context().files, target.path);
   if (session.json()) {
     made.detail.set("next", next);
   }

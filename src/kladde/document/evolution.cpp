@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
 
 #include "io/disk_reserve.hpp"
 #include "kladde/codec/layout.hpp"
@@ -154,9 +155,13 @@ Result<void> replace_value(Heap& heap, const History& history, Encoder value) {
   auto done = heap.migrate(versioned_schema(history, history.steps.size()), value);
   // The user has only opened the file, and may not expect that to write beside it.
   if (!done && (done.error().code == ErrorCode::io || done.error().reason == "path")) {
-    done.error().message +=
-        "; converting the document to the program's type replaces its file, which needs a "
-        "writable directory and space for a copy";
+    Error& error = done.error();
+    error.message += "; converting the document to the program's type replaces its file";
+    if (io::is_out_of_space(error)) {
+      error.message += ", which needs space for a copy";
+    } else if (error.system_errno == EACCES || error.system_errno == EROFS) {
+      error.message += ", which needs a writable directory";
+    }
   }
   return done;
 }

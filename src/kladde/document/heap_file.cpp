@@ -191,7 +191,13 @@ Result<std::uint64_t> Heap::replace_file(const Images& images, const std::vector
     StoreCore::of(*store_).poisoned = true;  // from here on, its file may have lost its name
     return {};
   };
-  VARVE_TRY(model::replace_file(staged, split.name, io::Replace::yes, build, verify));
+  auto replaced = model::replace_file(staged, split.name, io::Replace::yes, build, verify);
+  if (!replaced && replaced.error().system_errno == EBUSY) {
+    replaced.error().path = path_;
+    replaced.error().message =
+        "the file is a mount point, so it cannot be replaced; mount its directory instead";
+  }
+  VARVE_TRY(replaced);
   return epoch;
 }
 

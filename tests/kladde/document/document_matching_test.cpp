@@ -366,7 +366,9 @@ TEST_F(DocumentMatching, OnAFullDiskOnlyAConversionFails) {
   must(must(Document<Priced<int>>::create(files_, k_path, {42})).close());
   files_.set_fault(
       io::Fault{0, io::FaultKind::no_space, true, io::mask_of(io::CallKind::allocate)});
-  EXPECT_EQ(Document<Noted<int>>::open_evolving(files_, k_path).error().system_errno, ENOSPC);
+  const Error error = Document<Noted<int>>::open_evolving(files_, k_path).error();
+  EXPECT_EQ(error.system_errno, ENOSPC);
+  EXPECT_TRUE(error.message.ends_with("which needs space for a copy")) << error.message;
   auto document = must(Document<Priced<int>>::open_evolving(files_, k_path));
   EXPECT_EQ(must(document.root().get()).price, 42);
   files_.set_fault(std::nullopt);

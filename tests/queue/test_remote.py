@@ -138,12 +138,25 @@ class Remote(Application):
 
     def test_wrong_settings_are_named(self):
         self.assertIn("absent.pem: No such file", self.refusal(cert_file="absent.pem"))
-        self.assertIn("server.key must be a readable", self.refusal(key_file="server.key"))
-        for path, options in [("tcp://127.0.0.1:1", {}), ("tls://127.0.0.1", {}),
+        self.assertIn("server.key must be a certificate", self.refusal(key_file="server.key"))
+        for path, options in [("tcp://127.0.0.1:1", {"ca_file": "ca.pem"}), ("tls://127.0.0.1", {}),
                               ("jobs", {"ca_file": "ca.pem"}), (self.proxy.url, {"lease": 1}),
                               (self.proxy.url, {"socket": "jobs.sock"})]:
             with self.assertRaises(ValueError):
                 App(path, **options)
+
+    def test_a_worker_names_a_key_that_it_cannot_read(self):
+        self.shop()
+        os.remove("worker.key")
+        os.mkdir("worker.key")  # root could read a file of any mode
+        self.assertEqual(self.worker().wait(PATIENCE_S), 1)
+        self.await_log("cannot read the key_file")
+
+    def test_any_other_url_is_a_directory(self):
+        with self.assertLogs("varve.tasks") as logged:
+            app = App("redis://:hunter2@localhost:6379")
+        self.assertRegex(logged.output[0], "of localhost:6379 is taken for a directory")
+        self.assertEqual(app._path, os.path.abspath("redis:/:hunter2@localhost:6379"))
 
     def test_a_worker_names_its_expired_certificate_and_takes_a_new_one(self):
         shutil.copy("worker.pem", "valid.pem")

@@ -51,15 +51,14 @@ _MAX_RETRIES = 65_534
 _JOBS_PER_WRITE = 500
 MAX_ASYNC_JOBS = 65_535
 _JITTER = 0.1  # so that jobs which failed together do not return together
-_URL = re.compile(r"[a-z][a-z+]*://")
-_HOST_AND_PORT = re.compile(r"[\w.-]+:\d+")
+_LIKE_ADDRESS = re.compile(r"[A-Za-z][A-Za-z+]*://.*|[\w.-]+:\d+")
 _MIN_LEASE_SECONDS, _MAX_LEASE_SECONDS = 2, 3600
 _Path = Union[str, "os.PathLike[str]"]
 
 
 def _address_of(path: _Path, socket: _Path | None,
                 *tls_files: _Path | None) -> Address | TlsAddress:
-    if isinstance(path, str) and _URL.match(path):
+    if isinstance(path, str) and path.startswith("tls://"):
         from ._tls import TlsAddress  # a Python without ssl can still use a local queue
         if socket:
             raise ValueError("give either a socket or an address with tls://")
@@ -67,8 +66,10 @@ def _address_of(path: _Path, socket: _Path | None,
     if any(tls_files):
         raise ValueError("ca_file, cert_file and key_file need an address, as text of the form "
                          "tls://HOST:PORT")
-    if isinstance(path, str) and _HOST_AND_PORT.fullmatch(path) and not os.path.exists(path):
-        log.warning("%s is taken for a directory; a server's address is tls://%s", path, path)
+    if isinstance(path, str) and _LIKE_ADDRESS.fullmatch(path) and not os.path.exists(path):
+        # Only the host is shown, because a URL may contain a password.
+        log.warning("the address of %s is taken for a directory; a server's address has the form "
+                    "tls://HOST:PORT", path.rpartition("@")[2])
     return Address(os.path.abspath(path), os.path.abspath(socket) if socket else None)
 
 

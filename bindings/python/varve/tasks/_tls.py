@@ -111,7 +111,19 @@ class TlsAddress:
         return min(max(timeout / _ATTEMPTS_PER_CALL, _MIN_ANSWER_SECONDS), _MAX_ANSWER_SECONDS,
                    timeout)
 
+    def _require_readable(self) -> None:
+        """OpenSSL's errors do not say which file they concern."""
+        for option, path in (("ca_file", self._ca_file), ("cert_file", self._cert_file),
+                             ("key_file", self._key_file)):
+            try:
+                if path:
+                    open(path, "rb").close()
+            except OSError as error:
+                raise Denied(f"the user {os.geteuid()} cannot read the {option} {path}: "
+                             f"{error.strerror}") from None
+
     def _load(self) -> ssl.SSLContext:
+        self._require_readable()
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # it verifies the chain and the name
         context.minimum_version = ssl.TLSVersion.TLSv1_2
         try:
@@ -128,9 +140,8 @@ class TlsAddress:
             if not self._key_file:
                 raise Denied(f"{self._cert_file} has no usable key, so give key_file ({error})"
                              ) from None
-            raise Denied(f"{self._cert_file} and {self._key_file} must be a "
-                         f"readable certificate and its key, without a password ({error})"
-                         ) from None
+            raise Denied(f"{self._cert_file} and {self._key_file} must be a certificate and its "
+                         f"key, without a password ({error})") from None
         return context
 
     def _context(self) -> ssl.SSLContext:

@@ -4,6 +4,7 @@ import collections
 import datetime
 import decimal
 import json
+import time
 import typing
 import unittest
 import uuid
@@ -69,6 +70,18 @@ class Plugin(BaseModel):
 class Box:
     content: typing.Any
     order: typing.Optional[Order] = None
+@dataclasses.dataclass
+class Label:
+    colour: str
+    sizes: typing.Sequence[int]
+class Basket(BaseModel):
+    items: typing.Sequence[str]
+    more: dict[str, typing.Any] = {}
+class Reminder(BaseModel):
+    at: pydantic.FutureDatetime
+@app.task
+def remind(at: pydantic.FutureDatetime, more: list[Reminder]) -> Reminder:
+    return Reminder.model_construct(at=more[0].at.replace(year=at.year + 4))
 
 @app.task(typed=False)
 def untyped(value: uuid.UUID): pass
@@ -193,6 +206,30 @@ class Typed(Application):
         made = self.through(list[shop.Made], [shop.Made(tags=[]), changed])
         self.assertEqual([one.model_fields_set for one in made], [{"tags"}, set()])
 
+    def test_a_value_arrives_as_the_wider_class_that_is_annotated(self):
+        shop, red, small = self.shop, self.shop.Colour.RED, self.shop.Size.SMALL
+        for annotation, value, arrives in (
+                (str, red, "red"), (int | None, small, 1), (float, small, 1.0),
+                (typing.Literal["red"], red, "red"), (set[str], {red}, {"red"}),
+                (dict[str, typing.Any], {red: 1}, {"red": 1}),
+                (tuple[str, shop.Colour], (red, red), ("red", red)),
+                (typing.Sequence[typing.Any], (1, "a"), [1, "a"]),
+                (typing.Sequence[typing.Sequence[str]], ((red,),), [["red"]]),
+                (typing.Mapping[str, int], collections.Counter("a"), {"a": 1}),
+                (typing.AbstractSet[int], {1}, frozenset({1})),
+                (shop.Label, shop.Label(red, (small,)), shop.Label("red", [1])),
+                (shop.Basket, shop.Basket(items=("a",)), shop.Basket(items=["a"]))):
+            with self.subTest(annotation=annotation):
+                self.assertEqual(repr(self.through(annotation, value)), repr(arrives))
+
+    def test_a_future_time_is_checked_only_when_it_is_stored(self):
+        shop, at = self.shop, datetime.datetime.now() + datetime.timedelta(seconds=2)
+        with shop.app.testing():
+            late = shop.remind.enqueue(at, more := [shop.Reminder(at=at)])
+            time.sleep(max((at - datetime.datetime.now()).total_seconds(), 0) + 0.01)
+            self.assertEqual(late.result().at.year, at.year + 4)
+            self.assertRaisesRegex(TypeError, "in the future", shop.remind.enqueue, at, more)
+
     def test_a_default_from_a_factory_is_the_one_of_the_producer(self):
         with self.shop.app.testing():
             handle = self.echo(self.shop.Scoped).enqueue(self.shop.Scoped())
@@ -209,7 +246,10 @@ class Typed(Application):
                 (shop.Order, shop.Rush(price=1)), (shop.Box, shop.Box(1, shop.Rush(price=1))),
                 (shop.Box, shop.Box(shop.Size.SMALL)), (shop.Order, {"price": 1}),
                 (shop.Order | shop.Twin, shop.Twin(price=1)),
-                (list[int], (1,)), (int, True),
+                (list[int], (1,)), (int, True), (dict[str, typing.Any], {"a": shop.Colour.RED}),
+                (typing.Sequence[typing.Any], [(1,)]),
+                (typing.Sequence[int] | tuple[int, ...], (1,)),
+                (shop.Basket, shop.Basket(items=[], more={"a": (1,)})),
                 (dict[str | shop.Colour, int], {shop.Colour.RED: 1}),
                 (collections.OrderedDict[str, int], collections.OrderedDict(b=1, a=2)),
                 (float, float("nan")), (float, 2**63 - 1), (bytes, b"\xff"),

@@ -38,6 +38,9 @@ except ImportError as error:
 if pydantic.VERSION.startswith("1."):
     raise ImportError("typed=True needs pydantic 2: pip install 'varve[pydantic]'")
 
+import pydantic_core
+
+from ._declared import Declared
 from ._dropped import DroppedFields
 from ._rivals import qualified_name
 
@@ -49,6 +52,8 @@ _COLLECTIONS = (list, tuple, set, frozenset, dict)
 # From pydantic 2.11. A field with a `validation_alias` has no other form that can be read back.
 _BY_NAME = ({"by_name": True}
             if "by_name" in signature_of(pydantic.TypeAdapter.validate_json).parameters else {})
+_Validator = typing.Union["pydantic.TypeAdapter[Any]", pydantic_core.SchemaValidator]
+_UNDECLARED = Declared(lambda: [Any])
 _UNTYPED = (inspect.Parameter.empty, typing.NoReturn, getattr(typing, "Never", typing.NoReturn))
 
 
@@ -158,10 +163,11 @@ def _is_equal(sent: Any, back: Any) -> bool:
     return bool(sent == back)
 
 
-def _change(sent: Any, back: Any, path: str) -> str | None:
+def _change(sent: Any, back: Any, path: str, declared: Declared = _UNDECLARED) -> str | None:
     """The first difference. It names no value, which may be a secret. `==` alone would not do: it
     ignores some fields, and takes an enum for its number."""
-    if type(back) is not type(sent) and (type(sent), type(back)) != (int, float):
+    if (type(back) is not type(sent) and (type(sent), type(back)) != (int, float)
+            and not declared.allows(sent, back)):
         names = [type(back).__name__, type(sent).__name__]
         if names[0] == names[1]:
             names = [qualified_name(type(back)), qualified_name(type(sent))]
@@ -175,7 +181,8 @@ def _change(sent: Any, back: Any, path: str) -> str | None:
         return f"{path} would arrive with other items"
     for key, part in parts.items():
         where = f"{path}.{key}" if isinstance(key, (str, int)) else f"an item of {path}"
-        found = _change(key, keys[key], f"a key of {path}") or _change(part, others[key], where)
+        found = (_change(key, keys[key], f"a key of {path}", declared.part(sent, key, is_key=True))
+                 or _change(part, others[key], where, declared.part(sent, key)))
         if found and not _is_converted_default(sent, key, others[key]):
             return found
     if isinstance(sent, pydantic.BaseModel) and sent.model_fields_set != back.model_fields_set:
@@ -202,12 +209,65 @@ def _schema_parts(schema: Any) -> Iterator[Any]:
         yield from _schema_parts(part)
 
 
+def _reads_clock(schema: Any) -> bool:
+    """Whether it is that of a FutureDatetime, a PastDate or the like."""
+    return (isinstance(schema, Mapping) and schema.get("type") in ("date", "datetime")
+            and "now_op" in schema)
+
+
+def _without_clock(schema: Any) -> Any:
+    if type(schema) in (list, tuple):
+        return type(schema)(map(_without_clock, schema))
+    if not isinstance(schema, Mapping):
+        return schema
+    has_value = schema.get("type") == "default"
+    return {key: part if has_value and key == "default" else _without_clock(part)
+            for key, part in schema.items() if not (key == "now_op" and _reads_clock(schema))}
+
+
+def _validator_without_clock(schema: Any) -> pydantic_core.SchemaValidator:
+    try:  # from 2.11, pydantic would take each model's own validator, with its constraints
+        return pydantic_core.SchemaValidator(_without_clock(schema), _use_prebuilt=False)
+    except TypeError:  # that version has no such option
+        return pydantic_core.SchemaValidator(_without_clock(schema))
+
+
 def _is_wrapped(stored: Any) -> bool:
     return isinstance(stored, dict) and isinstance(stored.get(_UNSET), list)
 
 
 def _content(wrapped: Message) -> Any:
     return wrapped.get(_VALUE, {key: part for key, part in wrapped.items() if key != _UNSET})
+
+
+def _validate(validator: _Validator, name: str, stored: Any) -> Any:
+    try:
+        # The store sorts the keys.
+        return validator.validate_json(json.dumps(stored, sort_keys=True), **_BY_NAME)
+    except pydantic.ValidationError as error:
+        raise TypeError(f"{name}: {_explain(error)}") from None
+
+
+def _unwrap(validator: _Validator, name: str, stored: Message) -> Any:
+    unset = set(map(str, stored[_UNSET]))
+    value = _validate(validator, name, _content(stored))
+    for path, model in _models(value):
+        model.model_fields_set.difference_update(
+            [field for field in model.model_fields_set if path + field in unset])
+    return value
+
+
+def _decode(validator: _Validator, name: str, stored: Any) -> Any:
+    if not _is_wrapped(stored):
+        return _validate(validator, name, stored)
+    # The second form is only for values with models. In any other, its keys are the caller's.
+    with contextlib.suppress(TypeError):
+        if any(_models(value := _unwrap(validator, name, stored))):
+            return value
+    with contextlib.suppress(TypeError):
+        if not any(_models(value := _validate(validator, name, stored))):
+            return value
+    return _unwrap(validator, name, stored)  # the annotation has changed; this may explain how
 
 
 class _Codec:
@@ -219,33 +279,18 @@ class _Codec:
         if any(inspect.isfunction(part) and part.__name__ == "import_string" for part in parts):
             raise TypeError("ImportString would let a stored job choose what is imported")
         self.dropped = DroppedFields(parts)
-
-    def _validate(self, name: str, stored: Any) -> Any:
-        try:
-            # The store sorts the keys.
-            return self._adapter.validate_json(json.dumps(stored, sort_keys=True), **_BY_NAME)
-        except pydantic.ValidationError as error:
-            raise TypeError(f"{name}: {_explain(error)}") from None
-
-    def _unwrap(self, name: str, stored: Message) -> Any:
-        unset = set(map(str, stored[_UNSET]))
-        value = self._validate(name, _content(stored))
-        for path, model in _models(value):
-            model.model_fields_set.difference_update(
-                [field for field in model.model_fields_set if path + field in unset])
-        return value
+        self._declared = Declared(lambda: [annotation])
+        # A time that was in the future when it was stored may have passed when it is read.
+        self._reader: _Validator = self._adapter
+        if any(map(_reads_clock, parts)):
+            self._reader = _validator_without_clock(self._adapter.core_schema)
 
     def decode(self, name: str, stored: Any) -> Any:
-        if not _is_wrapped(stored):
-            return self._validate(name, stored)
-        # The second form is only for values with models. In any other, its keys are the caller's.
-        with contextlib.suppress(TypeError):
-            if any(_models(value := self._unwrap(name, stored))):
-                return value
-        with contextlib.suppress(TypeError):
-            if not any(_models(value := self._validate(name, stored))):
-                return value
-        return self._unwrap(name, stored)  # the annotation has changed; this may explain how
+        return _decode(self._reader, name, stored)
+
+    def check(self, name: str, stored: Any) -> Any:
+        """As `decode`, for a value that is about to be stored."""
+        return _decode(self._adapter, name, stored)
 
     def _dump(self, value: Any, by_alias: bool, unset: list[str], omit: dict[Any, Any]) -> Any:
         stored = json.loads(self._adapter.dump_json(
@@ -264,7 +309,7 @@ class _Codec:
             for by_alias in True, False:
                 try:
                     stored = self._dump(value, by_alias, paths, omit)
-                    problem = _change(value, self.decode(name, stored), name)
+                    problem = _change(value, self.check(name, stored), name, self._declared)
                 except TypeError as error:
                     problem = str(error)
                 except ValueError as error:  # pydantic cannot write the value at all
@@ -377,7 +422,7 @@ class Signature:
             # stored as it is.
             try:
                 check_json("the result", value)
-                codec.decode("the result", value)
+                codec.check("the result", value)
             except (TypeError, ValueError):
                 raise refusal from None
             return value

@@ -27,6 +27,7 @@ string(JOIN "|" varve_slowest_tests
 # VARVE_TEST_FULL=1. These read that variable themselves:
 string(JOIN "|" varve_self_scaling_tests
   "^aged.(log|queue|recording|document)$" "^life.*(EveryReader|Rules|FeedLife.Keeps)"
+  "^life.(LogLife.KeepsThem|ListingLife.Undoes)"
   "postgres_life" "^python.(lookups|meaning|options|queries)$" "^record.refetch$"
   "^repair.(drill|service|single_damage)$")
 

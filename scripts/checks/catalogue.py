@@ -67,7 +67,7 @@ CLANG = part(
 )
 FRESH_LIVES = part(
     "fresh-lives",
-    f"{FRESH_SEEDS} VARVE_LIFE_SEEDS=2 build/dev/tests/test_life --gtest_brief=1 "
+    f"{FRESH_SEEDS} VARVE_LIFE_SEEDS=2 timeout 900 build/dev/tests/test_life --gtest_brief=1 "
     "--gtest_filter='*.Keep*:ListingLife.Undoes*:*/Life.EveryReader*-*Postgres'",
     "",
     1,
@@ -261,7 +261,14 @@ def tools() -> list[Part]:
             needs_shared=True,
         ),
         tool("site", "scripts/site", "scripts/site docs include", 0.5, PAGES),
-        tool("warm", f"{ctest} -R '^engines\\.'", "tests/engines src/arena", 3, EVERYTHING, WARM),
+        tool(
+            "warm",
+            f"WARM_BIN=$(scripts/warm) {ctest} -R '^engines\\.|TheEnginesVerifier'",
+            "tests/engines src/arena",
+            3,
+            EVERYTHING,
+            WARM,
+        ),
         tool(
             "bucket",
             f"export {WITH_RCLONE}; {PYTHON} tests/remote/buckets.py {VARVE}; "

@@ -118,12 +118,13 @@ def main() -> int:
     runner = Runner(records=options.record)
     run_in_lanes(runner, steps)
 
+    print()
+    print_names("Deferred", deferred)
     runner.report()
     print(f"All steps took {time.monotonic() - began:.0f} seconds.")
     if catalogue.SUITE in steps:
         lines = log_of(catalogue.SUITE).read_text(errors="replace").splitlines()
         print(*(line for line in lines if "% tests passed" in line))
-    print_names("Deferred", deferred)
     failed = runner.failed(steps)
     if catalogue.FRESH_LIVES.name in failed:
         failed.remove(catalogue.FRESH_LIVES.name)

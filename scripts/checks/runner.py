@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Runs parts with their needs, keeps their logs, and records their passes."""
 
+import collections
 import dataclasses
 import datetime
 import os
 import pathlib
 import subprocess
+import threading
 import time
 
 from baseline import ROOT
@@ -38,12 +40,13 @@ def is_as_committed(part: Part, commit: str) -> bool:
 
 
 class Runner:
-    """Several threads may run parts, as long as they do not start the same need at once."""
+    """Several threads may run parts. One of them makes a need, and the others wait for it."""
 
     def __init__(self, records: bool) -> None:
         self.records = records
         self.outcomes: list[Outcome] = []
         self.made: dict[Need, bool] = {}
+        self.making: dict[Need, threading.Lock] = collections.defaultdict(threading.Lock)
         self.environment = os.environ | {
             "PYTHONDONTWRITEBYTECODE": "1",
             "VARVE_ASSERTIONS": "1",
@@ -60,8 +63,9 @@ class Runner:
         outcome = Outcome(part)
         log_of(part).write_bytes(b"")
         for need in part.needs:
-            if need not in self.made:
-                self.made[need] = self.execute(need.command, outcome, shows, niceness)
+            with self.making[need]:
+                if need not in self.made:
+                    self.made[need] = self.execute(need.command, outcome, shows, niceness)
             if not self.made[need]:
                 outcome.failure = f"FAILED: it needs `{need.command}`, which failed"
                 break
@@ -103,17 +107,18 @@ class Runner:
         return child.returncode == 0
 
     def report(self) -> None:
-        """Prints the end of each failed part's log, and then each part's result and time."""
+        """Prints each part's result and time, and then the end of each failed part's log."""
         rows = [["step", "seconds", "processor", "result"]]
+        for outcome in self.outcomes:
+            times = (f"{outcome.seconds:.0f}", f"{outcome.processor_seconds:.0f}")
+            rows.append([outcome.part.name, *times, outcome.failure or "passed"])
+        print(f"\n{aligned(rows)}")
         for outcome in self.outcomes:
             if outcome.failure:
                 print(f"\n=== the end of {log_of(outcome.part).relative_to(ROOT)}")
                 lines = log_of(outcome.part).read_text(errors="replace").splitlines()
                 for line in lines[-TAIL_LINES:]:
                     print(line[:TAIL_COLUMNS])
-            times = (f"{outcome.seconds:.0f}", f"{outcome.processor_seconds:.0f}")
-            rows.append([outcome.part.name, *times, outcome.failure or "passed"])
-        print(f"\n{aligned(rows)}")
 
     def failed(self, parts: list[Part]) -> list[str]:
         """The names of those of `parts` that have failed, or have not run."""

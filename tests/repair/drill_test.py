@@ -5,6 +5,7 @@ A record can be saved if the damage left its bytes alone. Each kind of damage ru
 (root or the owner, a plain directory or a mount point); VARVE_DRILL_ALL=1 runs it in all four.
 """
 
+import itertools
 import json
 import os
 import re
@@ -69,11 +70,26 @@ def of_segments(at: list[Extent]) -> dict[str, Damage]:
 
 class Drill(StoreTest):
     def follow_messages(self, store: Path, user: int | None) -> tuple[bool, str]:
-        """Repairs by hand: from `salvage` on, runs the last command that each output offers.
-        Returns whether one ran, and the output."""
-        verified = self.varve("verify", store, user=user, expect=None)
-        said = verified.stdout + verified.stderr
-        self.assertRegex(said, r"varve\s+repair")
+        """From `verify` on, runs the last repair that each output offers. Returns whether one ran,
+        and the output."""
+        words = ["verify", str(store)]
+        said = ""
+        for _ in range(MAX_COMMANDS):
+            done = self.varve(*words, user=user, expect=None)
+            said += f"$ {words}\n{done.stdout}{done.stderr}"
+            if words[0] == "repair" and done.returncode in (0, 1):
+                return " is repaired. " in done.stdout, said
+            offers = re.findall(r"(?:^  |`|run: )varve (repair /[^#`\n]*)",
+                                done.stdout + done.stderr, re.M)
+            offers = [offer for offer in offers if " DIR" not in offer]
+            if not offers:
+                break
+            words = shlex.split(offers[-1])
+        return False, said
+
+    def salvage_by_hand(self, store: Path, user: int | None) -> tuple[bool, str]:
+        """The same from `salvage` on."""
+        said = ""
         words = ["salvage", str(store)]
         for _ in range(MAX_COMMANDS):
             writes = words[0] == "recover" or "--replace" in words
@@ -109,19 +125,22 @@ class Drill(StoreTest):
         stride = 1 if FULL or "VARVE_DRILL_ALL" in os.environ else 5
         for turn, (name, damage) in enumerate(damages[::stride]):
             one = [SETTINGS[turn % len(SETTINGS)]]
-            for user, on_mount in SETTINGS if "VARVE_DRILL_ALL" in os.environ else one:
-                with (self.subTest(name, user=user, on_mount=on_mount),
+            settings = SETTINGS if "VARVE_DRILL_ALL" in os.environ else one
+            operators = self.follow_messages, self.salvage_by_hand
+            for (user, on_mount), operator in itertools.product(settings, operators):
+                with (self.subTest(name, user=user, on_mount=on_mount, by=operator.__name__),
                       self.deployed(intact, on_mount) as store):
                     damage(store)
                     if name in (hopeless or {}):
-                        repaired, said = self.follow_messages(store, user)
+                        repaired, said = operator(store, user)
                         self.assertFalse(repaired, said)
-                        self.assertIn("backup", said)
+                        self.assertRegex(said, r"--backups\s+DIR")
                         continue
                     left = {number for number, extent in enumerate(extents)
                             if extent.read(store) == extent.read(intact)}
-                    self.check_loss(kind, store, RECORDS - len(left))
-                    repaired, said = self.follow_messages(store, user)
+                    if operator == self.salvage_by_hand:
+                        self.check_loss(kind, store, RECORDS - len(left))
+                    repaired, said = operator(store, user)
                     self.assertTrue(repaired, said)
                     self.add(kind, store, 99, OWNER)
                     self.varve("verify", store, user=OWNER)

@@ -91,7 +91,9 @@ std::string advice_on_nightly_backups(io::FileSystem& files, const std::string& 
   }
   return ", but nightly backups; name one of them, such as " +
          base::shell_word(io::join(path, std::get<std::string>(*best))) +
-         ", or run `varve restore " + base::shell_word(path) + " --latest -o STORE`";
+         ", or run `varve restore " + base::shell_word(path) +
+         " --latest -o STORE`; `varve verify " + base::shell_word(path) +
+         " --max-age 2d` checks the newest of each store";
 }
 
 // `varve feed -o app.db` names only the database, so its user may take that for the store.

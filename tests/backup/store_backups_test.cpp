@@ -96,9 +96,11 @@ TEST(BackupsOfAStore, TheirDirectoryIsNoStoreAndSaysWhatToRun) {
     const std::string newest = store.night(2);
     const Error error = store::locate(formats(), store.disk, "/backups").error();
     EXPECT_EQ(error.code, ErrorCode::not_a_store);
-    EXPECT_THAT(error.message,
-                ::testing::EndsWith("nightly backups; name one of them, such as " + newest +
-                                    ", or run `varve restore /backups --latest -o STORE`"));
+    EXPECT_THAT(
+        error.message,
+        ::testing::EndsWith("nightly backups; name one of them, such as " + newest +
+                            ", or run `varve restore /backups --latest -o STORE`; `varve verify "
+                            "/backups --max-age 2d` checks the newest of each store"));
   }
 }
 

@@ -148,6 +148,16 @@ class RestoreComparison {
   AffectedJobs affected;
 };
 
+// Only if the store or both files are absent. One that cannot be opened may have any policy.
+bool lacks_policies(io::FileSystem& files, const std::string& store) {
+  const auto root = files.open_directory(store);
+  if (!root) {
+    return store.empty() || root.error().system_errno == ENOENT;
+  }
+  const auto file = open_copied_file(**root, k_policies_name);
+  return file && *file == nullptr;
+}
+
 }  // namespace
 
 std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string& backup,
@@ -162,11 +172,7 @@ std::vector<Consequence> restore_impact(io::FileSystem& files, const std::string
     out.push_back(retention_from_copy(*retention));
   }
   // carry_over() then leaves the backup's.
-  const auto has_policies = [&files](const std::string& store) {
-    const auto root = files.open_directory(store);
-    return root && open_copied_file(**root, k_policies_name).value_or(nullptr);
-  };
-  if (carries_over && !has_policies(replaced) && has_policies(backup)) {
+  if (carries_over && lacks_policies(files, replaced) && !lacks_policies(files, backup)) {
     out.push_back({"policy_changes", model::Harm::changed, model::Bound::at_least, 0,
                    "the queue has no policies, and gets those of the backup; check them with "
                    "`varve job policy` before you start a worker"});
@@ -196,8 +202,9 @@ Result<void> carry_over(io::FileSystem& files, const std::string& restored,
   }
   VARVE_ASSIGN(const auto old_root, files.open_directory(replaced));
   // No writer removes that file, so without it the backup's policies are the better ones.
+  // The plan has stated that policies which cannot be read are lost.
   if (const auto policies = read_policies(*old_root);
-      policies && open_copied_file(*old_root, k_policies_name).value_or(nullptr)) {
+      policies && !lacks_policies(files, replaced)) {
     VARVE_TRY(write_policies(*root, *policies));
   }
   return write_holds(*root, comparison.holds);

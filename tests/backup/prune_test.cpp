@@ -7,9 +7,11 @@
 #include "store/backup/backup_series.hpp"
 #include "store/backup/prune_plan.hpp"
 #include "store/backup/restore.hpp"
+#include "store/open.hpp"
 #include "tests/sim/fixed_environment.hpp"
 #include "tests/sim/simulated.hpp"
 #include "tests/store/probe_stores.hpp"
+#include "tests/support.hpp"
 #include "varve/arena_consumer.hpp"
 #include "varve/kladde_document.hpp"
 
@@ -368,6 +370,27 @@ TEST(PruningOfADocument, APurgeIsNoLoss) {
     EXPECT_EQ(nights.backups(), 1U) << nights.warning;
     ASSERT_TRUE(names.root().erase(0) && names.purge());
   }
+}
+
+// Only the system's files have creation times.
+TEST(PruningOfADocument, ThatOfAnotherHostIsNoPurgeOfThisOne) {
+  using Names = kladde::Document<std::vector<std::string>>;
+  const ScratchDirectory scratch;
+  io::FileSystem& files = io::posix_file_system();
+  const auto at = [&scratch](const char* name) { return (scratch.path() / name).string(); };
+  ASSERT_TRUE(Names::create(files, at("ours")).value().close());
+  auto theirs = Names::create(files, at("theirs")).value();
+  for (int flushes = 0; flushes < 6; ++flushes) {
+    ASSERT_TRUE(theirs.root().push_back("name") && theirs.flush());
+  }
+  ASSERT_TRUE(theirs.purge() && theirs.close());
+  for (const char* const host : {"ours", "theirs"}) {
+    fs::rename(at(host), at("names"));
+    ASSERT_TRUE(store::backup_into(*store::find_format(formats(), "kladde"), files, at("names"),
+                                   {at("backups"), 1}, {}));
+    fs::rename(at("names"), at(host));
+  }
+  EXPECT_EQ(store::list_series(files, at("backups")).value().size(), 2U);
 }
 
 TEST(PruningOnAFullDisk, TheErrorNamesWhatCanGoAndNothingIsRemoved) {

@@ -3,12 +3,13 @@
 
 import itertools
 import json
+import os
 import shlex
 import shutil
 import unittest
 
 from repair_user import ALL, LOGS, RepairTest, contents, remove
-from stores import INIT, RECORDS, copy
+from stores import INIT, PAGE, RECORDS, copy
 
 
 class ReplacedStore(RepairTest):
@@ -125,6 +126,64 @@ class ReplacedStore(RepairTest):
                 self.assert_left_alone(store, "--backups", "backups")
                 self.add(kind, store, 50)
                 self.assert_left_alone(store, "--backups", "backups")
+                self.varve(*self.way_back(store, "a restore gave up"), expect=1)
+                self.assertEqual(self.records_in(kind, store), {0, 1, 2})
+
+    def warning(self, store):
+        plan = self.plan(store, "--backups", "backups")
+        self.assertEqual(plan["outcome"], "healthy")
+        (only,) = [one for one in plan["consequences"] if one["code"] != "warning"]
+        return only["message"]
+
+    def way_back(self, store, reason):
+        """Returns the words of the command that the warning of a healthy store advises."""
+        message = self.warning(store)
+        self.assertIn(reason, message)
+        return shlex.split(message.split("`")[1])[1:]
+
+    def test_a_lost_header_is_reported_after_the_writer_has_gone_on(self):
+        store, _ = self.backed_up("kladde")
+        with store.open("r+b") as file:
+            os.pwrite(file.fileno(), bytes(PAGE), RECORDS % 2 * PAGE)
+        for number in (50, 51):
+            self.add("kladde", store, number)
+        self.varve(*self.way_back(store, "kladde.lost-header-"), expect=1)
+        self.assertEqual(self.records_in("kladde", store), ALL)
+        self.assertEqual(self.plan(store, "--backups", "backups")["consequences"], [])
+
+    def test_only_an_original_that_exists_is_to_be_put_back(self):
+        for kind in ("arena", "jss"):
+            with self.subTest(kind):
+                store, extents = self.backed_up(kind)
+                self.damage(store, extents[4])
+                self.repair(store, "--yes", expect=1)
+                self.assertIn("original back", self.warning(store))
+                remove(*self.work.glob(kind + ".before-*"))
+                self.assertNotIn("original back", self.warning(store))
+
+    def test_the_backups_of_two_hosts_with_one_path_are_kept_and_told_apart(self):
+        store, ours, theirs = (self.work / name for name in ("book", "ours", "theirs"))
+        for host, number in ((ours, 1), (theirs, 2)):
+            self.make("kladde", host, 0)
+            self.add("kladde", host, number)
+        for host in (ours, theirs):
+            host.rename(store)
+            self.varve("backup", store, "--into", "backups", "--keep-last", 1)
+            store.rename(host)
+        own, _ = sorted(self.work.glob("backups/*"))
+        other_store = f"the other store's newest is (backups/)?{own.name}"
+        self.assertRegex(json.dumps(self.plan(store, "--backups", "backups")), other_store)
+        restored = self.varve("restore", "backups", "--latest", "-o", store, "--dry-run", "--json")
+        self.assertRegex(restored.stdout, other_store)
+        ours.rename(store)
+        store.write_bytes(b"")
+        self.repair(store, "--backups", "backups", "--yes", expect=2)
+
+    def test_a_restore_warns_of_records_that_release_0_6_may_have_given_up(self):
+        store, _ = self.with_two_backups("jss")
+        (self.work / "jss.before-restore-29990101T000000Z").mkdir()
+        remove(store)
+        self.assertIn("given up may return", json.dumps(self.plan(store, "--backups", "backups")))
 
     def test_an_accepted_loss_is_healthy_without_its_original(self):
         store, extents = self.backed_up("arena")

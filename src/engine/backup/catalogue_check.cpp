@@ -71,16 +71,24 @@ bool leads_downwards(const std::string& path) {
          !framed.contains('\0');
 }
 
-bool read_listed_files(CatalogueValue list, Catalogue& out) {
+// False unless `list` is an array of objects, and `read` returns true for each.
+template <class Read>
+bool read_objects(CatalogueValue list, Read read) {
   simdjson::ondemand::array entries;
   if (list.get_array().get(entries) != simdjson::SUCCESS) {
     return false;
   }
   for (CatalogueValue element : entries) {
     simdjson::ondemand::object entry;
-    if (element.get_object().get(entry) != simdjson::SUCCESS) {
+    if (element.get_object().get(entry) != simdjson::SUCCESS || !read(entry)) {
       return false;
     }
+  }
+  return true;
+}
+
+bool read_listed_files(CatalogueValue list, Catalogue& out) {
+  return read_objects(list, [&out](simdjson::ondemand::object& entry) {
     ListedFile file;
     const std::string path = catalogue_string(entry["path"]);
     if (!leads_downwards(path) || !(path + '/').starts_with(out.store + '/') ||
@@ -105,8 +113,8 @@ bool read_listed_files(CatalogueValue list, Catalogue& out) {
       return false;
     }
     out.files.push_back(std::move(file));
-  }
-  return true;
+    return true;
+  });
 }
 
 // Notes in `access` if the catalogue has a list that cannot be decoded.
@@ -121,15 +129,7 @@ std::optional<io::Permissions> listed_permissions(CatalogueValue value, io::Acce
 }
 
 void read_access(CatalogueValue list, Catalogue& out) {
-  simdjson::ondemand::array entries;
-  if (list.get_array().get(entries) != simdjson::SUCCESS) {
-    return;
-  }
-  for (CatalogueValue element : entries) {
-    simdjson::ondemand::object entry;
-    if (element.get_object().get(entry) != simdjson::SUCCESS) {
-      return;
-    }
+  read_objects(list, [&out](simdjson::ondemand::object& entry) {
     const auto read = [&entry](const char* key, std::uint32_t& to) {
       std::uint64_t value = 0;
       const bool valid =
@@ -141,33 +141,27 @@ void read_access(CatalogueValue list, Catalogue& out) {
     io::Access access;
     std::uint32_t mode = 0;
     if (!read("user", access.user) || !read("group", access.group) || !read("mode", mode)) {
-      return;
+      return false;
     }
     access.permissions =
         listed_permissions(entry["acl"], access).value_or(io::Permissions::of_mode(mode));
     access.special_bits = mode & io::k_special_mode_bits;
     access.defaults = listed_permissions(entry["default_acl"], access);
     out.access.emplace(path, access);
-  }
+    return true;
+  });
 }
 
 // The store's own comes first, and then those of its tenants.
 void read_histories(CatalogueValue list, StoreHistory& out) {
-  simdjson::ondemand::array entries;
-  if (list.get_array().get(entries) != simdjson::SUCCESS) {
-    return;
-  }
-  for (CatalogueValue element : entries) {
-    simdjson::ondemand::object entry;
-    if (element.get_object().get(entry) != simdjson::SUCCESS) {
-      return;
-    }
+  read_objects(list, [&out](simdjson::ondemand::object& entry) {
     const std::string path = catalogue_string(entry["entry"]);
     StoreHistory& history = path.empty() ? out : out.tenants.emplace_back();
     history.entry = path;
     history.is_partial = entry["birth"].get_uint64().get(history.birth) != simdjson::SUCCESS;
     history.events = parse_journal(catalogue_string(entry["journal"])).events;
-  }
+    return true;
+  });
 }
 
 Result<std::unique_ptr<io::File>> open_listed(io::FileSystem& files, const std::string& store,

@@ -226,9 +226,6 @@ Result<bool> FilledStore::fill_log(FillWork& work, Accept accept) {
   std::vector<Offer> wanted;
   for (Offer& offer : work.offers) {
     if (is_given_up && offer.patch.read && (offer.is_end || !offer.is_proven())) {
-      if (offer.records != 0 && outcome_.withheld_from.empty()) {
-        outcome_.withheld_from = work.copy;
-      }
       continue;
     }
     adopt_refutation(offer, work.copy);

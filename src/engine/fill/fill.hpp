@@ -47,8 +47,6 @@ struct FillOutcome {
   std::uint64_t untaken_records = 0;
   std::uint64_t untaken_bytes = 0;
   std::string untaken_from;
-  // The first copy whose further records were not offered, because they have been given up.
-  std::string withheld_from;
   // The newest verified copy, if it may have what no fill can take; otherwise empty.
   std::string restore_from;
 };

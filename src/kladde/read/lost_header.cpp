@@ -13,6 +13,7 @@
 #include "kladde/codec/codec.hpp"
 #include "kladde/codec/record_count.hpp"
 #include "kladde/codec/roots.hpp"
+#include "model/lost_header_file.hpp"
 #include "model/lost_records.hpp"
 
 namespace varve::kladde {
@@ -315,7 +316,7 @@ std::string hidden_state_suffix(const World& world) {
   const bool has_magic = world.slots.slot[other].has_magic;
   base::store_le(digest.data(), base::xxh3_64(world.slots.bytes[other]) ^
                                     (has_magic ? 0 : world.slots.slot[world.slot].stored_crc));
-  return ".lost-header-" + base::to_hex(digest);
+  return model::k_lost_header_infix + base::to_hex(digest);
 }
 
 Result<void> save_hidden_state(io::FileSystem& files, const std::string& path, const io::File& file,

@@ -147,16 +147,13 @@ class SeriesBackup {
     return report;
   }
 
-  // A torn end is what a crash leaves of a store, and no fault of its backup, unless durable
-  // records are known to be missing there.
   Result<void> verify(const std::string& name) const {
     VARVE_ASSIGN(const auto view, view_of(place_of(name)));
     VerifyRequest whole;
     whole.threads = request_.threads;
     FindingList findings;
     VARVE_ASSIGN(const VerifyReport report, view->verify(whole, findings));
-    const bool lost = std::ranges::any_of(findings.findings(), model::shows_lost_records);
-    if (!lost && (report.verdict == Verdict::clean || report.verdict == Verdict::torn)) {
+    if (is_good_backup(report.verdict, findings)) {
       return {};
     }
     VARVE_TRY(home_->sync());  // or a crash could leave it under its staging name too
@@ -257,6 +254,11 @@ class SeriesBackup {
       }
     }
     VARVE_ASSIGN(facts.succession, std::move(found));
+    // No writer can have made the later file from this one if it existed at that time.
+    if (facts.succession == model::Succession::rewritten &&
+        earlier_[index].seen.coexisted_with({now->birth, UINT64_MAX})) {
+      facts.succession = model::Succession::undecided;
+    }
     return {};
   }
 
@@ -421,6 +423,7 @@ Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::s
     if (const auto catalogue = model::read_catalogue(files, place); catalogue && catalogue->valid) {
       entry.format = catalogue->format;
       entry.origin = catalogue->origin;
+      entry.seen = {catalogue->history.birth, catalogue->created_us};
     }
     const auto hold = files.identity_of(io::join(place, k_hold_name));
     entry.held = hold || hold.error().system_errno != ENOENT;
@@ -428,6 +431,11 @@ Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::s
   }
   std::ranges::sort(out, std::greater(), &SeriesEntry::number);
   return out;
+}
+
+bool is_good_backup(Verdict verdict, const FindingList& findings) {
+  return (verdict == Verdict::clean || verdict == Verdict::torn) &&
+         std::ranges::none_of(findings.findings(), model::shows_lost_records);
 }
 
 Result<WriteReport> backup_into(const Format& format, io::FileSystem& files,

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "store/backup/store_backups.hpp"
 #include "varve/store.hpp"
 
 namespace varve::store {
@@ -30,10 +31,15 @@ struct SeriesEntry {
   std::uint64_t number = 0;
   std::string format = {};  // both empty if the catalogue cannot be read
   std::string origin = {};
+  SeenFiles seen = {};
 };
 
 // The backups of all stores in `directory`, with the highest number first.
 Result<std::vector<SeriesEntry>> list_series(io::FileSystem& files, const std::string& directory);
+
+// Whether a backup with this result of `verify` counts as verified. A torn end is what a crash
+// leaves of a store, and no fault of its backup, unless durable records are known to be missing.
+bool is_good_backup(Verdict verdict, const FindingList& findings);
 
 struct BackupSeries {
   std::string directory;                   // created if its parent exists

@@ -2,7 +2,6 @@
 #include "store/backup/restore.hpp"
 
 #include <algorithm>
-#include <cerrno>
 #include <optional>
 #include <set>
 #include <utility>
@@ -15,10 +14,8 @@
 #include "engine/fill/fill.hpp"
 #include "engine/function_sink.hpp"
 #include "engine/other_reading.hpp"
-#include "engine/replace/inner_swap.hpp"
 #include "engine/replace/replace_whole.hpp"
 #include "engine/replace/salvage_trial.hpp"
-#include "engine/replace/staging_directory.hpp"
 #include "engine/replace/store_guard.hpp"
 #include "engine/replace/store_history.hpp"
 #include "engine/tree_copy.hpp"
@@ -28,10 +25,9 @@
 #include "model/descriptor.hpp"
 #include "model/job_queue_format.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/backup/restore_places.hpp"
 #include "store/backup/restored_access.hpp"
 #include "store/backup/store_backups.hpp"
-#include "store/open.hpp"
-#include "store/output_place.hpp"
 #include "varve/salvage.hpp"
 
 namespace varve::store {
@@ -52,17 +48,16 @@ Health health_shown_by(const Finding& finding, std::string_view key_file) {
 class Restorer {
  public:
   Restorer(std::span<const Format* const> formats, io::FileSystem& files,
-           const RestoreRequest& request)
-      : formats_(formats), files_(files), request_(request) {
+           const RestoreRequest& request, RestoreSource source)
+      : formats_(formats), files_(files), request_(request), source_(std::move(source)) {
     request_.target = io::resolve_link(files, request.target);
   }
 
   Result<Restored> run() {
-    VARVE_TRY(find_backup());
-    VARVE_TRY(check_target());
+    VARVE_TRY(hold_target());
     // A dry run has no copy to read back, so it hashes the backup.
-    VARVE_TRY(compare_with_catalogue(source_, !request_.write.dry_run || is_salvaged()));
-    VARVE_TRY(survey(source_));
+    VARVE_TRY(compare_with_catalogue(source_.store, !request_.write.dry_run || is_salvaged()));
+    VARVE_TRY(survey(source_.store));
     VARVE_TRY(check_records());
     find_consequences();
     std::vector<model::StoreEvent> journal = new_journal();
@@ -71,7 +66,7 @@ class Restorer {
         .old = guard_ != nullptr ? model::OldTarget::keep : model::OldTarget::refuse,
         .verb = "restore",
         .dry_run = request_.write.dry_run,
-        .format = &format_->descriptor(),
+        .format = &source_.format->descriptor(),
         .journal = journal.empty() ? nullptr : &journal};
     replacement.build = [this](const std::string& staged) {
       return is_salvaged() ? salvage_to(staged) : copy_to(staged);
@@ -101,10 +96,10 @@ class Restorer {
       return std::unexpected(
           io::explain_full_disk(std::move(replaced).error(), volume ? **volume : *parent_, bytes_));
     }
-    if (!request_.write.dry_run && format_->descriptor().make_reserve != nullptr) {
-      format_->descriptor().make_reserve(files_, request_.target);
+    if (!request_.write.dry_run && source_.format->descriptor().make_reserve != nullptr) {
+      source_.format->descriptor().make_reserve(files_, request_.target);
     }
-    return Restored{format_, report(replaced->kept), consequences_, replaced->kept};
+    return Restored{source_.format, report(replaced->kept), consequences_, replaced->kept};
   }
 
  private:
@@ -113,11 +108,11 @@ class Restorer {
   // Empty for a copy at a new place, which has no backups that a journal could be needed for.
   std::vector<model::StoreEvent> new_journal() const {
     using Event = model::StoreEvent;
-    const bool is_own = catalogue_.origin == model::absolute_origin(files_, request_.target);
+    const bool is_own = source_.catalogue.origin == model::absolute_origin(files_, request_.target);
     if (!is_own && guard_ == nullptr && !request_.describe) {
       return {};
     }
-    model::StoreHistory base = catalogue_.history;
+    model::StoreHistory base = source_.catalogue.history;
     const bool is_exact = !is_salvaged() || request_.salvage->source->outcome().is_complete;
     base.events.push_back({.kind = Event::Kind::rollback,
                            .loss = is_exact ? Event::Loss::after_base : Event::Loss::unknown,
@@ -130,7 +125,7 @@ class Restorer {
 
   Result<void> prepare_new_store(const std::string& staged) {
     VARVE_ASSIGN(const auto owner,
-                 restore_access(files_, catalogue_, survey_, staged, request_.target));
+                 restore_access(files_, source_.catalogue, survey_, staged, request_.target));
     if (owner == 0U) {
       warning_ =
           "the backup records no owner, so the store is root's; give it to its service with "
@@ -159,11 +154,11 @@ class Restorer {
   }
 
   Result<void> keep_intent(const std::string& staged) const {
-    if (const auto* const queue = format_->descriptor().job_queue;
+    if (const auto* const queue = source_.format->descriptor().job_queue;
         queue != nullptr && request_.carries_over) {
       VARVE_TRY(queue->carry_over(files_, staged, request_.target, request_.write));
     }
-    const model::IntentRules* const rules = format_->descriptor().intent;
+    const model::IntentRules* const rules = source_.format->descriptor().intent;
     if (intent_.empty() || rules->keep == nullptr) {
       return {};
     }
@@ -171,83 +166,20 @@ class Restorer {
     return rules->keep(*root, intent_);
   }
 
-  Result<void> find_backup() {
-    VARVE_TRY(files_.identity_of(request_.backup));
-    directory_ = request_.backup;
-    auto catalogue = model::read_catalogue(files_, directory_);
-    std::string below;  // from the catalogue to what was named, with a final slash
-    for (int level = 0; !catalogue && level < model::k_max_levels_in_backup; ++level) {
-      const auto file = files_.open_file(io::join(directory_, model::k_backup_catalogue_name),
-                                         io::OpenMode::read);
-      if (!file && file.error().system_errno == EACCES) {
-        Error denied = file.error();
-        denied.message += "; restore as root or as the user who made the backup";
-        return std::unexpected(std::move(denied));
-      }
-      const io::SplitPath split = io::split_path(directory_);
-      below.insert(0, split.name + '/');
-      directory_ = split.parent;
-      catalogue = model::read_catalogue(files_, directory_);
-      catalogue = catalogue && below.starts_with(catalogue->store + '/') ? catalogue : std::nullopt;
-    }
-    if (!catalogue) {
-      return fail(
-          ErrorCode::not_a_store, "catalogue-missing",
-          "there is no valid backup.json here; name a directory that `varve backup` wrote, "
-          "or one of the backups inside an --into directory; --latest takes the newest good one",
-          request_.backup);
-    }
-    catalogue_ = *std::move(catalogue);
-    source_ = io::join(directory_, catalogue_.store);
-    format_ = find_format(formats_, catalogue_.format);
-    if (format_ == nullptr) {
-      return fail(ErrorCode::unsupported, "format",
-                  "backup.json names the unknown format '" + catalogue_.format + "'", directory_);
-    }
-    below.erase(0, catalogue_.store.size() + 1);
-    return below.empty() ? Result<void>() : narrow_to(below);
-  }
-
-  // Restores only the store at `prefix`, which ends in a slash, of a server's data directory.
-  Result<void> narrow_to(const std::string& prefix) {
-    const std::string inner = prefix.substr(0, prefix.size() - 1);
-    source_ = io::join(source_, inner);
-    catalogue_.history = catalogue_.history.part(inner);
-    VARVE_TRY(model::refuse_part_of_store(*format_, files_, source_));
-    const model::EntryRule* const rule = model::rule_for(format_->descriptor().entries, inner);
-    if (rule == nullptr || rule->scope != model::EntryRule::store) {
-      return fail(ErrorCode::invalid_argument, "replace",
-                  "this is not a store of its own; name the whole backup, " + directory_, source_);
-    }
-    std::erase_if(catalogue_.files,
-                  [&](const model::ListedFile& file) { return !file.path.starts_with(prefix); });
-    for (model::ListedFile& file : catalogue_.files) {
-      file.path.erase(0, prefix.size());
-    }
-    for (const auto& [path, access] : std::exchange(catalogue_.access, {})) {
-      if (path == inner || path.starts_with(prefix)) {
-        catalogue_.access.emplace(path.substr(std::min(path.size(), prefix.size())), access);
-      }
-    }
-    if (!catalogue_.origin.empty()) {
-      catalogue_.origin = io::join(catalogue_.origin, inner);
-    }
-    return {};
-  }
-
   // Records cannot show this, since a compaction may have replaced all of them.
   void warn_of_another_store() {
-    const std::string saved = store_id_of(*format_, files_, source_);
+    const std::string saved = store_id_of(*source_.format, files_, source_.store);
     if (const std::string old =
-            saved.empty() ? saved : store_id_of(*format_, files_, request_.target);
+            saved.empty() ? saved : store_id_of(*source_.format, files_, request_.target);
         !old.empty()) {
       if (old != saved) {
         warning_ = "the backup is of another store: its id is " + saved + ", not " + old;
       }
       return;
     }
-    const bool by_name = catalogue_.origin.empty();
-    const std::string from = by_name ? io::split_path(source_).name : catalogue_.origin;
+    const bool by_name = source_.catalogue.origin.empty();
+    const std::string from =
+        by_name ? io::split_path(source_.store).name : source_.catalogue.origin;
     if (from != (by_name ? io::split_path(request_.target).name
                          : model::absolute_origin(files_, request_.target))) {
       warning_ = "the backup may be of another store: it was made from " + from;
@@ -257,94 +189,28 @@ class Restorer {
   // After an earlier restore, the newest backup may be one whose records were given up.
   void warn_of_another_history() {
     const OpenOptions options{request_.write.threads, request_.write.max_memory_bytes, {}};
-    const auto backup = backup_at(*format_, files_, request_.target, source_);
+    const auto backup = backup_at(*source_.format, files_, request_.target, source_.store);
     if (warning_.empty() && backup &&
-        kinship_of(*format_, files_, request_.target, *backup, options) == model::Kinship::parted) {
+        kinship_of(*source_.format, files_, request_.target, *backup, options) ==
+            model::Kinship::parted) {
       warning_ =
           "the backup is of another history: the store has other records in their place, as after "
           "a restore or a salvage";
     }
   }
 
-  std::unexpected<Error> target_in_the_way(std::string message) const {
-    auto refusal = fail_errno(EEXIST, "create", request_.target);
-    refusal.error().message = std::move(message);
-    return refusal;
-  }
-
-  // A badly damaged store is not detected: a file may be anything, and a directory may have only
-  // its metadata left.
-  bool may_be_the_store(const io::FileIdentity& old) const {
-    if (const auto found = locate(formats_, files_, request_.target)) {
-      return found->format == format_ && found->path == request_.target;
-    }
-    const auto root = files_.open_directory(request_.target);
-    const auto entries = root ? (*root)->list() : std::unexpected(root.error());
-    const bool only_its_remains =
-        entries && std::ranges::none_of(*entries, [&](const io::DirectoryEntry& entry) {
-          return model::kind_of(format_->descriptor().entries, entry.name) ==
-                 model::EntryKind::unknown;
-        });
-    return old.type == io::FileType::regular || only_its_remains ||
-           std::ranges::any_of(format_->descriptor().entries, [&](const model::EntryRule& rule) {
-             return (rule.kind == model::EntryKind::metadata ||
-                     rule.kind == model::EntryKind::lock) &&
-                    files_.identity_of(io::join(request_.target, rule.pattern));
-           });
-  }
-
-  Result<void> check_target() {
-    const std::string& target = request_.target;
-    VARVE_ASSIGN(parent_, files_.open_directory(io::split_path(target).parent));
-    VARVE_TRY(model::refuse_part_of_store(*format_, files_, target));
-    if (!request_.write.dry_run) {
-      VARVE_TRY(model::finish_inner_swap(files_, target));
-    }
-    if (const auto found = locate(formats_, files_, target); !found || found->format == format_) {
-      VARVE_TRY(model::refuse_other_level(*format_, files_, source_, target));
-    }
-    VARVE_TRY(keep_output_outside({}, files_, directory_, target));
-    VARVE_TRY(keep_out_of_stores(formats_, files_, target));
-    const auto source = files_.identity_of(source_);
-    if (source && source->type != io::FileType::directory && target.ends_with('/')) {
-      return fail(ErrorCode::invalid_argument, "usage",
-                  "the store is one file, but this names a directory; add a file name", target);
-    }
-    if (!request_.write.dry_run) {
-      model::StagingDirectory::clear_abandoned(files_, target);
-    }
-    const auto old = files_.identity_of(target);
-    if (!old) {
-      return {};  // replace_whole() reports anything but absence
-    }
-    if (old->type == io::FileType::directory) {
-      VARVE_ASSIGN(const auto directory, files_.open_directory(target));
-      VARVE_ASSIGN(const bool vacant, model::is_vacant(*directory));
-      if (vacant) {
-        return {};
-      }
-    }
-    if ((source && source->type != old->type) || !may_be_the_store(*old)) {
-      return target_in_the_way("this exists and is not a store like the one in the backup (" +
-                               catalogue_.format + "); move it away, or choose another path");
-    }
-    if (!request_.replace) {
-      return target_in_the_way(
-          "a store is already here; --replace moves it aside and restores in its place");
-    }
-    const auto named = parent_->identity_of(io::split_path(target).name);
-    if (!named || !named->same_object(*old)) {
-      return fail(ErrorCode::invalid_argument, "replace",
-                  "give a path that ends in the store's own name, not in a link or a dot", target);
-    }
-    if (!keep_output_outside({}, files_, target, source_)) {
-      return fail(ErrorCode::invalid_argument, "replace",
-                  "the backup is inside the store that it would replace; move it out first",
-                  target);
+  // Keeps writers out of a store that is to be replaced.
+  Result<void> hold_target() {
+    VARVE_ASSIGN(parent_, files_.open_directory(io::split_path(request_.target).parent));
+    VARVE_ASSIGN(const bool is_occupied,
+                 check_restore_target(formats_, files_, source_, *parent_, request_));
+    if (!is_occupied) {
+      return {};
     }
     guard_ = request_.guard;
     if (guard_ == nullptr) {
-      VARVE_ASSIGN(auto guard, model::StoreGuard::take(*format_, files_, target, request_.write));
+      VARVE_ASSIGN(auto guard, model::StoreGuard::take(*source_.format, files_, request_.target,
+                                                       request_.write));
       guard_ = &own_guard_.emplace(std::move(guard));
     }
     warn_of_another_store();
@@ -354,7 +220,7 @@ class Restorer {
 
   Result<void> compare_with_catalogue(const std::string& store, bool quick) const {
     VARVE_ASSIGN(const auto findings,
-                 model::check_catalogue(files_, store, catalogue_, quick, nullptr));
+                 model::check_catalogue(files_, store, source_.catalogue, quick, nullptr));
     if (findings.empty()) {
       return {};
     }
@@ -364,7 +230,7 @@ class Restorer {
                     ", so nothing was restored; `varve verify` shows whether the backup is damaged "
                     "or was written to, and in the latter case `varve backup` copies it again; "
                     "`varve salvage BACKUP -o STORE` saves the intact records of a damaged one",
-                first.file.empty() ? source_ : io::join(source_, first.file));
+                first.file.empty() ? source_.store : io::join(source_.store, first.file));
   }
 
   // Everything in the backup's store is copied: the catalogue lists no directories.
@@ -373,7 +239,8 @@ class Restorer {
     bytes_ = 0;
     VARVE_ASSIGN(const io::FileIdentity identity, files_.identity_of(store));
     if (identity.type != io::FileType::directory) {
-      survey_.items.push_back({{"", "", catalogue_.store, identity}, model::Treatment::member});
+      survey_.items.push_back(
+          {{"", "", source_.catalogue.store, identity}, model::Treatment::member});
     } else {
       VARVE_ASSIGN(root_, files_.open_directory(store));
       const auto all = [](const model::TreeEntry&) {
@@ -392,16 +259,17 @@ class Restorer {
   Result<Health> health_of(const std::string& path, const OpenOptions& open = {}) const {
     Health health = Health::sound;
     model::FindingTap findings(nullptr, [&](const Finding& finding) {
-      health = std::max(health, health_shown_by(finding, format_->descriptor().outside_key.file));
+      health =
+          std::max(health, health_shown_by(finding, source_.format->descriptor().outside_key.file));
     });
     model::ReadingJudge given(&findings);
-    const auto report = model::judge_reading(*format_, files_, path, open, {}, given);
+    const auto report = model::judge_reading(*source_.format, files_, path, open, {}, given);
     if (!report && model::is_inconclusive(report.error())) {
       return std::unexpected(report.error());
     }
     if (open.options.empty()) {
       VARVE_ASSIGN(const model::OtherReading* const reading,
-                   model::required_reading(*format_, files_, path, {}, given));
+                   model::required_reading(*source_.format, files_, path, {}, given));
       if (reading != nullptr) {
         OpenOptions other;
         other.options.emplace(reading->option, reading->value);
@@ -414,23 +282,23 @@ class Restorer {
   // The catalogue shows only that the backup is what was copied: a writer may have added a segment,
   // and the store may have been damaged before.
   Result<void> check_records() {
-    for (const model::ListedFile& file : catalogue_.files) {
+    for (const model::ListedFile& file : source_.catalogue.files) {
       listed_.insert(file.path);
     }
     for (const model::TreeSurvey::Item& item : survey_.items) {
       const std::string& path = item.entry.path;
       if (item.entry.is_file() && !is_listed(path) &&
-          model::kind_of(format_->descriptor().entries, path) == model::EntryKind::log) {
+          model::kind_of(source_.format->descriptor().entries, path) == model::EntryKind::log) {
         return fail(ErrorCode::damaged, "catalogue-mismatch",
                     "backup.json does not list this part of the log, so nothing was restored; "
                     "`varve backup` copies a backup that was written to again",
-                    io::join(source_, path));
+                    io::join(source_.store, path));
       }
     }
     if (guard_ == nullptr) {
       return {};
     }
-    VARVE_ASSIGN(const Health backup, health_of(source_));
+    VARVE_ASSIGN(const Health backup, health_of(source_.store));
     if (backup == Health::sound) {
       return {};
     }
@@ -439,13 +307,13 @@ class Restorer {
       return fail(ErrorCode::damaged, "replace",
                   "this backup is damaged or unreadable and the store is not, so nothing was "
                   "replaced; restore it to a new path, where `varve verify` lists the faults",
-                  directory_);
+                  source_.directory);
     }
     return {};
   }
 
   bool has_index(const std::string& store) const {
-    const model::FormatDescriptor& format = format_->descriptor();
+    const model::FormatDescriptor& format = source_.format->descriptor();
     const auto root = files_.open_directory(store);
     if (!root || format.index_folder.empty()) {
       return false;
@@ -458,26 +326,26 @@ class Restorer {
 
   void find_consequences() {
     if (!is_salvaged()) {
-      consequences_ = model::restore_consequences(*format_, files_, source_,
+      consequences_ = model::restore_consequences(*source_.format, files_, source_.store,
                                                   guard_ != nullptr ? request_.target : "",
                                                   request_.carries_over);
     }
     if (guard_ != nullptr) {
-      intent_ = model::intent_changes(*format_, files_, source_, request_.target);
+      intent_ = model::intent_changes(*source_.format, files_, source_.store, request_.target);
       for (const model::IntentChange& change : intent_) {
         if (!request_.carries_over || change.kind != model::IntentChange::Kind::policy) {
           consequences_.push_back(model::consequence_of_intent(change));
         }
       }
     }
-    if (const auto older = static_cast<std::uint64_t>(
-            std::ranges::count(catalogue_.files, true, &model::ListedFile::before_compaction))) {
+    if (const auto older = static_cast<std::uint64_t>(std::ranges::count(
+            source_.catalogue.files, true, &model::ListedFile::before_compaction))) {
       consequences_.push_back({"follow_up", model::Harm::none, model::Bound::exact, older,
                                "a compaction is due: deleted records remain in " +
                                    model::count_of(older, "segment") +
                                    " until you run `varve compact`"});
     }
-    if (guard_ != nullptr && has_index(request_.target) && !has_index(source_)) {
+    if (guard_ != nullptr && has_index(request_.target) && !has_index(source_.store)) {
       consequences_.push_back(
           {"follow_up", model::Harm::none, model::Bound::exact, 1,
            "the backup has no index, so lookups are slow until you run `varve index`"});
@@ -510,7 +378,7 @@ class Restorer {
         continue;
       }
       auto file = root_ ? model::open_file_below(*root_, item.entry.path, io::OpenMode::read)
-                        : files_.open_file(source_, io::OpenMode::read);
+                        : files_.open_file(source_.store, io::OpenMode::read);
       VARVE_TRY(tree.copy(std::move(file), model::member_of(item), path));
     }
     return tree.sync();
@@ -536,13 +404,13 @@ class Restorer {
       return fail(ErrorCode::damaged, "replace",
                   "the salvage of this backup does not verify, so nothing was restored; name an "
                   "older backup",
-                  directory_);
+                  source_.directory);
     }
     return {};
   }
 
   Result<void> add_holes(const std::string& staged) const {
-    for (const model::ListedFile& listed : catalogue_.files) {
+    for (const model::ListedFile& listed : source_.catalogue.files) {
       if (listed.hole_bytes != 0) {
         VARVE_ASSIGN(const auto root, files_.open_directory(staged));
         VARVE_ASSIGN(const auto file,
@@ -570,7 +438,7 @@ class Restorer {
       out.detail.set("original", kept);
     }
     std::string warning = warning_;
-    if (io::split_path(directory_).name.ends_with(model::k_unverified_suffix)) {
+    if (io::split_path(source_.directory).name.ends_with(model::k_unverified_suffix)) {
       warning += warning.empty() ? "" : "; ";
       warning += "this backup did not pass its verification, so run `varve verify` on the store";
     }
@@ -584,13 +452,10 @@ class Restorer {
   std::span<const Format* const> formats_;
   io::FileSystem& files_;
   RestoreRequest request_;
+  const RestoreSource source_;
   std::string warning_;
   std::vector<Consequence> consequences_;
   std::vector<model::IntentChange> intent_;
-  std::string directory_;  // of backup.json
-  std::string source_;     // the store in it
-  model::Catalogue catalogue_;
-  const Format* format_ = nullptr;
   std::unique_ptr<io::Directory> parent_;  // of the target
   std::optional<model::StoreGuard> own_guard_;
   model::StoreGuard* guard_ = nullptr;   // of a store that is replaced
@@ -604,7 +469,8 @@ class Restorer {
 
 Result<Restored> restore(std::span<const Format* const> formats, io::FileSystem& files,
                          const RestoreRequest& request) {
-  return Restorer(formats, files, request).run();
+  VARVE_ASSIGN(RestoreSource source, find_restore_source(formats, files, request.backup));
+  return Restorer(formats, files, request, std::move(source)).run();
 }
 
 }  // namespace varve::store

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Makes a store from a backup directory.
 //
-//   1. Check the target, and the presence and length of every file in the catalogue.
+//   1. Check the target (restore_places.hpp), and the length of every file in the catalogue.
 //   2. Copy the store next to the target.
 //   3. Read the copy back and compare its SHA-256 sums with the catalogue. Add omitted holes.
 //   4. Swap it in (engine/replace/replace_whole.hpp). A store that returns to its place, or
-//   replaces
-//      another, gets the journal of its backup with one more event.
+//      replaces another, gets the journal of its backup with one more event.
 #pragma once
 
 #include <functional>

@@ -4,7 +4,6 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <set>
 
 #include "engine/backup/catalogue_check.hpp"
@@ -14,6 +13,7 @@
 #include "model/consequences.hpp"
 #include "store/backup/backup_series.hpp"
 #include "store/backup/restore.hpp"
+#include "store/backup/restore_places.hpp"
 
 namespace varve::store {
 
@@ -63,18 +63,15 @@ Result<std::vector<SeriesEntry>> series_for(io::FileSystem& files, const Restore
 }
 
 // A backup that this user may not read is an error, because it says nothing against the backup.
-Result<bool> matches_catalogue(io::FileSystem& files, const std::string& place) {
-  const auto file =
-      files.open_file(io::join(place, model::k_backup_catalogue_name), io::OpenMode::read);
-  const auto catalogue = model::read_catalogue(files, place);
-  if (!file && file.error().system_errno == EACCES) {
-    return std::unexpected(file.error());
-  }
-  if (!catalogue) {
+Result<bool> matches_catalogue(std::span<const Format* const> formats, io::FileSystem& files,
+                               const std::string& place) {
+  const auto source = find_restore_source(formats, files, place);
+  if (!source && source.error().code == ErrorCode::not_a_store) {
     return false;
   }
+  VARVE_TRY(source);
   const auto faults =
-      model::check_catalogue(files, io::join(place, catalogue->store), *catalogue, false, nullptr);
+      model::check_catalogue(files, source->store, source->catalogue, false, nullptr);
   if (!faults && !model::is_unreadable(faults.error())) {
     return std::unexpected(faults.error());
   }
@@ -91,13 +88,19 @@ Result<Restored> restore_latest(std::span<const Format* const> formats, io::File
   for (auto entry = entries.begin(); entry != entries.end(); ++entry) {
     request.backup = io::join(directory, entry->name);
     VARVE_ASSIGN(const bool good,
-                 entry->verified ? matches_catalogue(files, request.backup) : false);
+                 entry->verified ? matches_catalogue(formats, files, request.backup) : false);
     if (!good) {
       warnings.push_back(entry->name + " was passed over, because it " +
                          (entry->verified ? "no longer matches its catalogue" : "did not verify"));
       continue;
     }
     VARVE_ASSIGN(Restored restored, restore(formats, files, request));
+    const auto rival = std::ranges::find_if(entries, [&entry](const SeriesEntry& other) {
+      return other.verified && other.seen.coexisted_with(entry->seen);
+    });
+    if (rival != entries.end()) {
+      warnings.push_back(two_stores_warning(rival->name));
+    }
     while (++entry != entries.end()) {
       if (entry->held) {
         warnings.push_back("the older " + entry->name + " may have records that this backup lacks");

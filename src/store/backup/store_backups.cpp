@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/backup/store_backups.hpp"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -37,6 +38,10 @@ StoreBackup describe_copy(io::FileSystem& files, const std::string& origin,
     backup.is_of_this_path =
         !catalogue->origin.empty() && (origin + '/').starts_with(catalogue->origin + '/');
     model::StoreHistory then = catalogue->history.part(tenant);
+    if (tenant.empty()) {
+      backup.origin = catalogue->origin;
+    }
+    backup.seen = {then.birth, backup.created_us};
     model::StoreHistory now = history;
     if (!backup.is_of_this_path) {  // a store that was copied to its path has other files anyway
       then.birth = now.birth = 0;
@@ -82,6 +87,18 @@ std::optional<OpenOptions> with_lone_key(const Format& format, io::FileSystem& f
 }
 
 }  // namespace
+
+bool SeenFiles::coexisted_with(const SeenFiles& other) const {
+  constexpr std::uint64_t k_min_time_us = 1'000'000'000'000'000;  // 2001; a lower birth is no time
+  return birth != other.birth && std::min(birth, other.birth) >= k_min_time_us &&
+         birth < other.seen_us && other.birth < seen_us;
+}
+
+std::string two_stores_warning(const std::string& other) {
+  return "two stores have been backed up from this path, as by two hosts, so check that this "
+         "backup is of yours; the other store's newest is " +
+         other;
+}
 
 Result<std::vector<StoreBackup>> backups_of(const Format& format, io::FileSystem& files,
                                             const std::string& store, const std::string& place) {

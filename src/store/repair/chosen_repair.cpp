@@ -18,8 +18,7 @@
 #include "engine/replace/event_journal.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
-#include "store/backup/backup_series.hpp"
-#include "store/backup/compare_copies.hpp"
+#include "store/repair/backup_warnings.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/salvaged_backup.hpp"
 #include "store/repair/store_condition.hpp"
@@ -125,68 +124,6 @@ void plan_settings_after_restore(const RepairSubject& store, RepairPlan& plan) {
         return;
       }
     }
-  }
-}
-
-Result<model::Succession> compare_with_plan(const RepairSubject& store, const RepairPlan& plan,
-                                            const StoreBackup& backup) {
-  if (!plan.trial || plan.report.method == RepairMethod::recover) {
-    return compare_copies(store.format, store.files, backup.path, store.path, store.open, {});
-  }
-  if (!is_comparable(store.format, *plan.trial)) {
-    return fail(ErrorCode::damaged, "repair", "damage prevents the comparison", store.path);
-  }
-  VARVE_ASSIGN(const auto filled, plan.trial->source->filled_files());
-  return compare_copies(store.format, *filled, backup.path, store.path, store.open, {});
-}
-
-// Names the newest backup with records that the store had lost before, unless the operator has
-// given them up. Pruning has marked each such backup whose loss a later one no longer shows.
-void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory& history,
-                          RepairPlan& plan) {
-  using Cause = model::Changes::Cause;
-  if (plan.report.harm() >= Harm::lost || plan.report.method == RepairMethod::restore ||
-      store.are_backups_doubtful) {
-    return;
-  }
-  bool is_first_change = true;
-  for (const StoreBackup& backup : store.backups) {
-    if (backup.changes.cause == Cause::accepted || backup.changes.is_abandoned) {
-      continue;
-    }
-    // The mark stays until the next backup, even if the store has taken this one whole since.
-    const bool was_taken_whole =
-        backup.id != 0 && !backup.changes.may_have_lost_records() &&
-        std::ranges::count(history.events, backup.id, &model::StoreEvent::base) != 0;
-    const bool is_held =
-        !was_taken_whole &&
-        store.files.identity_of(io::join(io::split_path(backup.path).parent, k_hold_name))
-            .has_value();
-    if (!is_held && !(backup.verified && backup.changes.may_have_lost_records() &&
-                      std::exchange(is_first_change, false))) {
-      continue;
-    }
-    const bool is_healthy = plan.report.method == RepairMethod::none;
-    const auto found = compare_with_plan(store, plan, backup);
-    const bool has_more =
-        found && *found >= (backup.changes.has_lossy_event ? model::Succession::renumbered
-                                                           : model::Succession::lost);
-    if (!has_more && !(is_held && is_healthy)) {
-      continue;
-    }
-    std::string text = backup.path + (is_held && is_healthy ? " is kept, because it" : "") +
-                       " may have records that the store has lost; ";
-    if (backup.changes.cause == Cause::unreviewed) {
-      text +=
-          "if nothing was written since its last repair, put that repair's original back, and "
-          "repair it with the backups; otherwise, ";
-    }
-    text += "to give up all that is newer and return to that backup, run `" +
-            restore_command(store.name, store.request, backup.path) + '`';
-    const bool is_kept = is_held && is_healthy && backup.changes.cause != Cause::unreviewed;
-    plan.passed_over.push_back(
-        {is_kept ? "backup_has_more" : "earlier_loss", Harm::none, Bound::at_least, 0, text});
-    return;
   }
 }
 
@@ -309,8 +246,7 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
     tried = restore(store.formats, store.files, dry_run);
   }
   if (is_damaged()) {
-    plan.passed_over.push_back({"backup_damaged", Harm::none, Bound::exact, 1,
-                                backup.path + " is passed over, because it is damaged"});
+    plan.passed_over.push_back(damaged_backup(backup));
     return false;
   }
   VARVE_TRY(tried);
@@ -348,12 +284,6 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
   return true;
 }
 
-std::optional<bool> plan_lacks_records_of(const RepairSubject& store, const RepairPlan& plan,
-                                          const StoreBackup& backup) {
-  const auto found = compare_with_plan(store, plan, backup);
-  return found ? std::optional(*found == model::Succession::lost) : std::nullopt;
-}
-
 Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan) {
   plan_rewinds(store, plan);
   plan_for_other_files(store, plan);
@@ -361,7 +291,7 @@ Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan) {
   VARVE_ASSIGN(const model::StoreHistory history,
                model::read_history(store.format.descriptor().entries, store.files,
                                    model::absolute_origin(store.files, store.path)));
-  warn_of_earlier_loss(store, history, plan);
+  VARVE_TRY(warn_of_backups(store, history, plan));
   warn_of_damaged_journal(history, plan);
   name_unreadable_files(store, plan);
   return {};

@@ -33,11 +33,6 @@ void adopt_salvage(RepairSubject& store, RepairPlan& plan, const RepairWays& way
 Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWay& way,
                           const StoreBackup& backup);
 
-// Whether the store, as the plan leaves it, still lacks records of `backup`. Nullopt if damage
-// hides the answer.
-std::optional<bool> plan_lacks_records_of(const RepairSubject& store, const RepairPlan& plan,
-                                          const StoreBackup& backup);
-
 // Adds what follows from any candidate, even from none: lost places, unreadable files, and warnings
 // about backups.
 Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan);

@@ -12,12 +12,13 @@
 #include <utility>
 #include <vector>
 
-#include "base/words.hpp"
 #include "engine/backup/intent.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/other_reading.hpp"
 #include "model/descriptor.hpp"
 #include "store/backup/backup_directory.hpp"
+#include "store/repair/backup_warnings.hpp"
+#include "store/repair/candidate_search.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/repair_ways.hpp"
 #include "store/repair/store_condition.hpp"
@@ -30,25 +31,6 @@ using model::Bound;
 using model::Harm;
 
 using Cause = model::Changes::Cause;
-
-// An archive's damaged note is ignored, and its writer begins a new one. That is safer than the
-// note of what may be another history. A missing segment is worth one only for its rows.
-std::ptrdiff_t faults_worth_a_doubt(const model::SalvageSource& source) {
-  return std::ranges::count_if(source.faults(), [](const Finding& fault) {
-    return !base::lists_word("damaged-note recorded-gap segment-gap", fault.code);
-  });
-}
-
-// Whether a backup has an unproven copy of a side file about which a clean store warns.
-bool puts_back_side_file(const RepairWay& way, const RepairWay& proven) {
-  if (way.kind != RepairWay::Kind::unproven || !way.trial || !proven.trial) {
-    return false;
-  }
-  const model::SalvageSource& source = *way.trial->source;
-  return source.is_copied_exactly() && !source.outcome().has_contradicted_bytes &&
-         proven.trial->source->outcome().untaken_records == 0 &&
-         faults_worth_a_doubt(source) < faults_worth_a_doubt(*proven.trial->source);
-}
 
 // As it is, without a repair.
 bool lacks_records_of(const RepairSubject& store, const StoreBackup& backup) {
@@ -162,9 +144,6 @@ class Gatherer {
         return {};
       }
     }
-    if (looks_clean) {
-      mention_withheld_records(first->source->outcome().withheld_from);
-    }
     if (!looks_clean) {
       now_.verdict = worse(now_.verdict, Verdict::torn);
       if (store_.are_backups_doubtful) {
@@ -174,18 +153,10 @@ class Gatherer {
     RepairWays ways(store_.format, store_.files, store_.path, salvage_, std::move(first),
                     UnfinishedEnd::is_unknown);
     VARVE_TRY(ways.failure());
-    return looks_clean ? plan_for_clean_store(ways) : plan_for_damage(ways);
-  }
-
-  // add_side_effects() names a backup whose records nobody has knowingly given up.
-  void mention_withheld_records(const std::string& path) {
-    const auto backup = std::ranges::find(store_.backups, path, &StoreBackup::path);
-    if (backup != store_.backups.end() &&
-        (backup->changes.cause == Cause::accepted || backup->changes.is_abandoned)) {
-      plan_.passed_over.push_back({"backup_has_more", Harm::none, Bound::at_least, 0,
-                                   path + " has records that an earlier repair or restore gave up; "
-                                          "to take them, pass that backup alone as --backups"});
+    if (looks_clean) {
+      return plan_for_clean_store(ways);
     }
+    return plan_for_damage(store_, ways, out_);
   }
 
   // Unset if the store is too broken for a salvage.
@@ -245,7 +216,7 @@ class Gatherer {
     // As for a missing store, the real one may be intact elsewhere.
     const RepairWay way{.kind = RepairWay::Kind::restore, .facts = {.discards_newer = true}};
     for (const StoreBackup& backup : store_.backups) {
-      if (!is_candidate(backup)) {
+      if (!backup.may_be_chosen()) {
         continue;
       }
       VARVE_ASSIGN(const bool works, adopt_backup(store_, plan_, way, backup));
@@ -286,7 +257,7 @@ class Gatherer {
           ways.rule_out(i);
         }
       }
-      return plan_for_damage(ways);
+      return plan_for_damage(store_, ways, out_);
     }
     VARVE_TRY(compare_with_backups(ways, found.warns_of("no_active_segment")));
     if (plan_.report.method == RepairMethod::none) {
@@ -321,7 +292,7 @@ class Gatherer {
   }
 
   // A store that has lost its last segment is clean, and only a backup shows the loss.
-  Result<void> compare_with_backups(RepairWays& ways, bool may_lack_segment) {
+  Result<void> compare_with_backups(const RepairWays& ways, bool may_lack_segment) {
     if (store_.are_backups_doubtful) {
       plan_.report.consequences.push_back(
           {"backups_unused", Harm::none, Bound::exact, store_.backups.size(),
@@ -349,8 +320,8 @@ class Gatherer {
     VARVE_ASSIGN(const model::Kinship kinship,
                  kinship_of(store_.format, store_.files, store_.path, *newest, store_.open));
     if (kinship == model::Kinship::ahead && newest->created_us != 0) {
-      ways.weigh_restore_of_superset();
-      VARVE_ASSIGN(const bool works, adopt_restore(ways.all().back(), *newest));
+      const RepairWay way{.kind = RepairWay::Kind::restore, .facts = {.is_unproven = true}};
+      VARVE_ASSIGN(const bool works, adopt_backup(store_, plan_, way, *newest));
       if (works) {
         return {};
       }
@@ -390,163 +361,11 @@ class Gatherer {
     }
   }
 
-  static bool is_candidate(const StoreBackup& backup) {
-    return backup.can_be_restored() && !backup.changes.is_abandoned;
-  }
-
-  // Each round takes a way, rules one out, or finds that one loses records after all.
-  Result<void> plan_for_damage(RepairWays& ways) {
-    auto backup = store_.backups.begin();
-    for (;;) {
-      backup = std::find_if(backup, store_.backups.end(), is_candidate);
-      if (backup != store_.backups.end()) {
-        ways.weigh_restore(backup->path);
-      } else {
-        ways.withdraw_restore();
-      }
-      const model::RepairChoice choice = ways.choice();
-      const RepairWay& way = ways.all()[choice.index];
-      if (!choice.is_recommended || way.facts.keeps_nothing) {
-        VARVE_ASSIGN(const bool works, restore_other_history());
-        if (works) {
-          return {};
-        }
-      }
-      if (!choice.is_recommended) {
-        plan_.report = {};  // of a salvage that has been ruled out
-        plan_.trial.reset();
-        const auto abandoned = std::ranges::find_if(store_.backups, [](const StoreBackup& one) {
-          return one.can_be_restored() && one.changes.is_abandoned;
-        });
-        out_.other_backup = abandoned != store_.backups.end() ? abandoned->path : "";
-        return {};
-      }
-      if (way.kind == RepairWay::Kind::restore) {
-        VARVE_ASSIGN(const bool works, adopt_restore(way, *backup++));
-        if (works) {
-          state_intact_records(ways.all()[ways.choice_of_salvage().index]);
-          return {};
-        }
-        continue;
-      }
-      if (const StoreBackup* const fuller = backup_with_more_than(way)) {
-        ways.add_loss_shown_by(fuller->path, choice.index);
-        continue;
-      }
-      // Otherwise a second repair would offer that file.
-      const auto completer = std::ranges::find_if(ways.all(), [&way](const RepairWay& other) {
-        return puts_back_side_file(other, way) && way.trial &&
-               way.trial->source->is_copied_exactly() && !way.lacks_saved_records &&
-               way.trial->faults.damaged_settings.empty();
-      });
-      adopt_salvage(store_, plan_, ways, completer != ways.all().end() ? *completer : way);
-      const auto checked = check_salvage();
-      if (checked && backup != store_.backups.end()) {
-        mention_entries_in(*backup, ways.all().back());
-      }
-      if (checked || !shows_broken_store(checked.error())) {
-        return checked;
-      }
-      out_.obstacle = checked.error();
-      ways.rule_out(choice.index);
-    }
-  }
-
-  // What a migration has changed counts against a restore, although the program would repeat it.
-  // Only the user can tell that from later writes.
-  void mention_entries_in(const StoreBackup& backup, const RepairWay& restore) {
-    const auto regained =
-        std::ranges::find(restore.consequences, model::k_restore_regains, &Consequence::code);
-    if (regained == restore.consequences.end() || regained->count == 0 ||
-        !plan_.report.backups_used.empty() || !backup.is_of_this_path) {
-      return;
-    }
-    plan_.passed_over.push_back(
-        {"backups_unused", Harm::none, Bound::exact, 1,
-         fmt::format("a backup has up to {} that this repair loses, but a restore would undo later "
-                     "changes; if those were only a migration, which the program repeats, use `{}`",
-                     model::count_of(regained->count, "entry", "entries"),
-                     restore_command(store_.name, store_.request, backup.path))});
-  }
-
-  // A way that states no loss must also pass the comparison that a clean store gets.
-  const StoreBackup* backup_with_more_than(const RepairWay& way) const {
-    if (!way.trial || way.facts.lost.count + way.facts.lost.unknown_parts != 0) {
-      return nullptr;
-    }
-    if (!is_comparable(store_.format, *way.trial)) {
-      return nullptr;
-    }
-    const auto filled = way.trial->source->filled_files();
-    std::vector<Consequence> ignored;
-    return filled ? backup_with_lost_records(store_.format, **filled, store_.path, store_.backups,
-                                             store_.open, ignored)
-                        .value_or(nullptr)
-                  : nullptr;
-  }
-
-  // Where the format cannot count what a restore discards, this is the most that it can be.
-  void state_intact_records(const RepairWay& best) {
-    Consequence* const lost = find_effect(plan_.report.consequences, Effect::newer_changes_lost);
-    const std::uint64_t count =
-        best.trial ? best.trial->report.kept.records + best.trial->report.set_aside.records : 0;
-    if (lost != nullptr && plan_.report.needs.discard_newer && count != 0 &&
-        !store_.traits().counts_entries) {
-      lost->message += "; that is up to " + model::count_of(count, "intact record");
-    }
-  }
-
-  Result<void> check_salvage() const {
-    // The way that holds them has failed its dry run.
-    if (has_effect(plan_.report.consequences, Effect::jobs_run_again) ||
-        has_effect(plan_.report.consequences, Effect::jobs_may_run_again)) {
-      return fail(ErrorCode::damaged, "repair", "the jobs that could run again cannot be held");
-    }
-    if (store_.held && plan_.trial) {
-      return store_.held->check(*plan_.trial);
-    }
-    return {};
-  }
-
-  // The last resort, since a restore or a document's salvage parts a store from its own backups.
-  // False if none of those can be restored.
-  Result<bool> restore_other_history() {
-    const RepairWay way{.kind = RepairWay::Kind::restore,
-                        .facts = {.discards_newer = true, .is_unproven = true}};
-    for (const StoreBackup* const backup : std::exchange(parted_, {})) {
-      VARVE_ASSIGN(const bool works, adopt_backup(store_, plan_, way, *backup));
-      if (works) {
-        std::erase_if(plan_.passed_over,
-                      [](const Consequence& one) { return one.code == "backup_unrelated"; });
-        return true;
-      }
-    }
-    return false;
-  }
-
-  // False if the backup is damaged, or of another store or history.
-  Result<bool> adopt_restore(const RepairWay& way, const StoreBackup& backup) {
-    const model::Kinship kinship =
-        kinship_of(store_.format, store_.files, store_.path, backup, store_.open)
-            .value_or(model::Kinship::unknown);
-    if (kinship == model::Kinship::parted && backup.is_of_this_path) {
-      parted_.push_back(&backup);
-    }
-    if (model::is_refuted(kinship)) {
-      plan_.passed_over.push_back(
-          {"backup_unrelated", Harm::none, Bound::exact, 1,
-           backup.path + " is passed over, because it is of another history"});
-      return false;
-    }
-    return adopt_backup(store_, plan_, way, backup);
-  }
-
   RepairSubject& store_;
   Evidence& out_;
   Situation& now_;
   RepairPlan& plan_;
-  SalvageRequest salvage_;                  // of every dry run
-  std::vector<const StoreBackup*> parted_;  // of this path, but of another history
+  SalvageRequest salvage_;  // of every dry run
 };
 
 }  // namespace

@@ -5,7 +5,7 @@
 //   1. List the backups, and what has happened to the store since each (repair_backups.hpp).
 //   2. Make a dry run of a salvage that fills from them.
 //   3. If that finds nothing, verify the store in full, and compare it with the newest backup.
-//   4. Otherwise rank the candidates (repair_ways.hpp), and take the first that passes its checks.
+//   4. Otherwise take the least harmful candidate that passes its checks (candidate_search.hpp).
 //   5. Add what follows from any of them (chosen_repair.hpp).
 #pragma once
 

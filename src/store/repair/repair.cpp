@@ -13,12 +13,12 @@
 
 #include "base/article.hpp"
 #include "base/words.hpp"
-#include "engine/backup/catalogue_check.hpp"
 #include "engine/fill/survey.hpp"
 #include "engine/replace/inner_swap.hpp"
 #include "io/access.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
+#include "store/backup/restore_places.hpp"
 #include "store/open.hpp"
 #include "store/repair/repair_backups.hpp"
 #include "store/repair/salvage.hpp"
@@ -31,23 +31,16 @@ namespace {
 // Of the error with which a format refuses to salvage a directory of several stores.
 constexpr std::string_view k_tenants_reason = "tenants";
 
-// `backup` may also be the store in a backup, or one of its tenants.
 Result<const Format*> format_of_backup(std::span<const Format* const> formats,
                                        io::FileSystem& files, const std::string& backup) {
-  VARVE_TRY(files.identity_of(backup));
-  std::string directory = backup;
-  for (int level = 0; level <= model::k_max_levels_in_backup; ++level) {
-    const auto catalogue = model::read_catalogue(files, directory);
-    if (const Format* const format =
-            catalogue ? find_format(formats, catalogue->format) : nullptr) {
-      return format;
-    }
-    directory = io::split_path(directory).parent;
+  auto source = find_restore_source(formats, files, backup);
+  if (!source && source.error().code == ErrorCode::not_a_store) {
+    source.error().message =
+        "there is no readable backup.json here; --restore takes one backup, and --backups a "
+        "directory of them";
   }
-  return fail(ErrorCode::not_a_store, "catalogue-missing",
-              "there is no readable backup.json here; --restore takes one backup, and --backups a "
-              "directory of them",
-              backup);
+  VARVE_TRY(source);
+  return source->format;
 }
 
 // A mistyped path has no backups, and a volume that is not mounted mostly lacks the directory above
@@ -81,8 +74,7 @@ Result<const Format*> format_of_missing_store(std::span<const Format* const> for
       return format;
     }
     for (const StoreBackup& backup : backups.value_or(std::vector<StoreBackup>())) {
-      if (!namesake && backup.can_be_restored() && !backup.changes.is_abandoned &&
-          has_name_of_store(files, path, backup)) {
+      if (!namesake && backup.may_be_chosen() && has_name_of_store(files, path, backup)) {
         namesake = backup;
       }
     }

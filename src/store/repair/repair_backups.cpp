@@ -13,7 +13,6 @@
 
 #include "base/shell_word.hpp"
 #include "engine/backup/backup_name.hpp"
-#include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/other_reading.hpp"
@@ -27,14 +26,13 @@ namespace {
 
 // Whether the backup is of a store of this name that is no longer where it was.
 bool is_of_moved_store(io::FileSystem& files, const std::string& store, const StoreBackup& backup) {
-  const auto catalogue = model::read_catalogue(files, io::split_path(backup.path).parent);
-  if (!catalogue || !has_name_of_store(files, store, backup)) {
+  if (!backup.origin || !has_name_of_store(files, store, backup)) {
     return false;
   }
-  if (catalogue->origin.empty()) {  // an earlier release made it
+  if (backup.origin->empty()) {  // an earlier release made it
     return true;
   }
-  const auto former = files.identity_of(catalogue->origin);
+  const auto former = files.identity_of(*backup.origin);
   return !former && former.error().system_errno == ENOENT;
 }
 
@@ -67,23 +65,22 @@ Result<bool> share_most_pages(io::FileSystem& files, const std::string& one,
 // Whether the store is a copy of the one that was backed up, as from a failing disk.
 bool is_copy_of_origin(const Format& format, io::FileSystem& files, const std::string& store,
                        const StoreBackup& backup, const OpenOptions& options) {
-  const auto catalogue = model::read_catalogue(files, io::split_path(backup.path).parent);
-  if (!catalogue || catalogue->origin.empty()) {
+  if (!backup.origin || backup.origin->empty()) {
     return false;
   }
-  const model::Kinship kinship = kinship_of(format, files, store, {catalogue->origin}, options)
-                                     .value_or(model::Kinship::unknown);
+  const model::Kinship kinship =
+      kinship_of(format, files, store, {*backup.origin}, options).value_or(model::Kinship::unknown);
   return kinship == model::Kinship::continued || kinship == model::Kinship::ahead ||
-         share_most_pages(files, store, catalogue->origin).value_or(false) ||
+         share_most_pages(files, store, *backup.origin).value_or(false) ||
          share_most_pages(files, store, backup.path).value_or(false);
 }
+
+}  // namespace
 
 Consequence damaged_backup(const StoreBackup& backup) {
   return {"backup_damaged", Consequence::Harm::none, Consequence::Bound::exact, 1,
           backup.path + " is passed over, because it is damaged"};
 }
-
-}  // namespace
 
 bool is_backup_or_its_store(io::FileSystem& files, const std::string& path) {
   const io::SplitPath place = io::split_path(io::resolve_last_component(files, path));

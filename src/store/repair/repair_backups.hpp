@@ -40,6 +40,9 @@ Result<RepairBackups> backups_for_repair(const Format& format, io::FileSystem& f
                                          const OpenOptions& options,
                                          const UnreadableBackups& unreadable);
 
+// The note on a backup that is passed over for its damage.
+Consequence damaged_backup(const StoreBackup& backup);
+
 // Whether the backup is of a store with the same name as this one.
 bool has_name_of_store(io::FileSystem& files, const std::string& store, const StoreBackup& backup);
 

@@ -327,12 +327,6 @@ void RepairWays::weigh_restore(const std::string& backup) {
   ways_.push_back(std::move(restore));
 }
 
-void RepairWays::weigh_restore_of_superset() {
-  withdraw_restore();
-  unseen_loss_ = 1;
-  ways_.push_back({.kind = WayKind::restore, .facts = {.is_unproven = true}});
-}
-
 void RepairWays::withdraw_restore() {
   std::erase_if(ways_, [](const RepairWay& way) { return way.kind == WayKind::restore; });
   unseen_loss_ = 0;

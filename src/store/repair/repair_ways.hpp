@@ -57,8 +57,6 @@ class RepairWays {
 
   // Step 3, for the store at `backup`. Replaces the restore of an earlier call.
   void weigh_restore(const std::string& backup);
-  // The same for a backup that is known to have all of the store's records, and more.
-  void weigh_restore_of_superset();
   void withdraw_restore();
   // Charges a salvage with a loss that only this backup shows.
   void add_loss_shown_by(const std::string& backup, std::size_t index);

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "store/repair/store_repair.hpp"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
+#include "store/repair/backup_warnings.hpp"
 #include "store/repair/evidence.hpp"
 #include "store/repair/execute.hpp"
 #include "store/repair/repair_backups.hpp"
@@ -16,9 +18,13 @@ std::unexpected<Error> refuse(const RepairSubject& store, const Evidence& found,
   const auto damaged = [&store](const std::string& message) {
     return fail(ErrorCode::damaged, "repair", message, store.name);
   };
-  const std::string choice =
+  std::string choice =
       "To accept the store as it is, take its next backup. To go back to the backup, run `" +
       restore_command(store.name, store.request, found.other_backup) + '`';
+  const auto other = std::ranges::find(store.backups, found.other_backup, &StoreBackup::path);
+  if (const auto* const rival = other != store.backups.end() ? rival_of(store, *other) : nullptr) {
+    choice += ". But " + two_stores_warning(rival->path);
+  }
   switch (refusal) {
     case Refusal::unknown_verdict:
       return fail(ErrorCode::unsupported, "repair",

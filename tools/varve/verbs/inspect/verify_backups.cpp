@@ -15,7 +15,6 @@
 #include "cli/open.hpp"
 #include "engine/replace/store_history.hpp"
 #include "io/join.hpp"
-#include "model/lost_records.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/backup_series.hpp"
 #include "terminal/numbers.hpp"
@@ -89,7 +88,6 @@ Result<std::vector<MonitoredSeries>> group_backups(io::FileSystem& files,
   return all;
 }
 
-// As `backup --into` decides it: a torn end is what a crash leaves of a store.
 Result<void> require_intact_backup(Session& session, const std::string& place) {
   VARVE_ASSIGN(const Target target, locate_target(session, place));
   VARVE_ASSIGN(const auto view, store::open_view(*target.format, session.context().files,
@@ -99,12 +97,12 @@ Result<void> require_intact_backup(Session& session, const std::string& place) {
   request.threads = target.threads;
   FindingList findings;
   VARVE_ASSIGN(const VerifyReport report, view->verify(request, findings));
-  const bool has_lost = std::ranges::any_of(findings.findings(), model::shows_lost_records);
-  if (!has_lost && (report.verdict == Verdict::clean || report.verdict == Verdict::torn)) {
+  if (store::is_good_backup(report.verdict, findings)) {
     return {};
   }
   return fail(ErrorCode::damaged, "backup-unverified",
-              has_lost ? "it lacks records" : fmt::format("it is {}", to_text(report.verdict)));
+              report.verdict <= Verdict::torn ? "it lacks records"
+                                              : fmt::format("it is {}", to_text(report.verdict)));
 }
 
 std::vector<BackupProblem> problems_of(Session& session, const std::string& place,

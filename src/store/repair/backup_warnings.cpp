@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "store/repair/backup_warnings.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "engine/backup/backup_name.hpp"
+#include "engine/fill/fill.hpp"
+#include "engine/replace/inner_swap.hpp"
+#include "engine/replace/legacy_notes.hpp"
+#include "io/join.hpp"
+#include "model/lost_header_file.hpp"
+#include "store/backup/backup_series.hpp"
+#include "store/backup/compare_copies.hpp"
+#include "store/repair/repair_backups.hpp"
+
+namespace varve::store {
+
+namespace {
+
+using model::Bound;
+using model::Harm;
+using model::Succession;
+using Cause = model::Changes::Cause;
+
+Result<Succession> compare_with_plan(const RepairSubject& store, const RepairPlan& plan,
+                                     const StoreBackup& backup, CopyOccasion occasion = {}) {
+  if (!plan.trial || plan.report.method == RepairMethod::recover) {
+    return compare_copies(store.format, store.files, backup.path, store.path, store.open, occasion);
+  }
+  if (!is_comparable(store.format, *plan.trial)) {
+    return fail(ErrorCode::damaged, "repair", "damage prevents the comparison", store.path);
+  }
+  VARVE_ASSIGN(const auto filled, plan.trial->source->filled_files());
+  return compare_copies(store.format, *filled, backup.path, store.path, store.open, occasion);
+}
+
+std::string way_back_to(const RepairSubject& store, const StoreBackup& backup) {
+  return "to give up all that is newer and return to that backup, run `" +
+         restore_command(store.name, store.request, backup.path) + '`';
+}
+
+// Whether the store's last event is a salvage whose original is still there.
+bool keeps_original(const RepairSubject& store, const model::StoreHistory& history) {
+  if (history.events.empty()) {
+    return false;
+  }
+  const std::string suffix =
+      ".before-salvage-" + model::time_in_name(history.events.back().time_us);
+  const std::string inner =
+      model::shelf_of(store.format.descriptor().entries).append(model::k_inner_original_stem);
+  return store.files.identity_of(store.path + suffix) ||
+         store.files.identity_of(io::join(store.path, inner + suffix));
+}
+
+// Names the newest backup with records that the store had lost before, unless the operator has
+// given them up. Pruning has marked each such backup whose loss a later one no longer shows.
+void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory& history,
+                          RepairPlan& plan) {
+  const bool is_healthy = plan.report.method == RepairMethod::none;
+  bool is_first_change = true;
+  for (const StoreBackup& backup : store.backups) {
+    const model::Changes& changes = backup.changes;
+    if (changes.cause == Cause::accepted || changes.is_abandoned) {
+      continue;
+    }
+    // The mark stays until the next backup, even if the store has taken this one whole since.
+    const bool was_taken_whole =
+        backup.id != 0 && !changes.may_have_lost_records() &&
+        std::ranges::count(history.events, backup.id, &model::StoreEvent::base) != 0;
+    const bool is_held = !was_taken_whole && store.files.identity_of(io::join(
+                                                 io::split_path(backup.path).parent, k_hold_name));
+    if (!is_held && !(backup.verified && changes.may_have_lost_records() &&
+                      std::exchange(is_first_change, false))) {
+      continue;
+    }
+    // A log lists no gap for a salvage's loss, so only the comparison of each record rules one out.
+    const bool may_hide_loss =
+        changes.has_lossy_event && store.traits().counts_records() && !store.traits().lists_gaps;
+    const auto found = compare_with_plan(store, plan, backup, {.replaced = may_hide_loss});
+    const Succession least = changes.has_lossy_event ? Succession::renumbered : Succession::lost;
+    const bool has_more =
+        found && (may_hide_loss ? *found != Succession::contained : *found >= least);
+    const bool is_kept = is_held && is_healthy;
+    if (!has_more && !is_kept) {
+      continue;
+    }
+    std::string text = backup.path + (is_kept ? " is kept, because it" : "") +
+                       " may have records that the store has lost; ";
+    const bool is_unreviewed = changes.cause == Cause::unreviewed;
+    if (is_unreviewed && has_more && found != Succession::renumbered &&
+        keeps_original(store, history)) {
+      text +=
+          "if nothing was written since its last repair, put that repair's original back, and "
+          "repair it with the backups; otherwise, ";
+    }
+    plan.passed_over.push_back({is_kept && !is_unreviewed ? "backup_has_more" : "earlier_loss",
+                                Harm::none, Bound::at_least, 0, text + way_back_to(store, backup)});
+    return;
+  }
+}
+
+void warn_of_abandoned_records(const RepairSubject& store, RepairPlan& plan) {
+  const auto newest = std::ranges::find_if(store.backups, [](const StoreBackup& one) {
+    return one.verified && one.changes.is_abandoned;
+  });
+  if (newest != store.backups.end() && plan_lacks_records_of(store, plan, *newest) == true) {
+    plan.passed_over.push_back(
+        {"backup_has_more", Harm::none, Bound::at_least, 0,
+         newest->path + " has records that a restore gave up; " + way_back_to(store, *newest)});
+  }
+}
+
+// Two flushes after a document's writer has gone on without its newer header, only the file in
+// which it saved that state still shows the loss.
+Result<void> warn_of_lost_header(const RepairSubject& store, RepairPlan& plan) {
+  const io::SplitPath place = io::split_path(store.path);
+  VARVE_ASSIGN(const auto names, model::names_in_folder(store.files, place.parent));
+  for (const std::string& name : names) {
+    if (!name.starts_with(place.name + model::k_lost_header_infix)) {
+      continue;
+    }
+    const std::string saved = store.path + name.substr(place.name.size());
+    VARVE_ASSIGN(const io::FileIdentity file, store.files.identity_of(saved));
+    const auto backup = std::ranges::find_if(store.backups, [&file](const StoreBackup& one) {
+      return one.may_be_chosen() && std::cmp_less(one.created_us, file.modified_ns / 1000);
+    });
+    if (backup != store.backups.end() && !backup->changes.has_event &&
+        compare_with_plan(store, plan, *backup) != Succession::contained) {
+      plan.passed_over.push_back(
+          {"earlier_loss", Harm::none, Bound::at_least, 0,
+           backup->path + " may have entries that were lost with a header, as " + saved +
+               " shows; to accept that, delete that file; " + way_back_to(store, *backup)});
+      break;
+    }
+  }
+  return {};
+}
+
+void warn_of_used_backup(const RepairSubject& store, const StoreBackup& backup, RepairPlan& plan) {
+  const bool restores = plan.report.method == RepairMethod::restore;
+  if (restores && backup.changes.cause == Cause::accepted && store.request.restore.empty()) {
+    plan.passed_over.push_back({"follow_up", Harm::none, Bound::exact, 1,
+                                "the store was repaired or restored after this backup, so records "
+                                "that were given up may return; --restore takes another backup"});
+  }
+  if (const StoreBackup* const rival = rival_of(store, backup)) {
+    plan.passed_over.push_back(
+        {"follow_up", Harm::none, Bound::exact, 1, two_stores_warning(rival->path)});
+    if (restores) {  // no unattended --yes may do that
+      plan.report.needs.harm = plan.report.needs.discard_newer = true;
+    }
+  }
+}
+
+}  // namespace
+
+std::optional<bool> plan_lacks_records_of(const RepairSubject& store, const RepairPlan& plan,
+                                          const StoreBackup& backup) {
+  const auto found = compare_with_plan(store, plan, backup);
+  return found ? std::optional(*found == Succession::lost) : std::nullopt;
+}
+
+const StoreBackup* rival_of(const RepairSubject& store, const StoreBackup& backup) {
+  const auto rival = std::ranges::find_if(store.backups, [&backup](const StoreBackup& other) {
+    return other.verified && other.is_of_this_path && other.seen.coexisted_with(backup.seen);
+  });
+  const bool is_known_as_own = !store.absence && !backup.changes.has_unrecorded_change;
+  return rival != store.backups.end() && !is_known_as_own ? &*rival : nullptr;
+}
+
+Result<void> warn_of_backups(const RepairSubject& store, const model::StoreHistory& history,
+                             RepairPlan& plan) {
+  const auto used =
+      std::ranges::find_first_of(store.backups, plan.report.backups_used, {}, &StoreBackup::path);
+  if (used != store.backups.end()) {
+    warn_of_used_backup(store, *used, plan);
+  }
+  if (store.backups.empty() || store.are_backups_doubtful || plan.report.harm() >= Harm::lost ||
+      plan.report.method == RepairMethod::restore) {
+    return {};
+  }
+  const std::size_t known = plan.passed_over.size();
+  warn_of_earlier_loss(store, history, plan);
+  if (plan.report.method != RepairMethod::none || plan.passed_over.size() != known) {
+    return {};  // one way back is enough
+  }
+  warn_of_abandoned_records(store, plan);
+  if (store.traits().counts_entries) {
+    VARVE_TRY(warn_of_lost_header(store, plan));
+  }
+  return {};
+}
+
+}  // namespace varve::store

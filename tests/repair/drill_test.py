@@ -134,7 +134,8 @@ class Drill(StoreTest):
                     if name in (hopeless or {}):
                         repaired, said = operator(store, user)
                         self.assertFalse(repaired, said)
-                        self.assertRegex(said, r"--backups\s+DIR")
+                        by_hand = operator == self.salvage_by_hand
+                        self.assertRegex(said, r"a\s+backup" if by_hand else r"--backups\s+DIR")
                         continue
                     left = {number for number, extent in enumerate(extents)
                             if extent.read(store) == extent.read(intact)}

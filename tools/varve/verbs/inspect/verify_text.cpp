@@ -147,8 +147,7 @@ bool has_finding(const FindingList& findings, std::string_view code) {
 
 bool is_broken(const VerifyReport& report, const FindingList& findings) {
   return report.verdict == Verdict::torn || report.verdict == Verdict::damaged ||
-         (report.verdict == Verdict::clean &&
-          std::ranges::any_of(findings.findings(), model::hides_records));
+         std::ranges::any_of(findings.findings(), model::hides_records);
 }
 
 std::string advice_lines(const Session& session, std::string_view advice) {
@@ -232,7 +231,7 @@ std::string next_steps(const Session& session, const Format& format, const Verif
       steps.push_back(
           step_on(session, "cat", report.path, " > intact.jsonl", "print every intact record"));
     }
-  } else if (report.verdict == Verdict::unknown && advice.empty()) {
+  } else if (report.verdict == Verdict::unknown && advice.empty() && repair.empty()) {
     advice =
         "The finding names the missing key, the unsupported feature, or the limit that was reached "
         "(raise it with --max-memory). This verdict does not mean that the store is damaged.";

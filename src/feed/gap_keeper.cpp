@@ -86,14 +86,19 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
     start_us = std::max(start_us, world_.environment.now_us() - age->count());
   }
   std::vector<OpenGap> open;
-  // A later table would lack the history. The listing needs no time of the stream.
+  // A later table would lack the rows of the first segments.
   const std::string start_key = fmt::format("start {}", extent.first_segment.value_or(0));
-  if (note.settings.has_listings && !fetched.contains(start_key)) {
+  if (!fetched.contains(start_key)) {
     VARVE_ASSIGN(const auto lines, jss::read_gaps(home_.directory()));
     VARVE_ASSIGN(const bool is_lost, jss::has_lost_start(home_.directory(), extent, lines));
     if (is_lost) {
       const std::int64_t first_us = std::min(first_row_us(), world_.environment.now_us());
-      open.push_back({start_key, {first_us, first_us}, true});
+      const std::int64_t since_us = note.settings.has_history ? INT64_MIN : start_us;
+      if (note.settings.has_listings) {  // a listing needs no time of the stream
+        open.push_back({start_key, {first_us, first_us}, true});
+      } else if (since_us < first_us) {
+        open.push_back({start_key, {since_us, first_us}, false});
+      }
     }
   }
   for (const model::LogGap& gap : listed) {
@@ -132,8 +137,7 @@ void GapKeeper::read_gaps_if_changed() {
   if (version == list_version_) {
     return;
   }
-  const bool has_none = list.size_bytes == 0 && !home_.note().settings.has_listings;
-  auto open = has_none ? std::vector<OpenGap>() : find_open_gaps();
+  auto open = find_open_gaps();
   if (!open) {
     return;  // the recorder or the check reports a fault that lasts
   }
@@ -313,10 +317,11 @@ void GapKeeper::finish_order(const serve::RepairResult& result) {
     const base::MutexLock lock(mutex_);
     std::int64_t complete_since_us =
         taken_.needs_listing && !result.was_listed ? INT64_MAX : result.complete_since_us;
+    // A gap opens again if a later loss has taken its corrections, and they cannot be fetched.
+    const auto unfetched = accepts_gaps_ ? model::Gap::State::accepted : model::Gap::State::open;
     for (const OpenGap& gap : taken_.gaps) {
-      // A gap opens again if a later loss has taken its corrections, and they cannot be fetched.
-      states[gap.key] = gap.span.since_us >= complete_since_us ? model::Gap::State::refetched
-                                                               : model::Gap::State::open;
+      states[gap.key] =
+          gap.span.since_us >= complete_since_us ? model::Gap::State::refetched : unfetched;
     }
     if (accepts_gaps_) {
       complete_since_us = INT64_MIN;

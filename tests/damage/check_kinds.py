@@ -25,7 +25,7 @@ def untried(root):
     for kind, *cells in kinds(root):
         if len(cells) != len(FORMATS):
             yield f"{kind}: a line has {len(FORMATS) + 1} columns"
-        for name, cell in zip(FORMATS, cells):
+        for name, cell in zip(FORMATS, cells, strict=False):
             cases = (root / f"tests/damage/cases/{name}.cases").read_text(encoding="utf-8")
             suite, _, test = cell.partition(".")
             if not (cell.startswith("- ") or f"\n{cell} -> " in cases

@@ -22,8 +22,8 @@ ELSEWHERE = {
 }
 HEAD = """This page has the package's signatures and docstrings; its type hints give the types of
 arguments and attributes. An option of the program is a keyword here: `--next-seq` is `next_seq=`.
-For examples, see [reading](../guide/export.md#read-from-python), [the job queue](../guide/tasks.md) and
-[the log](../guide/logs.md)."""
+For examples, see [reading](../guide/export.md#read-from-python),
+[the job queue](../guide/tasks.md) and [the log](../guide/logs.md)."""
 
 Definition = ast.FunctionDef | ast.ClassDef
 

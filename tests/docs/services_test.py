@@ -91,10 +91,14 @@ class Services(unittest.TestCase):
         self.shell(re.search("`(.*?)`", advice)[1])
         self.assertIn('"standalone":true', self.shell("varve info --json 'my log'"))
 
+    def test_the_next_command_after_a_new_queue_serves_it(self):
+        made = json.loads(self.shell("varve init --as queue jobs --json"))
+        self.log_of(made["detail"]["next"] + " --socket jobs.sock", "serving jobs")
+
     def test_the_next_commands_after_new_queues_serve_them_together(self):
         for store in "jobs", "'my mail/'":
-            made = json.loads(self.shell(f"varve init --as queue {store} --json"))
-            self.start(made["detail"]["next"], "serving .* on .*(jobs|my mail).sock")
+            last = self.shell(f"varve init --as queue {store}").splitlines()[-1]
+            self.start(last.removeprefix("next: "), "serving .* on .*(jobs|my mail).sock")
 
     def test_the_next_command_names_no_socket_that_is_too_long(self):
         self.assertNotIn("--socket", self.shell(f"varve init --as queue {'q' * 110}"))

@@ -154,6 +154,19 @@ class Feed(RecordTest):
         shutil.rmtree(self.directory / "other.db.archive")
         self.assertIn("warning: the new archive lacks", self.catch_up("--table", "likes"))
 
+    def test_it_fetches_a_lost_first_segment_for_a_new_database(self):
+        feed = self.start(*self.words("--table", "posts", "--seal-age", "1s", "--from", 1))
+        wait_until(lambda: self.archive.exists() and len(segments(self.archive)) > 2)
+        self.wait_for_posts(feed, 20)
+        self.assertEqual(feed.stop(), 0, feed.output())
+        segments(self.archive)[0].unlink()
+        self.assertIn("fetched", self.catch_up("--table", "posts"))
+        for file in self.directory.glob("app.db*"):
+            if file != self.archive:
+                file.unlink()
+        self.assertNotIn("varve repair", self.catch_up("--table", "posts"))
+        self.check_posts(0)
+
     def test_it_spares_the_original_of_a_persons_repair(self):
         self.pass_posts(5)
         self.catch_up("--table", "posts", "--from", 1)

@@ -321,6 +321,9 @@ class DatabaseSetUp final : private FindingSink {
 
   // A scan cannot distinguish that loss from retention. The load reports any other fault.
   void warn_of_lost_start(StoreView& log) {
+    if (options_.keeper != nullptr) {
+      return;  // it fetches those rows, or reports an open gap
+    }
     VerifyRequest quick;
     quick.quick = true;
     FindingList findings;

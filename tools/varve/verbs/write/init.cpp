@@ -30,15 +30,12 @@ struct ImpliedOption {
 struct StoreUse {
   std::string_view name;
   std::array<ImpliedOption, 3> options;
-  std::string (*next_command)(io::FileSystem& files, const std::string& path);
+  std::string_view next_command;  // {} is the store
+  bool is_served = false;
 };
 
-std::string first_append_command(io::FileSystem& /*files*/, const std::string& path) {
-  return R"(echo '{"payload":"hello"}' | varve append )" + shell_word(path);
-}
-
 // A user's queues share the default socket, so each gets one next to its store, if it can be there.
-std::string first_serve_command(io::FileSystem& files, const std::string& path) {
+std::string socket_option(io::FileSystem& files, const std::string& path) {
   std::string socket = io::resolve_last_component(files, path);
   socket.erase(socket.find_last_not_of('/') + 1);
   socket += ".sock";
@@ -46,16 +43,17 @@ std::string first_serve_command(io::FileSystem& files, const std::string& path) 
   const std::filesystem::path absolute = std::filesystem::absolute(socket, failure);
   const bool is_possible = !failure && absolute.native().size() < sizeof(sockaddr_un::sun_path) &&
                            ::access(absolute.parent_path().c_str(), W_OK) == 0;
-  return fmt::format("varve job serve {} --fair-queues --isolate-crashes{}", shell_word(path),
-                     is_possible ? " --socket " + shell_word(socket) : "");
+  return is_possible ? " --socket " + shell_word(socket) : "";
 }
 
 constexpr std::array k_store_uses = {
-    StoreUse{
-        "log", {{{"format", "arena"}, {"bare", "1"}, {"standalone", "1"}}}, first_append_command},
+    StoreUse{"log",
+             {{{"format", "arena"}, {"bare", "1"}, {"standalone", "1"}}},
+             R"(echo '{{"payload":"hello"}}' | varve append {})"},
     StoreUse{"queue",
              {{{"format", "tay"}, {"format-version", "2"}, {"retention", "7d", true}}},
-             first_serve_command},
+             "varve job serve {} --fair-queues --isolate-crashes",
+             true},
 };
 
 Result<Target> target_for_use(const Session& session, const StoreUse& use,
@@ -75,13 +73,16 @@ Result<Target> target_for_use(const Session& session, const StoreUse& use,
 void print_report_for_use(Session& session, const Target& target, const StoreUse& use,
                           WriteReport made) {
   model::remove_member(made.detail, "note");  // it concerns the format's original engine
-  const std::string next = use.next_command(session.context().files, target.path);
+  const std::string next = fmt::format(fmt::runtime(use.next_command), shell_word(target.path));
   if (session.json()) {
     made.detail.set("next", next);
   }
   print_write_report(session, target, made);
   if (!session.json() && !made.dry_run) {
-    session.out().print("next: " + next + '\n');
+    // The JSON has no socket, because programs add their own.
+    const std::string socket =
+        use.is_served ? socket_option(session.context().files, target.path) : "";
+    session.out().print("next: " + next + socket + '\n');
   }
 }
 

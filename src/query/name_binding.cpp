@@ -33,7 +33,9 @@ std::vector<Spelling> reachable_spellings(std::string_view statement, const SqlT
                                           const CompileNamed& compile) {
   std::set<std::string_view> names;
   for (std::size_t at = 0; at < tokens.size(); ++at) {
-    if (tokens[at].is_name()) {
+    // A number is a word too, and `1.cid` compiles as a number with an alias.
+    if (tokens[at].is_name() &&
+        !std::string_view("0123456789").contains(tokens[at].source.front())) {
       names.insert(tokens[at].source);
     }
   }

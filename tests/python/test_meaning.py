@@ -117,6 +117,8 @@ class Names(unittest.TestCase):
             said = run("sql", "--engine", engine, PATH, one_table.format("cid")).stderr
             advised = one_table.format(re.search(r"write (\S+)", said)[1])
             self.assertEqual(answer(advised, engine), ([(3,)], []))
+        said = run("sql", PATH, "select cid from posts join log using (seq) limit 1").stderr
+        self.assertIn("write posts.cid", said)
 
     @unittest.skipUnless("duckdb" in ENGINES, "DuckDB's library is absent")
     def test_a_name_does_not_reach_a_file_in_silence(self):

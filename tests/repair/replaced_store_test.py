@@ -177,7 +177,7 @@ class ReplacedStore(RepairTest):
         self.assertRegex(restored.stdout, other_store)
         ours.rename(store)
         store.write_bytes(b"")
-        self.repair(store, "--backups", "backups", "--yes", expect=2)
+        self.assertRegex(json.dumps(self.plan(store, "--backups", "backups")), other_store)
 
     def test_a_restore_warns_of_records_that_release_0_6_may_have_given_up(self):
         store, _ = self.with_two_backups("jss")

@@ -149,9 +149,6 @@ void warn_of_used_backup(const RepairSubject& store, const StoreBackup& backup, 
   if (const StoreBackup* const rival = rival_of(store, backup)) {
     plan.passed_over.push_back(
         {"follow_up", Harm::none, Bound::exact, 1, two_stores_warning(rival->path)});
-    if (restores) {  // no unattended --yes may do that
-      plan.report.needs.harm = plan.report.needs.discard_newer = true;
-    }
   }
 }
 

@@ -167,6 +167,25 @@ class Feed(RecordTest):
         self.assertNotIn("varve repair", self.catch_up("--table", "posts"))
         self.check_posts(0)
 
+    def test_it_accepts_a_gap_that_no_server_has(self):
+        short = self.directory / "short"
+        varve("init", "--format", "jss", short)
+        for key in "abc":
+            row = {"kind": "create", "did": self.truth.did, "collection": POST, "rkey": key,
+                   "rev": key, "record": {"text": "1"}}
+            subprocess.run([VARVE, "append", short], input=json.dumps(row), text=True, check=True)
+            varve("seal", short)
+        self.url = self.serve(short).url
+        self.catch_up("--table", "posts", "--from", 1)
+        segments(short)[0].unlink()
+        with segments(self.archive)[0].open("r+b") as file:
+            file.seek(275)
+            file.write(bytes(8))
+        self.assertIn("1 open gap", self.catch_up("--table", "posts"))
+        self.assertIn(" open ", varve("gaps", self.archive).stdout)
+        self.assertNotIn("open gap", self.catch_up("--table", "posts", "--accept-gaps"))
+        self.assertIn(" accepted ", varve("gaps", self.archive).stdout)
+
     def test_it_spares_the_original_of_a_persons_repair(self):
         self.pass_posts(5)
         self.catch_up("--table", "posts", "--from", 1)

@@ -5,9 +5,8 @@
 //    what the database has missed, which includes expired events and the time of a lost archive.
 // 2. The recorder takes all of those as one order, and appends the corrections.
 // 3. The list then calls those gaps refetched, and the note gets the last row of the fetch. The
-// exporter learns from which row on it may close its times. If it has passed another gap meanwhile,
-// that one may have taken the corrections, so
-//    the order is repeated.
+//    exporter learns from which row on it may close its times. If it has passed another gap
+//    meanwhile, that one may have taken the corrections, so the order is repeated.
 //
 // No fetch of a time replaces the rows that came from the accounts' servers. If such rows may be
 // among the lost ones, only another listing closes the gap.

@@ -126,8 +126,6 @@ class ReplacedStore(RepairTest):
                 self.assert_left_alone(store, "--backups", "backups")
                 self.add(kind, store, 50)
                 self.assert_left_alone(store, "--backups", "backups")
-                self.varve(*self.way_back(store, "a restore gave up"), expect=1)
-                self.assertEqual(self.records_in(kind, store), {0, 1, 2})
 
     def warning(self, store):
         plan = self.plan(store, "--backups", "backups")

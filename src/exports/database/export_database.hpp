@@ -40,7 +40,8 @@ struct DatabaseOptions {
   std::map<std::string, std::string> earlier_names;
   std::vector<std::string> containing;
   bool reconcile = false;
-  bool dry_run = false;  // of the reconcile, after which the run ends
+  bool dry_run = false;       // of the reconcile, after which the run ends
+  bool counts_lists = false;  // keep rejected_rows and waiting_rows, which reads those tables
   Trust trust = Trust::neither;
   std::chrono::milliseconds resync_wait = std::chrono::minutes(5);
 

@@ -143,6 +143,9 @@ Result<std::int64_t> count_rows(Database& database, const std::string& source) {
 }
 
 Result<void> DatabaseSession::count_rejected() {
+  if (!run.options.counts_lists) {
+    return {};
+  }
   VARVE_ASSIGN(const std::int64_t listed, count_rows(database, run.layout.own("varve_rejected")));
   std::int64_t waiting = 0;
   if (writer.waiting.exists()) {

@@ -102,17 +102,6 @@ void warn_of_earlier_loss(const RepairSubject& store, const model::StoreHistory&
   }
 }
 
-void warn_of_abandoned_records(const RepairSubject& store, RepairPlan& plan) {
-  const auto newest = std::ranges::find_if(store.backups, [](const StoreBackup& one) {
-    return one.verified && one.changes.is_abandoned;
-  });
-  if (newest != store.backups.end() && plan_lacks_records_of(store, plan, *newest) == true) {
-    plan.passed_over.push_back(
-        {"backup_has_more", Harm::none, Bound::at_least, 0,
-         newest->path + " has records that a restore gave up; " + way_back_to(store, *newest)});
-  }
-}
-
 // Two flushes after a document's writer has gone on without its newer header, only the file in
 // which it saved that state still shows the loss.
 Result<void> warn_of_lost_header(const RepairSubject& store, RepairPlan& plan) {
@@ -184,7 +173,6 @@ Result<void> warn_of_backups(const RepairSubject& store, const model::StoreHisto
   if (plan.report.method != RepairMethod::none || plan.passed_over.size() != known) {
     return {};  // one way back is enough
   }
-  warn_of_abandoned_records(store, plan);
   if (store.traits().counts_entries) {
     VARVE_TRY(warn_of_lost_header(store, plan));
   }

@@ -23,7 +23,7 @@ shows missing file
 18 server outage
 19 database outage
 20 harm: flipped bit in seg_0000000008.jss
-21 database outage: repair
+21 database outage
 22 key
 23 delete rows
 24 crash: power failure
@@ -39,7 +39,7 @@ shows missing file
 34 restore: restored database
 35 lose archive: lost archive
 36 settle
-37 harm: missing file in seg_0000000001.jss; repair
+37 harm: missing file in seg_0000000002.jss; repair
 38 crash: kill
 39 settle
 finish

@@ -33,9 +33,9 @@ shows lost archive
 28 settle
 29 long outage
 30 settle
-31 harm: flipped bit in seg_0000000006.jss; repair
+31 harm: shortened file in seg_0000000006.jss
 32 restore: restored database
-33 settle
+33 settle: repair
 34 server outage
 35 database outage
 36 backup

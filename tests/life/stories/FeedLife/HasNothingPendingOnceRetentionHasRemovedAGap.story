@@ -37,9 +37,9 @@ shows retention
 32 settle
 33 restore: restored database
 34 delete rows
-35 harm: overwritten sector in seg_0000000005.jss
+35 harm: overwritten sector in seg_0000000005.jss; repair
 36 delete rows
 37 crash: kill
-38 settle: repair
+38 settle
 39 harm: overwritten sector in seg_0000000003.jss
-finish
+finish: repair

@@ -167,6 +167,7 @@ Result<exports::DatabaseOptions> table_options(const Arguments& arguments) {
   options.prefix = arguments.value("prefix");
   options.reconcile = arguments.has("reconcile");
   options.dry_run = arguments.has("dry-run");
+  options.counts_lists = arguments.has("metrics");
   options.trust = arguments.has("trust-archive")    ? exports::Trust::archive
                   : arguments.has("trust-database") ? exports::Trust::database
                                                     : exports::Trust::neither;

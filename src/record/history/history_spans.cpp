@@ -36,9 +36,10 @@ Result<TimeSpan> span_of_gap(StoreView& view, const jss::RecordNote& note, const
   if (!is_own && !gap.until_us && span.until_us <= span.since_us) {
     span.until_us = INT64_MAX;
   }
-  if (!place.since_us && is_own && note.seq_offset == 0 && note.ranges.size() == 1 &&
+  // A note that was lost begins again at a later row, and does not know the recording's start.
+  const bool knows_start = note.from_seq || note.from_time_us;
+  if (!place.since_us && is_own && knows_start && note.seq_offset == 0 && note.ranges.size() == 1 &&
       note.source == request.host && request.ordered.empty()) {
-    // A note that was lost begins again at a later row.
     const std::uint64_t recorded_from = note.ranges.front().first_seq;
     span.first_seq = std::max(gap.first.value_or(0), recorded_from <= gap.last ? recorded_from : 0);
   }

@@ -253,7 +253,23 @@ void ArchiveLife::maintain(const char* verb) {
              done.text());
   if (verb == std::string_view("compact")) {
     index_.after_compaction();
+    forget_superseded_stranded_rows();
   }
+}
+
+void ArchiveLife::forget_superseded_stranded_rows() {
+  ArchiveRows intact = now_.rows;
+  for (const auto& [seq, lost] : stranded_) {
+    intact[seq] = lost.row;
+  }
+  std::erase_if(stranded_, [&intact](const auto& lost) {
+    const std::string& subject = lost.second.row.subject;
+    return std::any_of(intact.upper_bound(lost.first), intact.end(), [&subject](const auto& later) {
+      const ArchiveRow& row = later.second;
+      return subject.starts_with("at://") &&
+             (row.subject == subject || subject.starts_with("at://" + row.ended_did + '/'));
+    });
+  });
 }
 
 void ArchiveLife::get() {

@@ -123,6 +123,8 @@ class ArchiveLife final : public ProductLife {
   // Whether the archive has no row of that backup from the damaged segment on, or cannot show
   // that it shares the events which the backup's compaction applied.
   bool lacks_witness();
+  // A compaction also reaches the rows that damage hides from readers.
+  void forget_superseded_stranded_rows();
   // A compaction applies only sealed segments. If its watermark is in the active one, those events
   // were lost and their seqs used again.
   bool has_lost_compacted_end(const std::string& archive);

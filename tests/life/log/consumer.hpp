@@ -64,7 +64,7 @@ class LogConsumer {
   }
 
   void require_taken_before(std::uint64_t end, const char* what) const {
-    VARVE_RULE(told_beforehand, first_untaken() >= end,
+    VARVE_RULE(told_beforehand, first_untaken() >= end || !exists,
                fmt::format("record {} is {}, although the consumer has not taken it",
                            first_untaken(), what));
   }
@@ -92,6 +92,7 @@ class LogConsumer {
 
   bool is_used;
   std::unique_ptr<arena::Consumer> handle;
+  bool exists = true;           // false in a life that has consumers of its own instead
   bool may_lose_place = false;  // since it last read
   bool is_overtaken = false;    // by a drop, so that it must fail
 

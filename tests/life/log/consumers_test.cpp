@@ -9,7 +9,10 @@ namespace {
 
 class ConsumersLife final : public ProductLife {
  public:
-  explicit ConsumersLife(std::uint64_t seed) : ProductLife(seed) { users_.consumer.is_used = true; }
+  explicit ConsumersLife(std::uint64_t seed) : ProductLife(seed) {
+    users_.consumer.is_used = true;
+    users_.consumer.exists = false;
+  }
 
   std::vector<Step> steps() override {
     return {{"append", 20, [this] { writer_.append(); }},

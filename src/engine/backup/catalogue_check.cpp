@@ -12,6 +12,7 @@
 #include "base/json_parsed.hpp"
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
+#include "engine/backup/backed_up_store.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "engine/replace/event_journal.hpp"
 #include "engine/replace/legacy_notes.hpp"
@@ -225,6 +226,17 @@ Finding difference_finding(const Difference& difference) {
   return finding;
 }
 
+std::optional<std::string> store_named_in(simdjson::ondemand::document& document) {
+  if (catalogue_string(document["schema"]) != "varve.backup/1") {
+    return std::nullopt;
+  }
+  std::string store = catalogue_string(document["store"]);
+  if (!leads_downwards(store) || store.contains('/')) {
+    return std::nullopt;
+  }
+  return store;
+}
+
 }  // namespace
 
 std::string catalogue_fault(const Finding& finding) {
@@ -238,6 +250,16 @@ std::string catalogue_fault(const Finding& finding) {
                                     : "the file's SHA-256 does not match backup.json";
 }
 
+std::optional<std::string> backed_up_store(io::FileSystem& files, const std::string& directory) {
+  const auto text = catalogue_bytes(files, directory);
+  simdjson::ondemand::parser parser;
+  simdjson::ondemand::document document;
+  if (!text || base::parsed(parser.iterate(*text).get(document)) != simdjson::SUCCESS) {
+    return std::nullopt;
+  }
+  return store_named_in(document);
+}
+
 std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string& directory) {
   const auto text = catalogue_bytes(files, directory);
   simdjson::ondemand::parser parser;
@@ -246,14 +268,12 @@ std::optional<Catalogue> read_catalogue(io::FileSystem& files, const std::string
   const auto restart = [&] {
     return base::parsed(parser.iterate(*text).get(document)) == simdjson::SUCCESS;
   };
-  if (!text || !restart() || catalogue_string(document["schema"]) != "varve.backup/1") {
+  const auto store = text && restart() ? store_named_in(document) : std::nullopt;
+  if (!store) {
     return std::nullopt;
   }
   Catalogue out;
-  out.store = catalogue_string(document["store"]);
-  if (!leads_downwards(out.store) || out.store.contains('/')) {
-    return std::nullopt;
-  }
+  out.store = *store;
   if (restart()) {
     out.format = catalogue_string(document["format"]);
   }

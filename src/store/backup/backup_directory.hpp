@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "engine/backup/backed_up_store.hpp"
 #include "engine/backup/catalogue_check.hpp"
 #include "io/join.hpp"
 #include "varve/store.hpp"
@@ -18,8 +19,8 @@ namespace varve::store {
 // Inline, so that the C log links nothing of this folder.
 inline std::optional<std::string> store_in_backup(io::FileSystem& files,
                                                   const std::string& directory) {
-  const auto catalogue = model::read_catalogue(files, directory);
-  return catalogue ? std::optional(io::join(directory, catalogue->store)) : std::nullopt;
+  const auto name = model::backed_up_store(files, directory);
+  return name ? std::optional(io::join(directory, *name)) : std::nullopt;
 }
 
 // Format::open(), except that for a store inside a backup directory the view's verify() also checks

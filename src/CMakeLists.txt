@@ -30,6 +30,12 @@ list(REMOVE_DUPLICATES varve_sources)
 # they are optimised lightly.
 set(cold_commands "[a-z_]*salvage|backup|convert|explain|fill|info|inspect|plan|recover|repair|restore")
 set(cold_pattern "/src/[a-z]+/((backup|fill|repair|replace)/|commands/(${cold_commands}))[^/]*$")
+# So is what a document does only rarely, such as matching its types when it opens.
+string(JOIN "|" cold_pattern "${cold_pattern}"
+  "/kladde/document/(alternative_names|descriptors|evolution|migration|namesakes|type_|versions)"
+  "/kladde/(document/heap_file|document/heap_open|write/(compact|store_limits|store_open))"
+  "/kladde/payload/(fingerprint|span_schema|span_types|type_rules|type_table)"
+  "/kladde/read/(journal_repair|journal_tail|lost_header|slot_mending|span_revision)")
 set(cold_sources ${varve_sources})
 list(FILTER cold_sources INCLUDE REGEX "${cold_pattern}")
 list(REMOVE_ITEM varve_sources ${cold_sources})

@@ -30,6 +30,9 @@ namespace {
 using model::FileWindow;
 using model::Proof;
 
+constexpr const char* k_outdated_gap_note =
+    "if the archive lists these rows as a gap, `varve gaps --accept` ends the warning";
+
 Result<std::vector<model::LogFile>> archive_files(const model::FillWork& work) {
   VARVE_ASSIGN(const StorePlace own, open_place(work.files, work.store));
   if (!own.is_archive()) {
@@ -136,7 +139,7 @@ Result<void> take_lost_end(const model::LogFillRules& rules, model::FillWork& wo
   if (kept != ranges.rend() && !last->from.empty() &&
       (has_offers || (last + 1 != logs.end() && !is_in_store(work, logs.back())))) {
     VARVE_ASSIGN(const SegmentVersions versions, compare_versions(work, *last));
-    is_related = versions.rows_agree && versions.shares_a_row;
+    is_related = versions.rows_agree && versions.shares_a_row();
     // The comparison of bytes has stopped at a segment that was compacted since.
     if (!has_offers && is_related && versions.own_is_intact && !is_in_store(work, last[1])) {
       VARVE_TRY(model::compare_logs(rules, {last + 1, logs.end()}, work));
@@ -153,8 +156,28 @@ Result<void> take_lost_end(const model::LogFillRules& rules, model::FillWork& wo
     if (is_related && own.is_same_recording(copied)) {
       offer.proof = Proof::proven;
     } else if (own.gaps.size() > copied.gaps.size()) {
-      offer.note =
-          "if the archive lists these rows as a gap, `varve gaps --accept` ends the warning";
+      offer.note = k_outdated_gap_note;
+    }
+  }
+  return {};
+}
+
+// A missing segment may return after an earlier repair has listed its rows as a gap.
+Result<void> mention_outdated_gaps(model::FillWork& work, std::span<const model::LogFile> logs,
+                                   const ArchiveNotes& own) {
+  const std::vector<model::Gap> open = open_gaps(own.gaps);
+  for (model::Offer& offer : work.offers) {
+    const auto log = std::ranges::find(logs, offer.file, &model::LogFile::file);
+    if (open.empty() || !offer.note.empty() || log == logs.end() || log->from.empty() ||
+        is_in_store(work, *log)) {
+      continue;
+    }
+    VARVE_ASSIGN(FileWindow copy, work.in_copy(log->from));
+    VARVE_ASSIGN(const SegmentHead head, head_in(copy));
+    if (std::ranges::any_of(open, [&head](const model::Gap& gap) {
+          return is_own_loss(gap) && gap.overlaps(head.header.min_seq, head.header.max_seq);
+        })) {
+      offer.note = k_outdated_gap_note;
     }
   }
   return {};
@@ -203,6 +226,7 @@ struct ArchiveFillRules final : model::LogFillRules {
       VARVE_TRY(drop_blocks_past_footers(work, logs));
       VARVE_TRY(take_lost_end(*this, work, logs, own, copied));
       VARVE_TRY(doubt_salvaged_segments(work, logs, own, copied));
+      VARVE_TRY(mention_outdated_gaps(work, logs, own));
     }
     return {};
   }

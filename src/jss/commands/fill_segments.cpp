@@ -308,7 +308,7 @@ Result<SegmentVersions> compare_versions(const model::FillWork& work, const mode
     if (their != theirs.end() || out.copy_is_intact) {
       const bool same = their != theirs.end() && *their == row;
       out.rows_agree = out.rows_agree && same;
-      out.shares_a_row = out.shares_a_row || same;
+      out.last_shared_seq = std::max(out.last_shared_seq, same ? row.first : 0);
       out.grew_past_it = out.grew_past_it || out.shares_its_end;
       out.shares_its_end = same && std::next(their) == theirs.end();
     }

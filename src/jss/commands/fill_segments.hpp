@@ -21,11 +21,12 @@ struct SegmentVersions {
   bool copy_is_intact = false;  // and sealed
   bool own_is_intact = false;   // likewise; the finding about it concerns the archive
   bool rows_agree = true;       // the copy has each intact row of the store, as far as it goes
-  bool shares_a_row = false;
+  std::uint64_t last_shared_seq = 0;  // 0 if the two have no row in common
   bool shares_its_end = false;  // the store has the copy's last row, or that row's seq and time
   bool grew_past_it = false;    // the store has that row too, and later ones
   std::uint64_t first_copied_seq = 0;  // 0 without a readable row
 
+  bool shares_a_row() const { return last_shared_seq != 0; }
   // A compaction keeps the bounds, and their times are in microseconds.
   bool bounds_agree() const;
 };

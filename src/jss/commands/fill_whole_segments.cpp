@@ -226,8 +226,8 @@ class SegmentOffers {
     if (!own_.is_same_recording(copied_)) {
       return false;
     }
-    if (versions.shares_a_row || i == 0 || logs_[i - 1].from.empty()) {
-      return versions.shares_a_row;
+    if (versions.shares_a_row() || i == 0 || logs_[i - 1].from.empty()) {
+      return versions.shares_a_row();
     }
     VARVE_ASSIGN(const SegmentVersions before, compare_heads(logs_[i - 1]));
     return before.bounds_agree();
@@ -300,9 +300,10 @@ class SegmentOffers {
       if ((!next.rows_agree && !has_salvaged_start(next)) || (i == at + 1 && overlaps)) {
         return History::other;
       }
-      if (next.bounds_agree() || next.shares_a_row) {
+      if (next.bounds_agree() || next.shares_a_row()) {
         is_shared = true;
-        reached = std::max(reached, next.copied.header.max_seq);
+        // An active segment's header has no bounds.
+        reached = std::max({reached, next.copied.header.max_seq, next.last_shared_seq});
       }
     }
     return is_enough() ? History::shared : History::unknown;

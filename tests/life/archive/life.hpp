@@ -125,8 +125,8 @@ class ArchiveLife final : public ProductLife {
   bool lacks_witness();
   // A compaction also reaches the rows that damage hides from readers.
   void forget_superseded_stranded_rows();
-  // A compaction applies only sealed segments. If its watermark is in the active one, those events
-  // were lost and their seqs used again.
+  // A compaction applies only sealed segments. If the active one ends before its watermark, those
+  // events were lost, and no row can prove the history that far.
   bool has_lost_compacted_end(const std::string& archive);
 
   ArchiveNow now_{*this};

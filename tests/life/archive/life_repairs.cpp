@@ -299,7 +299,7 @@ bool ArchiveLife::has_lost_compacted_end(const std::string& archive) {
   const std::vector<std::byte> bytes = disk.get(last).value_or(std::vector<std::byte>());
   const ArchiveRows rows = read_archive(disk, last);
   return base::as_text(bytes).starts_with(base::as_text(jss::active_header())) && !rows.empty() &&
-         rows.begin()->first <= watermark;
+         rows.rbegin()->first < watermark;
 }
 
 }  // namespace varve::test

@@ -206,7 +206,7 @@ class DocumentUsers : public ProductLife {
     if (call == &ShopDocument::purge && looks_like_an_older_copy()) {
       nightly_->note_apparent_loss("salvage and purge");
     }
-    const std::uint64_t inode = disk.identity_of(k_shop).value_or(io::FileIdentity()).inode;
+    const std::uint64_t inode = inode_of_shop();
     const std::uint64_t epoch = epoch_at(k_shop);
     if (const auto done = (*writer_.*call)(); !done) {
       expect_reason_for(done.error());
@@ -222,9 +222,17 @@ class DocumentUsers : public ProductLife {
     if (call == &ShopDocument::purge) {
       blur(unless_purged_);
       is_purged_ = true;
-      if (disk.identity_of(k_shop).value_or(io::FileIdentity()).inode != inode) {
-        nightly_->note_rewrite();
-      }
+      note_any_rewrite(inode);
+    }
+  }
+
+  std::uint64_t inode_of_shop() {
+    return disk.identity_of(k_shop).value_or(io::FileIdentity()).inode;
+  }
+  // A disk that has died shows neither the file nor the backups.
+  void note_any_rewrite(std::uint64_t earlier_inode) {
+    if (!disk.died() && inode_of_shop() != earlier_inode) {
+      nightly_->note_rewrite();
     }
   }
 
@@ -245,12 +253,14 @@ class DocumentUsers : public ProductLife {
       }
     };
     const bool existed = disk.identity_of(k_shop).has_value();
+    const std::uint64_t inode = inode_of_shop();
     crash(power_fails, 8, work, [&] {
       writer_.reset();
       if (power_fails) {
         reader_.reset();
       }
     });
+    note_any_rewrite(inode);
     // A flush does not sync its header. Without that header, its changes are in the journal again.
     if (power_fails && epoch_at(k_shop) < flushed_epoch_) {
       since_flush_.insert(since_flush_.end(), before_flush_.begin(), before_flush_.end());
@@ -308,7 +318,8 @@ class DocumentUsers : public ProductLife {
     if (is_replaced) {
       overread_.reset();
     } else if (reader_ && journal_hit_ && !is_among(value, possible_)) {
-      overread_ = {epoch_at(k_shop), must(reader_->root().get())};
+      overread_ = {epoch_at(k_shop), possible_};
+      overread_->second.push_back(must(reader_->root().get()));
     }
     is_replaced_ = is_replaced_ || is_replaced;
     is_quiet_ = is_quiet_ && !is_replaced && is_among(value, possible_);
@@ -346,8 +357,8 @@ class DocumentUsers : public ProductLife {
     if (reader_) {
       const Shop value = must(reader_->root().get());
       const auto keeps_lost_changes = [&] {
-        return overread_ && overread_->second == value && overread_->first == epoch_at(k_shop) &&
-               excuse("reader of a damaged journal");
+        return overread_ && is_among(value, overread_->second) &&
+               overread_->first == epoch_at(k_shop) && excuse("reader of a damaged journal");
       };
       VARVE_RULE(one_meaning,
                  is_among(value, done && !is_damaged() ? possible_ : past_) || keeps_lost_changes(),
@@ -373,8 +384,9 @@ class DocumentUsers : public ProductLife {
   std::vector<Shop> hidden_;
   Shop shown_instead_;
 
-  // The epoch whose journal has lost changes, and the value that the reader had by then.
-  std::optional<std::pair<std::uint64_t, Shop>> overread_;
+  // The epoch whose journal has lost changes, and the values of a reader that has passed the
+  // damage: its own, and the one at that journal's end.
+  std::optional<std::pair<std::uint64_t, std::vector<Shop>>> overread_;
 
   std::vector<Shop> before_flush_;  // what since_flush_ was before the last flush
   std::uint64_t flushed_epoch_ = 0;

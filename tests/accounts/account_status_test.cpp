@@ -16,16 +16,24 @@ TEST(AccountStatus, AServerReplacesNoTakedownOfAnother) {
     EXPECT_FALSE((KnownStatuses{"takendown", ""}.are_changed_by(status)));
     EXPECT_FALSE((KnownStatuses{"takendown", "https://b"}.are_changed_by(status)));
     EXPECT_FALSE((KnownStatuses{{}, "", "takendown"}.are_changed_by(status)));
+    // The archive may have lost the takedown that its reader has.
+    EXPECT_FALSE((KnownStatuses{"", "", "takendown"}.are_changed_by(status)));
+    EXPECT_FALSE((KnownStatuses{"deactivated", "", "takendown"}.are_changed_by(status)));
     EXPECT_TRUE((KnownStatuses{k_gone_status, "https://b"}.are_changed_by(status)));
     KnownStatuses own{.read = "takendown"};
     own.add_recorded(ReportedStatus{"takendown", "https://a"}.payload("did:plc:a", 0));
     EXPECT_TRUE(own.are_changed_by(status));
   }
   EXPECT_TRUE((KnownStatuses{"deactivated", ""}.are_changed_by(active)));
-  // The archive may have lost the takedown that its reader has.
-  EXPECT_FALSE((KnownStatuses{"deactivated", "", "takendown"}.are_changed_by(active)));
   EXPECT_FALSE(KnownStatuses().are_changed_by(active));
   EXPECT_TRUE(KnownStatuses().are_changed_by(deactivated));
+}
+
+TEST(AccountStatus, AReaderThatHasMissedAStatusGetsItAgain) {
+  const ReportedStatus deactivated{"deactivated", "https://a"};
+  EXPECT_TRUE((KnownStatuses{"deactivated", "", ""}.are_changed_by(deactivated)));
+  EXPECT_FALSE((KnownStatuses{"deactivated", "", "deactivated"}.are_changed_by(deactivated)));
+  EXPECT_FALSE((KnownStatuses{"deactivated", ""}.are_changed_by(deactivated)));
 }
 
 TEST(AccountStatus, ADirectoryMustKnowAnotherAccountAfterItsRefusal) {

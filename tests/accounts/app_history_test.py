@@ -36,6 +36,7 @@ class ImpliedHistory(ApplicationTest):
         self.assertEqual(self.shown(), ["missed", "old"])
         self.assertIn(f"stays a gap for {POST}", said)
         self.assertIn("1 open gap", said)
+        self.assertNotIn("asking the servers", self.feed())
         self.assertNotIn("open gap", self.feed("--history"))
         self.assertIn("missed", self.sql("select text from posts"))
 

@@ -226,7 +226,7 @@ TEST_F(ListedRows, EndWhatAReaderHasFromBeforeADeletionThatItMissed) {
       }
       clock.advance_ns(1'000'000'000);
     }
-    EXPECT_TRUE(history.close_order(order).value());
+    EXPECT_TRUE(history.close_order(order, true).value());
     std::string keys;
     EXPECT_TRUE(archive_->scan({}, UINT64_MAX, false, [&](const jss::Event& row) {
       keys += is_kind(row.kind, jss::Kind::remove) ? row.rkey : "";

@@ -124,6 +124,30 @@ class Statuses(ApplicationTest):
         self.server.hook = lambda _: Answer(b"<html>Not Found</html>", 404)
         self.assertEqual((self.after_an_outage(code=75), self.gaps()), (["a"], 1))
 
+    def test_an_unknown_method_hides_nothing(self):
+        self.account("a")
+        self.feed()
+        self.server.hook = lambda _: refusal("XRPCNotSupported", 404)
+        self.assertEqual((self.after_an_outage(code=75), self.gaps()), (["a"], 1))
+
+    def test_a_404_hides_no_account_that_its_server_has_called_active(self):
+        ada = self.account("a")
+        self.feed()
+        active = Answer({"did": ada.did, "active": True})
+        self.server.hook = lambda one: active if one.method == STATUS else Answer(b"", 404)
+        self.assertEqual((self.after_an_outage(code=75), self.gaps()), (["a"], 1))
+
+    def test_an_account_that_has_returned_is_missing_while_its_server_fails(self):
+        self.account("a")
+        away = self.account("b", server=self.network.add_server())
+        away.status = "deactivated"
+        self.feed()
+        self.assertIn("deactivated", self.missing()[away.did])
+        away.server.hook = lambda _: refusal("Unavailable")
+        away.set_status(None)
+        self.feed(code=75)
+        self.assertIn("Unavailable", self.missing()[away.did])
+
     def test_an_incomplete_listing_adds_records_and_deletes_none(self):
         self.define("org.example.tag")
         self.server.hook = mock_quirks.arroba(self.server)

@@ -11,6 +11,7 @@
 #include "base/cursor.hpp"
 #include "base/json_parsed.hpp"
 #include "base/reasons.hpp"
+#include "base/words.hpp"
 #include "jss/payload/cbor_item.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/identifiers.hpp"
@@ -122,7 +123,8 @@ std::string error_name_of(const RemoteAnswer& answer) {
 
 bool is_plain_not_found(const RemoteAnswer& answer) {
   const std::size_t first = answer.body.find_first_not_of(" \t\r\n");
-  return answer.status == 404 && (first == std::string::npos || answer.body[first] != '<');
+  return answer.status == 404 && (first == std::string::npos || answer.body[first] != '<') &&
+         !base::lists_word("XRPCNotSupported MethodNotImplemented", error_name_of(answer));
 }
 
 bool is_absent_record(const RemoteAnswer& answer) {

@@ -19,7 +19,8 @@ std::unexpected<Error> wrong_answer(std::string message);
 // The name of the error in a refusal, such as "RepoNotFound"; empty if it has none.
 std::string error_name_of(const RemoteAnswer& answer);
 
-// Whether the answer is a 404 of the server's program, and not a web server's page.
+// Whether the answer is a 404 of the server's program, and neither a web server's page nor the
+// refusal of an unknown method.
 bool is_plain_not_found(const RemoteAnswer& answer);
 // Whether it refuses getRecord because there is no such record.
 bool is_absent_record(const RemoteAnswer& answer);

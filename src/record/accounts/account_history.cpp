@@ -175,6 +175,8 @@ Result<std::set<std::uint64_t>> AccountHistory::keys_of(const RepairOrder& order
   for (const model::Gap& gap : listed) {
     gaps += gap.json().text() + '\n';
   }
+  // The listings for an order have only the collections that were wanted then.
+  gaps += names_json(wanted_.collections).text();
   const std::uint64_t losses = base::xxh3_64(base::as_bytes(gaps));
   std::set<std::uint64_t> keys;
   // After a start, a gap may be ordered before the reader has reported it. Those keys are a subset.
@@ -195,7 +197,7 @@ Result<bool> AccountHistory::has_taken(const RepairOrder& order) const {
   return !keys.empty() && std::ranges::includes(missing_.order, keys);
 }
 
-Result<bool> AccountHistory::close_order(const RepairOrder& order) {
+Result<bool> AccountHistory::close_order(const RepairOrder& order, bool fills_gap) {
   if (std::ranges::any_of(missing_.accounts,
                           [](const auto& one) { return one.second.keeps_gap_open; })) {
     return false;
@@ -203,7 +205,7 @@ Result<bool> AccountHistory::close_order(const RepairOrder& order) {
   VARVE_ASSIGN(const auto keys, keys_of(order));
   // After a start, the reader may have yet to order the rest of what these listings were for.
   const bool awaits_reader = order.unread.empty() && keys.size() < missing_.order.size();
-  if (!awaits_reader) {
+  if (fills_gap && !awaits_reader) {
     missing_.order.clear();
   }
   is_unsaved_ = true;

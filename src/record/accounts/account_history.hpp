@@ -54,8 +54,9 @@ class AccountHistory {
                    const RepairOrder* order);
   // Whether add() has had this order, also in an earlier run, and nothing was lost since.
   Result<bool> has_taken(const RepairOrder& order) const;
-  // Returns whether the order needs no more accounts, and then forgets it.
-  Result<bool> close_order(const RepairOrder& order);
+  // Returns whether the order needs no more accounts, and then forgets it if that `fills_gap`.
+  // Otherwise the order will come again.
+  Result<bool> close_order(const RepairOrder& order, bool fills_gap);
   // The reader of the orders, if it may have records that the archive lacks; otherwise null.
   Result<RepairOrders*> reader_to_compare(bool has_missed_rows) const;
 
@@ -70,8 +71,9 @@ class AccountHistory {
   Result<void> advance();
   // Drops all running attempts.
   void cancel();
-  // False once each missing account is inactive, or has failed a few times in this run.
-  bool is_pending() const { return unsettled_ != 0 || has_writers(); }
+  // Whether each missing account is inactive, or has failed a few times in this run.
+  bool is_settled() const { return unsettled_ == 0; }
+  bool is_pending() const { return !is_settled() || has_writers(); }
   bool is_appending() const { return is_appending_; }
 
  private:

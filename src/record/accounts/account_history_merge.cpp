@@ -7,6 +7,7 @@
 
 #include "base/ensure.hpp"
 #include "jss/payload/identifiers.hpp"
+#include "jss/payload/marker_body.hpp"
 #include "jss/state/tombstones.hpp"
 #include "record/accounts/account_history.hpp"
 
@@ -37,6 +38,9 @@ void AccountHistory::watch(const jss::Event& row) {
       account.failures = 0;
       ++unsettled_;
     }
+  }
+  if (is_kind(row.kind, jss::Kind::account) && jss::MarkerBody::read(row.payload).active == true) {
+    is_unsaved_ |= std::exchange(account.is_inactive, false);
   }
   if (!account.listing || !watched_) {
     return;

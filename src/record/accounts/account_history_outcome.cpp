@@ -36,7 +36,8 @@ std::string reason_text(const Error& error) {
   return text;
 }
 
-// A listing's records are appended by now, so a return shows no record that has been deleted.
+// A listing's records are appended by now, so after a complete one, a return shows no record that
+// has been deleted. After any other, the account stays missing.
 Result<void> AccountHistory::conclude(
     const std::vector<std::shared_ptr<AccountListing>>& listings) {
   constexpr auto k_kind = static_cast<std::uint8_t>(jss::Kind::account);

@@ -99,7 +99,8 @@ Result<void> AccountHistory::add_writers() {
   }
   if (!added.empty()) {
     add_accounts(added, wanted_.collections, false);
-    return save();
+    count();  // until the next save, a start would find them again
+    return {};
   }
   if (!has_unwatched_rows_ && missing_.watched_seq < counters_.last_seq.load() &&
       world_.steady_us() >= next_watch_note_us_) {

@@ -87,7 +87,9 @@ void AccountListing::add_recorded(const jss::Event& row) {
 
 void AccountListing::add_read(const ReadAccount& read) {
   recorded_.rev = std::max(recorded_.rev, revision_of(read.rev));
-  recorded_.statuses.read = read.hiding;
+  if (!read.hiding.empty() || !read.collections.empty()) {
+    recorded_.statuses.read = read.hiding;
+  }
   for (const std::string& name : read.collections) {
     add_collection(name);
   }
@@ -231,7 +233,9 @@ bool AccountListing::doubt_status(std::string hiding, bool is_certain) {
 Result<bool> AccountListing::take_status(const RemoteAnswer& answer) {
   RepoStatus stated{refused_status(answer), {}};
   if (answer.status == 200) {
-    stated = parse_repo_status(answer.body, did).value_or(RepoStatus());
+    const auto parsed = parse_repo_status(answer.body, did);
+    is_known_to_server_ = parsed.has_value();
+    stated = parsed.value_or(RepoStatus());
   }
   if (!stated.hiding.empty()) {
     return doubt_status(std::move(stated.hiding), true);
@@ -247,7 +251,7 @@ Result<bool> AccountListing::take_latest_commit(const RemoteAnswer& answer) {
   if (std::string hiding = refused_status(answer); !hiding.empty()) {
     return doubt_status(std::move(hiding), true);
   }
-  if (error_name_of(answer) == "NotFound" || is_plain_not_found(answer)) {
+  if (!is_known_to_server_ && (error_name_of(answer) == "NotFound" || is_plain_not_found(answer))) {
     return doubt_status(k_gone_status, answer.status != 404);
   }
   VARVE_TRY(check_status(answer));

@@ -123,6 +123,7 @@ class AccountListing final : public Inquiry {
   RecordedAccount recorded_;
   Step step_ = Step::resolve;
   RemoteAddress server_;
+  bool is_known_to_server_ = false;  // it has stated the account's status
   std::string rev_;
   ReportedStatus unconfirmed_status_;
   std::optional<ReportedStatus> status_;

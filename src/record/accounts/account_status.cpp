@@ -53,12 +53,10 @@ bool KnownStatuses::are_changed_by(const ReportedStatus& status) const {
     return known.empty() || known == "deactivated" || known == k_gone_status ||
            (known == recorded && !reporter.empty() && reporter == status.server);
   };
-  const std::string latest = recorded.value_or(read);
+  const std::string in_reader = read.value_or(latest());
+  const bool is_new = status.hiding != latest() || status.hiding.empty() != in_reader.empty();
   // A weaker status must not replace a takedown either, because it could be lifted in turn.
-  if (!status.hiding.empty()) {
-    return status.hiding != latest && may_replace(latest);
-  }
-  return (!latest.empty() || !read.empty()) && may_replace(latest) && may_replace(read);
+  return is_new && may_replace(latest()) && may_replace(in_reader);
 }
 
 }  // namespace varve::serve

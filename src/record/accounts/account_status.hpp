@@ -35,11 +35,12 @@ struct ReportedStatus {
 struct KnownStatuses {
   std::optional<std::string> recorded = {};  // absent if the archive has no status
   std::string reporter = {};                 // of that one; empty if it came from the stream
-  std::string read = {};
+  std::optional<std::string> read = {};      // absent if no reader has a record or a status of it
 
   // Takes the payloads of the account's statuses in order.
   void add_recorded(base::ByteSpan payload);
-  bool is_hidden() const { return !recorded.value_or(read).empty(); }
+  std::string latest() const { return recorded.value_or(read.value_or("")); }
+  bool is_hidden() const { return !latest().empty(); }
   bool are_changed_by(const ReportedStatus& status) const;
 };
 

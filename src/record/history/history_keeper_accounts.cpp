@@ -77,7 +77,8 @@ Result<void> HistoryKeeper::find_accounts(const RecordHost& host) {
   if (has_due_work()) {
     return begin_search(host, choose_work());
   }
-  return accounts_->add_writers();
+  // A steady flow of them would keep the order from ending.
+  return unfilled_ ? Result<void>() : accounts_->add_writers();
 }
 
 Flow<> HistoryKeeper::retry_search(const RecordHost& host, Error error) {
@@ -112,7 +113,7 @@ Flow<> HistoryKeeper::retry_search(const RecordHost& host, Error error) {
 }
 
 Result<void> HistoryKeeper::finish_listed_order() {
-  VARVE_ASSIGN(const bool is_complete, accounts_->close_order(order_));
+  VARVE_ASSIGN(const bool is_complete, accounts_->close_order(order_, wanted_ == recorded_));
   RepairResult result = *unfilled_;
   if (is_complete && wanted_ != recorded_) {
     options_.notify("warning: a missing time stays a gap for " +
@@ -145,7 +146,7 @@ Flow<> HistoryKeeper::advance_accounts(const RecordHost& host) {
   if (counters_.listed_accounts != listed_before) {
     failures_ = 0;
   }
-  if (unfilled_ && is_order_listed_ && !accounts_->is_pending()) {
+  if (unfilled_ && is_order_listed_ && accounts_->is_settled()) {
     VARVE_TRY(finish_listed_order());
   }
   counters_.history_pending = is_pending() ? 1 : 0;

@@ -9,6 +9,7 @@ import unittest
 from collections.abc import Callable
 from typing import Any
 
+from history_test import IDLE
 from recording import RecordTest, append, event, last_seq, rows, segments, varve
 
 
@@ -231,6 +232,56 @@ class Salvaged(RecordTest):
                 varve("backup", self.copy, "--into", nights, "--keep-last", 1)
         self.assertEqual(sorted(len(list(night.rglob("*.jss"))) for night in nights.iterdir()),
                          [2, 3, 4])
+
+    def refetch(self, url: str, *options: str) -> str:
+        """A later event shows the end of the fetched time, for which a recorder would wait."""
+        if last_seq(self.source) == 60:
+            append(self.source, 61, 61, start_us=int(time.time() + 120) * 10**6)
+        return str(self.record(url, "--refetch", "gaps", *options, *IDLE)["log"])
+
+    def states(self) -> list[str]:
+        listed = json.loads(varve("gaps", self.copy, "--json").stdout)["gaps"]
+        return [gap["state"] for gap in listed]
+
+    def test_rows_that_returned_to_a_gap_keep_their_backup_if_they_are_lost_again(self) -> None:
+        file, nights = self.make(1)[1], self.directory / "nights"
+        varve("backup", self.copy, "--into", nights)
+        file.unlink()
+        varve("repair", self.copy, "--yes", code=1)
+        self.assertIn("gaps --accept", varve("repair", self.copy, "--backups", nights).stdout)
+        varve("backup", self.copy, "--into", nights, "--keep-last", 1)
+        file.unlink()
+        for _ in range(2):
+            varve("backup", self.copy, "--into", nights, "--keep-last", 1)
+        self.assertTrue(list(nights.rglob(file.name)))
+
+    def test_a_refetch_closes_the_gaps_inside_a_missing_segment(self) -> None:
+        url, files = self.make_recording()
+        (self.copy / "varve-gaps.jsonl").write_text('{"first":12,"last":14}\n')
+        files[1].unlink()
+        varve("repair", self.copy, "--yes", code=1)
+        self.refetch(url)
+        self.assertEqual(self.states(), ["refetched"] * 2)
+
+    def test_a_refetch_of_one_account_leaves_a_gap_of_all_open(self) -> None:
+        url, files = self.make_recording()
+        files[1].unlink()
+        varve("repair", self.copy, "--yes", code=1)
+        said = self.refetch(url, "--did", "did:plc:u1")
+        self.assertIn("the gaps stay open", said)
+        self.assertEqual(self.states(), ["open"])
+        self.refetch(url)
+        self.assertEqual(self.states(), ["refetched"])
+
+    def test_a_refetch_does_not_depend_on_an_earlier_gap_that_is_closed(self) -> None:
+        url, files = self.make_recording()
+        line = '{"since_us":1000,"until_us":2000,"source":"x"}\n'
+        (self.copy / "varve-gaps.jsonl").write_text(line)
+        varve("gaps", self.copy, "--accept", varve("gaps", self.copy).stdout[:16])
+        files[2].unlink()
+        varve("repair", self.copy, "--yes", code=1)
+        self.refetch(url)
+        self.assertEqual(self.states(), ["accepted", "refetched"])
 
     def test_a_lost_start_is_no_reason_to_rewrite_the_other_segments(self) -> None:
         _, files = self.make_recording()

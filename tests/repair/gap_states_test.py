@@ -65,11 +65,12 @@ class GapStates(RepairTest):
     def test_one_wrong_bit_is_reported_and_moves_no_gap(self):
         gaps, intact = self.gaps(), self.list.read_bytes()
         self.varve("backup", self.store, "--into", "backups")
-        self.list.write_bytes(intact[:9] + bytes([intact[9] ^ 1]) + intact[10:])
-        self.assertEqual(self.gaps(), gaps)
-        self.assertIn("damaged-note", self.varve("verify", self.store).stdout)
-        self.repair(self.store, "--backups", "backups", expect=0)
-        self.assertEqual(self.list.read_bytes(), intact)
+        for at in 9, intact.index(b',"checksum"'):
+            self.list.write_bytes(intact[:at] + bytes([intact[at] ^ 1]) + intact[at + 1:])
+            self.assertEqual(self.gaps(), gaps)
+            self.assertIn("damaged-note", self.varve("verify", self.store).stdout)
+            self.repair(self.store, "--backups", "backups", expect=0)
+            self.assertEqual(self.list.read_bytes(), intact)
 
     def test_a_fill_keeps_the_later_state(self):
         with self.list.open("a") as file:

@@ -77,7 +77,7 @@ std::optional<model::Gap> decode_gap(std::string_view line) {
 // Readers pass a gap without bounds, so the bounds are worth a search for one wrong bit.
 std::optional<model::Gap> correct_one_bit(std::string line) {
   constexpr std::size_t k_max_searched_bytes = 1024;
-  if (line.size() > k_max_searched_bytes || checksum_of_note(line) == NoteChecksum::absent) {
+  if (line.size() > k_max_searched_bytes) {
     return std::nullopt;
   }
   for (char& byte : line) {
@@ -212,9 +212,17 @@ Result<void> set_gap_states(io::Directory& directory,
   if (states.empty()) {
     return {};
   }
-  const auto revise = [&states](model::Gap& gap) {
-    if (const auto named = states.find(gap.id()); named != states.end()) {
-      gap.state = named->second;
+  VARVE_ASSIGN(auto named, read_gaps(directory));
+  std::erase_if(named, [&states](const model::Gap& gap) { return !states.contains(gap.id()); });
+  const auto revise = [&](model::Gap& gap) {
+    // A later loss may have taken a whole segment, with the earlier gaps in it.
+    const auto outer = std::ranges::find_if(named, [&gap](const model::Gap& one) {
+      return is_own_loss(one) && is_own_loss(gap) && one.covers(gap);
+    });
+    if (const auto own = states.find(gap.id()); own != states.end()) {
+      gap.state = own->second;
+    } else if (outer != named.end() && gap.state == model::Gap::State::open) {
+      gap.state = states.at(outer->id());
     }
     return true;
   };

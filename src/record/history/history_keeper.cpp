@@ -124,6 +124,11 @@ Result<void> HistoryKeeper::load(const RemoteOptions& remote) {
   HistoryScope scope = covered_ = stored ? stored->scope : everything;
   covered_after_seq_ = stored ? stored->after_seq : 0;
   const jss::RecordNote& note = position_.note();
+  // The scope does not record which kinds the archive has.
+  has_narrowed_filter_ =
+      !note.source.empty() && note.filters != filter_.hash() &&
+      (!recorded_.covers(covered_) ||
+       std::ranges::count(options_.filters, std::string_view("kind"), &FilterTerm::name) != 0);
   if (counters_.last_seq == 0) {
     const bool begins_with_history = options_.history && options_.from.empty() && !note.from_seq;
     scope = begins_with_history && wanted_ != everything ? HistoryScope() : recorded_;
@@ -179,8 +184,7 @@ Result<void> HistoryKeeper::set_covered(HistoryScope scope) {
     covered_ = std::move(scope);
     covered_after_seq_ = counters_.last_seq;
   }
-  is_covered_ = wanted_.accounts.without(covered_.accounts).empty() &&
-                wanted_.collections.without(covered_.collections).empty();
+  is_covered_ = covered_.covers(wanted_);
   counters_.history_pending = is_pending() ? 1 : 0;
   return {};
 }
@@ -237,9 +241,7 @@ HistoryKeeper::Work HistoryKeeper::choose_work() const {
 }
 
 std::optional<std::uint64_t> HistoryKeeper::covered_after(const HistoryScope& scope) const {
-  const bool is_covered = scope.accounts.without(covered_.accounts).empty() &&
-                          scope.collections.without(covered_.collections).empty();
-  return is_covered ? std::optional(covered_after_seq_) : std::nullopt;
+  return covered_.covers(scope) ? std::optional(covered_after_seq_) : std::nullopt;
 }
 
 Result<void> HistoryKeeper::begin(const RecordHost& host) {
@@ -270,6 +272,11 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
   job.only_gaps = request.only_gaps;
   if (has_lost && (job.only_gaps || position_.note().refetches_all())) {
     VARVE_ASSIGN(job.gap_ids, gaps_within(archive_, position_.note(), request, job.spans));
+  }
+  if (has_narrowed_filter_ && !std::exchange(job.gap_ids, {}).empty()) {
+    options_.notify(
+        "warning: the gaps stay open, because this filter leaves out some of what was recorded; "
+        "refetch them with the earlier filter, or accept them with `varve gaps`");
   }
   if (job.spans.empty() && !gap_refusal_) {
     options_.notify("the archive has no gap to fetch");

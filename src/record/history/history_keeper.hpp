@@ -121,8 +121,9 @@ class HistoryKeeper {
   HistoryScope covered_;   // a part of the filter; as in the file
   std::uint64_t covered_after_seq_ = 0;
   bool is_covered_ = true;
-  std::uint64_t repaired_seq_ = 0;  // the resyncs up to this row have had their fetch in this run
-  unsigned failures_ = 0;           // in a row, without progress
+  bool has_narrowed_filter_ = false;  // at the start of this run
+  std::uint64_t repaired_seq_ = 0;    // the resyncs up to this row have had their fetch in this run
+  unsigned failures_ = 0;             // in a row, without progress
   std::int64_t not_before_us_ = 0;
 
   // Of the current refetch of gaps: the spans whose download has failed, and why it is incomplete.

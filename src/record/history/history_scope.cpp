@@ -100,6 +100,10 @@ bool HistoryScope::includes(const jss::Event& row) const {
                                         collections.includes(row.collection));
 }
 
+bool HistoryScope::covers(const HistoryScope& other) const {
+  return other.accounts.without(accounts).empty() && other.collections.without(collections).empty();
+}
+
 void HistoryScope::narrow(const HistoryScope& other) {
   accounts.narrow(other.accounts);
   collections.narrow(other.collections);

@@ -47,6 +47,7 @@ struct HistoryScope {
   Predicate predicate() const;
   bool empty() const { return accounts.empty() || collections.empty(); }
   bool includes(const jss::Event& row) const;
+  bool covers(const HistoryScope& other) const;
   void narrow(const HistoryScope& other);
   // "2 accounts in all collections"
   std::string text() const;

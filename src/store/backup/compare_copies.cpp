@@ -180,7 +180,9 @@ class CopyComparison {
               ? model::Gap{0, last, std::min(gap.since_us.value_or(INT64_MAX), INT64_MAX - 1) + 1,
                            gap.until_us}
               : model::Gap{gap.first, std::min(gap.last.value_or(last), last)};
-      const bool is_new = range.first <= last && !lists(known, gap) &&
+      // A gap stays listed after its records have returned, so they may have been lost again.
+      const bool is_new = range.first <= last &&
+                          (!lists(known, gap) || (gap.recorded && gap.is_own_loss())) &&
                           (!range.since_us || range.since_us < range.until_us);
       if (!is_new) {
         continue;

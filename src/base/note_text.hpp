@@ -36,6 +36,9 @@ inline NoteChecksum checksum_of_note(std::string_view text) {
     return NoteChecksum::absent;
   }
   const std::string_view end = text.substr(at, text.find_last_not_of("\r\n") + 1 - at);
+  if (std::ranges::count(end, '}') > 1) {
+    return NoteChecksum::absent;  // that member belongs to an inner object
+  }
   return end == end_of_note(text.substr(0, at)) ? NoteChecksum::matches : NoteChecksum::mismatch;
 }
 

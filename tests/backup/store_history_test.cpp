@@ -7,6 +7,7 @@
 #include <gmock/gmock.h>
 
 #include "base/checksum.hpp"
+#include "base/note_text.hpp"
 #include "engine/replace/event_journal.hpp"
 #include "store/backup/store_backups.hpp"
 #include "tests/backup/backed_up_store.hpp"
@@ -120,9 +121,17 @@ TEST(EventJournal, DamageToItIsReportedAndAtWorstAsks) {
                     30, "!");
     EXPECT_TRUE(store.is_clean(store.disk));
     EXPECT_THAT(to_json(done(store.plan())).text(), ::testing::HasSubstr("journal_damaged"));
+    // A directory has a second copy.
+    EXPECT_EQ(store.since(newer).is_abandoned, store.kind != "kladde");
     store.night(1);
     EXPECT_TRUE(store.exists(newer));
   }
+}
+
+TEST(NoteChecksum, IsNotThatOfAnInnerObject) {
+  const std::string note = R"({"properties":{"size":{},"checksum":{"type":"string"}}})";
+  EXPECT_EQ(base::checksum_of_note(note), base::NoteChecksum::absent);
+  EXPECT_EQ(base::checksum_of_note(base::with_checksum(note)), base::NoteChecksum::matches);
 }
 
 TEST(EventJournal, ForgetsARepairWhoseOriginalIsPutBack) {

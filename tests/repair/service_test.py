@@ -113,6 +113,17 @@ class Restore(StoreTest):
             self.assertEqual(access(new), access(store))
 
     @unittest.skipUnless(PRIVILEGED, "needs root")
+    def test_a_repair_names_a_journal_that_it_may_not_read(self) -> None:
+        self.make("jss", self.work / "s", 1)
+        self.varve("backup", "s", "--into", "b")
+        self.varve("restore", "b", "--latest", "-o", "s", "--replace")
+        give(self.work, SERVICE)
+        for journal in self.work.rglob("*varve-events.jsonl"):
+            journal.chmod(0)
+        said = self.varve("repair", "s", "--backups", "b", user=SERVICE).stdout
+        self.assertIn("varve-events.jsonl", said)
+
+    @unittest.skipUnless(PRIVILEGED, "needs root")
     def test_a_new_volume_with_either_catalogue(self) -> None:
         self.make("arena", self.work / "s", 1)
         give(self.work / "s", SERVICE)

@@ -145,6 +145,13 @@ Result<void> read_events(io::FileSystem& files, const std::string& store, StoreH
     history.events = std::move(journal->events);
     history.damaged_journal = journal->is_damaged ? path : "";
   }
+  if (!history.damaged_journal.empty() && path != journal_beside(store)) {
+    VARVE_ASSIGN(auto copy, read_journal_file(files, journal_beside(store)));
+    if (copy && copy->events.size() > history.events.size() &&
+        copy->events.back().birth == history.birth) {
+      history.events = std::move(copy->events);
+    }
+  }
   // An original that was put back has undone the event that replaced it, and all later ones.
   const auto is_undone = [birth = history.birth](const StoreEvent& event) {
     return birth != 0 && event.earlier_birth == birth && event.birth != birth;

@@ -4,7 +4,7 @@
 //
 //   STORE/varve-events.jsonl         is staged with the new store, so the swap publishes it
 //   .STORE.varve-events.jsonl        is the journal of a store of one file; for a directory it is a
-//                                    copy, which counts once the directory has been deleted
+//                                    copy, which counts if the inner one is gone or damaged
 //   .STORE.varve-events.jsonl.new    is that file during a swap; it counts if the swap has happened
 //
 // Only replace_whole() writes them. No backup copies them; its catalogue has the events instead.

@@ -172,6 +172,9 @@ bool is_absent_or_private(const Error& error) {
 Result<std::optional<std::string>> read_small_note(io::FileSystem& files, const std::string& path,
                                                    std::uint64_t max_bytes) {
   const auto file = files.open_file(path, io::OpenMode::read);
+  if (!file && file.error().system_errno == EACCES && files.identity_of(path)) {
+    return std::string();
+  }
   if (!file && is_absent_or_private(file.error())) {
     return std::nullopt;
   }

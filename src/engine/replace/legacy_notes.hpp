@@ -29,7 +29,8 @@ std::vector<StoreEvent> events_of_marks(std::uint64_t birth, const std::string& 
 // Whether an error only says that there is no such file, or none for this user. A history then has
 // fewer events, with which more backups are kept and a repair asks more.
 bool is_absent_or_private(const Error& error);
-// Nullopt after such an error. The text is empty if the disk cannot read it.
+// Nullopt unless this user can see such a file. The text is empty if they or the disk cannot read
+// it.
 Result<std::optional<std::string>> read_small_note(io::FileSystem& files, const std::string& path,
                                                    std::uint64_t max_bytes);
 // Sorted; empty after such an error.

@@ -12,6 +12,7 @@
 #include "engine/replace/event_journal.hpp"
 #include "engine/replace/inner_swap.hpp"
 #include "engine/replace/staging_directory.hpp"
+#include "engine/replace/store_guard.hpp"
 #include "engine/tree_walk.hpp"
 #include "io/access.hpp"
 #include "io/create_or_undo.hpp"
@@ -180,12 +181,15 @@ class WholeReplacement {
     if (request_.confirm) {
       VARVE_TRY(request_.confirm(staged_path(), kept_path()));
     }
-    if (request_.journal == nullptr) {
+    if (request_.journal != nullptr) {
+      std::vector<StoreEvent> events = *request_.journal;
+      events.back().time_us = time_us_;
+      VARVE_TRY(stage_journal(files_, staged_path(), path_, inside_, std::move(events)));
+    }
+    if (request_.guard == nullptr) {
       return {};
     }
-    std::vector<StoreEvent> events = *request_.journal;
-    events.back().time_us = time_us_;
-    return stage_journal(files_, staged_path(), path_, inside_, std::move(events));
+    return request_.guard->confirm_unchanged();
   }
 
   Result<void> swap_contents() {

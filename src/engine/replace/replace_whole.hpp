@@ -15,6 +15,8 @@
 
 namespace varve::model {
 
+class StoreGuard;
+
 // What happens to something that is at the target already.
 enum class OldTarget : std::uint8_t {
   refuse,  // EEXIST, unless it is an empty directory
@@ -31,7 +33,7 @@ struct Replacement {
   std::string_view verb = "replace";  // one word
   Step build = {};                    // must make everything below `staged` durable
   Step verify = {};                   // may be empty
-  // The last step before the swap; may be empty. `kept` is as in Replaced.
+  // The last step that may change the new content; may be empty. `kept` is as in Replaced.
   std::function<Result<void>(const std::string& staged, const std::string& kept)> confirm = {};
   bool dry_run = false;  // only checks the target
   // Set for a store. If its directory cannot be renamed, its contents are replaced
@@ -40,6 +42,8 @@ struct Replacement {
   // If not null, the journal of the new store, which the swap publishes. Its last event is this
   // replacement, which the steps may still describe; it then gets its time, birth and id.
   const std::vector<StoreEvent>* journal = nullptr;
+  // If not null, it confirms just before the swap that no writer has changed the old store.
+  StoreGuard* guard = nullptr;
 };
 
 struct Replaced {

@@ -82,7 +82,8 @@ class InPlaceSalvage {
                             .old = OldTarget::keep,
                             .verb = "salvage",
                             .format = &format_.descriptor(),
-                            .journal = &history.events};
+                            .journal = &history.events,
+                            .guard = &guard};
     replacement.build = [this](const std::string& staged) { return build(staged); };
     replacement.verify = [this](const std::string& staged) { return verify(staged); };
     replacement.confirm = [&](const std::string& staged, const std::string& kept) -> Result<void> {
@@ -90,10 +91,7 @@ class InPlaceSalvage {
       VARVE_TRY(guard.share_access(staged, log_files()));
       VARVE_TRY(give_lost_bytes_to_owner(guard, staged));
       event.loss = is_lossless() ? StoreEvent::Loss::none : StoreEvent::Loss::unknown;
-      if (describe) {
-        VARVE_TRY(describe(staged, event));
-      }
-      return guard.confirm_unchanged();
+      return describe ? describe(staged, event) : Result<void>();
     };
     auto replaced = replace_whole(
         files_, request_.environment != nullptr ? *request_.environment : io::system_environment(),

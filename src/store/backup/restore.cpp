@@ -67,7 +67,8 @@ class Restorer {
         .verb = "restore",
         .dry_run = request_.write.dry_run,
         .format = &source_.format->descriptor(),
-        .journal = journal.empty() ? nullptr : &journal};
+        .journal = journal.empty() ? nullptr : &journal,
+        .guard = guard_};
     replacement.build = [this](const std::string& staged) {
       return is_salvaged() ? salvage_to(staged) : copy_to(staged);
     };
@@ -80,13 +81,7 @@ class Restorer {
     };
     replacement.confirm = [&](const std::string& staged, const std::string&) -> Result<void> {
       VARVE_TRY(guard_ == nullptr ? prepare_new_store(staged) : prepare_replacement(staged));
-      if (request_.describe) {
-        VARVE_TRY(request_.describe(staged, journal.back()));
-      }
-      if (guard_ == nullptr) {
-        return {};
-      }
-      return guard_->confirm_unchanged();
+      return request_.describe ? request_.describe(staged, journal.back()) : Result<void>();
     };
     io::Environment* const environment = request_.write.environment;
     auto replaced = model::replace_whole(

@@ -103,10 +103,12 @@ class CandidateSearch {
     }
     plan_.passed_over.push_back(
         {"backups_unused", Harm::none, Bound::exact, 1,
-         fmt::format("a backup has up to {} that this repair loses, but a restore would undo later "
-                     "changes; if those were only a migration, which the program repeats, use `{}`",
-                     model::count_of(regained->count, "entry", "entries"),
-                     restore_command(store_.name, store_.request, backup.path))});
+         fmt::format(
+             "a backup has up to {} that this repair loses, unless they are newer than it, "
+             "but a restore would undo later changes; if those were only a migration, which "
+             "the program repeats, use `{}`",
+             model::count_of(regained->count, "entry", "entries"),
+             restore_command(store_.name, store_.request, backup.path))});
   }
 
   // A way that states no loss must also pass the comparison that a clean store gets.

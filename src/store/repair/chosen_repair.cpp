@@ -129,10 +129,11 @@ void plan_settings_after_restore(const RepairSubject& store, RepairPlan& plan) {
 
 void warn_of_damaged_journal(const model::StoreHistory& history, RepairPlan& plan) {
   if (!history.damaged_journal.empty()) {
-    plan.passed_over.push_back({"journal_damaged", Harm::none, Bound::exact, 1,
-                                history.damaged_journal +
-                                    " is damaged, so an earlier repair or restore may be unknown; "
-                                    "no record is affected, and you can delete that file"});
+    plan.passed_over.push_back(
+        {"journal_damaged", Harm::none, Bound::exact, 1,
+         history.damaged_journal +
+             " is damaged or unreadable, so an earlier repair or restore may be "
+             "unknown; no record is affected, and you can delete a damaged one"});
   }
 }
 
@@ -169,9 +170,11 @@ void RepairPlan::use_backup(const StoreBackup& backup) {
   }
 }
 
-Consequence loss_of_missing_store() {
-  return {"store_missing", Harm::lost, Bound::at_least, 0,
-          "whatever was written after the backup is lost, and new records will take its numbers"};
+Consequence loss_of_missing_store(const RepairSubject& store) {
+  return {
+      "store_missing", Harm::lost, Bound::at_least, 0,
+      fmt::format("whatever was written after the backup is lost{}",
+                  store.traits().counts_entries ? "" : ", and new records will take its numbers")};
 }
 
 void adopt_salvage(RepairSubject& store, RepairPlan& plan, const RepairWays& ways,
@@ -277,7 +280,7 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
   if (store.is_gone()) {
     // The store may be intact elsewhere, so no unattended --yes must put an older one here.
     plan.report.needs.discard_newer = store.request.restore.empty();
-    plan.add_harm(loss_of_missing_store());
+    plan.add_harm(loss_of_missing_store(store));
   }
   plan.report.backups_used.clear();
   plan.use_backup(backup);

@@ -39,6 +39,6 @@ Result<void> add_side_effects(const RepairSubject& store, RepairPlan& plan);
 // For the steps in its report: sorts the consequences, and sets the command that consents to them.
 void finish_plan(const RepairSubject& store, RepairPlan& plan);
 
-Consequence loss_of_missing_store();
+Consequence loss_of_missing_store(const RepairSubject& store);
 
 }  // namespace varve::store

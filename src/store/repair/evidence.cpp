@@ -225,7 +225,7 @@ class Gatherer {
         std::erase_if(plan_.report.consequences, [](const Consequence& one) {
           return is_effect(one, Effect::newer_changes_lost);
         });
-        plan_.add_harm(loss_of_missing_store());
+        plan_.add_harm(loss_of_missing_store(store_));
         plan_.report.consequences.push_back(
             {"store_replaced", Harm::none, Bound::exact, 1,
              "an empty store has taken its place; to accept that one, take its next backup"});

@@ -4,6 +4,7 @@
 
     check_pages.py VARVE
     check_pages.py --installed DIRECTORY    only the links of an installed manual"""
+import functools
 import os
 import pathlib
 import re
@@ -36,6 +37,7 @@ OUTSIDE = re.compile(r"\.\./shared|(?<![\w.])/(?:work|home|root|Users)/"
 FIGURE = re.compile(r"\d+(?:[,.]\d+)*")
 FIGURE_PAGES = ("docs/reference/performance.md", "docs/reference/reliability.md")
 NUMBER = r"C?\d\d?(?:\.\d+)?\b"
+SECTION = re.compile(rf"ections? {NUMBER}")
 CITATION = re.compile(rf"(.{{0,24}})\b[Ss]ections? ({NUMBER}(?:(?:, | and | to ){NUMBER})*)"
                       r"(?=(.{0,24}))")
 
@@ -44,9 +46,10 @@ def prose(page):
     return "\n".join(line for _, line in page.prose)
 
 
-def anchors(page):
+@functools.cache
+def anchors(name, root):
     """The ids that GitHub gives the headings."""
-    titles = re.findall(r"^#+ (.*)", prose(page), re.M)
+    titles = re.findall(r"^#+ (.*)", prose(pages.Page(name, root)), re.M)
     return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
 
 
@@ -63,7 +66,7 @@ def broken_links(page, root):
     for link, target, anchor in links(page):
         if target.startswith(("..", "/")) or not (root / target).exists():
             yield f"the link {link} leads nowhere"
-        elif anchor and target.endswith(".md") and anchor not in anchors(pages.Page(target, root)):
+        elif anchor and target.endswith(".md") and anchor not in anchors(target, root):
             yield f"{target} has no heading #{anchor}"
 
 
@@ -85,11 +88,24 @@ def wrong_commands(page, program):
             yield from program.unknown_words(" ".join(command[1].split()))
 
 
+def cited_numbers(text: str) -> Iterator[tuple[str, ...]]:
+    """As CITATION.findall, which is slow because it tries 25 lengths at every character."""
+    end = 0
+    while word := SECTION.search(text, end):
+        found = CITATION.search(text, max(end, word.start() - 25))
+        if not found:
+            return
+        end = found.end()
+        yield found.groups()
+
+
 def citations(name, text):
     """Yields (specification, section) for each citation in a source file or page."""
+    if not re.search(r"ections?\s", text):
+        return
     owner = next((one for one in FORMATS if one in name), "jss")
     joined = re.sub(r"\s*\n\s*(//|\*|#)?\s*", " ", text)
-    for before, numbers, after in CITATION.findall(joined):
+    for before, numbers, after in cited_numbers(joined):
         if re.search(r"RFC|[Vv]ectors", before + after):
             continue
         named = re.search(r"(?i)\b(contract|arena|kladde|tay|jss)(-current)?\.md\b", before + after)

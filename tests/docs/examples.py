@@ -7,6 +7,7 @@ import argparse
 import os
 import pathlib
 import re
+import runpy
 import shlex
 import shutil
 import subprocess
@@ -233,6 +234,7 @@ def parse_arguments():
 
 def main():
     options = parse_arguments()
+    runpy.run_path(str(pages.ROOT / "tests/in_memory.py"))
     chosen = [pages.Page(name, options.root) for name in options.pages]
     chosen = chosen or pages.manual(options.root)
     ran = failed = skipped = 0

@@ -7,17 +7,32 @@ import json
 import os
 import pathlib
 import random
+import runpy
 import subprocess
 import tempfile
-from typing import Any
+from collections.abc import Sequence
+from typing import Any, TypeVar
+
+runpy.run_path(str(pathlib.Path(__file__).resolve().parents[1] / "in_memory.py"))
 
 Row = dict[str, Any]
+T = TypeVar("T")
 VARVE = os.environ["VARVE"]
 SMALL = bool(os.environ.get("VARVE_TEST_SMALL"))
 FULL = os.environ.get("VARVE_TEST_FULL", "0") != "0" or "VARVE_QUERY_SEEDS" in os.environ
 START = 1783123200 * 10**6  # 2026-07-04
 POST, LIKE = "app.bsky.feed.post", "app.bsky.feed.like"
 _SCRATCH = tempfile.TemporaryDirectory()
+
+
+def thinned(items: Sequence[T], step: int) -> Sequence[T]:
+    """All items with VARVE_TEST_FULL=1, and otherwise the first of every `step`."""
+    return items if FULL else items[::step]
+
+
+def for_engine(engine: str, items: Sequence[T]) -> Sequence[T]:
+    """DuckDB takes longer to start than most statements take, so it gets fewer of them."""
+    return thinned(items, 3) if engine == "duckdb" else items
 
 
 def scratch() -> pathlib.Path:

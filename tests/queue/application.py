@@ -5,12 +5,14 @@ varve.tasks is pure Python, so these tests import it from the sources without th
 That lets them run on the Python that each version of Django needs."""
 import atexit
 import collections
+import compileall
 import importlib
 import importlib.util
 import json
 import logging
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -28,7 +30,8 @@ _package = pathlib.Path(_library.name, "varve")
 _package.mkdir()
 (_package / "__init__.py").touch()
 (_package / "py.typed").touch()
-(_package / "tasks").symlink_to(ROOT / "bindings/python/varve/tasks")
+shutil.copytree(ROOT / "bindings/python/varve/tasks", _package / "tasks")
+compileall.compile_dir(_package, quiet=1)  # or each process of a test would compile it again
 (_package / "bin").symlink_to(pathlib.Path(VARVE).resolve().parent)
 sys.path[:0] = [_library.name, str(ROOT / "tests/docs")]
 os.environ.update(PYTHONPATH=_library.name, PYTHONDONTWRITEBYTECODE="1")

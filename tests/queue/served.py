@@ -3,12 +3,15 @@
 import json
 import os
 import pathlib
+import runpy
 import socket
 import struct
 import subprocess
 import tempfile
 import time
 import unittest
+
+runpy.run_path(str(pathlib.Path(__file__).resolve().parents[1] / "in_memory.py"))
 
 VARVE = os.environ.get("VARVE", "varve")
 PATIENCE_S = 120

@@ -11,6 +11,7 @@ import json
 import os
 import pathlib
 import re
+import runpy
 import signal
 import socket
 import ssl
@@ -22,9 +23,12 @@ import time
 import unittest
 import urllib.parse
 
+runpy.run_path(str(pathlib.Path(__file__).resolve().parents[1] / "in_memory.py"))
+
 VARVE = os.path.abspath(os.environ["VARVE"])
 START_US = 1_783_000_000_000_000  # older than any server's look-back
 PATIENCE_S = 120
+PROGRAM_POLL_S = 0.15  # for a condition that starts the program each time
 V2_PATH = "/xrpc/network.bsky.jetstream.subscribeEvents"
 COLLECTIONS = ["app.bsky.feed.post", "app.bsky.feed.like", "app.bsky.graph.follow"]
 
@@ -78,11 +82,11 @@ def segments(archive):
     return sorted(archive.glob("seg_*.jss"))
 
 
-def wait_until(condition, what="a condition"):
+def wait_until(condition, what="a condition", pause_s=0.05):
     deadline = time.monotonic() + PATIENCE_S
     while not (value := condition()):
         assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.05)
+        time.sleep(pause_s)
     return value
 
 
@@ -129,7 +133,8 @@ class Process:
                           pattern)
 
     def wait_for_seq(self, archive, seq):
-        wait_until(lambda: last_seq(archive) >= seq or self.check_running(), f"seq {seq}")
+        wait_until(lambda: last_seq(archive) >= seq or self.check_running(), f"seq {seq}",
+                   PROGRAM_POLL_S)
 
     def stop(self, how=signal.SIGTERM):
         self.child.send_signal(how)

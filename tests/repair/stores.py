@@ -8,6 +8,7 @@ import hashlib
 import json
 import os
 import re
+import runpy
 import shutil
 import subprocess
 import sys
@@ -15,6 +16,8 @@ import tempfile
 import unittest
 from collections.abc import Iterator
 from pathlib import Path
+
+runpy.run_path(str(Path(__file__).resolve().parents[1] / "in_memory.py"))
 
 SERVICE = 4321
 RECORDS = 9
@@ -42,6 +45,12 @@ class Extent:
             return b""
         with open(store / self.file, "rb") as file:
             return os.pread(file.fileno(), self.end - self.begin, self.begin)
+
+
+def formats(*kinds: str) -> list[str]:
+    """The formats of a case. An arena costs more than all the others together, so without
+    VARVE_TEST_FULL=1 it meets only the cases that do not call this."""
+    return [kind for kind in kinds if FULL or kind != "arena"]
 
 
 def text_of(number: int, length: int = 400) -> str:

@@ -10,9 +10,14 @@ idle."""
 import concurrent.futures
 import subprocess
 import sys
+import time
 
 # More would start enough processes at once to delay the tests that run next to them.
 MAX_CONCURRENT_CASES = 5
+# The cases of these scripts use a processor for less than a tenth of their time.
+IDLE_SCRIPTS = ("record/history_test.py", "record/refetch_test.py")
+MAX_CONCURRENT_IDLE_CASES = 12
+START_INTERVAL_S = 0.3
 
 
 def run_case(script: str, name: str) -> bool:
@@ -23,9 +28,14 @@ def run_case(script: str, name: str) -> bool:
 
 
 def main(script: str, names: list[str]) -> int:
-    with concurrent.futures.ThreadPoolExecutor(MAX_CONCURRENT_CASES) as pool:
-        results = pool.map(lambda name: run_case(script, name), names)
-        failed = [name for name, passed in zip(names, results, strict=True) if not passed]
+    limit = MAX_CONCURRENT_IDLE_CASES if script.endswith(IDLE_SCRIPTS) else MAX_CONCURRENT_CASES
+    with concurrent.futures.ThreadPoolExecutor(limit) as pool:
+        results = []
+        for name in names:
+            if MAX_CONCURRENT_CASES <= len(results) < limit:
+                time.sleep(START_INTERVAL_S)
+            results.append(pool.submit(run_case, script, name))
+        failed = [name for name, passed in zip(names, results, strict=True) if not passed.result()]
     for name in failed:
         print(f"FAILED: {name}")
     print(f"{len(names)} cases, {len(failed)} failed")

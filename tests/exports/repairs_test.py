@@ -7,6 +7,7 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
 import time
 import unittest
 
@@ -348,22 +349,6 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
         )
         self.export(code=64)
 
-    @unittest.skipIf(SMALL, "it waits for 30 seconds")
-    def test_it_is_unhealthy_while_the_server_hangs(self):
-        with self.service("--metrics", "127.0.0.1:0"):
-            self.said("following")
-            health = re.search(r"http://[\d.:]+", self.log.read_text())[0] + "/healthz"
-            ((pid,),) = self.db.rows(
-                "select pid from pg_stat_activity "
-                "where application_name = 'varve' and datname = current_database()"
-            )
-            os.kill(pid, signal.SIGSTOP)
-            try:
-                wait_for(lambda: fetch(health)[0] == 503)
-            finally:
-                os.kill(pid, signal.SIGCONT)
-            wait_for(lambda: fetch(health)[0] == 200)
-
     def test_a_first_session_that_is_cut_waits_for_its_own_lock(self):
         self.append(commit(0, 0))
         self.export()
@@ -452,5 +437,32 @@ class Postgres(AnyRepair, database_test.OnPostgres, ChangingArchive):
         self.assertIn("temp_file_limit", self.export("--prefix", "new_", code=74))
 
 
+class HungPostgres(database_test.Exporting, database_test.OnPostgres, ChangingArchive):
+    @unittest.skipIf(SMALL, "it waits for 30 seconds")
+    def test_it_is_unhealthy_while_the_server_hangs(self):
+        with self.service("--metrics", "127.0.0.1:0"):
+            self.said("following")
+            health = re.search(r"http://[\d.:]+", self.log.read_text())[0] + "/healthz"
+            ((pid,),) = self.db.rows(
+                "select pid from pg_stat_activity "
+                "where application_name = 'varve' and datname = current_database()"
+            )
+            os.kill(pid, signal.SIGSTOP)
+            try:
+                wait_for(lambda: fetch(health)[0] == 503)
+            finally:
+                os.kill(pid, signal.SIGCONT)
+            wait_for(lambda: fetch(health)[0] == 200)
+
+
+def main() -> int:
+    """`Postgres` includes `HungPostgres`, which waits in another process meanwhile."""
+    if sys.argv[1:] != ["Postgres"]:
+        unittest.main()
+    with subprocess.Popen([sys.executable, "-B", __file__, "HungPostgres"]) as hung:
+        passed = unittest.main(exit=False).result.wasSuccessful()
+    return 0 if passed and hung.returncode == 0 else 1
+
+
 if __name__ == "__main__":
-    unittest.main()
+    sys.exit(main())

@@ -26,10 +26,12 @@ string(JOIN "|" varve_slowest_tests
 # The tests with two sizes have the label `scaled`. ctest runs the small size, or the full one if
 # VARVE_TEST_FULL=1. These read that variable themselves:
 string(JOIN "|" varve_self_scaling_tests
-  "^aged.(log|queue|recording|document)$" "^life.*(EveryReader|Rules|FeedLife.Keeps)"
+  "^aged" "^life.*(EveryReader|Rules|FeedLife.Keeps)"
   "^life.(LogLife.KeepsThem|ListingLife.Undoes)"
-  "postgres_life" "^python.(lookups|meaning|options|queries)$" "^record.refetch$"
-  "^repair.(drill|service|single_damage)$")
+  "postgres_life" "^python.(lookups|meaning|options|package|pages|queries)$"
+  "^record.(refetch|unattended)$" "^exports.changes$" "^oracle"
+  "^repair.(command|drill|nightly|replaced_store|service|single_damage)$"
+  "^kladde.compile_warnings$" "^compile_fail.old_standard$")
 
 # These C++ tests use `scaled()` or `small_run()` of support.hpp, and get VARVE_TEST_SMALL=1.
 string(JOIN "|" varve_shrunk_tests

@@ -20,7 +20,7 @@ import tempfile
 import time
 
 from lives import HOURS_AGO, LIVES, TODAY
-from programs import SMALL, clock, report
+from programs import FULL, clock, report
 
 # After six hours, a recorder that starts on the recording would compact it.
 MAX_AGE_S = 3 * 3600
@@ -86,7 +86,7 @@ def _age(kind, home):
 def original(kind, afresh=False):
     """The cached store, which the caller must not change. It is made if it is missing or stale."""
     ROOT.mkdir(parents=True, exist_ok=True)
-    recipe = f"{SMALL} {inspect.getsource(LIVES[kind])}".encode()
+    recipe = f"{FULL} {inspect.getsource(LIVES[kind])}".encode()
     note = ROOT / f"{kind}-{hashlib.sha256(recipe).hexdigest()[:12]}.pickle"
     with open(ROOT / f"{kind}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

@@ -6,19 +6,23 @@ day's work, brings the model up to date, and keeps the writer running until the 
 never learns from Varve's readers. What an application cannot know, such as a queue's events or a
 document's allocations, `observe(path)` takes from the readers in tests/oracle."""
 
+import atexit
+import compileall
 import contextlib
+import functools
 import json
 import pathlib
 import random
 import re
+import shutil
 import sys
 import tempfile
 import time
 import urllib.request
 
 from programs import (
+    FULL,
     HERE,
-    SMALL,
     TESTS,
     VARVE,
     Service,
@@ -116,19 +120,22 @@ class Queue:
                        "args": {"order": day}, "state": state}
 
     @staticmethod
-    def pure_package(directory):
+    @functools.cache
+    def pure_package():
         """varve.tasks needs no native module, which a build with sanitizers lacks."""
+        directory = pathlib.Path(tempfile.mkdtemp())
+        atexit.register(shutil.rmtree, directory)
         (directory / "varve").mkdir()
         (directory / "varve/__init__.py").touch()
-        (directory / "varve/tasks").symlink_to(TESTS.parent / "bindings/python/varve/tasks")
+        shutil.copytree(TESTS.parent / "bindings/python/varve/tasks", directory / "varve/tasks")
+        compileall.compile_dir(directory, quiet=1)
         return f"{directory}:{HERE}"
 
     @contextlib.contextmanager
     def work(self, path, day, hours_ago):
         with contextlib.ExitStack() as stack:
             scratch = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-            env = clock(hours_ago) | {"AGED_JOBS": str(path),
-                                      "PYTHONPATH": self.pure_package(scratch)}
+            env = clock(hours_ago) | {"AGED_JOBS": str(path), "PYTHONPATH": self.pure_package()}
             server = stack.enter_context(Service(
                 VARVE, "job", "serve", path, "--socket", scratch / "jobs.sock", "--drain", "60s",
                 "--fair-queues", "--isolate-crashes", "--backlog-bytes", "4G", env=env))
@@ -216,7 +223,7 @@ class Recording:
         return event
 
     def publish(self, upstream, day, hours_ago):
-        count = 4_303 if day == 3 and not SMALL else 131 + 2 * day  # more than a block
+        count = 4_303 if day == 3 and FULL else 131 + 2 * day  # more than a block
         older = list(self.live().values())
         start_us = time.time_ns() // 1000 - hours_ago * 3600 * 10**6 - count
         events = []

@@ -17,7 +17,6 @@ sys.path += [str(TESTS / name) for name in ("python", "record", "exports", "hand
 from recording import PATIENCE_S, VARVE, wait_until  # noqa: E402
 
 BUILD = pathlib.Path(VARVE).resolve().parents[2]
-SMALL = os.environ.get("VARVE_TEST_SMALL", "0") != "0"
 FULL = os.environ.get("VARVE_TEST_FULL", "0") != "0"
 
 # These could lead a program to a server that is not the test's own.

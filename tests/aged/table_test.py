@@ -29,6 +29,11 @@ for _module in ("reading", "writing", "handing_on", "library", "explorer"):
 
 # These run on every store in every place, which covers those pairs.
 EVERYWHERE = ("cat", "info", "verify")
+# These meet every closed store also without VARVE_TEST_FULL=1. A way belongs here if one of its
+# assertions is for a certain store.
+ON_EVERY_STORE = ("append", "compact", "diff", "explorer.record", "explorer.records",
+                  "explorer.records.newest", "extension.duckdb", "extension.sqlite", "get",
+                  "restore.replace", "serve", "state", "stats", "verify.receipt")
 
 
 def missing_ways():
@@ -47,13 +52,15 @@ def missing_ways():
 
 def stores_for(way, place):
     """Every way meets every store where that is closed, and one in each other place: if possible
-    one that it accepts there, or else one that it accepts elsewhere."""
-    if place == "closed" or way in EVERYWHERE:
+    one that it accepts there, or else one that it accepts elsewhere. Without VARVE_TEST_FULL=1,
+    most ways meet only one of the closed stores that they accept."""
+    if way in EVERYWHERE or place == "closed" and (FULL or way in ON_EVERY_STORE):
         return list(LIVES)
     fitting = ([kind for kind in LIVES if not refusal_of(way, kind, place)]
                or [kind for kind in LIVES if not refusal_of(way, kind, "closed")] or list(LIVES))
     turn = zlib.crc32(way.encode()) + list(places.PLACES).index(place)
-    return [fitting[turn % len(fitting)]]
+    refusing = [kind for kind in LIVES if place == "closed" and refusal_of(way, kind, place)]
+    return [fitting[turn % len(fitting)], *refusing]
 
 
 def places_for(way):

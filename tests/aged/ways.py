@@ -2,6 +2,7 @@
 """The list of the ways into a store, and what several of them share."""
 
 import dataclasses
+import functools
 import json
 import re
 from collections.abc import Callable
@@ -41,6 +42,7 @@ def way(name, *variants, writes=False):
     return register
 
 
+@functools.cache
 def need_duckdb():
     try:
         run(VARVE, "sql", "--engine", "duckdb", ".", "select 1")

@@ -11,7 +11,19 @@ import unittest
 
 import varve
 from changing import SEEDS, ChangingArchive, bytes_read, status
-from query_support import ENGINES, LIKE, VARVE, commit, marker, printed, run, sql, uri
+from query_support import (
+    ENGINES,
+    FULL,
+    LIKE,
+    VARVE,
+    commit,
+    marker,
+    printed,
+    run,
+    sql,
+    thinned,
+    uri,
+)
 
 
 class Feed(ChangingArchive):
@@ -53,7 +65,7 @@ class Feed(ChangingArchive):
         self.assertEqual([row["uri"] for row in rows if "uri" in row], [uri(0, 0), uri(0, 1)])
 
     def test_returns_cost_no_pass_while_the_records_fit_and_one_otherwise(self):
-        for accounts, seal in (40, False), (160, False), (160, True):
+        for accounts, seal in thinned([(40, False), (160, False), (160, True)], 2):
             self.setUp()
             chance, events = random.Random(1), []
             for account in range(accounts):
@@ -164,7 +176,7 @@ class Dataset(ChangingArchive):
         for seed in SEEDS:
             self.setUp()
             chance = random.Random(seed)
-            for night in range(6):
+            for night in range(6) if FULL else (0, 1, 4):
                 self.churn(chance, seal=True)
                 columns = "uri,seq,text" + (",langs,cid" if night > 3 else "")
                 self.export("--columns", columns, *(["--active-only"] if night else []))

@@ -2,14 +2,17 @@
 """A type that a document would store incompletely draws one warning, and no other type does.
 
 The warnings must appear for installed headers too, and must not stop a build with -Werror.
+Without VARVE_TEST_FULL=1, only installed headers are tried.
 
 Usage: compile_warnings.py COMPILER INCLUDE_DIRECTORY
 """
 
+import os
 import re
 import subprocess
 import sys
 
+FULL = os.environ.get("VARVE_TEST_FULL", "0") != "0"
 PROGRAM = """
 #include <cstdint>
 #include <strings.h>
@@ -163,7 +166,7 @@ FLAGS = (
 
 def main() -> None:
     compiler, include = sys.argv[1:]
-    for option in ("-I", "-isystem"):
+    for option in ("-I", "-isystem") if FULL else ("-isystem",):
         command = [compiler, *FLAGS.split(), "-Wno-sign-conversion", option, include, "-xc++", "-"]
         done = subprocess.run(command, input=PROGRAM, capture_output=True, text=True, check=False)
         found: dict[str, list[str]] = {}

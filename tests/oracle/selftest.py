@@ -6,7 +6,8 @@
   selftest.py --shared DIR     also every fixture under DIR/fixtures
   selftest.py --only jss       one format, or `tools`
 
-Prints a line a check and a closing count; exit 1 if one failed.
+Prints a line a check and a closing count; exit 1 if one failed. Without VARVE_TEST_FULL=1, the
+longest checks take a sample.
 """
 import argparse
 import importlib
@@ -24,6 +25,7 @@ class Suite:
     def __init__(self, shared, quiet):
         self.fixtures = os.path.join(shared, "fixtures") if shared else None
         self.quiet, self.passed, self.failed = quiet, 0, []
+        self.full = os.environ.get("VARVE_TEST_FULL", "0") != "0"
         self.scratch = tempfile.TemporaryDirectory(prefix="oracle-")
 
     def check(self, name, good, detail=""):

@@ -71,7 +71,7 @@ def _blooms(suite):
     empty = gloom.Bloom(1, 7).marshal()
     suite.equal("jss bloom, no key", hashlib.sha256(empty).hexdigest(),
                 "49f479c6d76ec695ccdaec9383a1dc532d9246f3cbda3daa0bb1b4a86c1b3f74")
-    for blocks, k, members, count, digest in GOLDEN:
+    for blocks, k, members, count, digest in GOLDEN if suite.full else GOLDEN[:-1]:
         bloom = _golden(blocks, k, members)
         blob = bloom.marshal()
         suite.check("jss golden bloom, %d blocks, k %d" % (blocks, k), bloom.count == count
@@ -182,6 +182,10 @@ def _tools(suite):
                         manifest["live_records"])
 
 
+def _between(first, last, every):
+    return range(first, last + 1) if every else (first, last)
+
+
 def _fixtures(suite):
     folder = os.path.join(suite.fixtures, "jss")
     for path in sorted(glob.glob(os.path.join(folder, "*.jss"))):
@@ -197,7 +201,7 @@ def _fixtures(suite):
             suite.equal("jss fixture %s, rows" % name, got, wanted)
     with open(os.path.join(folder, "gloom_params_fpr0.001.tsv"), encoding="utf-8") as stream:
         wrong = [n for line in csv.DictReader(stream, delimiter="\t")
-                 for n in range(int(line["n_first"]), int(line["n_last"]) + 1)
+                 for n in _between(int(line["n_first"]), int(line["n_last"]), suite.full)
                  if gloom.parameters(n) != (int(line["num_blocks"]), int(line["k"]))]
     suite.equal("jss table of bloom parameters", wrong, [])
     _invalid(suite, os.path.join(folder, "invalid"))

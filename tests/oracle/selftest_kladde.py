@@ -244,7 +244,8 @@ def _cuts(suite):
         writer.transact(source.transaction(writer.state))
     states.append(_state(writer.state))
     image, seen = writer.image(), []
-    for cut in range(2 * PAGE, 2 * PAGE + 4088 - writer.journal.room + 1):
+    for cut in range(2 * PAGE, 2 * PAGE + 4088 - writer.journal.room + 1,
+                     1 if suite.full else 7):
         got = _state(Kladde(image[:cut] + bytes(len(image) - cut)).recovered)
         seen.append(max(i for i, s in enumerate(states) if s == got) if got in states else -1)
     suite.check("kladde journal cuts", -1 not in seen and seen == sorted(seen))

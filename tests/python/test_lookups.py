@@ -38,11 +38,13 @@ from query_support import (
     bytes_read,
     commit,
     did,
+    for_engine,
     marker,
     printed,
     run,
     scratch,
     sql,
+    thinned,
 )
 from table_model import expected_rows
 
@@ -113,7 +115,7 @@ class Cost(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.plain = {count: cls.make(count) for count in (4000, 12000)}
+        cls.plain = {count: cls.make(count) for count in thinned((4000, 12000), 2)}
         cls.indexed = {}
         for count, path in cls.plain.items():
             cls.indexed[count] = shutil.copytree(path, scratch() / "archive")
@@ -162,7 +164,7 @@ class Cost(unittest.TestCase):
                 before = bytes_read()
                 sql(path, engine, "select 1 from posts where false")
                 idle = bytes_read() - before
-                for statement, answer, blocks, probes in questions:
+                for statement, answer, blocks, probes in for_engine(engine, questions):
                     with self.subTest(statement, engine=engine, events=count):
                         before = bytes_read()
                         rows = sql(path, engine, "--threads", 1, statement)
@@ -318,7 +320,7 @@ class Answers(unittest.TestCase):
             record = store.get(uri)
             self.assertEqual((record["current"] or {}).get("seq"), live.get(uri), uri)
             self.assertEqual(record, histories.setdefault(uri, record))
-        for n in range(50 if FULL else 10):
+        for n in range(50 if FULL else 5):
             statement = random_lookup(chance, uris, roots, len(events))
             engine, memory = ENGINES[-1 if n % 5 == 0 else 0], chance.choice(["1G", "1G", "64K"])
             self.assertEqual(

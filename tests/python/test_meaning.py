@@ -12,7 +12,20 @@ import unittest
 import warnings
 
 import varve
-from query_support import ENGINES, FULL, LIKE, archive, bytes_read, commit, run, scratch, sql, uri
+from query_support import (
+    ENGINES,
+    FULL,
+    LIKE,
+    archive,
+    bytes_read,
+    commit,
+    for_engine,
+    run,
+    scratch,
+    sql,
+    thinned,
+    uri,
+)
 
 PATH = archive(
     [commit(0, n, text=text, tags=["2026"]) for n, text in enumerate(["3.10", "3.1", "2026", "d"])]
@@ -93,6 +106,8 @@ def plain_answer(statement, engine):
 class Names(unittest.TestCase):
     def each(self, forms):
         for form, engine in itertools.product(forms, ENGINES):
+            if form not in for_engine(engine, forms):
+                continue
             for column in ["cid", "record", '"CID"'] if FULL and engine != "duckdb" else ["cid"]:
                 yield form.replace("@", column), column.strip('"').lower(), engine
 
@@ -126,7 +141,8 @@ class Names(unittest.TestCase):
         (home / "coded.csv").write_text("n,cid\n1,gone\n")
         (home / "coded.json").write_text('{"n": 1, "cid": "gone"}')
         words = "sql", "--csv", "--engine", "duckdb", "--allow-read", home, PATH
-        for file in (f"'{home}/coded.csv'", f"read_json(['{home}/coded.json']) as coded"):
+        files = f"'{home}/coded.csv'", f"read_json(['{home}/coded.json']) as coded"
+        for file in thinned(files, 2):
             form = f"select count('é') from {file} where coded.cid not in (select {{}} from posts)"
             self.assertIn("write posts.cid", run(*words, form.format("cid")).stderr)
             for column in ("posts.cid", "uri"):

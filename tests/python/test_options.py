@@ -2,8 +2,9 @@
 """No reading option is ignored in silence: it changes the output, is refused, or warns.
 
 The options come from the help and the tables from the store, so a new one fails this test until it
-is listed. Every option meets every reader on one table. With VARVE_TEST_FULL=1 it meets every
-table, and every reader on each kind of table. With VARVE_QUERY_SEEDS set, all three are crossed.
+is listed. Every option meets every reader on one table, but only every third meets those that start
+DuckDB. With VARVE_TEST_FULL=1 each meets every table, and every reader on each kind of table. With
+VARVE_QUERY_SEEDS set, all three are crossed.
 """
 
 from __future__ import annotations
@@ -101,6 +102,7 @@ EVENTS = [
 ]
 STORE = archive(EVENTS, block_rows=4)
 KINDS = ["log", "state", "posts", "posts_log", "accounts"]
+BY_DUCKDB = ("duckdb", "parquet", "dataset")
 TOLD = object()  # the outcome of an option that was refused or warned of
 
 
@@ -209,7 +211,8 @@ class Options(unittest.TestCase):
         for turn, table in enumerate(tables):
             plain = reader(table, "")
             self.assertEqual(reader(table, ""), plain, "any option would seem to have an effect")
-            for option in options if FULL else sorted(options)[turn :: len(tables)]:
+            step = len(tables) * (3 if form in BY_DUCKDB else 1)
+            for option in options if FULL else sorted(options)[turn::step]:
                 if option == "spreadsheet" and form == "csv" and "posts" not in table:
                     continue  # only a post has a formula
                 with self.subTest(option, form=form, table=table, store=store.name):

@@ -19,11 +19,13 @@ from query_support import (
     bytes_read,
     commit,
     did,
+    for_engine,
     marker,
     printed,
     run,
     scratch,
     sql,
+    thinned,
 )
 from test_lookups import SEEDS, address, post, tangled_events, tid
 
@@ -71,7 +73,7 @@ class Cost(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.plain = {count: busy_archive(count) for count in (3000, 9000)}
+        cls.plain = {count: busy_archive(count) for count in thinned((3000, 9000), 2)}
         cls.indexed = {count: indexed(path) for count, path in cls.plain.items()}
 
     def check(self, engine, questions, *options):
@@ -80,7 +82,7 @@ class Cost(unittest.TestCase):
             words = "sql", "--json", "--engine", engine, *options
             _, idle = cost_of(*words, path, "select seq from posts where false")
             fixed = idle + len(list(path.glob("*.jss"))) * self.SEGMENT_BYTES
-            for statement, seqs, blocks in questions:
+            for statement, seqs, blocks in for_engine(engine, questions):
                 with self.subTest(statement, engine=engine, events=count):
                     found, read = cost_of(*words, path, statement)
                     self.assertEqual(found, [seq if seq > 0 else count + seq for seq in seqs])
@@ -185,7 +187,7 @@ class Answers(unittest.TestCase):
                 places = ",".join("?" * len(rows[0]))
                 plain.executemany(f"insert into {name} values({places})", rows)
             uris = [uri for (uri,) in plain.execute("select uri from posts")]
-            for form in JOINS:
+            for form in thinned(JOINS, 3):
                 statement = form.format(few=f"uri in {tuple(chance.sample(uris, 8))}")
                 wanted = plain.execute(statement).fetchall()
                 self.assertCountEqual(sql(path, "duckdb", statement), wanted, statement)

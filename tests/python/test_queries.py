@@ -27,6 +27,7 @@ from query_support import (
     archive,
     commit,
     did,
+    for_engine,
     marker,
     printed,
     run,
@@ -108,7 +109,7 @@ class Cost(unittest.TestCase):
             ]
             for engine in engines:
                 idle = cost(path, engine, "select 1")[1]
-                for statement, answer, archives in questions:
+                for statement, answer, archives in for_engine(engine, questions):
                     with self.subTest(statement, engine=engine, events=count):
                         rows, read = cost(path, engine, in_dialect(statement, engine))
                         self.assertEqual(rows, answer)

@@ -4,6 +4,7 @@
 test_tables.py VARVE [unittest arguments]
 """
 
+import functools
 import itertools
 import json
 import os
@@ -65,6 +66,7 @@ def printed(*words, code=0):
     return [json.loads(line) for line in run(*words, code=code).stdout.splitlines()]
 
 
+@functools.cache
 def has_duckdb():
     return (
         subprocess.run(

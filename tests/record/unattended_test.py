@@ -19,8 +19,9 @@ import time
 import unittest
 import unittest.mock
 
-from recording import V2_PATH, VARVE, Mock, RecordTest, varve, wait_until
+from recording import PROGRAM_POLL_S, V2_PATH, VARVE, Mock, RecordTest, varve, wait_until
 
+FULL = os.environ.get("VARVE_TEST_FULL", "0") != "0"
 NOW_US = time.time_ns() // 1000
 POST = "app.bsky.feed.post"
 
@@ -102,7 +103,7 @@ class Unattended(RecordTest):
             recorder.check_running()
             return (self.copy / "varve-record.json").exists() and key in self.keys()
 
-        wait_until(arrived, f"key {key}")
+        wait_until(arrived, f"key {key}", PROGRAM_POLL_S)
 
     def detail(self, name):
         return json.loads(varve("info", "--json", self.copy).stdout)["detail"].get(name, [])
@@ -415,7 +416,7 @@ class FullDisk(Unattended):
         recorder = self.start("record", host.url, self.copy, "--keep", "1M", "--timeout", "5s")
         while True:
             recorder.wait_for_seq(self.copy, len(host.events))
-            if recorder.output().count("the disk was full") >= 10:
+            if recorder.output().count("the disk was full") >= (10 if FULL else 3):
                 break
             for _ in range(4):
                 produce()

@@ -11,7 +11,7 @@ import subprocess
 import unittest
 
 from repair_user import ALL, LOGS, RepairTest, contents, remove
-from stores import PAGE, RECORDS, Extent, copy, text_of
+from stores import PAGE, RECORDS, Extent, copy, formats, text_of
 
 
 class Repair(RepairTest):
@@ -241,7 +241,7 @@ class Repair(RepairTest):
                 self.assertEqual(contents(store), before)
 
     def test_an_emptied_store_has_lost_an_unknown_amount(self):
-        for kind in ("arena", "jss", "tay2"):
+        for kind in formats("arena", "jss", "tay2"):
             with self.subTest(kind):
                 store, _ = self.backed_up(kind)
                 shutil.rmtree(store)

@@ -9,7 +9,7 @@ import shutil
 import unittest
 
 from repair_user import ALL, LOGS, RepairTest, contents, remove
-from stores import INIT, PAGE, RECORDS, copy
+from stores import INIT, PAGE, RECORDS, copy, formats
 
 
 class ReplacedStore(RepairTest):
@@ -22,7 +22,7 @@ class ReplacedStore(RepairTest):
         self.assert_left_alone(store, "--backups", "backups")
 
     def test_damage_does_not_undo_a_restore(self):
-        for kind in LOGS:
+        for kind in formats(*LOGS):
             with self.subTest(kind):
                 store, extents = self.backed_up(kind)
                 older = next((self.work / "backups").glob(kind + "-*"))
@@ -74,7 +74,7 @@ class ReplacedStore(RepairTest):
         return shlex.split(done.stderr.split("`")[1])[1:]
 
     def test_an_older_copy_is_not_healthy_until_it_is_restored_or_accepted(self):
-        for kind in ("arena", "jss", "tay2", "kladde"):
+        for kind in formats("arena", "jss", "tay2", "kladde"):
             with self.subTest(kind):
                 store, older = self.with_two_backups(kind)
                 remove(store)
@@ -92,7 +92,7 @@ class ReplacedStore(RepairTest):
                 self.assertEqual(self.records_in(kind, store), {0, 1, 2})
 
     def test_a_store_that_was_created_again_and_written_to_is_not_healthy(self):
-        for kind in ("arena", "jss", "tay2", "kladde"):
+        for kind in formats("arena", "jss", "tay2", "kladde"):
             with self.subTest(kind):
                 store, _ = self.with_two_backups(kind)
                 remove(store)
@@ -103,7 +103,7 @@ class ReplacedStore(RepairTest):
                 self.assert_left_alone(store, "--backups", "backups")
 
     def test_an_empty_successor_is_restored_over_unless_it_is_accepted(self):
-        for kind in ("arena", "jss"):
+        for kind in formats("arena", "jss"):
             with self.subTest(kind):
                 store, _ = self.with_two_backups(kind)
                 remove(store)
@@ -118,7 +118,7 @@ class ReplacedStore(RepairTest):
                 self.assert_left_alone(store, "--backups", "backups")
 
     def test_a_deliberate_restore_is_healthy_without_an_original(self):
-        for kind in ("arena", "jss", "tay2", "kladde"):
+        for kind in formats("arena", "jss", "tay2", "kladde"):
             with self.subTest(kind):
                 store, older = self.with_two_backups(kind)
                 remove(store)
@@ -228,7 +228,7 @@ class ReplacedStore(RepairTest):
                       self.repair(store, "--backups", "backups", expect=0)[-1])
 
     def test_a_missing_store_is_restored_with_more_than_yes(self):
-        for kind in ("kladde", *LOGS):
+        for kind in formats("kladde", *LOGS):
             with self.subTest(kind):
                 store, _ = self.backed_up(kind)
                 store.rename(self.work / f"gone-{kind}")
@@ -241,7 +241,7 @@ class ReplacedStore(RepairTest):
         self.assertEqual(self.held(store), RECORDS)
 
     def test_a_bad_sector_in_the_backup_of_a_missing_store_costs_at_most_its_record(self):
-        for kind, number in itertools.product(LOGS, (1, 4)):
+        for kind, number in itertools.product(formats(*LOGS), (1, 4)):
             with self.subTest(kind=kind, number=number):
                 store = self.work / f"{kind}-{number}"
                 self.make(kind, store, 3)
@@ -267,7 +267,7 @@ class ReplacedStore(RepairTest):
                 self.add(kind, store, 50)
 
     def test_a_lossless_repair_does_not_excuse_an_older_copy(self):
-        for kind in ("arena", "jss", "tay2"):
+        for kind in formats("arena", "jss", "tay2"):
             with self.subTest(kind):
                 store, older = self.with_two_backups(kind)
                 remove(store)
@@ -290,7 +290,7 @@ class ReplacedStore(RepairTest):
             for file in [store] if store.is_file() else store.rglob("*[0-9].[bjt][isa][nsy]"):
                 file.write_bytes(b"wrecked" * 1000)
 
-        kinds = "arena", "jss", "tay2", "kladde"
+        kinds = formats("arena", "jss", "tay2", "kladde")
         for kind, incident in itertools.product(kinds, (wreck, remove)):
             with self.subTest(kind, incident=incident.__name__):
                 store, older = self.with_two_backups(kind)
@@ -305,7 +305,7 @@ class ReplacedStore(RepairTest):
 
     def test_a_missing_store_returns_behind_its_link(self):
         (self.work / "disk").mkdir()
-        for kind in ("arena", "kladde"):
+        for kind in formats("arena", "kladde"):
             with self.subTest(kind):
                 self.make(kind, self.work / "disk" / kind, 2)
                 (self.work / kind).symlink_to(f"disk/{kind}")

@@ -161,11 +161,16 @@ Result<void> replace_side_file(io::Directory& root, std::string_view name,
 Result<void> replace_copied_file(io::Directory& root, std::string_view name,
                                  std::string_view stage_name, ByteSpan bytes) {
   const std::string copy = std::string(name).append(k_copy_suffix);
-  VARVE_TRY(replace_side_file(root, name, stage_name, bytes));
-  if (!replace_side_file(root, copy, stage_name, bytes)) {
-    std::ignore = root.remove_file(copy);  // it is out of date
+  // A new file's copy comes first, because no opening would add it after a crash.
+  const bool is_copied = !root.identity_of(copy) && !root.identity_of(name) &&
+                         replace_side_file(root, copy, stage_name, bytes);
+  Result<void> written = replace_side_file(root, name, stage_name, bytes);
+  const bool is_copy_wrong =
+      written ? !is_copied && !replace_side_file(root, copy, stage_name, bytes) : is_copied;
+  if (is_copy_wrong) {
+    std::ignore = root.remove_file(copy);
   }
-  return {};
+  return written;
 }
 
 Result<void> renew_copied_file(io::Directory& root, std::string_view name,

@@ -43,7 +43,7 @@ class LifeBackups {
   void note_apparent_loss(const std::string& limit);
   // It is a loss if a repair ruled one out, by the consequences in its JSON.
   void note_doubt(std::string_view report) {
-    if (report.contains(R"("harm":"lost")")) {
+    if (report.contains(R"("harm":"lost")") || report.contains(R"("harm":"wrong")")) {
       note_loss();
     }
   }

@@ -273,7 +273,7 @@ class Salvaged(RecordTest):
         self.refetch(url)
         self.assertEqual(self.states(), ["refetched"])
 
-    def test_a_refetch_does_not_depend_on_an_earlier_gap_that_is_closed(self) -> None:
+    def test_a_refetch_does_not_depend_on_an_earlier_gap_that_is_accepted(self) -> None:
         url, files = self.make_recording()
         line = '{"since_us":1000,"until_us":2000,"source":"x"}\n'
         (self.copy / "varve-gaps.jsonl").write_text(line)

@@ -99,7 +99,7 @@ Result<std::vector<TimeSpan>> plan_spans(RecordedArchive& archive, const jss::Re
   VARVE_ASSIGN(const model::LogExtent extent, model::read_extent(*view));
   VARVE_ASSIGN(const auto gaps, model::list_gaps(*view));
   VARVE_ASSIGN(const std::int64_t oldest_us, time_of_row(archive, 0));
-  std::optional<std::int64_t> first_open_us;
+  std::optional<std::int64_t> first_wanted_us;
   for (const model::LogGap& gap : gaps) {
     VARVE_ASSIGN(TimeSpan span, span_of_gap(*view, note, gap, request));
     const bool is_expired = has_expired(gap, span.until_us, extent, oldest_us);
@@ -111,14 +111,15 @@ Result<std::vector<TimeSpan>> plan_spans(RecordedArchive& archive, const jss::Re
       span.since_us = std::max(span.since_us, INT64_MIN + margin_us) - margin_us;
       span.since_us = std::max(span.since_us, wanted.since_us);
       spans.push_back(span);
-      if (gap.state == model::Gap::State::open) {
-        first_open_us = std::min(span.since_us, first_open_us.value_or(INT64_MAX));
+      if (gap.state != model::Gap::State::accepted) {
+        first_wanted_us = std::min(span.since_us, first_wanted_us.value_or(INT64_MAX));
       }
     }
   }
-  // The server may no longer have the closed gaps before that, and no open one depends on them.
+  // The server may no longer have the accepted gaps before that. A refetched one is fetched again,
+  // because a later loss may have taken its corrections.
   if (request.only_gaps && request.ordered.empty()) {
-    std::erase_if(spans, [&](const TimeSpan& span) { return span.until_us < first_open_us; });
+    std::erase_if(spans, [&](const TimeSpan& span) { return span.until_us < first_wanted_us; });
   }
   VARVE_ASSIGN(const std::int64_t covered_us,
                covered_since_us(archive, note, request.covered_after_seq));

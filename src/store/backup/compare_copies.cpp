@@ -181,10 +181,11 @@ class CopyComparison {
                            gap.until_us}
               : model::Gap{gap.first, std::min(gap.last.value_or(last), last)};
       // A gap stays listed after its records have returned, so they may have been lost again.
-      const bool is_new = range.first <= last &&
-                          (!lists(known, gap) || (gap.recorded && gap.is_own_loss())) &&
-                          (!range.since_us || range.since_us < range.until_us);
-      if (!is_new) {
+      const bool is_known = lists(known, gap);
+      const bool may_show_loss = range.first <= last &&
+                                 (!is_known || (gap.recorded && gap.is_own_loss())) &&
+                                 (!range.since_us || range.since_us < range.until_us);
+      if (!may_show_loss) {
         continue;
       }
       VARVE_ASSIGN(const bool fewer, has_fewer(range));
@@ -194,7 +195,7 @@ class CopyComparison {
       // A later run may have got a source's events after all, as after a restore. Only a proof
       // that a compaction or retention has removed the absent ones overrules the list.
       VARVE_ASSIGN(const bool may_be_outdated, has_records_of_its_time(range));
-      if (!may_be_outdated) {
+      if (!may_be_outdated && !is_known) {
         return true;
       }
       const Result<Succession> found = by_every_record(last);

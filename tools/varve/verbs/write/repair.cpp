@@ -82,7 +82,7 @@ std::string method_words(const RepairReport& plan) {
   const bool has_read_all =
       std::ranges::count(plan.consequences, "backup_unreadable", &Consequence::code) == 0;
   return plan.backups_found != 0 && plan.needs.harm && has_read_all
-             ? "salvage what is intact, since no backup has the damaged bytes"
+             ? "salvage what is intact, since no backup can fill the damage"
              : "salvage what is intact";
 }
 

@@ -97,6 +97,12 @@ Result<AccountFacts> Overlap::facts_of(const jss::Event& event, const RowMark& m
   if (facts.deletion_seq == 0) {
     return facts;
   }
+  // A refetch can run ahead of the stream, so its copy of a return may precede the deletion.
+  if (is_kind(event.kind, jss::Kind::account) && !ledger_.is_placed(facts.copy_seq) &&
+      facts.copy_seq < facts.deletion_seq && !facts.has_returned &&
+      mark.time_us > facts.deletion_us) {
+    facts.copy_seq = 0;
+  }
   // Every host keeps the order of one account's events, except that a live one may overtake.
   if (const auto met = deletions_.find(account_hash(event)); met != deletions_.end()) {
     facts.precedes_deletion = mark.time_us < met->second;

@@ -2,6 +2,7 @@
 """What the commands advise for a damaged store, and the monitoring of its backups."""
 
 import json
+import os
 import re
 import time
 import unittest
@@ -102,6 +103,44 @@ class Monitoring(RepairTest):
         self.assertNotIn("--restore", self.varve("repair", store, "--backups", "backups").stdout)
         self.varve("backup", store, "--into", "backups")
         self.problems(expect=0)
+
+    def night(self, store):
+        self.varve("backup", store, "--into", "backups", "--keep-last", 2)
+
+    def test_a_loss_after_a_restore_is_not_that_of_the_abandoned_history(self):
+        for kind in "jss", "tay2":
+            with self.subTest(kind):
+                store, extents = self.backed_up(kind)
+                older = next(self.work.glob("backups/*"))
+                self.add(kind, store, 20)
+                self.night(store)
+                self.repair(store, "--restore", older, "--yes", expect=1)
+                os.truncate(store / extents[7].file, extents[7].begin)
+                self.night(store)
+                self.assertTrue(older.exists())
+                self.assertEqual(self.problems(), {kind: ["unexplained_loss"]})
+            remove(*self.work.iterdir())
+
+    def test_consent_to_a_loss_that_no_backup_had_covers_no_later_one(self):
+        store, _ = self.backed_up("jss")
+        self.varve("seal", store)
+        for number in 20, 21:
+            self.add("jss", store, number)
+            self.varve("seal", store)
+        (store / "seg_0000000003.jss").unlink()
+        self.repair(store, "--backups", "backups", "--yes", expect=1)
+        remove(*sorted(store.glob("*.jss"))[2:])
+        self.night(store)
+        self.assertEqual(self.problems(), {"jss": ["unexplained_loss"]})
+
+    def test_a_backup_with_the_last_intact_side_file_fails(self):
+        store = self.work / "tay2"
+        self.make("tay2", store, 1)
+        self.varve("job", "pause", store, "default")
+        self.night(store)
+        remove(*store.glob(".varve-policies*"))
+        self.night(store)
+        self.assertEqual(self.problems(), {"tay2": ["unexplained_loss"]})
 
     def test_a_moved_store_continues_its_series_and_a_namesake_does_not(self):
         def series():

@@ -240,6 +240,18 @@ class ReplacedStore(RepairTest):
                 self.assert_left_alone(store, "--backups", "backups")
         self.assertEqual(self.held(store), RECORDS)
 
+    def test_a_missing_store_gets_the_newer_records_of_a_backup_that_did_not_verify(self):
+        for kind in formats(*LOGS):
+            with self.subTest(kind):
+                store, extents = self.backed_up(kind)
+                self.add(kind, store, RECORDS)
+                self.damage(store, extents[1])
+                self.varve("backup", store, "--into", "backups", expect=2)
+                remove(store)
+                self.repair(store, "--backups", "backups", "--yes", "--discard-newer", expect=1)
+                self.assertEqual(self.records_in(kind, store), set(range(RECORDS + 1)))
+                self.varve("verify", store)
+
     def test_a_bad_sector_in_the_backup_of_a_missing_store_costs_at_most_its_record(self):
         for kind, number in itertools.product(formats(*LOGS), (1, 4)):
             with self.subTest(kind=kind, number=number):

@@ -206,6 +206,16 @@ class SeriesBackup {
     return std::move(catalogue->history);
   }
 
+  bool is_abandoned(const std::string& place) const {
+    using Event = model::StoreEvent;
+    if (!history_ ||
+        std::ranges::count(history_->events, Event::Kind::rollback, &Event::kind) == 0) {
+      return false;
+    }
+    const auto then = recorded_history(place);
+    return then && model::changes_between(*then, *history_).is_abandoned;
+  }
+
   // Whether damage to a backup hides the numbers of records, which a comparison then counts
   // wrongly.
   bool hides_numbers(const std::string& name) const {
@@ -273,6 +283,10 @@ class SeriesBackup {
     std::vector<std::string> verified;  // of the earlier ones that are newer than the one at hand
     for (std::size_t i = 0; i < earlier_.size(); ++i) {
       BackupFacts& facts = out.facts[i];
+      // A backup of an abandoned history cannot show what the store has lost since.
+      if (!is_abandoned(place_of(earlier_[i].name))) {
+        std::erase_if(verified, [this](const std::string& next) { return is_abandoned(next); });
+      }
       const auto check = [&]() -> Result<void> {
         if (i >= due) {
           VARVE_ASSIGN(facts.use, use_of(earlier_[i].name));

@@ -37,7 +37,8 @@ class CandidateSearch {
   Result<void> run(RepairWays& ways) {
     auto backup = store_.backups.begin();
     for (;;) {
-      backup = std::ranges::find_if(backup, store_.backups.end(), &StoreBackup::may_be_chosen);
+      backup = std::ranges::find_if(backup, store_.backups.end(),
+                                    [this](const StoreBackup& one) { return is_candidate(one); });
       if (backup != store_.backups.end()) {
         ways.weigh_restore(backup->path);
       } else {
@@ -92,6 +93,12 @@ class CandidateSearch {
   }
 
  private:
+  // If the store is gone, a backup with its damage has its newest records (salvaged_backup.hpp).
+  bool is_candidate(const StoreBackup& backup) const {
+    return backup.may_be_chosen() || (store_.is_gone() && !store_.traits().counts_entries &&
+                                      backup.created_us != 0 && !backup.changes.is_abandoned);
+  }
+
   // What a migration has changed counts against a restore, although the program would repeat it.
   // Only the user can tell that from later writes.
   void mention_entries_in(const StoreBackup& backup, const RepairWay& restore) {

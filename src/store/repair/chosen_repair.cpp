@@ -241,14 +241,16 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
     return !tried && (shows_broken_store(tried.error()) || model::is_unreadable(tried.error()));
   };
   std::optional<SalvagedBackup> salvaged;
-  if (is_damaged() && store.is_gone()) {
+  // The operator may name one that has not verified, and gets it as it is.
+  const bool needs_salvage = is_damaged() || (!backup.verified && store.request.restore.empty());
+  if (needs_salvage && store.is_gone()) {
     VARVE_ASSIGN(salvaged, salvage_backup(store, backup));
   }
   if (salvaged) {
     dry_run.salvage = &salvaged->trial;
     tried = restore(store.formats, store.files, dry_run);
   }
-  if (is_damaged()) {
+  if (is_damaged() || (needs_salvage && !salvaged)) {
     plan.passed_over.push_back(damaged_backup(backup));
     return false;
   }

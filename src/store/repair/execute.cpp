@@ -63,21 +63,26 @@ bool shows_unplanned_loss(const RepairSubject& store, const std::string& result,
   return fuller != nullptr;
 }
 
-// The backup of which the salvaged store has every record, or null. Nothing is missing before the
-// store's end, so the backup's last record vouches for the others.
+// The backup of which the salvaged store has every record, or null. Its last record vouches for the
+// others if nothing is missing before the store's end, or if the store lists what is.
 const StoreBackup* backup_taken_whole(const RepairSubject& store, const RepairPlan& plan,
                                       const std::string& staged) {
   const SalvageReport& salvage = plan.trial->report;
-  const auto newest =
+  const bool lists_gaps = store.traits().lists_gaps;
+  const auto used =
       std::ranges::find_first_of(store.backups, plan.report.backups_used, {}, &StoreBackup::path);
-  if (newest == store.backups.end() || !newest->verified || newest->id == 0 ||
-      store.traits().counts_entries || plan.trial->source->outcome().untaken_records != 0 ||
-      salvage.lost.bytes + salvage.set_aside.records + salvage.unknown_records != 0) {
+  const StoreBackup* const newest = used != store.backups.end() ? &*used
+                                    : lists_gaps                ? store.newest_good_backup()
+                                                                : nullptr;
+  const bool has_loss =
+      salvage.lost.bytes + salvage.set_aside.records + salvage.unknown_records != 0;
+  if (newest == nullptr || !newest->verified || newest->id == 0 || store.traits().counts_entries ||
+      plan.trial->source->outcome().untaken_records != 0 || (has_loss && !lists_gaps)) {
     return nullptr;
   }
   const auto found =
       compare_copies(store.format, store.files, newest->path, staged, store.open, {});
-  return found == model::Succession::contained ? &*newest : nullptr;
+  return found == model::Succession::contained ? newest : nullptr;
 }
 
 // Records the operator's consent, so that no later repair offers the same records again.

@@ -546,7 +546,7 @@ shows restore
 129 operator
 130 harm: shortened file in 00000000000000000001.tay
 131 enqueue
-132 backup: pruning
+132 backup: good backup
 133 operator: restore
 134 enqueue
 135 compact: compaction
@@ -561,7 +561,7 @@ shows restore
 144 enqueue
 145 time passes
 146 backup: good backup
-147 harm
+147 harm: unreadable sector in .varve-errors
 148 hours pass
 149 end a run
 150 crash: power failure
@@ -569,13 +569,13 @@ shows restore
 152 policy
 153 enqueue
 154 end a run
-155 backup: pruning
+155 backup
 156 compact: compaction
 157 time passes
 158 enqueue
 159 cancel
 160 time passes
-161 operator
+161 operator: salvage --skip-unreadable; salvage
 162 cancel
 163 policy
 164 backup: pruning
@@ -599,7 +599,7 @@ shows restore
 182 end a run
 183 enqueue
 184 crash: kill
-185 harm: unreadable sector in .varve-policies
+185 harm: unreadable sector in MANIFEST
 186 rotate
 187 harm
 188 harm
@@ -614,7 +614,7 @@ shows restore
 197 enqueue
 198 time passes
 199 time passes
-finish: policies deleted
+finish: complete fill; salvage
 
 life queue
 seed 1480
@@ -788,7 +788,7 @@ shows salvage
 165 enqueue
 166 enqueue
 167 enqueue
-168 backup: pruning
+168 backup: good backup
 169 end a run
 170 end a run
 171 backup: good backup

@@ -349,7 +349,7 @@ shows repair by fill
 138 cancel
 139 end a run
 140 end a run
-141 backup: pruning
+141 backup: good backup
 142 operator: restore
 143 time passes
 144 operator
@@ -379,7 +379,7 @@ shows repair by fill
 168 backup: pruning
 169 enqueue
 170 operator: power failure; interrupted repair; restore
-171 harm: missing file in 00000000000000000002.tay
+171 harm: missing file in 00000000000000000001.tay
 172 end a run
 173 policy
 174 cancel
@@ -575,7 +575,7 @@ shows repair by salvage
 158 harm
 159 compact
 160 operator: repair by fill; harmless repair
-161 backup: pruning
+161 backup: good backup
 162 enqueue
 163 disk
 164 operator

@@ -17,6 +17,7 @@
 #include "io/join.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/backup_series.hpp"
+#include "store/backup/spared_parts.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 #include "verbs/inspect/verify_text.hpp"
@@ -28,7 +29,7 @@ namespace {
 // The backups of one store.
 struct MonitoredSeries {
   store::SeriesEntry newest;
-  std::vector<std::string> held = {};  // those that pruning keeps for a loss
+  std::vector<store::SeriesEntry> older = {};  // the newest first
 };
 
 struct BackupProblem {
@@ -78,10 +79,9 @@ Result<std::vector<MonitoredSeries>> group_backups(io::FileSystem& files,
       series = std::ranges::find_if(all, was_moved_to);
     }
     if (series == all.end()) {
-      series = all.insert(all.end(), {entry});
-    }
-    if (entry.held) {
-      series->held.push_back(entry.name);
+      all.push_back({entry});
+    } else {
+      series->older.push_back(entry);
     }
   }
   std::ranges::sort(all, {}, [](const MonitoredSeries& one) { return one.newest.name; });
@@ -105,6 +105,30 @@ Result<void> require_intact_backup(Session& session, const std::string& place) {
                                               : fmt::format("it is {}", to_text(report.verdict)));
 }
 
+BackupProblem unexplained_loss(const std::string& name, const std::string& reason) {
+  return {"unexplained_loss",
+          fmt::format("{} is kept, because it {}; run `varve repair` on the store with --backups "
+                      "and take its next backup, or rename or delete that one",
+                      name, reason)};
+}
+
+// What pruning keeps an older backup for, although the newest verifies.
+std::vector<BackupProblem> lost_parts(io::FileSystem& files, const Target& target,
+                                      const std::string& place, const MonitoredSeries& series) {
+  std::vector<BackupProblem> problems;
+  store::SparedParts parts(*target.format, files, open_options(target), target.path);
+  for (const store::SeriesEntry& older : series.older) {
+    store::BackupFacts facts{.verified = older.verified};
+    const std::string copy =
+        store::store_path(files, io::join(io::split_path(place).parent, older.name));
+    if (parts.add_older(copy, facts) && older.verified && !older.held &&
+        !facts.intact_part.empty()) {
+      problems.push_back(unexplained_loss(older.name, "has the last intact " + facts.intact_part));
+    }
+  }
+  return problems;
+}
+
 std::vector<BackupProblem> problems_of(Session& session, const std::string& place,
                                        const MonitoredSeries& series, std::optional<double> age_s,
                                        double max_age_s) {
@@ -123,17 +147,18 @@ std::vector<BackupProblem> problems_of(Session& session, const std::string& plac
                                          "rename them if the store is no longer at that path"
                                        : "its time is in the future; check the clock"});
   }
-  for (const std::string& name : series.held) {
-    const auto changes = changes_between_backups(
-        session.context().files, io::join(io::split_path(place).parent, name), place);
-    if (changes && changes->cause == model::Changes::Cause::accepted) {
+  for (const store::SeriesEntry& older : series.older) {
+    if (!older.held) {
       continue;
     }
-    problems.push_back(
-        {"unexplained_loss",
-         name +
-             " is kept, because it may have records that the store has lost; run `varve repair` "
-             "on the store with --backups and take its next backup, or rename or delete that one"});
+    const auto changes = changes_between_backups(
+        session.context().files, io::join(io::split_path(place).parent, older.name), place);
+    if (!changes || changes->cause != model::Changes::Cause::accepted) {
+      problems.push_back(unexplained_loss(older.name, "may have records that the store has lost"));
+    }
+  }
+  if (const auto target = locate_target(session, place); target && problems.empty()) {
+    return lost_parts(session.context().files, *target, place, series);
   }
   return problems;
 }

@@ -12,8 +12,10 @@
 //   3. No page has the same epoch in both and other contents, as two histories would give it.
 //
 // A journal's checksums form a chain that begins with its header's epoch. So if the store has the
-// last checksum of the copy's journal in its place, that proves the journal and its header.
+// last checksum of the copy's journal in its place, that proves the journal and its header. But a
+// power failure can leave that checksum behind, so the store must have no other transaction before.
 #include <algorithm>
+#include <utility>
 
 #include "engine/fill/fill_rules.hpp"
 #include "kladde/codec/codec.hpp"
@@ -206,9 +208,22 @@ bool is_kept_journal_page(const model::FillSurvey& survey, std::uint64_t number)
 
 struct SavedJournal {
   unsigned slot = 0;
-  // The used part of each of its pages. Empty unless the store has its last checksum.
-  std::vector<std::pair<std::uint64_t, std::uint64_t>> witnessed_parts;  // offset and length
+  // The used part of each of its pages. Empty if the store has other transactions in their place.
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> parts;  // offset and length
+  std::uint64_t lacking_transactions = 0;                      // in the store
+  bool is_witnessed = false;                                   // the store has its last checksum
 };
+
+Result<std::vector<std::uint32_t>> checksums_to_end(JournalWalker& walker) {
+  std::vector<std::uint32_t> checksums;
+  for (;;) {
+    VARVE_ASSIGN(const auto transaction, walker.next());
+    if (!transaction) {
+      return checksums;
+    }
+    checksums.push_back(transaction->crc);
+  }
+}
 
 Result<SavedJournal> read_saved_journal(const model::FillWork& work, model::FileWindow& store,
                                         model::FileWindow& copy) {
@@ -219,26 +234,34 @@ Result<SavedJournal> read_saved_journal(const model::FillWork& work, model::File
     return out;
   }
   const Header& header = slots.slot[out.slot].header;
+  const auto walker_of = [&](PageReader& pages) {
+    return JournalWalker(pages, header.epoch + 1, header.journal_pointer,
+                         work.request.max_memory_bytes);
+  };
   PageReader pages(*file, copy.file.size / k_page_bytes);
-  JournalWalker walker(pages, header.epoch + 1, header.journal_pointer,
-                       work.request.max_memory_bytes);
-  for (bool more = true; more;) {
-    VARVE_ASSIGN(const auto transaction, walker.next());
-    more = transaction.has_value();
-  }
+  JournalWalker walker = walker_of(pages);
+  VARVE_ASSIGN(const auto saved, checksums_to_end(walker));
   const Place end = walker.stop_place();
-  if (walker.transactions() == 0 || end.offset < k_transaction_crc_bytes) {
+  if (saved.empty() || end.offset < k_transaction_crc_bytes) {
     return out;
+  }
+  VARVE_ASSIGN(const auto own_file, work.files.open_file(work.store, io::OpenMode::read));
+  PageReader own_pages(*own_file, store.file.size / k_page_bytes);
+  JournalWalker own_walker = walker_of(own_pages);
+  VARVE_ASSIGN(const auto kept, checksums_to_end(own_walker));
+  const auto [ours, theirs] = std::ranges::mismatch(kept, saved);
+  if (ours != kept.end() && theirs != saved.end()) {
+    return out;
+  }
+  out.lacking_transactions = static_cast<std::uint64_t>(saved.end() - theirs);
+  for (const PageNumber page : walker.pages()) {
+    out.parts.emplace_back(std::uint64_t{page} * k_page_bytes,
+                           page == end.page ? end.offset : k_page_bytes);
   }
   const std::uint64_t last_check = end.file_offset() - k_transaction_crc_bytes;
   VARVE_ASSIGN(const base::ByteSpan own, store.at(last_check, k_transaction_crc_bytes));
   VARVE_ASSIGN(const base::ByteSpan good, copy.at(last_check, k_transaction_crc_bytes));
-  if (std::ranges::equal(own, good)) {
-    for (const PageNumber page : walker.pages()) {
-      out.witnessed_parts.emplace_back(std::uint64_t{page} * k_page_bytes,
-                                       page == end.page ? end.offset : k_page_bytes);
-    }
-  }
+  out.is_witnessed = std::ranges::equal(own, good);
   return out;
 }
 
@@ -248,14 +271,29 @@ Result<void> prove_journal(model::FillWork& work, model::FileWindow& store, mode
   VARVE_ASSIGN(const auto own_header, intact_page(store, journal.slot));
   VARVE_ASSIGN(const auto good_header, intact_page(copy, journal.slot));
   VARVE_ASSIGN(const auto other, intact_page(store, 1 - journal.slot));
-  if (!own_header || own_header != good_header || !other || other->epoch > own_header->epoch) {
+  // A corrupt header may have been a newer one, unless the copy already had those bytes.
+  const std::uint64_t other_offset = (1 - journal.slot) * k_page_bytes;
+  VARVE_ASSIGN(const base::ByteSpan other_bytes, store.at(other_offset, k_page_bytes));
+  VARVE_ASSIGN(const base::ByteSpan saved_bytes, copy.at(other_offset, k_page_bytes));
+  if (!own_header || own_header != good_header ||
+      (other ? other->epoch > own_header->epoch : !std::ranges::equal(other_bytes, saved_bytes))) {
     return {};
   }
-  for (const auto& [offset, length] : journal.witnessed_parts) {
+  // With two valid headers, a comparison of the copies shows what the store lacks.
+  if (!journal.is_witnessed && other) {
+    return {};
+  }
+  std::uint64_t lacking = journal.is_witnessed ? 0 : journal.lacking_transactions;
+  for (const auto& [offset, length] : journal.parts) {
     VARVE_ASSIGN(const base::ByteSpan own, store.at(offset, length));
     VARVE_ASSIGN(const base::ByteSpan good, copy.at(offset, length));
     if (own.size() == length && !std::ranges::equal(own, good)) {
-      work.offers.push_back({"", work.copy, {offset, length, copy.file.read}});
+      work.offers.push_back(
+          {"",
+           work.copy,
+           {offset, length, copy.file.read},
+           std::exchange(lacking, 0),
+           journal.is_witnessed ? model::Proof::proven : model::Proof::no_witness});
     }
   }
   return {};
@@ -267,7 +305,8 @@ Result<void> prove_pages(model::FillWork& work) {
   VARVE_ASSIGN(const SavedJournal journal, read_saved_journal(work, store, copy));
   // A journal that damage has ended looks like a shorter one, so this needs no finding.
   VARVE_TRY(prove_journal(work, store, copy, journal));
-  if (!work.offers.empty() || (work.survey.faults.empty() && work.survey.report)) {
+  if (std::ranges::any_of(work.offers, &model::Offer::is_proven) ||
+      (work.survey.faults.empty() && work.survey.report)) {
     return {};
   }
   // A page that no finding names may be a journal's, which has no checksum of its own.
@@ -294,8 +333,8 @@ Result<void> prove_pages(model::FillWork& work) {
   // A header is followed by one of the next epoch, in the other slot.
   VARVE_ASSIGN(const auto other_header, intact_page(store, 1 - journal.slot));
   const auto is_header_of_journal = [&](std::uint64_t number, const IntactPage& page) {
-    return number == journal.slot && !journal.witnessed_parts.empty() && !diverges &&
-           other_header && other_header->epoch + 1 == page.epoch;
+    return number == journal.slot && journal.is_witnessed && !diverges && other_header &&
+           other_header->epoch + 1 == page.epoch;
   };
   VARVE_ASSIGN(const auto unreused, find_unreused(work, store, copy, candidates));
   for (const auto& [number, page] : candidates) {

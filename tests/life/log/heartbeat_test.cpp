@@ -121,7 +121,8 @@ class HeartbeatLife final : public ProductLife {
   void become(Records records, const Printed& done) {
     const std::set<std::string> kept = orders_in(records);
     for (const std::string& order : orders_in(records_)) {
-      if (is_in_a_backup(order)) {
+      // One that was dropped had been consumed, even if a restore has brought it back.
+      if (is_in_a_backup(order) && !dropped_.contains(order)) {
         owed_.insert(order);
       }
     }
@@ -190,6 +191,7 @@ class HeartbeatLife final : public ProductLife {
       }
     }
     if (!run.claims_no_harm()) {
+      nightly_.note_loss();
       forget_cursor();
     }
     become(std::move(now), run.printed);

@@ -3,6 +3,10 @@
 // vectors).
 #include <gtest/gtest.h>
 
+#include <cerrno>
+
+#include "arena/log/disk_space.hpp"
+#include "io/disk_reserve.hpp"
 #include "tests/arena/writer_support.hpp"
 
 namespace varve::arena {
@@ -175,6 +179,21 @@ TEST(ArenaWriteBack, GapsAndOversizedSegmentsAreRefused) {
   ASSERT_TRUE(files.set_size("/arena/seg_0.bin", k_small.segment_bytes + 1).has_value());
   EXPECT_EQ(open_journal(files, "/arena", quiet_options(), k_small).error().reason,
             "oversized-segment");
+}
+
+TEST(ArenaReserve, RepeatsAStepUnlessTheSyncOfADirectoryHasFailed) {
+  for (const auto& [call, expected_runs] : {std::pair("write", 2), std::pair("sync", 1)}) {
+    io::SimulatedFileSystem files;
+    put_segment(files, "");
+    const auto home = files.open_directory("/arena").value();
+    ASSERT_TRUE(io::hold_reserve(*home, 4096));
+    int runs = 0;
+    EXPECT_FALSE(use_reserve(*home, 0, [&, name = call]() -> Result<void> {
+      ++runs;
+      return fail_errno(ENOSPC, name, home->path());
+    }));
+    EXPECT_EQ(runs, expected_runs) << call;
+  }
 }
 
 }  // namespace

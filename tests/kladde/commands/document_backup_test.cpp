@@ -123,6 +123,9 @@ TEST_F(AgedDocument, NoRecommendedWayGivesAKeyAValueThatItNeverHad) {
     const auto found = after_recommended({});
     unrepaired += found ? 0 : 1;
     EXPECT_TRUE(!found || has_only_own_values(*found));
+    const std::vector<Consequence> said = salvage({}).report.consequences;
+    EXPECT_TRUE(!store::has_effect(said, store::Effect::values_outdated) ||
+                model::facts_of(said).may_invent);
   });
   EXPECT_GT(unrepaired, 0);  // the pages of the address table
 }
@@ -143,6 +146,7 @@ TEST_F(AgedDocument, NoRestoreIsRecommendedThatUndoesMoreThanItRegains) {
     for (int number = 1000; number < 1400; ++number) {
       put(number);
     }
+    erase(19);  // so that a restore seems to regain something
   });
   add_keys_in_sessions(2);
   const base::Bytes bytes = must(files_.get("/d"));

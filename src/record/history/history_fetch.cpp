@@ -159,9 +159,12 @@ Result<std::uint64_t> HistoryFetch::find_first_seq(Source& source) {
     }
   }
   if (since_us == INT64_MIN) {
-    // The span may end before the server's oldest event, which examine_start() has then reported.
-    return std::max<std::uint64_t>(
-        {span().first_seq, 1, source && !source->empty() ? source->first_seq() : 0});
+    const std::uint64_t wanted = std::max<std::uint64_t>(span().first_seq, 1);
+    if (!source || source->empty() || source->first_seq() <= wanted) {
+      return wanted;
+    }
+    log_.lacks_before(source->first_time_us());
+    return source->first_seq();  // the span may end before that
   }
   if (since_us > tip_.time_us) {
     return tip_.seq + 1;

@@ -49,7 +49,7 @@ class FailedCallOfARepair : public ::testing::TestWithParam<std::tuple<std::stri
 
   struct Run {
     Result<RepairReport> report;
-    std::uint64_t calls = 0;
+    std::vector<io::Call> calls;
     std::string records;  // of the store afterwards
   };
 
@@ -63,7 +63,7 @@ class FailedCallOfARepair : public ::testing::TestWithParam<std::tuple<std::stri
                                   .files = &files,
                                   .environment = &environment,
                                   .threads = 1}),
-            files.trace().size(),
+            files.trace(),
             {}};
     files.set_fault(std::nullopt);
     if (run.report) {
@@ -102,9 +102,11 @@ TEST_P(FailedCallOfARepair, GivesAnErrorOrTheSamePlan) {
   }
   const std::uint64_t stride = small_run() ? 23 : 1;
   std::uint64_t errors = 0;
-  for (std::uint64_t call = 0; call < plain.calls; call += stride) {
+  for (std::uint64_t call = 0; call < plain.calls.size(); call += stride) {
     const Run run = repair_with(image, io::Fault{call});
-    const std::string place = "call " + std::to_string(call);
+    const std::string place = "call " + std::to_string(call) + " of kind " +
+                              std::to_string(static_cast<int>(plain.calls[call].kind)) + " on " +
+                              plain.calls[call].path;
     if (!run.report) {
       ++errors;
       // A refusal is a statement about the store, so a failed call must not lead to another one.
@@ -118,7 +120,7 @@ TEST_P(FailedCallOfARepair, GivesAnErrorOrTheSamePlan) {
     }
   }
   EXPECT_GT(errors, 0U);
-  RecordProperty("calls", static_cast<int>(plain.calls));
+  RecordProperty("calls", static_cast<int>(plain.calls.size()));
 }
 
 INSTANTIATE_TEST_SUITE_P(

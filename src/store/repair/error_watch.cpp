@@ -38,7 +38,14 @@ class ErrorWatch::WatchedReads final : public io::ForwardingFile {
   Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) const override {
     return watch_.seen(inner().read_at(buffer, offset));
   }
+  Result<std::optional<std::uint64_t>> next_data(std::uint64_t offset) const override {
+    return watch_.seen(inner().next_data(offset));
+  }
+  Result<std::uint64_t> next_hole(std::uint64_t offset) const override {
+    return watch_.seen(inner().next_hole(offset));
+  }
   Result<io::FileIdentity> identity() const override { return watch_.seen(inner().identity()); }
+  Result<bool> is_at_path() const override { return watch_.seen(inner().is_at_path()); }
 
  private:
   ErrorWatch& watch_;

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <ranges>
+#include <set>
 
 #include "base/bytes.hpp"
 #include "base/ensure.hpp"
@@ -280,12 +281,16 @@ class SeriesBackup {
       out.facts.push_back({.verified = entry.verified, .held = entry.held});
     }
     const std::size_t due = first_due(out.facts, keep_last);
-    std::vector<std::string> verified;  // of the earlier ones that are newer than the one at hand
+    // Of the earlier ones that are newer than the one at hand.
+    std::vector<std::string> verified;
+    std::set<std::string> abandoned;
     for (std::size_t i = 0; i < earlier_.size(); ++i) {
       BackupFacts& facts = out.facts[i];
-      // A backup of an abandoned history cannot show what the store has lost since.
-      if (!is_abandoned(place_of(earlier_[i].name))) {
-        std::erase_if(verified, [this](const std::string& next) { return is_abandoned(next); });
+      if (std::string place = place_of(earlier_[i].name); is_abandoned(place)) {
+        abandoned.insert(std::move(place));
+      } else {
+        // A backup of an abandoned history cannot show what the store has lost since.
+        std::erase_if(verified, [&](const std::string& next) { return abandoned.contains(next); });
       }
       const auto check = [&]() -> Result<void> {
         if (i >= due) {

@@ -276,6 +276,8 @@ class Recording:
             # A new recording is compacted at once too, which would seal part of the first day.
             if day <= TODAY:
                 await_metric("compactions_total", 1)
+                if any(has_expired(self.day_of[event["seq"]], day) for event in self.events):
+                    await_metric("segments_removed_total", 1)
                 self.apply_upkeep(day)
             self.publish(upstream, day, hours_ago)
             await_metric("durable_total", sum(one == day for one in self.day_of.values()))

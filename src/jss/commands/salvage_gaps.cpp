@@ -22,8 +22,22 @@ namespace varve::jss {
 
 namespace {
 
+// A compaction may have removed the first rows of the next segment. Those are not lost.
+Result<void> end_before_next_segment(Archive& log, std::size_t member, model::Gap& gap) {
+  const std::size_t next = member + 1;
+  const std::uint64_t start =
+      next < log.members().size() ? log.members()[next].head.header.min_seq : 0;
+  if (start != 0 && gap.first <= start && start <= gap.last) {
+    VARVE_ASSIGN(const auto segment, log.open_segment(next, {}));
+    if (segment->trusted()) {
+      gap.last = start - 1;
+    }
+  }
+  return {};
+}
+
 // Narrows a gap to the bounds of the blocks in a lost range, if their segment's index is intact.
-// Otherwise it begins past the bounds of the previous segment, whose last rows may be gone.
+// Otherwise it lies between the bounds of the neighbouring segments, whose outer rows may be gone.
 // Returns false if the index shows that the range had no rows.
 Result<bool> narrow_by_index(Archive& log, const SalvageRange& range, model::Gap& gap) {
   const auto member = std::ranges::find(log.members(), range.file, &Member::name);
@@ -40,6 +54,7 @@ Result<bool> narrow_by_index(Archive& log, const SalvageRange& range, model::Gap
         gap.first = end + 1;
       }
     }
+    VARVE_TRY(end_before_next_segment(log, at, gap));
     return true;
   }
   std::uint64_t first = UINT64_MAX;
@@ -253,6 +268,7 @@ class GapFinder {
         // The segment will be sealed, so nothing else would show that it ends too early.
         gap.first = last_seq + 1;
         gap.last = next_seq - 1;
+        VARVE_TRY(end_before_next_segment(log_, at, gap));
         gap = before_earlier_losses(std::move(gap));
         if (std::ranges::none_of(found_,
                                  [&](const model::Gap& one) { return one.last == gap.last; })) {

@@ -57,6 +57,13 @@ Result<void> StreamReader::check_continues() {
   return {};
 }
 
+void StreamReader::note_passed(std::uint64_t seq) {
+  // The last check cannot say which segment has a later row: a restore may have reopened one.
+  if (!extent_.segments.empty() && seq > extent_.segments.back().last) {
+    extent_ = {};
+  }
+}
+
 Result<void> StreamReader::start_scan() {
   query_.seq_last = through_seq_ - 1;
   jss::ArchiveSegments::Options options;

@@ -27,6 +27,8 @@ class StreamReader {
   // After begin(): the error of model::Continuity if rows from the query's first on were removed.
   // Otherwise the read ends before the next gap that the archive records.
   Result<void> check_continues();
+  // The stream has passed the row `seq` without this reader.
+  void note_passed(std::uint64_t seq);
 
  private:
   Result<void> start_scan();

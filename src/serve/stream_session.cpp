@@ -163,6 +163,7 @@ bool StreamSession::serve_kept(LiveBlock& block) {
       return false;
     }
     next_seq_ = std::max(next_seq_, columns.seq[row] + 1);
+    reader_.note_passed(columns.seq[row]);
     if (!listen_in_passing()) {
       return false;
     }

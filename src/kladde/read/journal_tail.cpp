@@ -87,6 +87,12 @@ Result<bool> JournalTail::advance(const io::File& file, LoadRequest request,
         return false;
       }
     }
+  } else if (!is_current()) {
+    // Our header is gone. Without our last transaction, only the count would vouch for the value.
+    VARVE_ASSIGN(const bool is_kept, is_in(file));
+    if (!is_kept) {
+      return false;
+    }
   }
   enter(*governing);
   do {

@@ -119,15 +119,20 @@ class AgedDocument : public ::testing::Test {
 
 TEST_F(AgedDocument, NoRecommendedWayGivesAKeyAValueThatItNeverHad) {
   int unrepaired = 0;
+  int outdated = 0;
   lose_each_page([&] {
     const auto found = after_recommended({});
     unrepaired += found ? 0 : 1;
     EXPECT_TRUE(!found || has_only_own_values(*found));
     const std::vector<Consequence> said = salvage({}).report.consequences;
-    EXPECT_TRUE(!store::has_effect(said, store::Effect::values_outdated) ||
-                model::facts_of(said).may_invent);
+    if (store::has_effect(said, store::Effect::values_outdated)) {
+      ++outdated;
+      EXPECT_EQ(std::ranges::count(said, "values_may_be_wrong", &Consequence::code), 1);
+      EXPECT_TRUE(model::facts_of(said).may_invent);
+    }
   });
   EXPECT_GT(unrepaired, 0);  // the pages of the address table
+  EXPECT_GT(outdated, 0);
 }
 
 TEST_F(AgedDocument, TheRecommendedWayLosesNoMoreThanARestore) {

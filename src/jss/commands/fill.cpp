@@ -81,14 +81,17 @@ Result<void> drop_blocks_past_footers(model::FillWork& work, std::span<const mod
 }
 
 // After a restore, the copy's segment may be one that a later salvage has rewritten. It verifies,
-// but lacks rows for which the store has no gap. A store that lists none may have lost its list.
+// but lacks rows for which the store has no gap. A store that lists none may have lost its list,
+// and a damaged line of the copy's list may have been any gap.
 Result<void> doubt_salvaged_segments(model::FillWork& work, std::span<const model::LogFile> logs,
                                      const ArchiveNotes& own, const ArchiveNotes& copied) {
   std::vector<model::Gap> unlisted = copied.gaps;
   std::erase_if(unlisted, [&own](const model::Gap& gap) {
-    return !is_own_loss(gap) || std::ranges::any_of(own.gaps, [&gap](const model::Gap& one) {
+    const auto explains_it = [&gap](const model::Gap& one) {
       return one.covers(gap) || is_damaged_line(one);
-    });
+    };
+    return (!is_own_loss(gap) && !is_damaged_line(gap)) ||
+           std::ranges::any_of(own.gaps, explains_it);
   });
   std::uint64_t next_seq = 0;  // after the copy's segments so far
   for (const model::LogFile& log : logs) {
@@ -98,18 +101,22 @@ Result<void> doubt_salvaged_segments(model::FillWork& work, std::span<const mode
     VARVE_ASSIGN(FileWindow copy, work.in_copy(log.from));
     VARVE_ASSIGN(const SegmentHead head, head_in(copy));
     const bool is_sealed = head.state == SegmentState::sealed;
-    const bool lacks_rows = std::ranges::any_of(unlisted, [&](const model::Gap& gap) {
-      return gap.overlaps(next_seq, is_sealed ? head.header.max_seq : UINT64_MAX);
-    });
+    const std::uint64_t first_seq = next_seq;
     next_seq = is_sealed ? std::max(next_seq, head.header.max_seq + 1) : next_seq;
+    // The gap of a lost end begins just past the bounds that the salvage has left.
+    std::vector<model::Gap> within = unlisted;
+    std::erase_if(within, [&](const model::Gap& gap) {
+      return !gap.overlaps(first_seq, is_sealed ? next_seq : UINT64_MAX);
+    });
+    const bool is_certain = !own.gaps.empty() && !std::ranges::all_of(within, is_damaged_line);
     for (model::Offer& offer : work.offers) {
       // An offer that ends earlier has a witness at the same offset of both versions.
       const bool takes_end =
           offer.patch.replaces_file ||
           (offer.records != 0 && offer.patch.offset + offer.patch.length >= copy.file.size);
-      if (lacks_rows && offer.file == log.file && takes_end) {
+      if (!within.empty() && offer.file == log.file && takes_end) {
         offer.proof = offer.is_proven() ? Proof::copy_lacks_part : offer.proof;
-        offer.patch.read = own.gaps.empty() ? offer.patch.read : nullptr;
+        offer.patch.read = is_certain ? nullptr : offer.patch.read;
       }
     }
   }

@@ -2,6 +2,7 @@
 """`varve feed --app`: the choice of tables, validation, and the lexicons in the archive."""
 
 import contextlib
+import http
 import json
 import os
 import pathlib
@@ -362,8 +363,10 @@ class StoredLexicons(AppTest):
 
         def get(path):
             opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-            with opener.open(f"{url}/api/{path}") as answer:
-                return json.load(answer)
+            while True:
+                with opener.open(f"{url}/api/{path}") as answer:
+                    if answer.status != http.HTTPStatus.ACCEPTED:  # the answer is still pending
+                        return json.load(answer)
 
         store = get("stores")["stores"][0]["id"]
         told = get(f"{store}/tables?first=1")

@@ -289,6 +289,20 @@ TEST_F(KeptDatabase, StopsAtAMissingSegmentUntilItIsListed) {
   EXPECT_EQ(sql("select 1 from varve_gaps").size(), 1U);
 }
 
+TEST_F(KeptDatabase, ListsAMissingSegmentThatItMayPassWithoutAKeeper) {
+  options_.keeper = nullptr;
+  options_.source.allow_gap = true;
+  append({{1, 10, "a"}});
+  EXPECT_EQ(keys(), "a");
+  append({{2, 20, "b"}});
+  append({{3, 30, "c"}});
+  lose_segment(1);
+  list_gap(R"({"first":2,"last":2})");
+  EXPECT_EQ(keys(), "ac");
+  EXPECT_THAT(warnings_, ElementsAre(testing::HasSubstr("may have missed a deletion")));
+  EXPECT_EQ(sql("select 1 from varve_gaps").size(), 1U);
+}
+
 TEST_F(KeptDatabase, ListsExpiredEventsButNoLossThatItHadRead) {
   append({{1, 10, "a"}});
   append({{2, 20, "b"}});

@@ -187,6 +187,38 @@ TEST_F(FillOfEntries, NoneThatIsUnchangedSinceTheBackupIsLostAndNoneIsInvented) 
   EXPECT_GT(taken, 100U);
 }
 
+TEST_F(FillOfEntries, NoneGetsTheValueOfANewerEntryThatReusesItsAllocations) {
+  const auto set_keys = [this](std::uint32_t first, std::uint32_t end, bool is_present) {
+    auto document = done(kladde::Document<Larder>::open_or_create(disk, k_path));
+    const auto tags = document.root().field(&Larder::tags);
+    for (std::uint32_t key = first; key < end; ++key) {
+      const std::string text = next_text();
+      if (is_present) {
+        past.insert("tags " + std::to_string(key) + " has " + text);
+        done(tags.put(key, std::vector{text}));
+      } else {
+        done(tags.erase(key));
+      }
+    }
+    done(document.close());
+  };
+  set_keys(0, 200, true);
+  done(disk.put("/copy", done(disk.get(k_path))));
+  set_keys(0, 150, false);
+  set_keys(200, 350, true);
+  set_keys(199, 200, false);  // the map moves to a page without those allocations
+  const base::Bytes intact = done(disk.get(k_path));
+  std::uint64_t taken = 0;
+  for (std::uint64_t page = 2; page < intact.size() / k_page_bytes; ++page) {
+    const SalvageReport report = salvage_without_page(intact, page);
+    if (!std::ranges::count(report.consequences, Consequence::Harm::wrong, &Consequence::harm)) {
+      EXPECT_TRUE(std::ranges::includes(past, entries_of(value_at(report.target)))) << page;
+      taken += count_of(report, "entries_from_backup");
+    }
+  }
+  EXPECT_GT(taken, 0U);
+}
+
 TEST_F(FillOfEntries, LostTypesComeFromTheBackupSoNewerEntriesSurvive) {
   migrate();
   run_program(400);

@@ -214,6 +214,23 @@ TEST_P(FillEach, BackupsThatCannotHelpCostNoPassOverTheStore) {
   EXPECT_LE(few, 2 * reads(2, {}));
 }
 
+TEST(Fill, SurveysTheSameUselessBytesOfManyBackupsOnce) {
+  const auto reads = [](int nights) {
+    FillStore sized("log");
+    sized.append(2);
+    done(sized.journal()->drop_before_number(1));
+    for (int night = 0; night < nights; ++night) {
+      done(sized.disk.put(sized.back_up() + "/format.json", base::as_bytes("{")));
+    }
+    for (int i = 0; i < 4; ++i) {
+      sized.append_segment(12);
+    }
+    done(sized.disk.put(std::string(sized.k_path) + "/format.json", base::as_bytes("[")));
+    return reads_of_intact_segment(sized, 2, {{"fill-from", "/backups"}}).first;
+  };
+  EXPECT_EQ(reads(12), reads(2));
+}
+
 TEST_P(FillEach, EveryCrashAndFailureLeavesTheOldStoreOrTheFilledOne) {
   const std::string copy = grow(store, 2);
   const std::string segment = store.segment(0);
@@ -371,14 +388,17 @@ TEST(Fill, OffersAnArchivesOldestSegmentWithoutTakingIt) {
 }
 
 TEST(Fill, AFilledHeaderDoesNotHideTheLossOfTheRecordsAfterIt) {
-  FillStore store("tay2");
-  store.append_segment(1);
-  store.append(1);
-  const std::string copy = store.back_up();
-  done(store.disk.set_size(store.segment(1), 42));
-  const SalvageReport report = store.fill(copy);
-  EXPECT_FALSE(is_filled_completely(report));
-  EXPECT_THAT(report.detail.text(), HasSubstr("jobs_may_vanish"));
+  for (const bool copy_has_record : {true, false}) {
+    FillStore store("tay2");
+    store.append_segment(1);
+    store.append(copy_has_record ? 1 : 0);
+    const std::string copy = store.back_up();
+    store.append(1);
+    done(store.disk.set_size(store.segment(1), 42));
+    const SalvageReport report = store.fill(copy);
+    EXPECT_FALSE(is_filled_completely(report)) << copy_has_record;
+    EXPECT_THAT(report.detail.text(), HasSubstr("jobs_may_vanish")) << copy_has_record;
+  }
 }
 
 TEST(Fill, PutsBackMissingPoliciesOnlyFromTheSameQueue) {

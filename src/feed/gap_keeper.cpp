@@ -205,6 +205,10 @@ void GapKeeper::lacks(const std::vector<MissedTime>& missed, bool is_new) {
   }
 }
 
+std::optional<std::int64_t> GapKeeper::recorded_since_us() {
+  return jss::read_record_note(home_.directory()).value_or(jss::RecordNote()).from_time_us;
+}
+
 std::uint64_t GapKeeper::history_seq() {
   return std::max(counters_.record.history_seq.load(), inherited_seq_);
 }

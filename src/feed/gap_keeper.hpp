@@ -51,6 +51,7 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   std::optional<std::int64_t> complete_us() override;
   std::uint64_t complete_seq() override { return complete_seq_; }
   void lacks(const std::vector<exports::MissedTime>& missed, bool is_new) override;
+  std::optional<std::int64_t> recorded_since_us() override;
   std::uint64_t history_seq() override;
   bool records(std::string_view collection) override;
   std::chrono::microseconds time_margin() override;

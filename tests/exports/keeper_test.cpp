@@ -97,6 +97,7 @@ class KeptDatabase : public testing::Test,
 
   std::optional<std::int64_t> complete_us() override { return complete_us_; }
   std::uint64_t complete_seq() override { return complete_seq_; }
+  std::optional<std::int64_t> recorded_since_us() override { return recorded_since_us_; }
   std::uint64_t history_seq() override { return history_seq_; }
   void lacks(const std::vector<MissedTime>& missed, bool is_new) override {
     if (is_new || missed != missed_) {
@@ -116,6 +117,7 @@ class KeptDatabase : public testing::Test,
   exports::DatabaseOptions options_;
   std::optional<std::int64_t> complete_us_ = keeper_time(1000);
   std::uint64_t complete_seq_ = 0;
+  std::optional<std::int64_t> recorded_since_us_;
   std::uint64_t history_seq_ = 0;
   std::vector<MissedTime> missed_;
   std::optional<exports::FetchedTimes> fetched_;
@@ -320,6 +322,18 @@ TEST_F(KeptDatabase, ListsExpiredEventsButNoLossThatItHadRead) {
   EXPECT_EQ(keys(), "abce");
   EXPECT_THAT(missed_, ElementsAre(MissedTime{keeper_time(30), keeper_time(50)}));
   EXPECT_EQ(sql("select 1 from varve_gaps").size(), 1U);
+}
+
+TEST_F(KeptDatabase, DoubtsANewerArchiveWhoseExpiredRowsEndAtItsCursor) {
+  append({{1, 10, "a"}});
+  EXPECT_EQ(keys(), "a");
+  std::filesystem::remove_all(archive_);
+  append({{1, 20, "b"}});
+  append({{2, 30, "c"}});
+  lose_segment(0);
+  recorded_since_us_ = keeper_time(15);
+  EXPECT_EQ(keys(), "ac");
+  EXPECT_THAT(missed_, ElementsAre(MissedTime{keeper_time(10), keeper_time(30)}));
 }
 
 TEST_F(KeptDatabase, EndsAnInterruptedResyncOnlyAfterTheFetch) {

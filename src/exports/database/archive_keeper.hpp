@@ -42,6 +42,8 @@ class ArchiveKeeper {
   // A row that the archive had at that time, or 0. If it ends earlier, the recorder has yet to
   // notice a loss.
   virtual std::uint64_t complete_seq() { return 0; }
+  // The time from which the archive was recorded, if that is known.
+  virtual std::optional<std::int64_t> recorded_since_us() { return std::nullopt; }
   // The rows up to this seq may be of a history that the user has asked for, so step 3 does not
   // apply to them.
   virtual std::uint64_t history_seq() = 0;

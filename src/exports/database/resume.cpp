@@ -72,7 +72,8 @@ class Resumption {
       return !session_.run.options.keeper->awaits_first_row;
     }
     if (*cursor.last < extent_.first) {
-      return false;  // retention explains their absence
+      // Retention explains their absence, unless they are older than the archive.
+      return session_.run.options.keeper->recorded_since_us() > missed_.read_us();
     }
     VARVE_ASSIGN(const auto read, model::cursor_up_to(*cursor.last, extent_, format_, log_));
     return !read.has_value();

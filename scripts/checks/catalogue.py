@@ -10,7 +10,7 @@ import sys
 
 from baseline import ROOT
 
-from checks.mutations import CATALOGUE, mutants_of
+from checks.mutations import CATALOGUE, Mutant, mutants_of
 from checks.part import Need, Part
 
 VARVE = "build/dev/tools/varve/varve"
@@ -111,30 +111,30 @@ SANITIZED_FOLDERS = {
     "engine": Folder(0.2, ("test_model",)),
     "arena": Folder(4.5, ("test_arena",)),
     "kladde": Folder(10, ("test_kladde",), "include"),
-    "tay": Folder(3, ("test_tay",)),
+    "tay": Folder(4, ("test_tay",)),
     "jss": Folder(4.5, ("test_jss",)),
     "store": Folder(5, ("test_store",)),
-    "backup": Folder(5, ("test_store",), "src/store/backup src/engine/backup"),
+    "backup": Folder(2.5, ("test_store",), "src/store/backup src/engine/backup"),
     "encoders": Folder(1, ("test_store",)),
-    "exports": Folder(9, ("test_store", "test_life")),
+    "exports": Folder(4, ("test_store", "test_life")),
     "serve": Folder(2, ("test_serve",)),
     "http": Folder(0.5, ("test_serve",)),
     "remote": Folder(2, ("test_serve",)),
     "mirror": Folder(2, ("test_serve",)),
-    "record": Folder(7, ("test_serve",)),
+    "record": Folder(8, ("test_serve",)),
     "accounts": Folder(2, ("test_serve",), "src/record"),
     "feed": Folder(2, ("test_serve", "test_life")),
     "explorer": Folder(1, ("test_serve",)),
     "cli": Folder(8, ("test_cli",), "tools/varve src/query"),
     "damage": Folder(4, ("test_damage",), f"src/engine {FORMATS}"),
-    "repair": Folder(9, ("test_damage",), "src/store/repair src/engine/replace src/engine/fill"),
+    "repair": Folder(12, ("test_damage",), "src/store/repair src/engine/replace src/engine/fill"),
     "exhaustive": Folder(0.3, ("test_exhaustive",), "tests/sim"),
     "metamorphic": Folder(0.5, ("test_metamorphic",), "src/store"),
     "process": Folder(2, ("test_process",), "src/base src/io include"),
-    "life": Folder(10, ("test_life",), "src/store src/record src/feed"),
+    "life": Folder(16, ("test_life",), "src/store src/record src/feed"),
     "docs": Folder(4, ("test_docs",), "tools/varve"),
-    "queue": Folder(3, (), "src/tay/queue src/gateway"),
-    "aged": Folder(12, (), "tools/varve"),
+    "queue": Folder(3.5, (), "src/tay/queue src/gateway"),
+    "aged": Folder(3.5, (), "tools/varve"),
     "capi": Folder(0.5, (), "bindings/c"),
     "python": Folder(1, (), "tools/varve/terminal"),
     "engines": Folder(5),
@@ -158,13 +158,20 @@ def sanitizers() -> list[Part]:
     ]
 
 
+def minutes_to_kill(mutant: Mutant) -> float:
+    """A random life may need many seeds, and one of an archive is slow."""
+    if mutant.killer.startswith("test_life:ArchiveLife"):
+        return 2
+    return 0.8 if mutant.program == "test_life" else 0.2
+
+
 def mutants() -> list[Part]:
     parts = []
     for file in CATALOGUE:
         own = mutants_of(file)
         name = file.relative_to(ROOT).as_posix()
         paths = " ".join([name, *sorted({mutant.file for mutant in own})])
-        minutes = sum(0.5 if mutant.program == "test_life" else 0.1 for mutant in own)
+        minutes = sum(map(minutes_to_kill, own))
         needs = sanitized_programs({mutant.program for mutant in own})
         command = f"scripts/mutants {name}"
         parts.append(part(f"mutants:{file.stem}", command, paths, minutes, *needs))

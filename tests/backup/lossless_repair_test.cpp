@@ -200,6 +200,29 @@ TEST(LosslessRepairOfALog, AFillThatLeavesRecordsInTheBackupIsNone) {
   EXPECT_FALSE(log.is_recorded_as_lossless());
 }
 
+TEST(LosslessRepairOfAnArchive, ALostNoteOfRetentionBringsNoExpiredSegmentBack) {
+  for (const bool is_missing : {true, false}) {
+    BackedUpStore feed("jss");
+    feed.put("varve-record.lock", "");
+    for (int segments = 0; segments < 3; ++segments) {
+      feed.append_segment(8);
+    }
+    feed.back_up();
+    const std::string expired = feed.segment(0);
+    done(feed.disk.erase(expired));
+    done(jss::record_removed_segment(*done(feed.disk.open_directory(feed.k_path)), {0, 8},
+                                     io::split_path(feed.segment(0)).name));
+    feed.back_up();
+    const auto intact = feed.files_of();
+    feed.put("varve-retention.json", "{");
+    done(is_missing ? feed.disk.erase(feed.path_of("varve-retention.json")) : Result<void>());
+    EXPECT_THAT(done(feed.fill(feed.disk, {{"fill-from", "/backups"}})).detail.text(),
+                ::testing::Not(::testing::HasSubstr(io::split_path(expired).name)));
+    EXPECT_FALSE(feed.exists(expired));
+    EXPECT_EQ(feed.files_of().at("varve-retention.json"), intact.at("varve-retention.json"));
+  }
+}
+
 TEST(LosslessRepairOfAQueue, ACutEndIsNone) {
   RepairedStore queue("tay2");
   const std::string last = queue.segment(9);

@@ -238,6 +238,14 @@ struct ArchiveFillRules final : model::LogFillRules {
     return {};
   }
 
+  // Without its note of what has expired, an archive would get those segments back.
+  Result<std::vector<model::SideFile>> side_files(const model::FillWork& work) const override {
+    std::vector<model::SideFile> files;
+    if (has_missing_start(work)) {
+      files.push_back({std::string(k_retention_note_name), model::SideFile::checked});
+    }
+    return files;
+  }
   Result<void> fit_side_file(const model::FillWork& work, model::Offer& offer) const override {
     if (io::split_path(offer.file).name == k_compaction_note_name) {
       return fit_compaction_note(work, offer);

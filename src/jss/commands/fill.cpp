@@ -206,6 +206,21 @@ Result<void> fit_compaction_note(const model::FillWork& work, model::Offer& offe
   return {};
 }
 
+// Whether the copy's retention has removed exactly the segments that the store misses at its start.
+Result<bool> copy_explains_missing_start(const model::FillWork& work) {
+  const auto& faults = work.survey.faults;
+  const auto start = std::ranges::find(faults, std::string_view(k_missing_start), &Finding::code);
+  if (start == faults.end()) {
+    return false;
+  }
+  VARVE_ASSIGN(const StorePlace copy, open_place(work.copy_files, work.copy));
+  if (!copy.is_archive()) {
+    return false;
+  }
+  VARVE_ASSIGN(const auto removed, read_removed_segment(*copy.directory));
+  return removed && segment_number(start->file) == removed->number + 1;
+}
+
 struct ArchiveFillRules final : model::LogFillRules {
   Result<std::vector<model::LogFile>> log_files(const model::FillWork& work) const override {
     return archive_files(work);
@@ -240,8 +255,9 @@ struct ArchiveFillRules final : model::LogFillRules {
 
   // Without its note of what has expired, an archive would get those segments back.
   Result<std::vector<model::SideFile>> side_files(const model::FillWork& work) const override {
+    VARVE_ASSIGN(const bool has_expired, copy_explains_missing_start(work));
     std::vector<model::SideFile> files;
-    if (has_missing_start(work)) {
+    if (has_expired) {
       files.push_back({std::string(k_retention_note_name), model::SideFile::checked});
     }
     return files;

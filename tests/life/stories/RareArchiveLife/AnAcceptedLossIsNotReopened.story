@@ -47,7 +47,7 @@ shows repair by fill
 48 get
 49 backup: failed backup
 50 record
-51 repair: consent to unproven data; repair by fill; harmful repair
+51 repair: repair by fill; harmful repair
 52 outage
 53 record
 54 refetch

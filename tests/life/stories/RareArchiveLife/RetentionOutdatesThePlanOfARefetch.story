@@ -111,5 +111,5 @@ shows retention
 120 seal
 121 export
 122 record
-123 repair: consent to unproven data; repair by fill; harmful repair
+123 repair: repair by fill; harmless repair
 finish

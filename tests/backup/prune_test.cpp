@@ -8,6 +8,7 @@
 #include "store/backup/prune_plan.hpp"
 #include "store/backup/restore.hpp"
 #include "store/open.hpp"
+#include "tests/backup/backed_up_store.hpp"
 #include "tests/sim/fixed_environment.hpp"
 #include "tests/sim/simulated.hpp"
 #include "tests/store/probe_stores.hpp"
@@ -335,6 +336,24 @@ TEST(PruningOfAnArchive, TheLastIntactNoteStaysWhileTheNoteIsDamaged) {
     write_note("{}");
     nights.night();
     EXPECT_EQ(nights.backups(), 1U) << nights.warning;
+  }
+}
+
+// The backup's last row is gone. A compaction explains that, unless a gap may have named the row.
+TEST(PruningOfAnArchive, AnIllegibleGapKeepsTheLastCopyOfAMissingEnd) {
+  for (const bool is_illegible : {false, true}) {
+    BackedUpStore feed("jss");
+    feed.append_segment(3);
+    feed.append_segment(4);
+    const std::string earlier = feed.night();
+    feed.delete_post(8);
+    feed.append_segment(4);
+    done(feed.format.compact(feed.disk, feed.k_path, feed.writing()));
+    if (is_illegible) {
+      feed.put("varve-gaps.jsonl", "{oops\n");
+    }
+    feed.night();
+    EXPECT_EQ(feed.exists(earlier), is_illegible) << feed.warning;
   }
 }
 

@@ -2,6 +2,7 @@
 // The fill of an archive: segments that were sealed after the backup, the overlay, and the cost.
 #include <gmock/gmock.h>
 
+#include "jss/read/segment_file.hpp"
 #include "tests/damage/counting_files.hpp"
 #include "tests/repair/fill_stores.hpp"
 
@@ -79,6 +80,27 @@ TEST_F(FillUnsealed, TakesNothingFromAnAbandonedHistory) {
   done(store.format.compact(store.disk, store.k_path, store.writing()));
   done(store.disk.erase(store.segment(1)));
   EXPECT_THAT(fill_list(store.fill(abandoned), "filled"), ::testing::IsEmpty());
+}
+
+// The compaction has shortened the segment, so the copy's last blocks lie where its footer is.
+TEST_F(FillUnsealed, PutsNoBlockInThePlaceOfAFooter) {
+  store.append_segment(3);
+  store.append(12);
+  copy = store.back_up();
+  store.append_segment(2);
+  for (std::uint64_t post = 11; post <= 16; ++post) {
+    store.delete_post(post);
+  }
+  store.append_segment(2);
+  done(store.format.compact(store.disk, store.k_path, store.writing()));
+  const std::string bytes = store.content(store.segment(1));
+  const auto head = jss::parse_head(base::as_bytes(bytes), bytes.size(), "");
+  store.zero(store.segment(1), head.header.footer_offset - 510, 400);
+  const auto report = done(store.fill(store.disk, {{"fill-from", copy}, {"fill-unproven", "1"}}));
+  EXPECT_FALSE(is_filled_completely(report));
+  EXPECT_THAT(fill_list(report, "filled"), ::testing::IsEmpty());
+  EXPECT_THAT(store.content(std::string(store.k_path) + "/varve-gaps.jsonl"), HasSubstr("first"));
+  EXPECT_TRUE(store.is_clean(store.disk));
 }
 
 model::Patch patch_of(std::uint64_t offset, std::uint64_t length, char letter) {

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/backup/backed_up_store.hpp"
 #include "tests/exhaustive/every_call.hpp"
 #include "tests/repair/fill_stores.hpp"
 
@@ -138,6 +139,40 @@ TEST(RepairCall, AsksOnceAndChangesNothingWithoutConsent) {
   EXPECT_FALSE(store.is_clean(store.disk, report.original));
   EXPECT_EQ(done(repair(FillStore::k_path, request)).outcome, RepairOutcome::healthy);
   EXPECT_EQ(questions, 2);
+}
+
+TEST(RepairCall, DoesNotReopenALossThatWasAcceptedAndBackedUp) {
+  for (const char* const kind : {"jss", "tay2"}) {
+    SCOPED_TRACE(kind);
+    BackedUpStore store(kind);
+    store.append_segment(3);
+    store.append(4);
+    store.night(2);
+    const std::string last = store.segment(SIZE_MAX);
+    store.zero(last, store.content(last).size() - 20, 20);
+    const RepairRequest alone = consenting_request(store.disk, store.environment, "");
+    ASSERT_EQ(done(repair(FillStore::k_path, alone)).method, RepairMethod::salvage);
+    store.night(2);
+    const RepairRequest with_backups = consenting_request(store.disk, store.environment);
+    EXPECT_EQ(done(repair(FillStore::k_path, with_backups)).outcome, RepairOutcome::healthy);
+  }
+}
+
+// The copy's last segment would add three rows, but the store has another under the first number.
+TEST(RepairCall, DisplacesNoIntactRowByThoseOfAnotherHistory) {
+  FillStore store("jss");
+  store.append_segment(3);
+  const std::string common = store.back_up();
+  store.append_segment(10);
+  store.append(3);
+  const std::string other = store.back_up();
+  store.restore(common);
+  store.append_segment(11);
+  const std::vector<std::string> intact = rows_on(store.format, store.disk);
+  store.append(11);
+  done(store.disk.set_size(store.segment(2), 231));
+  done(repair(FillStore::k_path, consenting_request(store.disk, store.environment, other.c_str())));
+  EXPECT_EQ(rows_on(store.format, store.disk), intact);
 }
 
 }  // namespace

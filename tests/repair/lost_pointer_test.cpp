@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The repair of a log whose CURRENT is damaged, next to the leftovers of another generation.
+// The repair and the backup of a log whose CURRENT is damaged or lost.
 #include <gtest/gtest.h>
 
 #include "tests/repair/fill_stores.hpp"
@@ -43,6 +43,28 @@ TEST_F(LogWithoutPointer, NeedsConsentToLeaveOutAGenerationThatMayBeLive) {
   ASSERT_EQ(repair_with({.harm = true, .unproven = true}), RepairOutcome::needs_consent);
   ASSERT_EQ(repair_with({true, true, true}), RepairOutcome::repaired);
   EXPECT_EQ(log_.rows(Face::log).value().size(), 7U);
+}
+
+TEST(LogWithoutItsPointer, IsNotSalvagedFromTheGenerationOfAnInterruptedDrop) {
+  FillStore log("log");
+  log.append(8);
+  done(log.journal()->drop_before_number(1));
+  const std::string unpublished = "gen-n5-1-1999999999000000000";
+  log.copy_sparsely(io::split_path(log.segment(0)).parent, "/data/store/" + unpublished);
+  done(log.disk.put("/data/store/.CURRENT." + unpublished + ".tmp", {}));
+  log.append(3);
+  done(log.disk.erase("/data/store/CURRENT"));
+  done(log.fill(log.disk, {}));
+  EXPECT_EQ(log.rows(Face::log).value().size(), 11U);
+}
+
+TEST(LogWithoutItsPointer, IsNotBackedUpAsAnEmptyLogWhileItIsOpen) {
+  FillStore log("log");
+  log.append(8);
+  const auto writer = log.journal();
+  done(writer->drop_before_number(1));
+  done(log.disk.erase("/data/store/CURRENT"));
+  EXPECT_FALSE(log.format.backup(log.disk, FillStore::k_path, "/backups/new", log.writing()));
 }
 
 }  // namespace

@@ -25,10 +25,10 @@ EMBEDDING_DIMENSIONS = 4
 SKIPPED = 77
 
 
-def scaled(variable, default):
+def scaled(variable, default, divisor=16):
     """The size of a test: the variable's value, else the default, reduced for a small run."""
     small = os.environ.get("VARVE_TEST_SMALL", "0") != "0"
-    return int(os.environ.get(variable, default // 16 if small else default))
+    return int(os.environ.get(variable, default // divisor if small else default))
 
 
 def run(*words, feed=None, expect=(0,)):

@@ -76,7 +76,8 @@ class Turns:
         played = collections.Counter()
         players = itertools.cycle([self.rounds("varve", VARVE_TURNS),
                                    self.rounds("engine", ENGINE_TURNS)])
-        for number in range(scaled("VARVE_ENGINE_TURNS", 200)):
+        # Even a small run needs enough documents for the engine to build its graph index.
+        for number in range(scaled("VARVE_ENGINE_TURNS", 200, divisor=5)):
             turn = next(next(players))
             played[turn.__name__] += 1
             self.model = self.agree(turn(), f"turn {number}, {turn.__name__}")

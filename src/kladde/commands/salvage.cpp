@@ -199,8 +199,7 @@ class Salvage {
     State state(world_.allocations, pieces_within(request_.max_memory_bytes));
     FindingList findings;
     const Header& header = world_.header;
-    const bool typed = header.schema_table != 0 && header.root_allocation != 0 &&
-                       header.root_fingerprint != Fingerprint{};
+    const bool typed = header.schema_table != 0 && header.root_fingerprint != Fingerprint{};
     LoadRequest load = source_.load;
     load.sum_journal_pages = typed;
     VARVE_ASSIGN(const Journal journal,

@@ -473,7 +473,7 @@ def named(parts: list[Part], names: list[str]) -> list[Part]:
         if not matching:
             similar = [part.name for part in parts if part.check == name.partition(":")[0]]
             choices = ", ".join(similar or dict.fromkeys(part.check for part in parts))
-            print(f"There is no check {name}. Choose among: {choices}.", file=sys.stderr)
+            print(f"This command has no check {name}. Choose among: {choices}.", file=sys.stderr)
             sys.exit(64)
         found += [part for part in matching if part not in found]
     return found if names else parts

@@ -101,6 +101,7 @@ def main() -> int:
     if options.names:
         steps = catalogue.runnable(catalogue.named(fixed + optional, options.names))
         deferred = []
+        print_names("Named", steps)
     else:
         budget = math.inf if options.all else BUDGET_MINUTES
         chosen = plan.choose(fixed, catalogue.runnable(optional), changed, changes.head(), budget)

@@ -40,9 +40,18 @@ class Mutant:
 
 
 def mutants_of(*files: pathlib.Path) -> list[Mutant]:
-    """Raises an error if two entries have the same name."""
-    entries = tomllib.loads("".join(path.read_text(encoding="utf-8") for path in files))
-    return [Mutant(name, **entry) for name, entry in entries.items()]
+    """Exits if a file is malformed, or if two entries have the same name."""
+    mutants: dict[str, Mutant] = {}
+    for path in files:
+        try:
+            entries = tomllib.loads(path.read_text(encoding="utf-8"))
+            own = {name: Mutant(name, **entry) for name, entry in entries.items()}
+        except (tomllib.TOMLDecodeError, TypeError) as error:
+            sys.exit(f"{path}: {error}")
+        if repeated := own.keys() & mutants.keys():
+            sys.exit(f"{path}: an earlier file already has {', '.join(sorted(repeated))}")
+        mutants |= own
+    return list(mutants.values())
 
 
 def tokens(text: str) -> list[re.Match[str]]:

@@ -6,11 +6,12 @@ import io
 import pathlib
 import re
 import sys
+import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "scripts"))
-from checks import catalogue, ci, plan, sanitized  # noqa: E402
+from checks import catalogue, ci, mutations, plan, sanitized  # noqa: E402
 from checks.changes import MAX_AGE, Change  # noqa: E402
 from checks.passes import Pass  # noqa: E402
 
@@ -94,6 +95,15 @@ class Catalogue(unittest.TestCase):
         with contextlib.redirect_stderr(io.StringIO()), self.assertRaises(SystemExit) as refusal:
             catalogue.named(PARTS, ["lives:unknown"])
         self.assertEqual(refusal.exception.code, 64)
+
+    def test_a_fault_in_the_catalogue_of_mutants_names_its_file(self):
+        first = mutations.CATALOGUE[0]
+        for text in ("[broken", "[incomplete]", first.read_text()):
+            with tempfile.TemporaryDirectory() as folder:
+                second = pathlib.Path(folder) / "second.toml"
+                second.write_text(text)
+                with self.assertRaisesRegex(SystemExit, "second.toml: "):
+                    mutations.mutants_of(first, second)
 
     def test_a_sanitized_test_belongs_to_the_folder_of_its_source(self):
         by_suite = {"FeedThreads": {"feed"}, "Hosted": {"process"}}

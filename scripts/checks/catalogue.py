@@ -200,7 +200,7 @@ def tools() -> list[Part]:
         ),
         tool(
             "quick",
-            "scripts/test --quick python -R '^python\\.package$'",
+            "scripts/test --quick python -R '^python\\.commands$'",
             f"scripts/test bindings {BUILD_FILES}",
             10,
         ),

@@ -49,6 +49,15 @@ bool Landmark::is_new(std::uint64_t fingerprint) {
   return recent_.insert(fingerprint).second && !older_.contains(fingerprint);
 }
 
+std::optional<model::Cursor> Landmark::before(const model::Cursor& cursor) const {
+  for (const std::optional<model::Cursor>& record : {record_, earlier_record_}) {
+    if (record && record->last < cursor.last) {
+      return record;
+    }
+  }
+  return std::nullopt;
+}
+
 Result<std::optional<model::Continuity>> Landmark::resume(const model::Cursor& cursor,
                                                           const Format& format, StoreView& view) {
   using Kind = model::Continuity::Kind;
@@ -78,7 +87,7 @@ Result<std::optional<model::Continuity>> Landmark::resume(const model::Cursor& c
   VARVE_TRY(visit_records(view, maker, extent, first, last, [&](const model::Cursor& found) {
     // The first of a long run of repeats only seems new here.
     if (is_new(found.fingerprint.value_or(0)) && !saved) {
-      record_ = found;
+      keep(found);
     }
   }));
   return std::nullopt;
@@ -96,7 +105,7 @@ void Landmark::add(const Format& format, const Batch& batch, std::size_t rows,
     const std::uint64_t number = first + maker.number(batch, row, 0, unknown);
     const model::Cursor record = maker.after(batch, row, number, unknown);
     if (is_new(record.fingerprint.value_or(0))) {
-      record_ = cursor;
+      keep(cursor);
       record_->last = number;
       record_->fingerprint = record.fingerprint;
     }

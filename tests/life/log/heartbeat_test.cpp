@@ -205,7 +205,7 @@ class HeartbeatLife final : public ProductLife {
     std::ignore = disk.erase("/cursor");
     followed_.clear();
   }
-  // It remembers its last record, and the last that did not repeat an earlier one.
+  // It remembers its last record, and the last before it that did not repeat an earlier one.
   void follow() {
     const auto is_order = [](const auto& one) { return one.second != k_marker; };
     const auto order = std::find_if(followed_.rbegin(), followed_.rend(), is_order);

@@ -131,7 +131,11 @@ class LogComparison {
 
   LogComparison(const LogFillRules& rules, FillWork& work) : rules_(rules), work_(work) {}
 
-  Result<Outcome> compare(const LogFile& log, bool only_to_witness) {
+  // `previous` is the log's file before this one, if it has any.
+  Result<Outcome> compare(const LogFile& log, bool only_to_witness,
+                          const LogFile* previous = nullptr) {
+    uncounted_previous_ =
+        previous != nullptr && previous->file != counted_file_ ? previous : nullptr;
     VARVE_ASSIGN(FileWindow store, work_.in_store(log.file));
     const std::string from = path_in(work_.copy, log.from);
     VARVE_ASSIGN(FileBytes bytes,
@@ -141,7 +145,7 @@ class LogComparison {
     FileWindow copy(std::move(bytes), store.max_bytes);
     find_intact(log.file);
     seal_.reset();
-    is_counted_ = is_contradicted_ = false;
+    is_contradicted_ = false;
     const std::size_t proven_before = work_.offers.size();
     VARVE_ASSIGN(const Outcome outcome, walk(log, store, copy, only_to_witness));
     if (outcome == Outcome::conflict) {
@@ -281,15 +285,25 @@ class LogComparison {
   Result<void> meet_witness(FileWindow& store, FileWindow& copy, const FillUnit& unit) {
     bool proves = true;
     if (rules_.repeats_records() && !pending_.empty()) {
-      if (!std::exchange(is_counted_, true)) {
-        VARVE_TRY(witnesses_.count_records(rules_, store, copy, intact_));
-      }
+      VARVE_TRY(counted_file_ == blank_.file ? Result<void>() : count_records(store, copy));
       VARVE_ASSIGN(proves, witnesses_.proves_pending(copy, unit));
     }
     if (proves) {
       settle(Proof::proven);
     }
     return {};
+  }
+
+  // A file that has only just been begun cannot show what the log repeats, so the previous one
+  // helps.
+  Result<void> count_records(FileWindow& store, FileWindow& copy) {
+    counted_file_ = blank_.file;
+    VARVE_TRY(witnesses_.count_records(rules_, store, copy, intact_));
+    if (uncounted_previous_ == nullptr || !witnesses_.knows_too_few()) {
+      return {};
+    }
+    VARVE_ASSIGN(FileWindow previous, work_.in_store(uncounted_previous_->file));
+    return witnesses_.count_records(rules_, previous, previous, {});
   }
 
   static void append(std::vector<Offer>& offers, Offer offer) {
@@ -321,7 +335,8 @@ class LogComparison {
   Offer blank_;
   std::optional<Offer> seal_;
   WitnessJudge witnesses_;
-  bool is_counted_ = false;       // whether `witnesses_` knows the records of this file
+  std::optional<std::string> counted_file_;  // the last one whose records `witnesses_` knows
+  const LogFile* uncounted_previous_ = nullptr;
   bool has_parted_ = false;       // an earlier file has shown another history
   bool is_contradicted_ = false;  // a damaged record of this file has another checksum
   std::map<std::uint64_t, std::uint64_t> intact_;  // the store's records: ends by beginnings
@@ -375,7 +390,7 @@ Result<void> compare_logs(const LogFillRules& rules, std::span<const LogFile> lo
       comparison.settle(Proof::no_witness);
     } else {
       // All of an intact file is compared, since two histories can have one record in common.
-      VARVE_ASSIGN(outcome, comparison.compare(log, false));
+      VARVE_ASSIGN(outcome, comparison.compare(log, false, i != 0 ? &logs[i - 1] : nullptr));
     }
     if (work.survey.damaged.contains(log.file) && work.offers.size() == offers &&
         !comparison.has_pending()) {

@@ -2,9 +2,11 @@
 #include "engine/fill/fill_witness.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "base/checksum.hpp"
+#include "base/endian.hpp"
 
 namespace varve::model {
 
@@ -12,6 +14,8 @@ namespace {
 
 // More than the markers that end a transaction, and few enough to follow most damage.
 constexpr std::uint64_t k_min_equal_run = 16;
+// Enough to contain a marker twice, unless transactions are very long.
+constexpr std::size_t k_min_counted_records = 256;
 
 Result<std::uint64_t> mark_of_unit(FileWindow& file, const FillUnit& unit) {
   VARVE_ASSIGN(const base::ByteSpan check, file.at(unit.check_offset, unit.check_bytes));
@@ -50,6 +54,8 @@ Result<void> WitnessJudge::count_records(const LogFillRules& rules, FileWindow& 
   return {};
 }
 
+bool WitnessJudge::knows_too_few() const { return counted_.size() < k_min_counted_records; }
+
 Result<void> WitnessJudge::add_pending(FileWindow& copy, const FillUnit& unit) {
   VARVE_ASSIGN(const std::uint64_t mark, mark_of_unit(copy, unit));
   pending_.push_back(mark);
@@ -79,8 +85,15 @@ Result<bool> has_another_checksum(FileWindow& store, FileWindow& copy, std::uint
                                   const FillUnit& unit) {
   VARVE_ASSIGN(const base::ByteSpan own, store.at(offset, unit.head_bytes));
   VARVE_ASSIGN(const base::ByteSpan good, copy.at(offset, unit.head_bytes));
-  if (own.empty() || own.size() != good.size() ||
-      !std::ranges::equal(own.subspan(unit.check_bytes), good.subspan(unit.check_bytes))) {
+  if (own.empty() || own.size() != good.size()) {
+    return false;
+  }
+  // The damage itself may be a flipped bit in the rest of the header.
+  int flipped_bits = 0;
+  for (std::size_t i = unit.check_bytes; i < own.size(); ++i) {
+    flipped_bits += std::popcount(base::u8(own[i] ^ good[i]));
+  }
+  if (flipped_bits > 1) {
     return false;
   }
   // Zeros and a single wrong byte are what damage leaves of the same checksum.

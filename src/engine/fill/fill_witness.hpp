@@ -22,6 +22,8 @@ class WitnessJudge {
   // ends of the store's intact ranges by their beginnings. Reads about one file.
   Result<void> count_records(const LogFillRules& rules, FileWindow& store, FileWindow& copy,
                              const std::map<std::uint64_t, std::uint64_t>& intact);
+  // Whether so few records have been counted that a marker may be among them only once.
+  bool knows_too_few() const;
 
   Result<void> add_pending(FileWindow& copy, const FillUnit& unit);
   void forget_pending();

@@ -14,7 +14,7 @@
 #include "arena/commands/store_entries.hpp"
 #include "arena/commands/tenants.hpp"
 #include "arena/log/consumer_file.hpp"
-#include "arena/log/writer_hints.hpp"
+#include "arena/log/record_index.hpp"
 #include "arena/read/pinned_log.hpp"
 #include "arena/write/write_back.hpp"
 #include "base/reasons.hpp"
@@ -322,9 +322,9 @@ Result<PlannedCopy> plan_copy(io::FileSystem& files, const std::string& path,
   };
   VARVE_ASSIGN(auto survey, model::survey_tree(*map.store, rule, model::Unreadable::fail));
   copy.add(std::move(survey));
-  if (map.start_lost) {  // only this hint shows it
-    copy.members.push_back({arena_entry(map, k_counts_name), 0,
-                            std::string(base::as_text(hint_bytes(map.live_name))), std::nullopt});
+  // Without the counts, the copy could be judged differently than the log.
+  if (std::string counts = map.store_is_arena ? counts_to_back_up(map) : ""; !counts.empty()) {
+    copy.members.push_back({arena_entry(map, k_counts_name), 0, std::move(counts), std::nullopt});
   }
   mark_final_files(map, copy);
   if (map.store_is_arena && !map.refusal) {

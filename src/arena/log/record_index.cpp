@@ -10,6 +10,7 @@
 #include <array>
 #include <bit>
 #include <optional>
+#include <ranges>
 
 #include "arena/log/losses.hpp"
 #include "arena/log/writer_hints.hpp"
@@ -331,6 +332,21 @@ RecordIndex stored_index_of(const StoreMap& map) {
              std::min(map.segments.back().number + std::size_t{1},
                       map.segments.size() + k_max_missing_segments));
   return index;
+}
+
+std::string counts_to_back_up(const StoreMap& map) {
+  std::string bytes(map.segments.size() * k_count_entry_bytes, '\0');
+  const auto file = map.arena->open_file(k_counts_name, io::OpenMode::read);
+  const auto all = std::as_writable_bytes(std::span(bytes));
+  const std::size_t size = file ? (*file)->read_at(all, 0).value_or(0) : 0;
+  bytes.resize(size > k_count_entry_bytes ? size : 0);
+  // A hint could be newer than the files that the backup has.
+  std::ranges::fill(bytes | std::views::take(k_count_entry_bytes), '\0');
+  if (map.start_lost) {
+    const base::Bytes hint = hint_bytes(map.live_name);
+    bytes.replace(0, hint.size(), base::as_text(hint));
+  }
+  return bytes;
 }
 
 std::optional<std::uint64_t> stored_start_of(const StoreMap& map, std::uint32_t segment) {

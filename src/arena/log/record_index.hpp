@@ -85,6 +85,9 @@ class RecordIndex {
 
 // An index with the log's stored counts, if it has any. The map must have a segment.
 RecordIndex stored_index_of(const StoreMap& map);
+// What a backup stores as .varve-counts: the entries of the log's segments, and of the writer's
+// hints only that of a lost first_record. Empty if there is neither.
+std::string counts_to_back_up(const StoreMap& map);
 // The ordinal of a segment's first record, if a bare log's stored counts give it.
 std::optional<std::uint64_t> stored_start_of(const StoreMap& map, std::uint32_t segment);
 // How many records precede the place, if the stored counts or the frames establish it.

@@ -181,6 +181,10 @@ Result<std::vector<model::LogFile>> paired_segments(const model::FillWork& work)
   if (cut != UINT64_MAX) {
     VARVE_ASSIGN(const RecordMark shared, seek_in_copy(copy, cut - copy_first));
     last = shared.place;
+    // The truncated log continues in the segment with the last record that it has kept.
+    if (last.offset == 0 && last.segment > begin.segment) {
+      last = {last.segment - 1, UINT64_MAX};
+    }
   }
   // A backup omits the holes of closed segments.
   const bool has_holes = std::ranges::any_of(own.segments, [&](const SegmentFile& segment) {

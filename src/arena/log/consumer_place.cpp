@@ -159,6 +159,15 @@ Result<WriteReport> remove_consumer(const StoreMap& map, const std::string& name
   return report;
 }
 
+// For a log whose end cannot be counted: the consumer's place, if the records up to it can be
+// counted and end before `last`. Otherwise the first record.
+std::uint64_t place_before_damage(const PlaceFile& file, const NumberedLog& log, LogPlace last) {
+  const std::uint64_t number = std::max(file.number_in(log.generation), log.first_number);
+  const std::uint64_t ordinal = number - log.run.first_number;
+  const auto mark = log.seek(RecordIndex::at_ordinal(ordinal));
+  return mark && mark->ordinal == ordinal && mark->place <= last ? number : log.run.first_number;
+}
+
 Result<ConsumerSurvey> survey_places(const std::vector<PlaceFile>& places, const StoreMap& map) {
   ConsumerSurvey out;
   const NumberedLog log = NumberedLog::of(map);
@@ -316,11 +325,12 @@ Result<std::vector<WriteReport::Action>> fence_before_recovery(const StoreMap& m
     // After a loss every consumer gets a ceiling, since it may be about to save a later place.
     // Without one, nothing shows that this consumer has taken any record of this log.
     Fence fence = *file.fence;
-    fence.ceiling = std::min(file.ceiling_in(log.generation), end);
+    const std::uint64_t limit = is_counted ? end : place_before_damage(file, log, last);
+    fence.ceiling = std::min(file.ceiling_in(log.generation), limit);
     ++fence.serial;
     fence.is_void = fence.is_void || !has_lost;
     actions.push_back({file.path(),
-                       has_lost ? fmt::format("limit the place to record {}", end)
+                       has_lost ? fmt::format("limit the place to record {}", limit)
                                 : "void the place, which is past the end",
                        0, 0});
     VARVE_TRY(dry_run ? Result<void>() : write_fence(*map.arena, file.name, fence));

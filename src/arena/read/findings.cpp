@@ -130,6 +130,11 @@ Result<std::vector<Finding>> end_findings(const SegmentContext& segment, const S
   VARVE_ASSIGN(const Loss loss, judge_of(segment).at_end(end));
   if (loss.unplanned && loss.hidden == 0) {
     out.push_back(early_end_finding(segment, end.offset, loss));
+  } else if (const LogPlace start = segment.map.start.place;
+             !segment.is_final() && loss.hidden == 0 && start.segment == segment.file().number &&
+             end.offset < start.offset) {
+    // The lost records were dropped, but a writer cannot count from a start that is past the end.
+    out.push_back(early_end_finding(segment, end.offset, Loss{1}));
   }
   return out;
 }

@@ -8,6 +8,7 @@
 //   16  u32  CRC-32C of these 16 bytes, continued from the slot's checksum
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <span>
 
@@ -40,6 +41,17 @@ inline void encode_record_count(std::span<std::byte, k_page_bytes> page, std::si
   base::store_le(stored, count.since_epoch);
   base::store_le(stored + 8, count.records);
   base::store_le(stored + 16, detail::record_count_crc(stored));
+}
+
+// Whether a valid slot has bytes in the place of a count that fail its checksum.
+inline bool has_corrupt_record_count(const Slot& slot, base::ByteSpan page) {
+  if (slot.content_bytes > k_max_counted_content) {
+    return false;
+  }
+  const base::ByteSpan stored = page.subspan(
+      k_slot_content_offset + slot.content_bytes + k_page_crc_bytes, k_record_count_bytes);
+  return base::u32le(stored.data() + 16) != detail::record_count_crc(stored.data()) &&
+         std::ranges::any_of(stored, [](std::byte b) { return b != std::byte{0}; });
 }
 
 // Of a valid slot. Without a count, a new one begins at its header.

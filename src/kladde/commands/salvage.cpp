@@ -18,6 +18,7 @@
 #include "kladde/format.hpp"
 #include "kladde/read/contents.hpp"
 #include "kladde/read/lost_header.hpp"
+#include "kladde/read/reach.hpp"
 #include "kladde/write/store_core.hpp"
 
 namespace varve::kladde {
@@ -199,7 +200,7 @@ class Salvage {
     State state(world_.allocations, pieces_within(request_.max_memory_bytes));
     FindingList findings;
     const Header& header = world_.header;
-    const bool typed = header.schema_table != 0 && header.root_fingerprint != Fingerprint{};
+    const bool typed = is_typed(header);
     LoadRequest load = source_.load;
     load.sum_journal_pages = typed;
     VARVE_ASSIGN(const Journal journal,

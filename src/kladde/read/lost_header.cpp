@@ -78,7 +78,8 @@ struct LostHeader {
 // Whether Varve's writer wrote the governing header. It never leaves the other slot blank then.
 bool is_counted(const Slots& slots, unsigned slot) {
   return decode_record_count(slots.slot[slot], slots.bytes[slot]).since_epoch !=
-         slots.slot[slot].header.epoch;
+             slots.slot[slot].header.epoch ||
+         has_corrupt_record_count(slots.slot[slot], slots.bytes[slot]);
 }
 
 JournalWalker journal_after_next(PageReader& pages, const World& world, PageNumber first) {

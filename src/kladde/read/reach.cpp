@@ -24,7 +24,7 @@ class ReachCheck {
     if (header_.schema_table == 0) {
       return {};
     }
-    const bool typed = header_.root_fingerprint != Fingerprint{};
+    const bool typed = is_typed(header_);
     for (const Id id : {header_.root_allocation, header_.schema_table}) {
       if (typed && id != 0 && !state_.exists(id)) {
         lost(word::dangling, id == header_.root_allocation ? "the root value does not exist"

@@ -9,6 +9,11 @@
 
 namespace varve::kladde {
 
+// Whether the header names the types of its value, as that of a document does.
+inline bool is_typed(const Header& header) {
+  return header.schema_table != 0 && header.root_fingerprint != Fingerprint{};
+}
+
 // Warnings for a root allocation and a schema table that the header names and that do not exist.
 std::vector<Finding> dangling_roots(const World& world, const State& state);
 

@@ -192,6 +192,7 @@ class DocumentLife final : public DocumentUsers {
       }
       is_replaced_ = is_purged_ = false;
       backups_[listed.front().name] = must(value_at(copy)).payloads();
+      journal_of_[listed.front().name] = since_flush_;
     }
     VARVE_RULE(
         model,
@@ -297,13 +298,14 @@ class DocumentLife final : public DocumentUsers {
                "changes are lost, although the exit code was 0: " + done.text());
     check_values(*value, done);
     if (readable && is_among(*readable, possible_) && !is_current) {
-      VARVE_RULE(told_beforehand, run.discards_newer() || excuse_journal_loss(*value),
+      VARVE_RULE(told_beforehand,
+                 run.discards_newer() || is_among(*value, unsynced_) || excuse_journal_loss(*value),
                  "the document was readable, and has lost changes: " + done.text());
     }
     if (run.is_by("restore")) {
       VARVE_RULE(repair_works, value->payloads() == backups_.at(io::split_path(run.backup()).name),
                  "the restore took another backup: " + done.text());
-      nightly_->note_loss();
+      note_restore(io::split_path(run.backup()).name);
     } else if (run.end == RepairRun::End::repaired && !run.takes_unproven()) {
       check_salvage(*value, announced_in(run.consequences()), done);
     }
@@ -388,9 +390,14 @@ class DocumentLife final : public DocumentUsers {
     VARVE_RULE(repair_works, value.payloads() == backups_.at(newest->name),
                "restore --latest took another backup");
     note_outcome("restored");
-    nightly_->note_loss();  // as far as the files show
+    note_restore(newest->name);
     become(value, true);
     return true;
+  }
+  // The document has that backup's journal again.
+  void note_restore(const std::string& backup) {
+    nightly_->note_loss();  // as far as the files show
+    std::ranges::copy(journal_of_.at(backup), std::back_inserter(since_flush_));
   }
 
   // Takes the way that the dry run recommends. Returns false if there is none that works.

@@ -163,6 +163,7 @@ class DocumentUsers : public ProductLife {
     } else {
       possible_.clear();
     }
+    unsynced_.clear();
     past_.push_back(next);
     since_flush_.push_back(next);
     possible_.push_back(next);
@@ -283,6 +284,7 @@ class DocumentUsers : public ProductLife {
       VARVE_RULE(model, is_among(value, possible_), "the crash lost an acknowledged change");
       possible_ = {value};
       if (power_fails) {
+        unsynced_.insert(unsynced_.end(), std::ranges::find(undurable_, value), undurable_.end());
         undurable_ = possible_;
       }
     }
@@ -317,6 +319,7 @@ class DocumentUsers : public ProductLife {
     }
     if (is_replaced) {
       overread_.reset();
+      unsynced_.clear();
     } else if (reader_ && journal_hit_ && !is_among(value, possible_)) {
       overread_ = {epoch_at(k_shop), possible_};
       overread_->second.push_back(must(reader_->root().get()));
@@ -387,6 +390,10 @@ class DocumentUsers : public ProductLife {
   // The epoch whose journal has lost changes, and the values of a reader that has passed the
   // damage: its own, and the one at that journal's end.
   std::optional<std::pair<std::uint64_t, std::vector<Shop>>> overread_;
+
+  // The later values that a power failure has taken, unless the document has changed since.
+  std::vector<Shop> unsynced_;
+  std::map<std::string, std::vector<Shop>> journal_of_;  // by backup: since_flush_ at that time
 
   std::vector<Shop> before_flush_;  // what since_flush_ was before the last flush
   std::uint64_t flushed_epoch_ = 0;

@@ -161,7 +161,7 @@ Result<void> replace_side_file(io::Directory& root, std::string_view name,
 Result<void> replace_copied_file(io::Directory& root, std::string_view name,
                                  std::string_view stage_name, ByteSpan bytes) {
   const std::string copy = std::string(name).append(k_copy_suffix);
-  // A new file's copy comes first, because no opening would add it after a crash.
+  // A new file's copy comes first, so that a crash never leaves the file without one.
   const bool is_copied = !root.identity_of(copy) && !root.identity_of(name) &&
                          replace_side_file(root, copy, stage_name, bytes);
   Result<void> written = replace_side_file(root, name, stage_name, bytes);
@@ -175,11 +175,13 @@ Result<void> replace_copied_file(io::Directory& root, std::string_view name,
 
 Result<void> renew_copied_file(io::Directory& root, std::string_view name,
                                std::string_view stage_name) {
-  VARVE_ASSIGN(const auto copy,
-               root.open_file(std::string(name).append(k_copy_suffix), io::OpenMode::read));
   VARVE_ASSIGN(const auto file, open_copied_file(root, name));
-  VARVE_ASSIGN(const std::string bytes, io::read_up_to(file ? *file : *copy, UINT32_MAX));
-  if (root.identity_of(name) && io::read_up_to(*copy, bytes.size() + 1) == bytes) {
+  if (!file) {
+    return {};
+  }
+  VARVE_ASSIGN(const std::string bytes, io::read_up_to(*file, UINT32_MAX));
+  const auto copy = root.open_file(std::string(name).append(k_copy_suffix), io::OpenMode::read);
+  if (copy && root.identity_of(name) && io::read_up_to(**copy, bytes.size() + 1) == bytes) {
     return {};
   }
   return replace_copied_file(root, name, stage_name, base::as_bytes(bytes));

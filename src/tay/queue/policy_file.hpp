@@ -38,8 +38,8 @@ Result<void> replace_side_file(io::Directory& root, std::string_view name,
 // The same for a file with a second copy. A failure to write that copy is ignored.
 Result<void> replace_copied_file(io::Directory& root, std::string_view name,
                                  std::string_view stage_name, ByteSpan bytes);
-// If there is a second copy, makes the two equal again. The caller has found the one that counts
-// intact, and holds the store's lock.
+// Makes the file and its second copy equal again, if there is either; a restore brings only the
+// file. The caller has found the one that counts intact, and holds the store's lock.
 Result<void> renew_copied_file(io::Directory& root, std::string_view name,
                                std::string_view stage_name);
 // Opens the file, or else its second copy. Null if there is neither.

@@ -279,6 +279,13 @@ class QueueLife final : public FaultyQueue {
       free_disk();
       done = varve(command);
     }
+    // A dry run does not read the files that a salvage only copies.
+    if (done.exit_code == 74 && done.advised("salvage", {"--skip-unreadable"})) {
+      Printed::Command skipping = command;
+      skipping.emplace_back("--skip-unreadable");
+      note_outcome("salvage --skip-unreadable");
+      done = varve(skipping);
+    }
     return check_done(done, told);
   }
 

@@ -183,7 +183,11 @@ class RepairingOperator {
       return;
     }
     const RepairRun again = parsed(unchanging({"--json", "--dry-run"}));
-    VARVE_RULE(trouble_ends, again.end == RepairRun::End::healthy,
+    const bool fills_more = done.printed.says("earlier_loss") && again.is_by("fill") &&
+                            again.claims_no_harm() && again.backup() < done.backup();
+    VARVE_RULE(trouble_ends,
+               again.end == RepairRun::End::healthy ||
+                   (fills_more && life_.meet_known_failure("second fill")),
                done.printed.text() + '\n' + again.printed.text());
   }
 

@@ -424,8 +424,10 @@ class DatabaseSetUp final : private FindingSink {
     }
     GapLedger& ledger = session_.gaps;
     for (const auto& [gap, state] : passed) {
-      if (gap.recorded && gap.state == model::Gap::State::open &&
-          ledger.state_of(gap) == GapState::unknown) {
+      // A refetch cannot end the rows that only the database still has.
+      const bool may_leave_rows =
+          gap.state == model::Gap::State::open || (place_ && state == GapState::missed);
+      if (gap.recorded && may_leave_rows && ledger.state_of(gap) == GapState::unknown) {
         ledger.list(model::recorded_gap_finding(gap, "").message);
       }
     }

@@ -185,8 +185,9 @@ class GapFinder {
     });
     const auto is_closed = [&](const Member& before, const Member& after) {
       const FileEnd& end = ends_[before.name];
-      return end.has_footer && end.lost_bytes == 0 && hole.first == end.last_seq + 1 &&
-             hole.last == ends_[after.name].first_seq - 1 && !missing_between(before, after);
+      return before.head.state != SegmentState::sealed && end.has_footer && end.lost_bytes == 0 &&
+             hole.first == end.last_seq + 1 && hole.last == ends_[after.name].first_seq - 1 &&
+             !missing_between(before, after);
     };
     if (hole.last && !hole.recorded && !has_rows &&
         std::ranges::adjacent_find(log_.members(), is_closed) == log_.members().end()) {

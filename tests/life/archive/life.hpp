@@ -63,6 +63,7 @@ class ArchiveLife final : public ProductLife {
   TableValues live_records() const;
 
   Result<void> run_recorder(const std::string& refetch, bool switches = false);
+  void note_unchecked_events();
   jss::RecordNote record_note();
   void record(const std::string& refetch);
   void outage();
@@ -114,6 +115,8 @@ class ArchiveLife final : public ProductLife {
   // For a destroyed row that no gap lists: whether it needs none, or an exception covers it.
   bool may_be_unlisted(std::uint64_t seq, const LostRow& lost);
   void check_salvaged(bool must_fill, const Printed& done);
+  // Whether the newest backup lists a gap that damage has taken off the archive's list.
+  bool has_lost_gap_of_backup();
   bool has_segment_before(const std::string& path);
   // Whether one segment is damaged, and the newest backup has it unchanged.
   bool has_whole_copy();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Damage to the archive, and the backups that must outlast it.
 #include <fmt/ranges.h>
+#include <zstd.h>
 
 #include <algorithm>
 #include <cstring>
@@ -29,8 +30,12 @@ std::set<std::uint64_t> ArchiveLife::rows_under(const Damage& done, const std::s
                                                 const Printed& log) {
   std::set<std::uint64_t> blocks;
   for (std::size_t at = 256, block = 0; at + 8 <= bytes.size(); ++block) {
-    std::uint64_t length = 0;
-    std::memcpy(&length, &bytes[at], sizeof length);
+    // Earlier damage to the length may have been harmless, so the frame decides if it can.
+    std::uint64_t length =
+        ZSTD_findFrameCompressedSize(bytes.data() + at + 8, bytes.size() - at - 8);
+    if (ZSTD_isError(length) != 0) {
+      std::memcpy(&length, &bytes[at], sizeof length);
+    }
     length = 8 + std::min<std::uint64_t>(length, bytes.size());
     if (done.touches(at, length)) {
       blocks.insert(block);

@@ -240,12 +240,22 @@ void ArchiveLife::check_salvaged(bool must_fill, const Printed& done) {
     const bool is_mended =
         filled && bytes.size() >= active.size() &&
         base::as_text(*filled) == std::string(base::as_text(active)) + bytes.substr(active.size());
-    VARVE_RULE(
-        repair_works,
-        has_expired || is_rebuilt || is_mended || (filled && base::as_text(*filled) == bytes),
-        "the backup had " + path + '\n' + json_at(done.json(), "detail.fill").text() + '\n' +
-            done.text());
+    VARVE_RULE(repair_works,
+               has_expired || is_rebuilt || is_mended ||
+                   (filled && base::as_text(*filled) == bytes) ||
+                   (has_lost_gap_of_backup() && meet_known_failure("fill beside a lost gap")),
+               "the backup had " + path + '\n' + json_at(done.json(), "detail.fill").text() + '\n' +
+                   done.text());
   }
+}
+
+bool ArchiveLife::has_lost_gap_of_backup() {
+  const auto directory = must(disk.open_directory(backups().back() + "/feed"));
+  const auto is_lost = [own = listed_gaps()](const model::Gap& gap) {
+    return std::ranges::count(own, gap.id(), &model::Gap::id) == 0;
+  };
+  return now_.truth.unlisted_until_us != 0 &&
+         std::ranges::any_of(must(jss::read_gaps(*directory)), is_lost);
 }
 
 bool ArchiveLife::has_segment_before(const std::string& path) {

@@ -85,8 +85,9 @@ Result<std::optional<model::Continuity>> Landmark::resume(const model::Cursor& c
   }
   const std::uint64_t first = last - std::min<std::uint64_t>(last - extent.first, k_recent_records);
   VARVE_TRY(visit_records(view, maker, extent, first, last, [&](const model::Cursor& found) {
-    // The first of a long run of repeats only seems new here.
-    if (is_new(found.fingerprint.value_or(0)) && !saved) {
+    // The first of a long run of repeats only seems new here. Only the cursor's own record can be
+    // a newer landmark than the saved one.
+    if (is_new(found.fingerprint.value_or(0)) && (!saved || found.last == last)) {
       keep(found);
     }
   }));

@@ -126,6 +126,27 @@ Error loss_error(const SegmentImage& image, const RunEnd& end, const Loss& loss)
       .error();
 }
 
+// Whether the seq of each segment's first frame has the same distance from its stored ordinal.
+bool seqs_match_counts(const StoreMap& map) {
+  RecordIndex index = stored_index_of(map);
+  const SegmentRun run = map.run();
+  std::optional<std::uint32_t> usual;
+  for (const SegmentFile& segment : map.segments) {
+    const auto start = index.start_of(run, segment.number);
+    const auto image = run.open(segment.number);
+    std::array<std::byte, k_header_bytes> raw{};
+    if (!start || !image || !(*image)->read(raw, 0)) {
+      continue;
+    }
+    const FrameHeader header = decode_header(raw.data());
+    const auto distance = static_cast<std::uint32_t>(header.seq - start->ordinal);
+    if (header.comp_len != 0 && std::exchange(usual, distance).value_or(distance) != distance) {
+      return false;
+    }
+  }
+  return true;
+}
+
 }  // namespace
 
 void RecordIndex::note(const RecordMark& mark) {
@@ -335,13 +356,15 @@ RecordIndex stored_index_of(const StoreMap& map) {
 }
 
 std::string counts_to_back_up(const StoreMap& map) {
-  std::string bytes(map.segments.size() * k_count_entry_bytes, '\0');
-  const auto file = map.arena->open_file(k_counts_name, io::OpenMode::read);
-  const auto all = std::as_writable_bytes(std::span(bytes));
-  const std::size_t size = file ? (*file)->read_at(all, 0).value_or(0) : 0;
-  bytes.resize(size > k_count_entry_bytes ? size : 0);
-  // A hint could be newer than the files that the backup has.
-  std::ranges::fill(bytes | std::views::take(k_count_entry_bytes), '\0');
+  std::string bytes;
+  if (map.segments.size() > 1 && !map.refusal && !seqs_match_counts(map)) {
+    bytes.resize(map.segments.size() * k_count_entry_bytes);
+    const auto file = map.arena->open_file(k_counts_name, io::OpenMode::read);
+    const auto all = std::as_writable_bytes(std::span(bytes));
+    bytes.resize(file ? (*file)->read_at(all, 0).value_or(0) : 0);
+    // A hint could be newer than the files that the backup has.
+    std::ranges::fill(bytes | std::views::take(k_count_entry_bytes), '\0');
+  }
   if (map.start_lost) {
     const base::Bytes hint = hint_bytes(map.live_name);
     bytes.replace(0, hint.size(), base::as_text(hint));

@@ -85,8 +85,8 @@ class RecordIndex {
 
 // An index with the log's stored counts, if it has any. The map must have a segment.
 RecordIndex stored_index_of(const StoreMap& map);
-// What a backup stores as .varve-counts: the entries of the log's segments, and of the writer's
-// hints only that of a lost first_record. Empty if there is neither.
+// What a backup needs as .varve-counts to be judged like the log: the hint of a lost first_record,
+// and the entries if the seqs that begin the segments disagree with them. Usually empty.
 std::string counts_to_back_up(const StoreMap& map);
 // The ordinal of a segment's first record, if a bare log's stored counts give it.
 std::optional<std::uint64_t> stored_start_of(const StoreMap& map, std::uint32_t segment);

@@ -351,7 +351,7 @@ TEST(ArenaSeqs, AJumpIsNoLossWhereADropOrTruncationSplitsItsSegment) {
     const auto journal = Journal::open(files, "/log", restarting(100)).value();
     ASSERT_TRUE(drops ? journal->drop_before_number(3) : journal->truncate_after(5));
     ASSERT_TRUE(extend_log(*journal, 3));
-    ASSERT_TRUE(files.erase("/log/.varve-counts"));
+    ASSERT_TRUE(files.erase("/log/.varve-counts"));  // as in a backup
     EXPECT_EQ(verify(files, "/log").words(Severity::warning), "") << drops;
     EXPECT_TRUE(reads_back(*LogReader::open(files, "/log").value(), 8)) << drops;
   }

@@ -99,7 +99,7 @@ class LogCoincidences {
     std::ignore = life_.disk.erase(now_.live_directory() + "/committed_end");
     log_.noted_end = 0;
   }
-  // Without its counts, the seqs of a log have to tell the truth.
+  // A backup has no counts, so its seqs have to tell the truth.
   void lose_counts() {
     writer_.journal.reset();
     std::ignore = life_.disk.erase(k_log + "/.varve-counts");

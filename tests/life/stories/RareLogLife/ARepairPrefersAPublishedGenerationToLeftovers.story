@@ -35,7 +35,7 @@ shows limit: replaced generation without CURRENT
 33 repair: consent to discard; repair by salvage; harmful repair; salvage with new numbers
 34 drop
 35 drop
-36 backup
+36 backup: copy
 37 append
 38 close
 39 backup
@@ -63,7 +63,7 @@ shows limit: replaced generation without CURRENT
 62 append
 63 harm: unreadable sector in format.json
 64 append
-66 harm: missing file in seg_1.bin
+66 harm: missing file in seg_2.bin
 68 drop
 69 backup
 70 drop

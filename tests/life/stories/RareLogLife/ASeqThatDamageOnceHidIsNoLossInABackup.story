@@ -60,17 +60,17 @@ shows copy of damage
 66 append
 67 harm: zeroed sector in seg_0.bin
 68 trouble the consumer
-69 repair: consent to unproven data; repair by fill; harmful repair; records filled; salvage with new numbers
+69 repair: consent to unproven data; repair by fill; harmful repair; salvage with new numbers
 70 crash: power failure
 71 append
-72 harm: flipped bit in seg_1.bin
+72 harm: flipped bit in seg_2.bin
 73 append
 74 append
 75 drop
 76 append
 77 read
 78 harm: unreadable sector in committed_end
-81 repair
+81 repair: repair by salvage; harmful repair; salvage with new numbers
 82 drop
 83 close
 84 append
@@ -87,4 +87,4 @@ shows copy of damage
 97 fill or free
 98 append
 99 harm: zeroed sector in seg_0.bin
-finish: repair by salvage; harmful repair; salvage with new numbers
+finish

@@ -330,10 +330,11 @@ class BackupComparison {
   bool is_wanted(std::uint32_t index) const {
     const Job& job = saved_.jobs.jobs()[index];
     if (const auto own = found_.jobs.index_of(job.id)) {
+      // After a salvage, a job can run again and reach the same revision with another result.
       const Job* const same = surviving(job);
       return same != nullptr && same->state == JobState::completed &&
-             same->revision == job.revision && found_.epoch.result(*own).length == 0 &&
-             saved_.epoch.result(index).length != 0;
+             same->revision == job.revision && same->completed_at == job.completed_at &&
+             found_.epoch.result(*own).length == 0 && saved_.epoch.result(index).length != 0;
     }
     return loss_.ids.contains(job.id) &&
            (!has_expired(job, manifest_) || loss_.orphans.contains(job.id));

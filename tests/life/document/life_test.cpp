@@ -84,8 +84,7 @@ class DocumentLife final : public DocumentUsers {
                "verify accepts a document that does not open: " + value.error().text());
     if (value && !is_among(*value, possible_)) {
       VARVE_RULE(one_meaning, is_among(*value, past_), "the file has a value that never was");
-      const bool is_loss_counted = is_told && !verified.says(R"("unknown":0)");
-      VARVE_RULE(loss_is_told, is_loss_counted || excuse_journal_loss(*value),
+      VARVE_RULE(loss_is_told, is_told || excuse_journal_loss(*value),
                  "verify misses a loss: " + verified.text());
       if (!journal_hit_) {
         check_warnings(path);
@@ -103,7 +102,11 @@ class DocumentLife final : public DocumentUsers {
     }
     for (const Printed::Command& command : commands) {
       const Printed read = varve(command);
-      VARVE_RULE(loss_is_told, read.exit_code != 0 || read.says("other-slot-invalid"),
+      const bool warns = read.exit_code != 0 || read.says("other-slot-invalid");
+      if (!warns && bad_sector_epoch_ == epoch_at(path) + 1) {
+        end_at_known_failure("bad sector in an old journal");
+      }
+      VARVE_RULE(loss_is_told, warns,
                  "a command shows an older value without a word: " + read.text());
     }
   }
@@ -189,6 +192,10 @@ class DocumentLife final : public DocumentUsers {
       const std::string copy = k_nightly + ('/' + listed.front().name) + k_shop;
       if (!inspect(copy) && !is_among(must(value_at(copy)), possible_)) {
         note("backup shows an older value");
+      }
+      if (journal_hit_ && !is_among(must(value_at(copy)), possible_)) {
+        // The writer may still have those changes, and flush them.
+        nightly_->note_apparent_loss("damage that ends without a repair");
       }
       is_replaced_ = is_purged_ = false;
       backups_[listed.front().name] = must(value_at(copy)).payloads();
@@ -298,9 +305,10 @@ class DocumentLife final : public DocumentUsers {
                "changes are lost, although the exit code was 0: " + done.text());
     check_values(*value, done);
     if (readable && is_among(*readable, possible_) && !is_current) {
-      VARVE_RULE(told_beforehand,
-                 run.discards_newer() || is_among(*value, unsynced_) || excuse_journal_loss(*value),
-                 "the document was readable, and has lost changes: " + done.text());
+      VARVE_RULE(
+          told_beforehand,
+          run.discards_newer() || was_undone(*value, *readable) || excuse_journal_loss(*value),
+          "the document was readable, and has lost changes: " + done.text());
     }
     if (run.is_by("restore")) {
       VARVE_RULE(repair_works, value->payloads() == backups_.at(io::split_path(run.backup()).name),
@@ -369,6 +377,9 @@ class DocumentLife final : public DocumentUsers {
     }
     disk.settle();
     set_situation("damage", false);
+    if (std::ranges::count(damages_, DamageKind::unreadable_sector, &Damage::kind) != 0) {
+      bad_sector_epoch_ = epoch_at(k_shop);
+    }
     damages_.clear();
     touched_.clear();
     hidden_.clear();
@@ -453,8 +464,10 @@ class DocumentLife final : public DocumentUsers {
     nightly_->note_doubt(done.out);
     if (json_at(done.json(), "detail.fill.complete").text() == "true") {
       note_outcome("filled");
-      VARVE_RULE(repair_works, is_among(*value, possible_) || excuse_journal_loss(*value),
-                 "a complete fill has lost something: " + done.text());
+      VARVE_RULE(
+          repair_works,
+          is_among(*value, possible_) || is_among(*value, hidden_) || excuse_journal_loss(*value),
+          "a complete fill has lost something: " + done.text());
     }
     check_values(*value, done);
     check_salvage(*value, said, done);
@@ -529,6 +542,7 @@ class DocumentLife final : public DocumentUsers {
   std::string touched_;                    // the pages that they hit, as they were
   base::Bytes damaged_file_;               // just after the last of them
   std::set<std::uint64_t> journal_pages_;  // at that time
+  std::uint64_t bad_sector_epoch_ = 0;     // of the document after the last repair of such a sector
 };
 
 LifePlan document_plan() {

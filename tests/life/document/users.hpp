@@ -68,6 +68,12 @@ class DocumentUsers : public ProductLife {
   bool excuse_journal_loss(const Shop& value) {
     return journal_hit_ && is_among(value, since_flush_) && excuse("damaged journal");
   }
+  // Whether a power failure has taken the changes that led from one value to the other.
+  bool was_undone(const Shop& later, const Shop& earlier) const {
+    return std::ranges::any_of(unsynced_, [&](const std::vector<Shop>& values) {
+      return std::find(std::ranges::find(values, earlier), values.end(), later) != values.end();
+    });
+  }
   // The store has been written to, which may erase the traces of these losses.
   void blur(std::set<std::string>& losses) { untraceable_.merge(std::exchange(losses, {})); }
 
@@ -163,7 +169,6 @@ class DocumentUsers : public ProductLife {
     } else {
       possible_.clear();
     }
-    unsynced_.clear();
     past_.push_back(next);
     since_flush_.push_back(next);
     possible_.push_back(next);
@@ -227,6 +232,10 @@ class DocumentUsers : public ProductLife {
     }
   }
 
+  bool has_journal() {
+    const Json info = varve({"info", "--json", k_shop}).json();
+    return number_at(info, "detail.journal_transactions").value_or(0) != 0;
+  }
   std::uint64_t inode_of_shop() {
     return disk.identity_of(k_shop).value_or(io::FileIdentity()).inode;
   }
@@ -267,7 +276,7 @@ class DocumentUsers : public ProductLife {
       since_flush_.insert(since_flush_.end(), before_flush_.begin(), before_flush_.end());
     }
     if (power_fails) {
-      possible_ = undurable_;
+      possible_ = unsynced_.emplace_back(undurable_);
       is_quiet_ = false;
       // A backup may have a flush that was not durable, which shows only when it is to be pruned.
       unquiet_nights_ = keep_last_;
@@ -284,7 +293,6 @@ class DocumentUsers : public ProductLife {
       VARVE_RULE(model, is_among(value, possible_), "the crash lost an acknowledged change");
       possible_ = {value};
       if (power_fails) {
-        unsynced_.insert(unsynced_.end(), std::ranges::find(undurable_, value), undurable_.end());
         undurable_ = possible_;
       }
     }
@@ -319,7 +327,10 @@ class DocumentUsers : public ProductLife {
     }
     if (is_replaced) {
       overread_.reset();
-      unsynced_.clear();
+      // A salvage of the older world puts the last flush's changes into the journal again.
+      if (has_journal()) {
+        std::ranges::copy(before_flush_, std::back_inserter(since_flush_));
+      }
     } else if (reader_ && journal_hit_ && !is_among(value, possible_)) {
       overread_ = {epoch_at(k_shop), possible_};
       overread_->second.push_back(must(reader_->root().get()));
@@ -391,8 +402,7 @@ class DocumentUsers : public ProductLife {
   // damage: its own, and the one at that journal's end.
   std::optional<std::pair<std::uint64_t, std::vector<Shop>>> overread_;
 
-  // The later values that a power failure has taken, unless the document has changed since.
-  std::vector<Shop> unsynced_;
+  std::vector<std::vector<Shop>> unsynced_;  // what undurable_ was at each power failure
   std::map<std::string, std::vector<Shop>> journal_of_;  // by backup: since_flush_ at that time
 
   std::vector<Shop> before_flush_;  // what since_flush_ was before the last flush

@@ -22,3 +22,14 @@ operator repair
 92 sync
 93 harm: overwritten sector in shop
 finish: consent to unproven data; repair by restore; harmful repair
+
+life document
+seed 143625157
+operator repair
+97 crash: created; power failure
+99 harm: zeroed sector in shop
+105 transaction
+106 backup: backup verified
+109 crash: power failure
+112 crash: kill
+finish: consent to unproven data; repair by restore; harmful repair

@@ -5,6 +5,7 @@
 #include <random>
 #include <set>
 
+#include "kladde/read/reader.hpp"
 #include "tests/repair/fill_stores.hpp"
 #include "varve/kladde_document.hpp"
 #include "varve/repair.hpp"
@@ -124,6 +125,23 @@ class FillOfEntries : public ::testing::Test {
     return done(done(source)->salvage(request, findings));
   }
 
+  // Repairs `intact` with one page of zeros, with the backup /backup.
+  RepairReport repair_without_page(const base::Bytes& intact, std::uint64_t page,
+                                   RepairConsent consent) {
+    done(disk.put(k_path, intact));
+    done(disk.rot(k_path, page * k_page_bytes, base::Bytes(k_page_bytes)));
+    environment.advance_ns(2'000'000'000);  // the original's name has the time
+    return done(repair(k_path, {.backups = "/backup",
+                                .consent = consent,
+                                .files = &disk,
+                                .environment = &environment,
+                                .threads = 1}));
+  }
+  void back_up() {
+    done(find_format("kladde")->backup(disk, k_path, "/backup",
+                                       {.environment = &environment, .threads = 1, .options = {}}));
+  }
+
   // One report for each page that has type descriptors, whether or not they are current.
   std::vector<SalvageReport> salvage_without_types() {
     const base::Bytes intact = done(disk.get(k_path));
@@ -185,6 +203,41 @@ TEST_F(FillOfEntries, NoneThatIsUnchangedSinceTheBackupIsLostAndNoneIsInvented) 
     done(disk.put(k_path, intact));
   }
   EXPECT_GT(taken, 100U);
+}
+
+TEST_F(FillOfEntries, ABackupOfTheLastFlushSuppliesTheNewerHeader) {
+  run_program(300);
+  run_program(150);
+  back_up();
+  const LarderEntries entries = entries_of(value_at(k_path));
+  const base::Bytes intact = done(disk.get(k_path));
+  const std::uint64_t slot =
+      done(kladde::read_slots(*done(disk.open_file(k_path, io::OpenMode::read))))
+          .governing.value_or(0);
+  const RepairReport report = repair_without_page(intact, slot, {});
+  EXPECT_EQ(report.method, RepairMethod::fill);
+  EXPECT_EQ(exit_code(report), 0);
+  EXPECT_EQ(entries_of(value_at(k_path)), entries);
+}
+
+TEST_F(FillOfEntries, ABackupSuppliesTheEndOfAJournal) {
+  run_program(100);
+  auto document = done(kladde::Document<Larder>::open(disk, k_path));
+  for (int i = 0; i < 100; ++i) {
+    change(document);
+  }
+  done(document.sync());
+  back_up();
+  const LarderEntries entries = entries_of(done(document.root().get()));
+  const base::Bytes intact = done(disk.get(k_path));
+  done(document.close());
+  const std::string last_text = std::to_string(100000 + made - 3);
+  const std::uint64_t page = base::as_text(intact).find(last_text) / k_page_bytes;
+  ASSERT_EQ(repair_without_page(intact, page, {.harm = true}).outcome,
+            RepairOutcome::needs_consent);
+  EXPECT_EQ(repair_without_page(intact, page, {.harm = true, .unproven = true}).method,
+            RepairMethod::fill);
+  EXPECT_EQ(entries_of(value_at(k_path)), entries);
 }
 
 TEST_F(FillOfEntries, NoneGetsTheValueOfANewerEntryThatReusesItsAllocations) {

@@ -14,6 +14,9 @@
 // A journal's checksums form a chain that begins with its header's epoch. So if the store has the
 // last checksum of the copy's journal in its place, that proves the journal and its header. But a
 // power failure can leave that checksum behind, so the store must have no other transaction before.
+//
+// A copy's newer header is also proven if both have the same older one, and the store has pages of
+// the flush between the two, all of which the copy has too.
 #include <algorithm>
 #include <utility>
 
@@ -279,8 +282,8 @@ Result<void> prove_journal(model::FillWork& work, model::FileWindow& store, mode
       (other ? other->epoch > own_header->epoch : !std::ranges::equal(other_bytes, saved_bytes))) {
     return {};
   }
-  // With two valid headers, a comparison of the copies shows what the store lacks.
-  if (!journal.is_witnessed && other) {
+  // A comparison of the copies shows what a clean store with two valid headers lacks.
+  if (!journal.is_witnessed && other && work.survey.faults.empty()) {
     return {};
   }
   std::uint64_t lacking = journal.is_witnessed ? 0 : journal.lacking_transactions;
@@ -296,6 +299,33 @@ Result<void> prove_journal(model::FillWork& work, model::FileWindow& store, mode
            journal.is_witnessed ? model::Proof::proven : model::Proof::no_witness});
     }
   }
+  return {};
+}
+
+// Offers the copy's newer header, `lost`, if the store's only valid one is the copy's older one.
+Result<void> offer_newer_header(model::FillWork& work, model::FileWindow& store,
+                                model::FileWindow& copy, unsigned slot, const IntactPage& lost) {
+  VARVE_ASSIGN(const auto older, intact_page(store, 1 - slot));
+  VARVE_ASSIGN(const auto copied_older, intact_page(copy, 1 - slot));
+  if (!older || older != copied_older || older->epoch + 1 != lost.epoch) {
+    return {};
+  }
+  bool shares_flush = false;
+  for (std::uint64_t number = k_slot_count; number < store.file.size / k_page_bytes; ++number) {
+    VARVE_ASSIGN(const auto own, intact_page(store, number));
+    if (own && own->epoch == lost.epoch) {
+      VARVE_ASSIGN(const auto good, intact_page(copy, number));
+      if (own != good) {
+        return {};
+      }
+      shares_flush = true;
+    }
+  }
+  work.offers.push_back({"",
+                         work.copy,
+                         {slot * k_page_bytes, k_page_bytes, copy.file.read},
+                         shares_flush ? 0U : 1U,
+                         shares_flush ? model::Proof::proven : model::Proof::no_witness});
   return {};
 }
 
@@ -349,6 +379,8 @@ Result<void> prove_pages(model::FillWork& work) {
     if (identified || is_header_of_journal(number, page) ||
         (in_use && !diverges && written < last_shared)) {
       work.offers.push_back({"", work.copy, {offset, k_page_bytes, copy.file.read}});
+    } else if (number == journal.slot && !diverges) {
+      VARVE_TRY(offer_newer_header(work, store, copy, journal.slot, page));
     }
   }
   if (work.offers.empty() && !work.survey.damaged.empty()) {

@@ -97,12 +97,13 @@ Result<void> allow_cut(const StoreMap& map, const SegmentImage& image, WriteBack
   // If only `first_record` lies further on and no frame follows, opening warns and loses no more.
   if (const TailLoss loss = loss_at_tail(map, tail.end);
       loss == TailLoss::before_committed_end || (loss != TailLoss::none && would_cut)) {
-    auto error = fail(ErrorCode::damaged, "corrupt-committed",
-                      fmt::format("the valid records end here, but {} shows that later ones were "
-                                  "durable; run `varve repair`",
-                                  loss == TailLoss::before_committed_end ? k_committed_end_name
-                                                                         : k_first_record_name),
-                      image.file().path());
+    auto error =
+        fail(ErrorCode::damaged, "corrupt-committed",
+             fmt::format("the record here is damaged or missing, although {} shows that it "
+                         "was durable; run `varve repair`",
+                         loss == TailLoss::before_committed_end ? k_committed_end_name
+                                                                : k_first_record_name),
+             image.file().path());
     error.error().offset = tail.end;
     return error;
   }

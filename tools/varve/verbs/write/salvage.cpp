@@ -134,7 +134,7 @@ std::string doubt_hints(const Session& session, const Format& format,
   if (const std::uint64_t count = salvaged.untaken_records; count != 0) {
     return fmt::format(
         "{} --fill-unproven{} {}\n    takes {} more from the copy; choose it unless the store was "
-        "restored or truncated since\n",
+        "restored, or truncated on purpose, since\n",
         command, may_hold ? " --hold" : "", operands, counted(count, "record"));
   }
   if (may_hold && std::ranges::count(salvaged.report.consequences, "end_unfinished",
@@ -182,7 +182,7 @@ std::string replace_hints(const Session& session, const Format& format,
   if (std::ranges::none_of(salvaged.ways, takes_unproven)) {
     doubts = doubt_hints(session, format, salvaged, command, shell_word(report.path));
   } else {
-    doubts = "  Omit --fill-unproven if the store was restored or truncated since the copy.\n";
+    doubts = "  Omit --fill-unproven if the store was since restored, or truncated on purpose.\n";
   }
   if (salvaged.recommends_restore()) {
     doubts += "  Prefer the restore above, unless you need what is newer than the copy.\n";

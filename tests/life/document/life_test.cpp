@@ -103,8 +103,8 @@ class DocumentLife final : public DocumentUsers {
     for (const Printed::Command& command : commands) {
       const Printed read = varve(command);
       const bool warns = read.exit_code != 0 || read.says("other-slot-invalid");
-      if (!warns && bad_sector_epoch_ == epoch_at(path) + 1) {
-        end_at_known_failure("bad sector in an old journal");
+      if (!warns) {
+        end_if_old_journal_is_short(epoch_at(path));
       }
       VARVE_RULE(loss_is_told, warns,
                  "a command shows an older value without a word: " + read.text());
@@ -542,7 +542,6 @@ class DocumentLife final : public DocumentUsers {
   std::string touched_;                    // the pages that they hit, as they were
   base::Bytes damaged_file_;               // just after the last of them
   std::set<std::uint64_t> journal_pages_;  // at that time
-  std::uint64_t bad_sector_epoch_ = 0;     // of the document after the last repair of such a sector
 };
 
 LifePlan document_plan() {

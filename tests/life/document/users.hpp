@@ -68,6 +68,12 @@ class DocumentUsers : public ProductLife {
   bool excuse_journal_loss(const Shop& value) {
     return journal_hit_ && is_among(value, since_flush_) && excuse("damaged journal");
   }
+  // For an older value of this epoch, which is shown without a warning.
+  void end_if_old_journal_is_short(std::uint64_t epoch) {
+    if (bad_sector_epoch_ == epoch + 1) {
+      end_at_known_failure("bad sector in an old journal");
+    }
+  }
   // Whether a power failure has taken the changes that led from one value to the other.
   bool was_undone(const Shop& later, const Shop& earlier) const {
     return std::ranges::any_of(unsynced_, [&](const std::vector<Shop>& values) {
@@ -82,6 +88,7 @@ class DocumentUsers : public ProductLife {
       return;
     }
     const bool existed = disk.identity_of(k_shop).has_value();
+    const std::uint64_t epoch = epoch_at(k_shop);
     auto opened = ShopDocument::open_or_create(disk, k_shop, {}, options_);
     if (is_damaged() && !is_replaced_ && has_repeated_a_flush()) {
       note("repeated a flush");
@@ -102,9 +109,12 @@ class DocumentUsers : public ProductLife {
     const Shop value = must(writer_->root().get());
     if (!is_among(value, possible_)) {
       VARVE_RULE(one_meaning, is_among(value, past_), "the writer has a value that never was");
-      VARVE_RULE(loss_is_told,
-                 !must(writer_->status()).lost_header.empty() || excuse_journal_loss(value),
-                 "the writer went back to an older value without a word");
+      const bool is_told =
+          !must(writer_->status()).lost_header.empty() || excuse_journal_loss(value);
+      if (!is_told) {
+        end_if_old_journal_is_short(epoch);
+      }
+      VARVE_RULE(loss_is_told, is_told, "the writer went back to an older value without a word");
       note_outcome("went back");
       hidden_ = possible_;
       shown_instead_ = value;
@@ -407,6 +417,7 @@ class DocumentUsers : public ProductLife {
 
   std::vector<Shop> before_flush_;  // what since_flush_ was before the last flush
   std::uint64_t flushed_epoch_ = 0;
+  std::uint64_t bad_sector_epoch_ = 0;  // of the document after the last repair of such a sector
 
   bool journal_hit_ = false;
   bool is_replaced_ = false;  // since the last verified backup

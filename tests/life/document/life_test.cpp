@@ -300,7 +300,7 @@ class DocumentLife final : public DocumentUsers {
     const auto value = value_at(k_shop);
     VARVE_RULE(repair_works, value,
                "the repaired document does not open: " + value.error().text() + done.text());
-    const bool is_current = is_among(*value, possible_) || is_among(*value, hidden_);
+    const bool is_current = has_every_change(*value) || is_among(*value, hidden_);
     VARVE_RULE(loss_is_told, is_current || !run.claims_no_harm() || excuse_journal_loss(*value),
                "changes are lost, although the exit code was 0: " + done.text());
     check_values(*value, done);
@@ -466,7 +466,7 @@ class DocumentLife final : public DocumentUsers {
       note_outcome("filled");
       VARVE_RULE(
           repair_works,
-          is_among(*value, possible_) || is_among(*value, hidden_) || excuse_journal_loss(*value),
+          has_every_change(*value) || is_among(*value, hidden_) || excuse_journal_loss(*value),
           "a complete fill has lost something: " + done.text());
     }
     check_values(*value, done);
@@ -501,7 +501,7 @@ class DocumentLife final : public DocumentUsers {
     if (is_among(value, hidden_) && is_among(shown_instead_, undurable_)) {
       return note("salvaged what the writer had passed over");
     }
-    if (is_among(value, possible_) || excuse_journal_loss(value)) {
+    if (has_every_change(value) || excuse_journal_loss(value)) {
       return;
     }
     // Further entries are lost from an earlier value, so they cannot be counted from the last one.

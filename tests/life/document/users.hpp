@@ -80,6 +80,10 @@ class DocumentUsers : public ProductLife {
       return std::find(std::ranges::find(values, earlier), values.end(), later) != values.end();
     });
   }
+  // Whether it is the current value, or that one with changes back that a power failure had taken.
+  bool has_every_change(const Shop& value) const {
+    return is_among(value, possible_) || was_undone(value, possible_.back());
+  }
   // The store has been written to, which may erase the traces of these losses.
   void blur(std::set<std::string>& losses) { untraceable_.merge(std::exchange(losses, {})); }
 

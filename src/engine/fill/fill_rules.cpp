@@ -13,6 +13,8 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <ranges>
+#include <set>
 #include <utility>
 
 #include "engine/fill/fill_witness.hpp"
@@ -131,18 +133,13 @@ class LogComparison {
 
   LogComparison(const LogFillRules& rules, FillWork& work) : rules_(rules), work_(work) {}
 
-  // `previous` is the log's file before this one, if it has any.
+  // `earlier` has the log's files before this one.
   Result<Outcome> compare(const LogFile& log, bool only_to_witness,
-                          const LogFile* previous = nullptr) {
-    uncounted_previous_ =
-        previous != nullptr && previous->file != counted_file_ ? previous : nullptr;
+                          std::span<const LogFile> earlier = {}) {
+    earlier_ = earlier;
     VARVE_ASSIGN(FileWindow store, work_.in_store(log.file));
-    const std::string from = path_in(work_.copy, log.from);
-    VARVE_ASSIGN(FileBytes bytes,
-                 log.rebuild ? log.rebuild() : FileBytes::open(work_.copy_files, from));
-    bytes.size = std::min(bytes.size, log.shared_bytes);
-    blank_ = {log.file, from, {0, 0, bytes.read, log.full_bytes}};
-    FileWindow copy(std::move(bytes), store.max_bytes);
+    VARVE_ASSIGN(FileWindow copy, open_copy(log));
+    blank_ = {log.file, path_in(work_.copy, log.from), {0, 0, copy.file.read, log.full_bytes}};
     find_intact(log.file);
     seal_.reset();
     is_contradicted_ = false;
@@ -176,6 +173,14 @@ class LogComparison {
   }
 
  private:
+  Result<FileWindow> open_copy(const LogFile& log) const {
+    const std::string from = path_in(work_.copy, log.from);
+    VARVE_ASSIGN(FileBytes bytes,
+                 log.rebuild ? log.rebuild() : FileBytes::open(work_.copy_files, from));
+    bytes.size = std::min(bytes.size, log.shared_bytes);
+    return FileWindow(std::move(bytes), work_.request.max_memory_bytes);
+  }
+
   Result<Outcome> walk(const LogFile& log, FileWindow& store, FileWindow& copy,
                        bool only_to_witness) {
     std::uint64_t at = 0;
@@ -285,7 +290,7 @@ class LogComparison {
   Result<void> meet_witness(FileWindow& store, FileWindow& copy, const FillUnit& unit) {
     bool proves = true;
     if (rules_.repeats_records() && !pending_.empty()) {
-      VARVE_TRY(counted_file_ == blank_.file ? Result<void>() : count_records(store, copy));
+      VARVE_TRY(count_records(store, copy));
       VARVE_ASSIGN(proves, witnesses_.proves_pending(copy, unit));
     }
     if (proves) {
@@ -294,16 +299,25 @@ class LogComparison {
     return {};
   }
 
-  // A file that has only just been begun cannot show what the log repeats, so the previous one
-  // helps.
+  // Counts each file once. A short one cannot show what the log repeats, so the earlier ones help.
   Result<void> count_records(FileWindow& store, FileWindow& copy) {
-    counted_file_ = blank_.file;
-    VARVE_TRY(witnesses_.count_records(rules_, store, copy, intact_));
-    if (uncounted_previous_ == nullptr || !witnesses_.knows_too_few()) {
+    constexpr std::uint64_t k_max_earlier_bytes = 1 << 20;  // then no further file is begun
+    if (!counted_files_.insert(blank_.file).second) {
       return {};
     }
-    VARVE_ASSIGN(FileWindow previous, work_.in_store(uncounted_previous_->file));
-    return witnesses_.count_records(rules_, previous, previous, {});
+    VARVE_TRY(witnesses_.count_records(rules_, store, copy, intact_));
+    std::uint64_t earlier_bytes = 0;
+    for (const LogFile& log : earlier_ | std::views::reverse) {
+      if (!witnesses_.knows_too_few() || earlier_bytes > k_max_earlier_bytes ||
+          !counted_files_.insert(log.file).second) {
+        break;
+      }
+      VARVE_ASSIGN(FileWindow own, work_.in_store(log.file));
+      VARVE_ASSIGN(FileWindow copied, log.from.empty() ? work_.in_store(log.file) : open_copy(log));
+      VARVE_TRY(witnesses_.count_records(rules_, own, copied, {}));
+      earlier_bytes += copied.file.size;
+    }
+    return {};
   }
 
   static void append(std::vector<Offer>& offers, Offer offer) {
@@ -335,8 +349,8 @@ class LogComparison {
   Offer blank_;
   std::optional<Offer> seal_;
   WitnessJudge witnesses_;
-  std::optional<std::string> counted_file_;  // the last one whose records `witnesses_` knows
-  const LogFile* uncounted_previous_ = nullptr;
+  std::set<std::string> counted_files_;  // those whose records `witnesses_` knows
+  std::span<const LogFile> earlier_;
   bool has_parted_ = false;       // an earlier file has shown another history
   bool is_contradicted_ = false;  // a damaged record of this file has another checksum
   std::map<std::uint64_t, std::uint64_t> intact_;  // the store's records: ends by beginnings
@@ -390,7 +404,7 @@ Result<void> compare_logs(const LogFillRules& rules, std::span<const LogFile> lo
       comparison.settle(Proof::no_witness);
     } else {
       // All of an intact file is compared, since two histories can have one record in common.
-      VARVE_ASSIGN(outcome, comparison.compare(log, false, i != 0 ? &logs[i - 1] : nullptr));
+      VARVE_ASSIGN(outcome, comparison.compare(log, false, logs.first(i)));
     }
     if (work.survey.damaged.contains(log.file) && work.offers.size() == offers &&
         !comparison.has_pending()) {

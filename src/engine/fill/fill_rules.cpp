@@ -157,6 +157,19 @@ class LogComparison {
     return outcome;
   }
 
+  // Whether the copy has a record just after the store's last intact one in this file. Sizes cannot
+  // show that if a writer extends its files in advance.
+  Result<bool> continues_in_copy(const LogFile& log) {
+    if (log.from.empty() || !work_.survey.report) {
+      return false;
+    }
+    find_intact(log.file);
+    VARVE_ASSIGN(FileWindow copy, open_copy(log));
+    VARVE_ASSIGN(const auto next,
+                 rules_.unit_at(copy, intact_.empty() ? 0 : intact_.rbegin()->second));
+    return next && next->records != 0;
+  }
+
   bool has_pending() const { return !pending_.empty(); }
 
   // Turns the pending units into offers.
@@ -388,9 +401,12 @@ Result<void> compare_logs(const LogFillRules& rules, std::span<const LogFile> lo
     const auto copied = work.copy_files.identity_of(path_in(work.copy, log.from));
     return copied && copied->size_bytes > in_store(log).value_or(*copied).size_bytes;
   };
-  const bool end_is_suspect = present != logs.size() || std::ranges::none_of(logs, is_suspect) ||
-                              (!logs.back().from.empty() && is_longer_in_copy(logs.back()));
+  bool end_is_suspect = present != logs.size() || std::ranges::none_of(logs, is_suspect) ||
+                        (!logs.back().from.empty() && is_longer_in_copy(logs.back()));
   LogComparison comparison(rules, work);
+  if (!end_is_suspect && !is_suspect(logs.back())) {
+    VARVE_ASSIGN(end_is_suspect, comparison.continues_in_copy(logs.back()));
+  }
   Outcome outcome = Outcome::agrees;
   for (std::size_t i = 0; i < logs.size() && (i < present || outcome == Outcome::agrees); ++i) {
     const LogFile& log = logs[i];

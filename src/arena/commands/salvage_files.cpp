@@ -191,10 +191,13 @@ Result<void> write_salvaged_manifest(const StoreMap& map, io::Directory& arena) 
                              io::system_environment());
   };
   if (!keeps_manifest(map)) {
-    return map.geometry.version > 1
-               ? write(k_manifest_name,
-                       manifest_text({map.geometry.version, map.geometry.segment_bytes}))
-               : Result<void>();
+    const bool is_log_with_manifest = map.is_bare() && map.arena->identity_of(k_manifest_name);
+    if (map.geometry.version <= 1 && !is_log_with_manifest) {
+      return {};
+    }
+    // No manifest may name version 1, but version 2 has the same geometry.
+    return write(k_manifest_name,
+                 manifest_text({std::max(map.geometry.version, 2U), map.geometry.segment_bytes}));
   }
   for (const std::string_view suffix : {std::string_view(), k_sidecar_suffix}) {
     const std::string name = std::string(k_manifest_name).append(suffix);

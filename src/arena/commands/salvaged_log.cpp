@@ -38,8 +38,9 @@ bool SalvagedLog::can_precede(std::uint32_t seq) const {
   }
   const std::uint64_t size = std::min(map_.geometry.segment_bytes, shape_.limit_bytes(0));
   const std::uint64_t end = writer_->end().offset + held_.size();
-  return writer_->end().offset != 0 && end <= size &&
-         (!salvage_nests_log(map_) || end + k_max_frame_bytes > size);
+  // The only frame of a segment must continue the previous segment too.
+  const bool seq_fits = writer_->end().offset != 0 || writer_->next_seq() + 1 == seq;
+  return seq_fits && end <= size && (!salvage_nests_log(map_) || end + k_max_frame_bytes > size);
 }
 
 Result<void> SalvagedLog::begin_segment(std::size_t position, const SegmentImage& image,

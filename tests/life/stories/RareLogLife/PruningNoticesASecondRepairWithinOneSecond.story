@@ -11,18 +11,18 @@ shows pruning after a repair without a loss
 7 repair: salvage that keeps the numbers
 8 append
 9 drop
-11 harm: overwritten sector in .varve-counts
+12031 harm: overwritten sector in .varve-counts
 12 repair
 13 truncate
 14 fill or free
 15 harm: flipped bit in seg_0.bin
-16 harm: emptied file in .varve-counts
+17265 harm: emptied file in .varve-counts
 17 drop
 19 backup
 21 crash: power failure
 23 drop
 24 repair: recovered
-25 harm: emptied file in CURRENT
+26039 harm: emptied file in CURRENT
 26 append
 27 harm: shortened file in seg_0.bin
 28 truncate

@@ -297,7 +297,10 @@ class SegmentOffers {
       const bool is_empty =
           next.own.state == SegmentState::sealed && next.own.header.event_count == 0;
       const bool overlaps = !is_empty && next_seq != 0 && next_seq <= reached;
-      if ((!next.rows_agree && !has_salvaged_start(next)) || (i == at + 1 && overlaps)) {
+      // A salvage that has lost all of a segment leaves one without bounds, which shows nothing.
+      const bool is_blank = is_empty && next.own.header.max_seq == 0;
+      if ((!next.rows_agree && !is_blank && !has_salvaged_start(next)) ||
+          (i == at + 1 && overlaps)) {
         return History::other;
       }
       if (next.bounds_agree() || next.shares_a_row()) {

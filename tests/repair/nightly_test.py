@@ -94,6 +94,16 @@ class Routine(unittest.TestCase):
                              {"mailer": {"place": 0, "lag": 55}})
             self.assertEqual(varve.repair("wal", "b")["consequences"], [])
 
+    def test_the_repair_of_a_missing_log_names_the_consumers_that_may_repeat(self):
+        varve.Consumer("wal", "mailer").close()
+        self.night()
+        self.log.close()
+        shutil.rmtree("wal")
+        plan = {one["code"]: one["message"] for one in varve.repair("wal", "b")["consequences"]}
+        self.assertIn("consumer mailer ", plan["records_repeat"])
+        report = varve.repair("wal", "b", yes=True, discard_newer=True)
+        self.assertIn("expect consumers to repeat records", report["summary"])
+
     def test_a_repair_does_not_bring_back_a_consumer_that_was_removed(self):
         varve.Consumer("wal", "mailer").close()
         self.night()

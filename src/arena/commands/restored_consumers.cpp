@@ -60,6 +60,15 @@ Result<void> register_newer_consumers(io::Directory& restored,
   return {};
 }
 
+Result<std::vector<std::string>> list_consumers(const io::Directory& store) {
+  std::vector<std::string> names;
+  if (!store.identity_of(k_arena_directory)) {
+    VARVE_ASSIGN(const auto places, read_places(store));
+    std::ranges::transform(places, std::back_inserter(names), &PlaceFile::name);
+  }
+  return names;
+}
+
 std::vector<model::LostPlace> find_lost_places(const io::Directory& store) {
   std::vector<model::LostPlace> lost;
   if (store.identity_of(k_arena_directory)) {
@@ -79,6 +88,7 @@ std::vector<model::LostPlace> find_lost_places(const io::Directory& store) {
 const model::IntentRules& intent_rules() {
   static const model::IntentRules rules{.compare = compare_consumers,
                                         .keep = register_newer_consumers,
+                                        .consumers = list_consumers,
                                         .lost_places = find_lost_places};
   return rules;
 }

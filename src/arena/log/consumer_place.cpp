@@ -223,7 +223,8 @@ Result<Place> judge_place(const PlaceFile& file, const NumberedLog& log) {
     }
     return unusable_place(
         file, log.path,
-        "its place is missing or corrupt (a backup may have that file, which would repeat less)");
+        "its place is missing or corrupt (a repair with --backups may find that file, and "
+        "then less is repeated)");
   }
   if (file.fence->is_void) {
     return unusable_place(file, log.path, k_other_history);

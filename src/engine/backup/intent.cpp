@@ -44,7 +44,9 @@ Consequence consequence_of_intent(const IntentChange& change) {
                           change.name)};
     case IntentChange::Kind::consumer_returns:
       return {"consumer_returns", Harm::none, Bound::exact, 1,
-              fmt::format("consumer {} is registered again, so records wait for it", change.name)};
+              fmt::format("consumer {} is registered again, so records wait for it; it may repeat "
+                          "those that it took after the backup",
+                          change.name)};
     case IntentChange::Kind::consumer_repeats:
       return {"records_repeat", Harm::changed, Bound::at_least, 0,
               fmt::format("consumer {} goes back to its place in the backup, so it may repeat "

@@ -46,7 +46,8 @@ struct IntentRules {
                                        const io::Directory& store) = nullptr;
   // Durably adds to the restored copy what must outlive the restore. May be null.
   Result<void> (*keep)(io::Directory& restored, std::span<const IntentChange> changes) = nullptr;
-  // Takes the root of a store. May be null.
+  // These take the root of a store, and are both null for a format without consumers.
+  Result<std::vector<std::string>> (*consumers)(const io::Directory& store) = nullptr;
   std::vector<LostPlace> (*lost_places)(const io::Directory& store) = nullptr;
 };
 

@@ -53,6 +53,21 @@ void plan_lost_consumers(const RepairSubject& store, RepairPlan& plan) {
   }
 }
 
+// A missing store cannot show how far its consumers had come since the backup.
+Result<void> plan_repeats(const RepairSubject& store, RepairPlan& plan, const StoreBackup& backup) {
+  const model::IntentRules* const rules = store.format.descriptor().intent;
+  if (rules == nullptr || rules->consumers == nullptr) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto root, store.files.open_directory(backup.path));
+  VARVE_ASSIGN(const auto names, rules->consumers(*root));
+  for (const std::string& name : names) {
+    plan.add_harm(
+        model::consequence_of_intent({model::IntentChange::Kind::consumer_repeats, name}));
+  }
+  return {};
+}
+
 void plan_rewinds(const RepairSubject& store, RepairPlan& plan) {
   const model::IntentRules* const rules = store.format.descriptor().intent;
   if (rules == nullptr || rules->lost_places == nullptr) {
@@ -283,6 +298,7 @@ Result<bool> adopt_backup(RepairSubject& store, RepairPlan& plan, const RepairWa
     // The store may be intact elsewhere, so no unattended --yes must put an older one here.
     plan.report.needs.discard_newer = store.request.restore.empty();
     plan.add_harm(loss_of_missing_store(store));
+    VARVE_TRY(plan_repeats(store, plan, backup));
   }
   plan.report.backups_used.clear();
   plan.use_backup(backup);

@@ -219,6 +219,20 @@ for line in logged.output:
                        stdout=subprocess.DEVNULL, env=os.environ | {"PATH": path})
         self.shell("""check.assertEqual(stored(), {"Ada", "Bob's" * 30_000})""")
 
+    def test_an_exit_while_jobs_are_stored_logs_each_that_has_committed(self):
+        self.shell("""
+import sys
+app._exchange = lambda frames: sys.exit(1)
+with check.assertLogs("varve.tasks", "ERROR") as logged, check.assertRaises(SystemExit), atomic():
+    for name in "undone", "Ada", "undone", "Bob":
+        with atomic():
+            send.enqueue(name)
+            transaction.set_rollback(name == "undone")
+first, second = logged.output
+check.assertRegex(first, "SystemExit.*varve job add.*Ada")
+check.assertRegex(second, "varve job add.*Bob")
+""")
+
     def test_the_tests_of_a_site_run_their_jobs_and_leave_the_queue_alone(self):
         self.configure('.update(lifespan="shop.tasks.lifespan", start_server=True)')
         guide = pages.block(GUIDE, "Tests", "python").replace("django.tasks", FRAMEWORK)

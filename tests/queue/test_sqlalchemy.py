@@ -109,6 +109,17 @@ class Sessions(Application):
                          ({"to": "it's \x1b é"}, "mail", 3, round(at.timestamp() * 1000)))
         self.assertEqual(self.shop.app.job(delayed.id).info().args, {"to": "later"})
 
+    def test_an_exit_while_jobs_are_stored_logs_each_of_them(self):
+        def interrupt(_):
+            raise SystemExit(1)
+
+        self.shop.app._exchange = interrupt
+        jobs = [self.send.enqueue(name) for name in ("Ada", "Bob")]
+        with self.assertLogs("varve.tasks", "ERROR") as logged, self.assertRaises(SystemExit):
+            self.session.commit()
+        for job, line in zip(jobs, logged.output, strict=True):
+            self.assertIn(f"--id {job.id}", line)
+
     def test_a_job_of_a_test_stays_in_memory_after_the_block(self):
         with self.shop.app.testing() as queue:
             self.send.enqueue("test")

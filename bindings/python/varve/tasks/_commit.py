@@ -31,7 +31,14 @@ class Commit:
     do not each wait for it again."""
 
     def __init__(self) -> None:
-        self.outage: QueueError | None = None
+        self.outage: str | None = None
+        self.interruption: BaseException | None = None
+
+    def finish(self) -> None:
+        """Must follow the last job. A SystemExit, such as that of a web server's timeout, is put
+        off until then, so that each job is either stored or logged."""
+        if self.interruption is not None:
+            raise self.interruption
 
 
 class DeferredJob:
@@ -77,14 +84,17 @@ class DeferredJob:
 
     def store(self, commit: Commit) -> Message | None:
         """Returns the server's reply, or None after logging why the job is not stored."""
-        problem: Exception | None = commit.outage
+        problem = commit.outage
         try:
             if problem is None:
                 return accepted(*self._exchange([self._frame]))
         except Exception as error:
-            problem = error
+            problem = str(error)
             if isinstance(error, QueueError) and error.reason in ("no_listener", "unknown_outcome"):
-                commit.outage = error
+                commit.outage = problem
+        except BaseException as error:
+            commit.interruption = error
+            commit.outage = problem = f"interrupted by {type(error).__name__}"
         log.error("job %s (%s) could not be stored after its transaction committed (%s); to "
                   "enqueue it again, run: %s", self.id, self._request["task"], problem,
                   self._command())

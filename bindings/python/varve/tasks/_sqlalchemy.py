@@ -24,6 +24,7 @@ def _store(jobs: Sequence[DeferredJob]) -> None:
     commit = Commit()
     for job in jobs:
         job.store(commit)
+    commit.finish()
 
 
 class _Waiting:

@@ -56,12 +56,15 @@ class _Waiting:
 class _Callback:
     """A second call has no effect."""
 
-    def __init__(self, waiting: _Waiting, alias: str, commit: Commit) -> None:
+    def __init__(self, waiting: _Waiting, alias: str, commit: Commit, is_alone: bool) -> None:
         self.waiting, self._alias, self.commit = waiting, alias, commit
+        self._is_alone = is_alone  # no other callback shares the commit, or finishes it
         self.number = next(_moments)
 
     def __call__(self) -> None:
         self.waiting.committed(self._alias, self.commit)
+        if self._is_alone:
+            self.commit.finish()
 
 
 def _callbacks(connection: Any) -> Iterator[_Callback]:
@@ -101,8 +104,8 @@ def wait_for_commit(job: DeferredJob, databases: Sequence[Any],
         _follow_savepoints(connection)
         in_test_case = connection.atomic_blocks[0]._from_testcase
         earlier = None if in_test_case else next(_callbacks(connection), None)
-        connection.on_commit(_Callback(waiting, connection.alias,
-                                       earlier.commit if earlier else Commit()))
+        commit = earlier.commit if earlier else Commit()
+        connection.on_commit(_Callback(waiting, connection.alias, commit, in_test_case))
         if in_test_case:  # captureOnCommitCallbacks relies on the order
             continue
         # A callback that raises makes Django drop the later ones, so the jobs go first.
@@ -110,6 +113,9 @@ def wait_for_commit(job: DeferredJob, databases: Sequence[Any],
         while position and not isinstance(entries[position - 1][1], _Callback):
             position -= 1
         entries.insert(position, entries.pop())
+        if earlier is None:  # a rollback that drops the first job drops the later ones too
+            connection.on_commit(commit.finish)
+            entries.insert(position + 1, entries.pop())
 
 
 def find_waiting(job_id: str) -> DeferredJob | None:

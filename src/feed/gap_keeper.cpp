@@ -54,6 +54,7 @@ GapKeeper::GapKeeper(serve::RecordWorld& world, ArchiveHome& home, const FeedOpt
     : world_(world),
       home_(home),
       database_(options.database),
+      notify_(options.record.notify),
       accepts_gaps_(options.accepts_gaps),
       check_(check),
       counters_(counters),
@@ -98,6 +99,9 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
         open.push_back({start_key, {first_us, first_us}, true});
       } else if (since_us < first_us) {
         open.push_back({start_key, {since_us, first_us}, false});
+      }
+      if (!open.empty() && !std::exchange(has_reported_lost_start_, true)) {
+        notify_("warning: the archive's first segments are missing; their time counts as a gap");
       }
     }
   }

@@ -19,6 +19,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -92,6 +93,7 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   serve::RecordWorld& world_;
   ArchiveHome& home_;
   const exports::DatabaseOptions& database_;
+  const std::function<void(const std::string&)>& notify_;
   const bool accepts_gaps_;
   SegmentCheck& check_;
   FeedCounters& counters_;
@@ -104,6 +106,7 @@ class GapKeeper final : public exports::ArchiveKeeper, public serve::RepairOrder
   // Only for read_gaps_if_changed() and watch_source().
   std::optional<std::array<std::uint64_t, 2>> source_version_;
   std::optional<std::array<std::int64_t, 4>> list_version_;
+  bool has_reported_lost_start_ = false;
 
   // Times of events are the server's, and all others are steady ones.
   base::Mutex mutex_;

@@ -160,7 +160,8 @@ class Feed(RecordTest):
         self.wait_for_posts(feed, 20)
         self.assertEqual(feed.stop(), 0, feed.output())
         segments(self.archive)[0].unlink()
-        self.assertIn("fetched", self.catch_up("--table", "posts"))
+        self.assertRegex(self.catch_up("--table", "posts"), "(?s)segments are missing.*fetched")
+        self.assertNotIn("segments are missing", self.catch_up("--table", "posts"))
         for file in self.directory.glob("app.db*"):
             if file != self.archive:
                 file.unlink()

@@ -107,6 +107,15 @@ class RepairingOperator {
     });
   }
 
+  // Whether the repair has done as planned, and then found that a backup has more.
+  static bool only_adds_earlier_loss(const RepairRun& plan, const RepairRun& done) {
+    Json::Array others = *done.consequences().as_array();
+    std::erase_if(others,
+                  [](const Json& one) { return text_at(one, "code") == "backup_has_more"; });
+    const auto text = [](const Json& one) { return one.text(); };
+    return std::ranges::equal(others, *plan.consequences().as_array(), {}, text, text);
+  }
+
   Printed::Command consent_for(const RepairRun& plan) {
     Printed::Command consent;
     const bool asks = json_at(plan.report, "needs.harm").text() == "true";
@@ -159,7 +168,9 @@ class RepairingOperator {
                  json_at(plan.report, member).text() == json_at(done.report, member).text(),
                  "the repair differs from its plan\n" + both);
     }
-    VARVE_RULE(told_beforehand, plan.consequences().text() == done.consequences().text(),
+    VARVE_RULE(told_beforehand,
+               plan.consequences().text() == done.consequences().text() ||
+                   (only_adds_earlier_loss(plan, done) && life_.excuse("loss behind damage")),
                "the repair differs from its plan\n" + both);
     return done;
   }

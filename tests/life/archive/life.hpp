@@ -51,6 +51,11 @@ class ArchiveLife final : public ProductLife {
     bool is_accounted_for = false;  // by an earlier repair
 
     bool may_lack_gap() const { return has_lost_gap || is_accounted_for; }
+    // A gap of the recorder has the server's seqs, so only its times can name a row.
+    bool is_within(const model::Gap& gap) const {
+      return !gap.source.empty() && gap.since_us && gap.since_us <= row.time_us &&
+             row.time_us <= gap.until_us.value_or(INT64_MAX);
+    }
   };
 
   static std::string path_of(const std::string& name) {

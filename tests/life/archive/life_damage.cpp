@@ -75,10 +75,7 @@ void ArchiveLife::harm() {
     after_damage_to_gaps();
     // The recorder has continued after a lost end, so only the list showed that loss.
     for (auto& [seq, lost] : destroyed_) {
-      const auto names_it = [time_us = lost.row.time_us](const model::Gap& gap) {
-        return !gap.source.empty() && gap.since_us && gap.since_us <= time_us &&
-               time_us <= gap.until_us.value_or(INT64_MAX);
-      };
+      const auto names_it = [&lost](const model::Gap& gap) { return lost.is_within(gap); };
       lost.has_lost_gap = lost.has_lost_gap || std::ranges::any_of(listed, names_it);
     }
   }

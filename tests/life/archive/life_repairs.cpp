@@ -122,7 +122,9 @@ void ArchiveLife::run_the_command() {
       (listed_before ? listed_before : read_list()).value_or(std::vector<model::Gap>());
   for (const auto& [seq, lost] : destroyed_) {
     // The recorder may have listed it already.
-    const auto covers = [seq](const model::Gap& gap) { return gap.overlaps(seq, seq); };
+    const auto covers = [&](const model::Gap& gap) {
+      return gap.overlaps(seq, seq) || lost.is_within(gap);
+    };
     VARVE_RULE(loss_is_told,
                !run.claims_no_harm() || std::ranges::any_of(listed, covers) ||
                    may_be_unlisted(seq, lost) ||

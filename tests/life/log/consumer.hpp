@@ -132,6 +132,12 @@ class LogConsumer {
       for (std::uint64_t number = skipped->first; number < skipped->end; ++number) {
         taken_.insert(log_.records.at(number));
       }
+    } else if (handle && life_.disk.died()) {
+      // As with a commit, a crash may come after the new place was written.
+      for (std::uint64_t number = handle->place(); log_.hurt.contains(number); ++number) {
+        taken_.insert(log_.records.at(number));
+        may_repeat_.insert(log_.records.at(number));
+      }
     }
   }
 

@@ -26,8 +26,11 @@ THREADED = (
     "src/encoders/parquet src/encoders/clickhouse tools/varve/cli tools/varve/terminal "
     "tools/varve/verbs/write src/gateway"
 )
-# The first seed of fresh lives: 28 bits of the commit's hash.
-FRESH_SEEDS = "VARVE_LIFE_FIRST=$((0x$(git rev-parse HEAD | cut -c 1-7)))"
+# The first seed of fresh lives: 28 bits of the commit's hash, unless a failed run is repeated.
+FRESH_SEEDS = (
+    'export VARVE_LIFE_FIRST="${VARVE_LIFE_FIRST:-$((0x$(git rev-parse HEAD | cut -c 1-7)))}"; '
+    'echo "VARVE_LIFE_FIRST=$VARVE_LIFE_FIRST";'
+)
 
 DATA_PYTHON = Need("scripts/data-python", 2)
 WITH_RCLONE = "PATH=$PWD/build/data-python/rclone/bin:$PATH"

@@ -132,8 +132,8 @@ std::string next_step(const Session& session, const Error& error, const std::str
   if (error.system_errno == ENOENT && error.path == store && lists_word("append job", verb.name)) {
     const bool is_queue = verb.name == "job";
     return fmt::format(
-        "if the store should exist, check that its volume is mounted; otherwise `varve init {} {}` "
-        "creates {}",
+        "if the store should exist, check that its volume is mounted, or repair it from its "
+        "backups; otherwise `varve init {} {}` creates {}",
         is_queue ? "--as queue" : "--as log", shell_word(store),
         is_queue ? "it" : "a log, and `varve init --format` any other store");
   }

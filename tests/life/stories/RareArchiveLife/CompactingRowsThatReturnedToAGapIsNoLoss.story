@@ -66,7 +66,6 @@ operator repair
 62 compact
 63 seal
 64 record
-65 backup: good backup
 66 follow
 67 seal
 68 repair
@@ -81,14 +80,14 @@ operator repair
 77 dataset
 78 follow
 79 get
-80 harm
+80 harm: emptied file in seg_0000000001.jss
 81 record
 82 dataset
 83 seal
 84 reconcile
 85 seal
 86 export
-87 recover
+87 recover: repair by fill; harmless repair
 88 seal
 89 outage
 90 seal
@@ -100,7 +99,6 @@ operator repair
 96 record
 97 restore: restored
 98 record
-99 backup: good backup
 100 compact
 101 crash: kill
 102 record

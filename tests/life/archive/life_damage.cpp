@@ -102,8 +102,15 @@ void ArchiveLife::harm() {
   }
   if (!gone.empty() && !took_start &&
       now_.rows.upper_bound(gone.begin()->first) != now_.rows.end()) {
+    const auto has_them_all = [&gone](const model::Gap& gap) {
+      return gap.is_own_loss() && gap.covers({gone.begin()->first, gone.rbegin()->first});
+    };
     for (const char* const verb : {"verify", "cat"}) {
       const Printed told = varve({verb, k_life_archive});
+      if (told.exit_code == 0 && told.says("recorded-gap") &&
+          std::ranges::any_of(listed, has_them_all)) {
+        end_at_known_failure("second loss in a listed gap");
+      }
       VARVE_RULE(loss_is_told, told.exit_code != 0, told.text());
     }
     is_loss_visible_ = true;

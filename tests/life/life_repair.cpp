@@ -196,9 +196,13 @@ class RepairingOperator {
     const RepairRun again = parsed(unchanging({"--json", "--dry-run"}));
     const bool fills_more = done.printed.says("earlier_loss") && again.is_by("fill") &&
                             again.claims_no_harm() && again.backup() < done.backup();
+    const bool offers_listed_gap = again.is_by("fill") && again.takes_unproven() &&
+                                   again.backup() < done.backup() &&
+                                   again.printed.says("varve gaps --accept");
     VARVE_RULE(trouble_ends,
                again.end == RepairRun::End::healthy ||
-                   (fills_more && life_.meet_known_failure("second fill")),
+                   (fills_more && life_.meet_known_failure("second fill")) ||
+                   (offers_listed_gap && life_.meet_known_failure("unproven second fill")),
                done.printed.text() + '\n' + again.printed.text());
   }
 

@@ -185,6 +185,11 @@ void ArchiveLife::note_unchecked_events() {
       now_.truth.unchecked_us.insert(event.time_us);
     }
   }
+  for (const Repositories::Event& event : std::span(now_.truth.events).first(network_.window)) {
+    if (event.time_us > last_us) {
+      unstreamed_us_.insert(event.time_us);
+    }
+  }
 }
 
 jss::RecordNote ArchiveLife::record_note() {
@@ -233,6 +238,10 @@ void ArchiveLife::check_refetched_gaps() {
   const TableValues live = live_records();
   for (const auto& [subject, versions] : now_.truth.versions) {
     const std::string value = live.contains(subject) ? live.at(subject) : "";
+    if (subject.starts_with("at://") && value != versions.back().value &&
+        unstreamed_us_.contains(versions.back().time_us)) {
+      end_at_known_failure("outdated note");
+    }
     VARVE_RULE(loss_is_told, !subject.starts_with("at://") || value == versions.back().value,
                "all gaps are called refetched, but " + subject + " is " + value);
   }

@@ -155,6 +155,8 @@ class ArchiveLife final : public ProductLife {
   std::optional<std::int64_t> lost_start_us_;
   bool may_miss_start_ = false;  // damage has taken a whole segment, or hit the note of retention
   bool has_lost_note_ = false;
+  // The events that were too old for the stream when a recorder could not check its note.
+  std::set<std::int64_t> unstreamed_us_;
   bool needs_key_ = false;
   unsigned backups_made_ = 0;
 };

@@ -39,8 +39,9 @@ Result<std::optional<std::uint32_t>> restore_access(io::FileSystem& files,
   const bool recorded = top != catalogue.access.end();
   const io::Access was = recorded ? top->second : *home;
   const io::Access owner = prepared && prepared->user != 0 ? *prepared : was;
-  const bool has_lists = std::ranges::any_of(
-      catalogue.access, [](const auto& entry) { return entry.second.has_list(); });
+  const bool has_lists = std::ranges::any_of(catalogue.access, [](const auto& entry) {
+    return entry.second.has_list() || entry.second.lacks_list;
+  });
   // A list is of no use without the modes of the directories above it.
   const io::SetBy who =
       has_lists && owner.user == was.user ? io::SetBy::root_or_owner : io::SetBy::root;

@@ -181,9 +181,20 @@ class AnyRepair(database_test.Exporting):
             self.expect_model()
         self.export("--prefix", "behind_", "--allow-gap")
         self.db.run("drop table behind_varve_gap_bounds")  # as release 0.4 left it
-        self.assertNotIn("ignores", self.export("--prefix", "behind_", "--reconcile"))
+        self.assertNotIn("keeps its", self.export("--prefix", "behind_", "--reconcile"))
         self.db.run("delete from behind_varve_gaps")
-        self.assertNotIn("ignores", self.export("--prefix", "behind_", "--reconcile"))
+        self.assertNotIn("keeps its", self.export("--prefix", "behind_", "--reconcile"))
+
+    def test_a_reconcile_advises_no_trust_if_it_ignores_nothing(self):
+        for key in range(3):
+            self.append(commit(0, key), seal=True)
+        self.export()
+        (self.feed / "seg_0000000001.jss").unlink()
+        run("salvage", self.feed, "--replace", code=None)
+        said = self.export(*SAFELY)
+        self.assertIn("posts keeps its earlier rows", said)
+        self.assertNotIn("--trust-archive", said)
+        self.expect_model()
 
     def test_a_new_column_respects_a_gap_that_the_archive_no_longer_lists(self):
         for key in range(3):

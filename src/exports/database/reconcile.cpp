@@ -279,10 +279,17 @@ class Reconcile {
                                   run_.options.dry_run ? "would" : "will", removed, table.name,
                                   difference.added, difference.changed));
     if (load_.guarded_seq) {
-      run_.observer.warn(fmt::format(
+      const std::string kept = fmt::format(
           "the database may have read what the archive lacks after seq {}, so {} keeps its earlier "
-          "rows, and ignores {} of the archive's; --trust-archive would take those",
-          *load_.guarded_seq, table.name, difference.guarded));
+          "rows",
+          *load_.guarded_seq, table.name);
+      if (difference.guarded == 0) {
+        run_.observer.say(kept);
+        return;
+      }
+      run_.observer.warn(
+          fmt::format("{}, and ignores {} of the archive's; --trust-archive would take those", kept,
+                      difference.guarded));
     }
   }
 

@@ -195,7 +195,8 @@ Flow<> Recorder::accept(History history) {
       return refuse("it has none of the recorded events under their seqs");
     }
     // Only the lost note knew by how much the archive's seqs are ahead of the host's.
-    if (position_.note().source.empty() && options_.allow_gap) {
+    const jss::RecordNote& note = position_.note();
+    if ((note.source.empty() || note.may_be_outdated) && options_.allow_gap) {
       return turn(Cause::seqs_unusable);
     }
     options_.notify("warning: " + host().name +

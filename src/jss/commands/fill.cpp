@@ -19,6 +19,7 @@
 #include "jss/commands/intact_segments.hpp"
 #include "jss/commands/salvage_gaps.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "jss/read/note_file.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/segment_file.hpp"
 #include "jss/write/compaction_note.hpp"
@@ -265,6 +266,9 @@ struct ArchiveFillRules final : model::LogFillRules {
   Result<void> fit_side_file(const model::FillWork& work, model::Offer& offer) const override {
     if (io::split_path(offer.file).name == k_compaction_note_name) {
       return fit_compaction_note(work, offer);
+    }
+    if (io::split_path(offer.file).name == k_record_note_name) {
+      return fit_record_note(work, offer);
     }
     return fit_list_of_gaps(work, offer);
   }

@@ -15,6 +15,7 @@
 #include "io/join.hpp"
 #include "jss/format.hpp"
 #include "jss/read/gap_notes.hpp"
+#include "jss/write/record_note.hpp"
 #include "model/cursor.hpp"
 
 namespace varve::jss {
@@ -93,9 +94,9 @@ model::Patch patch_of_whole_text(std::string text) {
   return {0, size, std::move(read), 0, true};
 }
 
-// A salvage lists gaps, and so does a recorder as it adds rows.
-Result<bool> may_have_newer_gaps(const model::FillWork& work, StoreView& store,
-                                 const OpenOptions& options) {
+// A salvage lists gaps. A recorder does too, and changes its note, as it adds rows.
+Result<bool> may_have_newer_notes(const model::FillWork& work, StoreView& store,
+                                  const OpenOptions& options) {
   VARVE_ASSIGN(const auto copy, format().open(work.copy_files, work.copy, options));
   const auto ours = model::cursor_up_to(UINT64_MAX, {}, format(), store);
   const auto theirs = model::cursor_up_to(UINT64_MAX, {}, format(), *copy);
@@ -132,11 +133,29 @@ Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) 
   offer.note.clear();
   offer.patch = patch_of_whole_text(std::move(merged.text));
   if (ours.empty()) {
-    VARVE_ASSIGN(offer.loses_newer_gaps, may_have_newer_gaps(work, *store, options));
+    VARVE_ASSIGN(offer.loses_newer_gaps, may_have_newer_notes(work, *store, options));
   } else if (!merged.explains_damage) {
     offer.may_undo_intent = merged.exceeds_damage;
     offer.loses_gap_bounds =
         std::ranges::any_of(read_gap_lines(base::as_text(ours)), &GapLine::is_lost);
+  }
+  return {};
+}
+
+Result<void> fit_record_note(const model::FillWork& work, model::Offer& offer) {
+  VARVE_ASSIGN(model::FileWindow own, work.in_store(offer.file));
+  VARVE_ASSIGN(model::FileWindow copy, work.in_copy(offer.file));
+  VARVE_ASSIGN(const base::ByteSpan ours, own.at(0, std::min(own.file.size, copy.file.size)));
+  VARVE_ASSIGN(const base::ByteSpan theirs, copy.at(0, copy.file.size));
+  auto marked = marked_as_outdated(base::as_text(theirs), base::as_text(ours));
+  if (!marked) {
+    return {};
+  }
+  const OpenOptions options{work.request.threads, work.request.max_memory_bytes, {}};
+  VARVE_ASSIGN(const auto store, format().open(work.files, work.store, options));
+  VARVE_ASSIGN(const bool is_older, may_have_newer_notes(work, *store, options));
+  if (is_older) {
+    offer.patch = patch_of_whole_text(std::move(*marked));
   }
   return {};
 }

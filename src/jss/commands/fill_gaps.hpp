@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// How a fill takes the list of gaps from a copy.
+// How a fill takes a copy's list of gaps and recorder's note, so that neither hides a gap.
 #pragma once
 
 #include "engine/fill/fill_rules.hpp"
@@ -13,5 +13,9 @@ namespace varve::jss {
 // 3. If the added lines are as long as the damaged ones, they replace them. Otherwise a damaged
 //    line may have had a newer gap, and becomes a gap without bounds.
 Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer);
+
+// A refetch since the copy has moved the archive's seqs away from the server's. A recorder that
+// trusted the copy's note would skip as many events, so the note is marked.
+Result<void> fit_record_note(const model::FillWork& work, model::Offer& offer);
 
 }  // namespace varve::jss

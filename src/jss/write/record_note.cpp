@@ -113,6 +113,7 @@ Result<RecordNote> read_record_note(const io::Directory& directory) {
     note.exact_from_seq = 0;
   }
   note.seq_offset = bounded_number(json["seq_offset"]).value_or(0);
+  note.may_be_outdated = json["may_be_outdated"].as<bool>().value_or(false);
   note.quiet_until_us = bounded_number(json["quiet_until_us"]).value_or(0);
   note.quiet_after_seq = json["quiet_after_seq"].number().value_or(0);
   note.jumped_at_us = bounded_number(json["jumped_at_us"]);
@@ -145,6 +146,21 @@ Result<RecordNote> read_record_note(const io::Directory& directory) {
     note.ranges.push_back({1, note.source});  // the note of a recorder that had only one source
   }
   return note;
+}
+
+std::optional<std::string> marked_as_outdated(std::string_view copied, std::string_view damaged) {
+  NoteJson reader;
+  const auto note = reader.parse(copied, k_record_note_schema);
+  if (!note || (*note)["may_be_outdated"].as<bool>()) {
+    return std::nullopt;
+  }
+  const bool has_checksum = checksum_of_note(copied) == NoteChecksum::matches;
+  const std::string_view members =
+      copied.substr(0, copied.rfind(has_checksum ? base::k_note_checksum_member : "}"));
+  if (damaged.starts_with(members) || damaged.contains(base::end_of_note(members))) {
+    return std::nullopt;
+  }
+  return with_checksum(std::string(members) + R"(,"may_be_outdated":true})");
 }
 
 void add_incomplete_accounts(const RecordNote& note, Json& object) {
@@ -215,6 +231,9 @@ Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
       .set("ranges", std::move(ranges));
   if (note.history_seq != 0 || note.has_history) {
     json.set("history_seq", note.history_seq).set("has_history", note.has_history);
+  }
+  if (note.may_be_outdated) {
+    json.set("may_be_outdated", true);
   }
   if (!note.listed.empty()) {
     json.set("listed", seq_ranges_json(note.listed));

@@ -61,6 +61,8 @@ struct RecordNote {
   // cannot serve as a cursor; the recording then resumes by time.
   std::optional<std::uint64_t> exact_from_seq = 0;
   std::int64_t seq_offset = 0;
+  // A repair took the note from an older backup, and no row has been recorded by it since.
+  bool may_be_outdated = false;
 
   // Where the archive starts. At most one is set.
   std::optional<std::uint64_t> from_seq;
@@ -123,6 +125,9 @@ inline constexpr std::string_view k_accounts_note_schema = "varve.record-account
 void add_missing_accounts(const io::Directory& directory, Json& object);
 
 Result<RecordNote> read_record_note(const io::Directory& directory);
+// The text of a backup's note, with `may_be_outdated` set. Nullopt if it can replace the `damaged`
+// text as it is, as when the remains show that both were the same.
+std::optional<std::string> marked_as_outdated(std::string_view copied, std::string_view damaged);
 // Atomic and durable. The note gets the permissions of the file `segment`.
 Result<void> write_record_note(io::Directory& directory, const RecordNote& note,
                                std::string_view segment);

@@ -196,6 +196,7 @@ void FeedPosition::enqueue(const jss::Event& event) {
     note_.ranges.push_back({row.seq, host_});
     note_.source = host_;
   }
+  note_.may_be_outdated = false;
   next_row_ = row.seq + 1;
 }
 

@@ -194,9 +194,7 @@ class KeptTable {
       }
     }
     return excuse_incomplete(subject, version) ||
-           (is_unlisted(version) && truth_.life().excuse("lines lost from the list of gaps")) ||
-           (truth_.unchecked_us.contains(version.time_us) &&
-            truth_.life().excuse("unchecked server"));
+           (is_unlisted(version) && truth_.life().excuse("lines lost from the list of gaps"));
   }
 
   // Newer events have taken the seqs that the reader had passed, and neither its last row nor the

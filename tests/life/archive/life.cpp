@@ -142,12 +142,7 @@ Result<void> ArchiveLife::run_recorder(const std::string& refetch, bool switches
   options.idle_exit = std::chrono::seconds(1);
   options.threads = 1;
   options.window_rows = 64;
-  options.notify = [this](const std::string& message) {
-    tell('[' + message + ']');
-    if (has_lost_note_ && message.contains("identity is unchecked")) {
-      note_unchecked_events();
-    }
-  };
+  options.notify = [this](const std::string& message) { tell('[' + message + ']'); };
   if (!refetch.empty()) {
     options.refetch = {refetch};
   }
@@ -174,22 +169,6 @@ Result<void> ArchiveLife::run_recorder(const std::string& refetch, bool switches
     }
   }
   return done;
-}
-
-// A backup's note may relate the archive's seqs to the server's wrongly. Only the events that the
-// server has forgotten since the last row could show that.
-void ArchiveLife::note_unchecked_events() {
-  const std::int64_t last_us = now_.rows.empty() ? INT64_MAX : now_.rows.rbegin()->second.time_us;
-  for (const Repositories::Event& event : std::span(now_.truth.events).first(network_.kept)) {
-    if (event.time_us > last_us) {
-      now_.truth.unchecked_us.insert(event.time_us);
-    }
-  }
-  for (const Repositories::Event& event : std::span(now_.truth.events).first(network_.window)) {
-    if (event.time_us > last_us) {
-      unstreamed_us_.insert(event.time_us);
-    }
-  }
 }
 
 jss::RecordNote ArchiveLife::record_note() {
@@ -238,10 +217,6 @@ void ArchiveLife::check_refetched_gaps() {
   const TableValues live = live_records();
   for (const auto& [subject, versions] : now_.truth.versions) {
     const std::string value = live.contains(subject) ? live.at(subject) : "";
-    if (subject.starts_with("at://") && value != versions.back().value &&
-        unstreamed_us_.contains(versions.back().time_us)) {
-      end_at_known_failure("outdated note");
-    }
     VARVE_RULE(loss_is_told, !subject.starts_with("at://") || value == versions.back().value,
                "all gaps are called refetched, but " + subject + " is " + value);
   }

@@ -68,7 +68,6 @@ class ArchiveLife final : public ProductLife {
   TableValues live_records() const;
 
   Result<void> run_recorder(const std::string& refetch, bool switches = false);
-  void note_unchecked_events();
   jss::RecordNote record_note();
   void record(const std::string& refetch);
   void outage();
@@ -155,8 +154,6 @@ class ArchiveLife final : public ProductLife {
   std::optional<std::int64_t> lost_start_us_;
   bool may_miss_start_ = false;  // damage has taken a whole segment, or hit the note of retention
   bool has_lost_note_ = false;
-  // The events that were too old for the stream when a recorder could not check its note.
-  std::set<std::int64_t> unstreamed_us_;
   bool needs_key_ = false;
   unsigned backups_made_ = 0;
 };

@@ -104,8 +104,6 @@ class Repositories {
   std::map<std::uint64_t, std::int64_t> time_of_seq;  // of the latest row that has had it
   std::int64_t unlisted_until_us = 0;  // the list of gaps may have lost lines up to this time
   std::set<std::int64_t> unlisted_us;  // the times of the events that those lines may have named
-  // The times of the events that a recorder with an outdated note has passed, with a warning.
-  std::set<std::int64_t> unchecked_us;
 
  private:
   std::string status_of(const std::string& did) const { return latest(did); }

@@ -112,6 +112,8 @@ class FeedApplication {
 
   exports::DatabaseOptions options;
   bool resyncs_revive = true;  // the rows that it has deleted
+  bool has_lost_recorders_note = false;
+  std::set<std::pair<std::string, std::string>> lost_rows;  // of the archive: subject and value
 
  private:
   // What a backup has, besides the tables.
@@ -128,7 +130,9 @@ class FeedApplication {
       // A resync sends the record again, as a new event.
       const bool is_resent =
           resyncs_revive && std::ranges::count(versions, value, &Repositories::Version::value) > 1;
-      VARVE_RULE(told_beforehand, is_resent,
+      const bool is_replayed = has_lost_recorders_note && lost_rows.contains({subject, value});
+      VARVE_RULE(told_beforehand,
+                 is_resent || (is_replayed && life_.meet_known_failure("replayed loss")),
                  fmt::format("the application has deleted {}, but '{}' is back", subject, value));
     } else if (deleted != state_.deleted.end() && value.empty() &&
                has_value_from(versions, first, deleted->second)) {

@@ -285,7 +285,14 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
       files = {choose_note()};
       kinds = {DamageKind::overwritten_sector, DamageKind::emptied_file, DamageKind::missing_file};
     }
+    const ArchiveRows before = read_archive(disk, k_feed_archive);
     const auto done = damage(one_in(3) ? files.back() : one_of(files), kinds);
+    const ArchiveRows after = read_archive(disk, k_feed_archive);
+    for (const auto& [seq, row] : before) {
+      if (!after.contains(seq)) {
+        app_.lost_rows.emplace(row.subject, row.value);
+      }
+    }
     set_situation("damage", false);
     has_lost_rows_ = has_lost_rows_ || (done && done->path == files.front());
     if (done) {
@@ -308,6 +315,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     }
   }
   void after_damage_to(const std::string& path) {
+    app_.has_lost_recorders_note |= path.ends_with("record.json");
     if (path.ends_with("feed.json")) {
       has_lost_note_ = true;
       disclaim_originals();

@@ -1,7 +1,6 @@
 life archive
 seed 38029165
 operator repair
-shows limit: unchecked server
 0 follow
 1 new table
 2 harm: zeroed sector in varve-record.json

@@ -1,7 +1,6 @@
 life archive without readers
 seed 204264086
 operator repair
-shows known failure: outdated note
 4 backup: good backup
 5 record
 6 record
@@ -20,5 +19,5 @@ shows known failure: outdated note
 29 harm: unreadable sector in varve-record.json
 31 outage
 34 repair: repair by fill; harmless repair
-38 record: ends at a known failure
+38 record
 finish

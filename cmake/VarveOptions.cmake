@@ -56,8 +56,16 @@ if(NOT PROJECT_IS_TOP_LEVEL OR CMAKE_CXX_FLAGS MATCHES "-fno-(exceptions|rtti)")
   target_compile_options(varve_settings INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:-fexceptions;-frtti>")
 endif()
 if(NOT PROJECT_IS_TOP_LEVEL)
-  # A parent's include path may have another fmt than the one that is linked.
-  target_compile_definitions(varve_settings INTERFACE FMT_HEADER_ONLY=1)
+  # An include path that comes from the parent may have another fmt than the one that is linked.
+  # Only then is fmt compiled in, because that adds 100 KB to a program.
+  get_directory_property(parent_includes INCLUDE_DIRECTORIES)
+  get_directory_property(parent_libraries LINK_LIBRARIES)
+  get_directory_property(parent_options COMPILE_OPTIONS)
+  if(parent_includes OR parent_libraries OR CMAKE_CXX_STANDARD_INCLUDE_DIRECTORIES
+     OR CMAKE_PREFIX_PATH OR "${CMAKE_CXX_FLAGS} ${parent_options}" MATCHES "-I|-isystem"
+     OR TARGET fmt::fmt OR TARGET simdjson::simdjson OR TARGET OpenSSL::Crypto)
+    target_compile_definitions(varve_settings INTERFACE FMT_HEADER_ONLY=1)
+  endif()
   if(NOT VARVE_WERROR)  # the parent's warnings and libraries are not those that Varve is tested with
     target_compile_options(varve_settings INTERFACE -Wno-error)
   endif()

@@ -38,6 +38,12 @@ string(JOIN "|" cold_pattern "${cold_pattern}"
   "/kladde/read/(journal_repair|journal_tail|lost_header|slot_mending|span_revision)")
 set(cold_sources ${varve_sources})
 list(FILTER cold_sources INCLUDE REGEX "${cold_pattern}")
+# Operations on directories and permissions spend their time in the kernel. Every program links
+# them, so they are optimised for size.
+foreach(name access clone_file create_or_undo fallbacks give_access lock_table permissions posix
+             publish sync_ancestors take_after warn)
+  list(APPEND cold_sources "${CMAKE_CURRENT_SOURCE_DIR}/io/${name}.cpp")
+endforeach()
 list(REMOVE_ITEM varve_sources ${cold_sources})
 
 function(varve_object_library target)
@@ -57,6 +63,7 @@ endfunction()
 varve_object_library(varve_objects ${varve_sources})
 varve_object_library(varve_cold_objects ${cold_sources})
 target_compile_options(varve_cold_objects PRIVATE "${varve_lightly_optimised}")
+varve_batch_option(varve_cold_objects "$<$<CONFIG:Release>:-Os>" io)
 varve_unoptimised_when_sanitized(varve_cold_objects)
 # In this order, because the linker keeps the first copy of each template.
 set(all_objects $<TARGET_OBJECTS:varve_objects> $<TARGET_OBJECTS:varve_cold_objects>)

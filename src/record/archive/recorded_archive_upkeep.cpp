@@ -61,6 +61,22 @@ Result<bool> has_unlisted_hole(io::FileSystem& files, const std::string& archive
   return !std::ranges::all_of(extent.holes, &model::Gap::recorded);
 }
 
+// Whether a segment is missing before the last one, or before the empty ones that precede it.
+bool ends_after_hole(const io::Directory& directory,
+                     std::span<const jss::NumberedSegment> segments) {
+  for (std::size_t count = segments.size(); count > 1; --count) {
+    const jss::NumberedSegment& previous = segments[count - 2];
+    if (previous.number + 1 != segments[count - 1].number) {
+      return true;
+    }
+    const auto file = jss::SegmentFile::open(directory, previous.name);
+    if (file && jss::read_head(**file).value_or(jss::SegmentHead()).header.max_seq != 0) {
+      return false;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 void RecordedArchive::announce_retention() {
@@ -79,17 +95,15 @@ void RecordedArchive::announce_retention() {
 // is missing, the numbers that it then skips must stay listed, or they would be damage again.
 Result<void> RecordedArchive::forget_lost_end(std::uint64_t next_seq) {
   VARVE_ASSIGN(const auto segments, jss::list_segments(*place_->directory));
-  const std::size_t count = segments.size();
-  const bool follows_hole = count > 1 && segments[count - 2].number + 1 != segments.back().number;
   const auto revise = [&](model::Gap& gap) {
     if (!gap.source.empty() || gap.last || gap.first <= counters_.last_seq.load()) {
       return true;
     }
     gap.last = next_seq - 1;
-    return follows_hole && gap.first < next_seq;
+    return gap.first < next_seq && ends_after_hole(*place_->directory, segments);
   };
-  return count == 0 ? Result<void>()
-                    : jss::revise_gaps(*place_->directory, revise, segments.back().name);
+  return segments.empty() ? Result<void>()
+                          : jss::revise_gaps(*place_->directory, revise, segments.back().name);
 }
 
 bool RecordedArchive::free_space() {

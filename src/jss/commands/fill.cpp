@@ -264,13 +264,17 @@ struct ArchiveFillRules final : model::LogFillRules {
     return files;
   }
   Result<void> fit_side_file(const model::FillWork& work, model::Offer& offer) const override {
-    if (io::split_path(offer.file).name == k_compaction_note_name) {
+    const std::string name(io::split_path(offer.file).name);
+    if (name == k_compaction_note_name) {
       return fit_compaction_note(work, offer);
     }
-    if (io::split_path(offer.file).name == k_record_note_name) {
+    if (name == k_record_note_name) {
       return fit_record_note(work, offer);
     }
-    return fit_list_of_gaps(work, offer);
+    if (name == k_gaps_note_name) {
+      return fit_list_of_gaps(work, offer);
+    }
+    return {};
   }
   Result<void> check_quickly(const Format&, io::FileSystem& files, const std::string& path,
                              const SalvageRequest& request, FindingSink& findings) const override {

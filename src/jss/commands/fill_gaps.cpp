@@ -12,7 +12,6 @@
 #include "base/ensure.hpp"
 #include "engine/backup/side_files.hpp"
 #include "engine/salvage_context.hpp"
-#include "io/join.hpp"
 #include "jss/format.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "jss/write/record_note.hpp"
@@ -113,9 +112,6 @@ Result<bool> may_have_newer_notes(const model::FillWork& work, StoreView& store,
 }  // namespace
 
 Result<void> fit_list_of_gaps(const model::FillWork& work, model::Offer& offer) {
-  if (io::split_path(offer.file).name != k_gaps_note_name) {
-    return {};
-  }
   VARVE_ASSIGN(model::FileWindow own, work.in_store(offer.file));
   VARVE_ASSIGN(model::FileWindow copy, work.in_copy(offer.file));
   VARVE_ASSIGN(const base::ByteSpan ours, own.at(0, own.file.size));

@@ -6,7 +6,7 @@
 
 namespace varve::jss {
 
-// The format's FillRules::fit_side_file. The lists are merged by the gaps' ids:
+// The lists are merged by the gaps' ids:
 //
 // 1. The store's valid lines stay, with their states.
 // 2. The copy's other gaps are added, unless the store has their rows again.

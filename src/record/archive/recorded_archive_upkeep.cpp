@@ -62,6 +62,7 @@ Result<bool> has_unlisted_hole(io::FileSystem& files, const std::string& archive
 }
 
 // Whether a segment is missing before the last one, or before the empty ones that precede it.
+// An unreadable one counts as empty, so that doubt keeps the gap.
 bool ends_after_hole(const io::Directory& directory,
                      std::span<const jss::NumberedSegment> segments) {
   for (std::size_t count = segments.size(); count > 1; --count) {
@@ -95,6 +96,9 @@ void RecordedArchive::announce_retention() {
 // is missing, the numbers that it then skips must stay listed, or they would be damage again.
 Result<void> RecordedArchive::forget_lost_end(std::uint64_t next_seq) {
   VARVE_ASSIGN(const auto segments, jss::list_segments(*place_->directory));
+  if (segments.empty()) {
+    return {};
+  }
   const auto revise = [&](model::Gap& gap) {
     if (!gap.source.empty() || gap.last || gap.first <= counters_.last_seq.load()) {
       return true;
@@ -102,8 +106,7 @@ Result<void> RecordedArchive::forget_lost_end(std::uint64_t next_seq) {
     gap.last = next_seq - 1;
     return gap.first < next_seq && ends_after_hole(*place_->directory, segments);
   };
-  return segments.empty() ? Result<void>()
-                          : jss::revise_gaps(*place_->directory, revise, segments.back().name);
+  return jss::revise_gaps(*place_->directory, revise, segments.back().name);
 }
 
 bool RecordedArchive::free_space() {

@@ -205,6 +205,21 @@ class History(RecordTest):
         self.assertCountEqual(self.sql("select rev from varve_revisions"),
                               [self.ada.rev, self.bob.rev])
 
+    def test_a_new_database_is_not_warned_of_a_refetched_gap(self):
+        self.history()
+        varve("seal", self.archive)
+        self.ada.put(POST, "d", {"text": "d"})
+        self.history()
+        with (self.archive / "seg_0000000000.jss").open("r+b") as file:
+            file.seek(280)
+            file.write(bytes(32))
+        self.database.unlink()  # so that the feed reads the damage
+        self.history()
+        self.assertIn("refetched", varve("gaps", self.archive).stdout)
+        self.database.unlink()
+        self.assertNotIn("recorded-gap", self.history())
+        self.assertEqual(self.posts(), "abcdx")
+
     def test_a_new_database_gets_the_history_that_has_expired(self):
         self.history()
         feed = self.start("feed", self.stream.url, "-o", self.database, "--table", "posts",

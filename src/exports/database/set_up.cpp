@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/json_writer.hpp"
@@ -249,6 +250,9 @@ class DatabaseSetUp final : private FindingSink {
     VARVE_ASSIGN(const auto gaps, model::list_gaps(*log));
     std::vector<std::pair<model::LogGap, GapState>> passed;
     for (const model::LogGap& gap : gaps) {
+      if (gap.state != model::Gap::State::open) {
+        settled_gaps_.insert(model::recorded_gap_finding(gap, "").message);
+      }
       VARVE_ASSIGN(const model::GapPlace at, model::place_gap(gap, run_.format, *log));
       VARVE_ASSIGN(GapState state, judge(gap, at, how.kind, *log));
       if (state == GapState::missed && !session_.missed) {
@@ -498,6 +502,10 @@ class DatabaseSetUp final : private FindingSink {
   }
 
   void add(Finding finding) override {
+    // The tables hold the state, although a load also reads the log, which warns of every gap.
+    if (finding.code == model::k_recorded_gap && settled_gaps_.contains(finding.message)) {
+      return;
+    }
     if (auto passed = session_.pass(std::move(finding), may_skip_damage_); damage_) {
       damage_ = std::move(passed);
     }
@@ -515,6 +523,8 @@ class DatabaseSetUp final : private FindingSink {
   model::Cursor reached_;
   std::uint64_t read_seq_ = 0;  // the database has not read the archive's later rows
   std::vector<Need> needs_;     // by table
+  // The warnings of the gaps that are refetched or accepted.
+  std::set<std::string> settled_gaps_;
   bool lacks_accounts_ = false;
   bool may_skip_damage_ = false;
 };

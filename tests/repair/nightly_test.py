@@ -94,6 +94,19 @@ class Routine(unittest.TestCase):
                              {"mailer": {"place": 0, "lag": 55}})
             self.assertEqual(varve.repair("wal", "b")["consequences"], [])
 
+    def test_a_backup_warns_of_lost_consumers_but_not_of_removed_ones(self):
+        def warning():
+            report = json.loads(self.varve("backup", "wal", "--into", "b", "--json"))
+            return report["detail"].get("warning")
+        varve.Consumer("wal", "audit").close()
+        self.assertIsNone(warning())
+        self.varve("recover", "--remove-consumer=audit", "wal")
+        self.assertIsNone(warning())
+        varve.Consumer("wal", "mailer").close()
+        self.assertIsNone(warning())
+        shutil.rmtree("wal/consumers")
+        self.assertIn("lost the consumer mailer", warning())
+
     def test_the_repair_of_a_missing_log_names_the_consumers_that_may_repeat(self):
         varve.Consumer("wal", "mailer").close()
         self.night()

@@ -13,6 +13,7 @@
 #include "base/ensure.hpp"
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/copy_catalogue.hpp"
+#include "engine/backup/intent.hpp"
 #include "engine/backup/shared_history.hpp"
 #include "engine/function_sink.hpp"
 #include "engine/replace/event_journal.hpp"
@@ -372,10 +373,27 @@ class SeriesBackup {
     }
   }
 
+  // From now on, a repair compares the store with a backup that lacks them too.
+  std::string lost_consumers_warning() const {
+    const auto previous = std::ranges::find(earlier_, true, &SeriesEntry::verified);
+    if (previous == earlier_.end()) {
+      return {};
+    }
+    std::string warning;
+    const std::string copy = store_path(files_, place_of(previous->name));
+    for (const model::IntentChange& change : model::intent_changes(format_, files_, copy, path_)) {
+      if (change.is_lost) {
+        add_sentence(warning, "the log has lost the consumer " + change.name +
+                                  ", so start it before the writer drops any records");
+      }
+    }
+    return warning;
+  }
+
   Result<void> prune(const std::string& newest, WriteReport& report) {
     const Survey found = survey(newest, series_.keep_last);
     const std::vector<BackupFate> plan = plan_pruning(found.facts, series_.keep_last);
-    std::string warning;
+    std::string warning = lost_consumers_warning();
     bool may_remove = true;
     // Every hold is durable before a backup goes that was the evidence for it.
     for (std::size_t i = 0; i < plan.size(); ++i) {

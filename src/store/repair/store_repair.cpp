@@ -52,8 +52,13 @@ std::unexpected<Error> refuse(const RepairSubject& store, const Evidence& found,
                         : "every salvage may give wrong values, or a store that does not open";
   if (store.backups.empty()) {
     why += "; pass --backups DIR if you have any";
+    if (!found.obstacle) {
+      why += ", or see `varve salvage --help` for a copy whose values you must check yourself";
+    }
   } else if (found.other_backup.empty()) {
-    why += "; none of the backups can be restored";
+    why +=
+        "; none of the backups can be restored, unless you pass --restore BACKUP for one that was "
+        "made from another path";
   } else {
     why +=
         "; the only backups left are of a history that a restore has abandoned. To return to it, "

@@ -73,9 +73,9 @@ class Address:
         """For a server that does not answer."""
         if self.socket:
             return f"start `varve job serve` with `--socket {shlex.quote(self.socket)}`"
-        return (f"start `varve job serve {shlex.quote(self.path)}`, which a worker also does unless "
-                "start_server is False; for another user, who must be in the socket's group, add "
-                "`--socket-mode 660`")
+        return (f"start `varve job serve {shlex.quote(self.path)}`, which a worker also does "
+                "unless start_server is False; for another user, who must be in the socket's "
+                "group, add `--socket-mode 660`")
 
     def token(self) -> str:
         """What identifies the store, as far as this process can see it."""

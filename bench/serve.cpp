@@ -16,7 +16,7 @@
 
 #include "base/text_coding.hpp"
 #include "bench/archive.hpp"
-#include "serve/context.hpp"
+#include "explorer/services/context.hpp"
 
 namespace varve::bench {
 namespace {

@@ -17,7 +17,7 @@
 #include "bench/archive.hpp"
 #include "bench/harness.hpp"
 #include "bench/scans.hpp"
-#include "query/sql.hpp"
+#include "query/session/sql.hpp"
 #include "store/open.hpp"
 
 namespace {

@@ -6,7 +6,7 @@
 #include "fuzz/require.hpp"
 #include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/event_line.hpp"
-#include "kladde/payload/record_line.hpp"
+#include "kladde/commands/record_line.hpp"
 #include "tay/payload/event_line.hpp"
 #include "tay/payload/value_json.hpp"
 

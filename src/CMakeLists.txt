@@ -8,10 +8,10 @@ endforeach()
 set(rest_folders store query encoders exports remote "${c_api}")
 # Files that belong to another part than their folder. They stay out of that folder's batches.
 set(core_files "${c_api}/handles.cpp")
-set(arena_files base/lz4.cpp base/text_decoder.cpp "${c_api}/log.cpp")
+set(arena_files base/lz4/lz4.cpp base/zstd/text_decoder.cpp "${c_api}/log.cpp")
 set(kladde_files "")
 set(tay_files "${c_api}/jobs.cpp")
-set(jss_files base/zstd.cpp base/text_decoder.cpp io/text_file.cpp)
+set(jss_files base/zstd/zstd.cpp base/zstd/text_decoder.cpp io/text/text_file.cpp)
 # The client of remote stores needs HTTP's message types and nothing else of the server.
 set(rest_files http/http.cpp)
 file(GLOB separate_files ${core_files} ${arena_files} ${tay_files} ${jss_files})
@@ -68,21 +68,21 @@ varve_unoptimised_when_sanitized(varve_cold_objects)
 # In this order, because the linker keeps the first copy of each template.
 set(all_objects $<TARGET_OBJECTS:varve_objects> $<TARGET_OBJECTS:varve_cold_objects>)
 # Alone, so that their neighbours do not need CCTZ, SQLite and utf8proc.
-set_source_files_properties(tay/state/recurrence.cpp store/version_details.cpp query/text_search.cpp
+set_source_files_properties(tay/state/recurrence.cpp store/version/version_details.cpp query/text_search.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # At -O2 these take up to 13 % more instructions per record; jss takes under 1 % more.
 varve_batch_option(varve_objects "$<$<CONFIG:Release>:-O3>" base model arena kladde tay)
 # It sets up a library's header by a macro, before anybody else may have read it.
 set_source_files_properties(encoders/arrow/arrow_codes.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The extension for SQLite has its own objects of some of these, and takes only the others.
-set_source_files_properties(query/constraint.cpp query/sqlite_module.cpp query/table_cursor.cpp
-                            query/time_comparison.cpp
-                            query/table_copy.cpp query/time_units.cpp query/bytecode.cpp
-                            query/sqlite_functions.cpp PROPERTIES UNITY_GROUP query_module)
-set_source_files_properties(query/sql.cpp query/sql_connection.cpp query/sql_advice.cpp
-                            query/sqlite_scratch.cpp query/duckdb_session.cpp query/duckdb_sql.cpp
-                            query/name_binding.cpp query/typed_numbers.cpp query/duckdb_scans.cpp
-                            query/duckdb_joins.cpp query/duckdb_files.cpp query/temporary_views.cpp
+set_source_files_properties(query/module/constraint.cpp query/module/sqlite_module.cpp query/module/table_cursor.cpp
+                            query/module/time_comparison.cpp
+                            query/module/table_copy.cpp query/module/time_units.cpp query/module/bytecode.cpp
+                            query/module/sqlite_functions.cpp PROPERTIES UNITY_GROUP query_module)
+set_source_files_properties(query/session/sql.cpp query/session/sql_connection.cpp query/session/sql_advice.cpp
+                            query/session/sqlite_scratch.cpp query/session/duckdb_session.cpp query/session/duckdb_sql.cpp
+                            query/session/name_binding.cpp query/session/typed_numbers.cpp query/session/duckdb_scans.cpp
+                            query/session/duckdb_joins.cpp query/session/duckdb_files.cpp query/session/temporary_views.cpp
                             PROPERTIES UNITY_GROUP query_program)
 set_source_files_properties(model/version.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
                             COMPILE_DEFINITIONS VARVE_VERSION="${PROJECT_VERSION}")

@@ -12,9 +12,9 @@ SQLITE_EXTENSION_INIT1
 
 #include "model/extra_columns.hpp"
 #include "model/uri_option.hpp"
+#include "query/module/sqlite_functions.hpp"
+#include "query/module/table_cursor.hpp"
 #include "query/named_tables.hpp"
-#include "query/sqlite_functions.hpp"
-#include "query/table_cursor.hpp"
 #include "store/damage_advice.hpp"
 #include "store/open.hpp"
 

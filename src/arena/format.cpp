@@ -5,11 +5,11 @@
 #include <span>
 #include <string>
 
+#include "arena/admin/restored_consumers.hpp"
+#include "arena/admin/tenants.hpp"
 #include "arena/codec/codec.hpp"
 #include "arena/codec/entries.hpp"
 #include "arena/commands/append.hpp"
-#include "arena/commands/restored_consumers.hpp"
-#include "arena/commands/tenants.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/log/disk_space.hpp"
 #include "arena/read/engine_files.hpp"

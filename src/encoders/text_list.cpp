@@ -2,7 +2,7 @@
 #include "encoders/text_list.hpp"
 
 #include <simdjson.h>
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 
 namespace varve::output {
 

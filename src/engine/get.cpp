@@ -5,7 +5,7 @@
 
 #include <utility>
 
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 

@@ -18,8 +18,8 @@
 #include <span>
 #include <string>
 
-#include "engine/replace/staging_directory.hpp"
-#include "engine/tree_walk.hpp"
+#include "engine/files/staging_directory.hpp"
+#include "engine/files/tree_walk.hpp"
 #include "varve/file_system.hpp"
 #include "varve/json.hpp"
 #include "varve/salvage.hpp"

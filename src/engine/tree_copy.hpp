@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "engine/tree_walk.hpp"
+#include "engine/files/tree_walk.hpp"
 #include "varve/json.hpp"
 
 namespace varve::model {

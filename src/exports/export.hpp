@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "encoders/byte_sink.hpp"
-#include "exports/output_file.hpp"
 #include "model/log_extent.hpp"
+#include "store/output_file.hpp"
 #include "varve/store.hpp"
 
 namespace varve::exports {

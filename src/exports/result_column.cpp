@@ -6,7 +6,7 @@
 
 #include <bit>
 
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/time_text.hpp"
 #include "base/whole_number.hpp"
 #include "encoders/arrow/arrow_layout.hpp"

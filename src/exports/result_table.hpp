@@ -6,7 +6,7 @@
 #pragma once
 
 #include "query/kept_batches.hpp"
-#include "query/sql.hpp"
+#include "query/session/sql.hpp"
 #include "varve/arrow_abi.hpp"
 
 namespace varve::exports {

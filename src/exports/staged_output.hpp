@@ -7,9 +7,9 @@
 #include <string>
 
 #include "encoders/byte_sink.hpp"
-#include "engine/replace/replace_file.hpp"
+#include "engine/files/replace_file.hpp"
 #include "exports/export_mark.hpp"
-#include "exports/output_file.hpp"
+#include "store/output_file.hpp"
 
 namespace varve::exports {
 

@@ -6,8 +6,8 @@
 #include <tuple>
 #include <utility>
 
-#include "engine/replace/inner_swap.hpp"
-#include "engine/replace/staging_directory.hpp"
+#include "engine/files/inner_swap.hpp"
+#include "engine/files/staging_directory.hpp"
 #include "feed/damaged_bytes.hpp"
 #include "io/access.hpp"
 #include "io/take_after.hpp"

@@ -6,11 +6,11 @@
 #include <tuple>
 #include <vector>
 
-#include "engine/aside.hpp"
 #include "engine/backup/backup_name.hpp"
-#include "engine/replace/inner_swap.hpp"
-#include "engine/replace/swap_note.hpp"
-#include "engine/tree_walk.hpp"
+#include "engine/files/aside.hpp"
+#include "engine/files/inner_swap.hpp"
+#include "engine/files/swap_note.hpp"
+#include "engine/files/tree_walk.hpp"
 #include "io/access.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "jss/read/server_directory.hpp"

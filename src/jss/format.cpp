@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "engine/writable_format.hpp"
+#include "jss/admin/backup.hpp"
+#include "jss/admin/fill.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
-#include "jss/commands/backup.hpp"
 #include "jss/commands/deletions.hpp"
-#include "jss/commands/fill.hpp"
 #include "jss/commands/removed_rows.hpp"
 #include "jss/commands/table_view.hpp"
 #include "jss/commands/view.hpp"

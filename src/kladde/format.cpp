@@ -7,8 +7,8 @@
 
 #include "base/text_coding.hpp"
 #include "engine/writable_format.hpp"
+#include "kladde/admin/convert.hpp"
 #include "kladde/commands/append.hpp"
-#include "kladde/commands/convert.hpp"
 #include "kladde/commands/view.hpp"
 #include "model/descriptor.hpp"
 

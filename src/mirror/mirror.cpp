@@ -11,7 +11,7 @@
 
 #include "base/pipeline.hpp"
 #include "base/reasons.hpp"
-#include "engine/replace/safe_change.hpp"
+#include "engine/files/safe_change.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/read/gap_notes.hpp"

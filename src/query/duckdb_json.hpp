@@ -8,7 +8,7 @@
 #include <optional>
 #include <string_view>
 #include <vector>
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 
 namespace varve::query {
 

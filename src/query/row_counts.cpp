@@ -8,7 +8,7 @@
 
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
-#include "query/bytecode.hpp"
+#include "query/module/bytecode.hpp"
 
 namespace varve::query {
 

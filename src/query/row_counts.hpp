@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "query/constraint.hpp"
+#include "query/module/constraint.hpp"
 #include "query/sqlite_api.hpp"
 #include "query/store_tables.hpp"
 

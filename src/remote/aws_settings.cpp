@@ -10,10 +10,10 @@
 #include <map>
 #include <utility>
 
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/time_text.hpp"
 #include "base/whole_number.hpp"
-#include "io/text_file.hpp"
+#include "io/text/text_file.hpp"
 #include "remote/remote_http.hpp"
 
 namespace varve::serve {

@@ -6,7 +6,7 @@
 #include <charconv>
 #include <utility>
 
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/whole_number.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/codec/names.hpp"

@@ -15,7 +15,7 @@
 #include <string_view>
 
 #include "http/http.hpp"
-#include "remote/remote_pacer.hpp"
+#include "remote/common/remote_pacer.hpp"
 #include "varve/result.hpp"
 
 namespace varve::serve {

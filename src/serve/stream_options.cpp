@@ -5,7 +5,7 @@
 
 #include <algorithm>
 #include <limits>
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 
 namespace varve::serve {
 

@@ -4,8 +4,8 @@
 #include <array>
 #include <string>
 
+#include "explorer/services/context.hpp"
 #include "http/answers.hpp"
-#include "serve/context.hpp"
 #include "serve/stream_service.hpp"
 
 namespace varve::serve {

@@ -7,9 +7,9 @@
 #include "base/bytes.hpp"
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
+#include "explorer/services/context.hpp"
 #include "http/answers.hpp"
 #include "jss/codec/names.hpp"
-#include "serve/context.hpp"
 #include "serve/served_archive.hpp"
 
 namespace varve::serve {

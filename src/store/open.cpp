@@ -10,7 +10,7 @@
 
 #include "base/shell_word.hpp"
 #include "engine/backup/backup_name.hpp"
-#include "engine/replace/inner_swap.hpp"
+#include "engine/files/inner_swap.hpp"
 #include "io/join.hpp"
 #include "remote/remote_http.hpp"
 #include "store/backup/backup_directory.hpp"

@@ -9,11 +9,11 @@
 
 #include "engine/writable_format.hpp"
 #include "model/descriptor.hpp"
+#include "tay/admin/restore_impact.hpp"
+#include "tay/admin/restored_policies.hpp"
 #include "tay/codec/entries.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/job_list.hpp"
-#include "tay/commands/restore_impact.hpp"
-#include "tay/commands/restored_policies.hpp"
 #include "tay/commands/view.hpp"
 
 namespace varve::tay {

@@ -3,8 +3,8 @@
 // has removed the records by which the backups could be compared.
 #include <gmock/gmock.h>
 
+#include "engine/files/staging_directory.hpp"
 #include "engine/replace/event_journal.hpp"
-#include "engine/replace/staging_directory.hpp"
 #include "io/join.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "model/descriptor.hpp"

@@ -2,7 +2,7 @@
 // What `restore --replace` does to the consumers and policies that have changed since its backup.
 #include <gmock/gmock.h>
 
-#include "tay/commands/restore_impact.hpp"
+#include "tay/admin/restore_impact.hpp"
 #include "tay/queue/policy_file.hpp"
 #include "tests/backup/backed_up_store.hpp"
 #include "varve/arena_consumer.hpp"

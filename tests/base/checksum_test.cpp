@@ -7,7 +7,7 @@
 
 #include <cstdlib>
 #include <numeric>
-#include "base/sha256_each.hpp"
+#include "base/sha256/sha256_each.hpp"
 #include "base/text_coding.hpp"
 #include "tests/base/random_bytes.hpp"
 

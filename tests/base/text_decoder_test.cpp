@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "base/text_decoder.hpp"
+#include "base/zstd/text_decoder.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "engine/replace/inner_swap.hpp"
+#include "engine/files/inner_swap.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "engine/renamed_segments.hpp"
+#include "engine/files/renamed_segments.hpp"
 
 #include <gtest/gtest.h>
 

@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "base/bytes.hpp"
-#include "engine/replace/staging_directory.hpp"
+#include "engine/files/staging_directory.hpp"
 #include "engine/replace/store_guard.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/publish.hpp"

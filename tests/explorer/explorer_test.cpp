@@ -5,7 +5,7 @@
 
 #include "explorer/explored_store.hpp"
 #include "explorer/explorer_page.hpp"
-#include "serve/context.hpp"
+#include "explorer/services/context.hpp"
 #include "tests/explorer/explorer_support.hpp"
 #include "tests/http/raw_client.hpp"
 

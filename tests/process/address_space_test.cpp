@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include "arena/payload/encryption.hpp"
 #include "base/checksum.hpp"
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "tests/from_environment.hpp"
 #include "tests/process/writers.hpp"
 #include "tests/store/probe_stores.hpp"

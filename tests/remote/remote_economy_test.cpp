@@ -5,8 +5,8 @@
 #include <random>
 #include <set>
 
+#include "explorer/services/context.hpp"
 #include "mirror/mirror.hpp"
-#include "serve/context.hpp"
 #include "tests/from_environment.hpp"
 #include "tests/remote/remote_support.hpp"
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Both ends together: the client of remote archives against the server of this program.
+#include "explorer/services/context.hpp"
 #include "jss/read/gap_notes.hpp"
 #include "mirror/mirror.hpp"
-#include "serve/context.hpp"
 #include "tests/remote/remote_support.hpp"
 
 namespace varve::serve::test {

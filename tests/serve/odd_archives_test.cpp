@@ -5,10 +5,10 @@
 
 #include <algorithm>
 
+#include "explorer/services/context.hpp"
 #include "http/answers.hpp"
 #include "jss/codec/names.hpp"
 #include "jss/read/gap_notes.hpp"
-#include "serve/context.hpp"
 #include "tests/jss/frames.hpp"
 #include "tests/remote/remote_support.hpp"
 #include "tests/serve/stream_support.hpp"

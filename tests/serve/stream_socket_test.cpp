@@ -5,7 +5,7 @@
 #include <chrono>
 #include <thread>
 
-#include "serve/context.hpp"
+#include "explorer/services/context.hpp"
 #include "stream_support.hpp"
 #include "tests/http/raw_client.hpp"
 #include "varve/jss.hpp"

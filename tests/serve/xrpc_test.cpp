@@ -7,8 +7,8 @@
 #include <atomic>
 #include <thread>
 
+#include "explorer/services/context.hpp"
 #include "http/byte_answer.hpp"
-#include "serve/context.hpp"
 #include "tests/http/raw_client.hpp"
 #include "tests/support.hpp"
 

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "arena/payload/json_text.hpp"
+#include "arena/codec/json_text.hpp"
 #include "base/checksum.hpp"
 #include "base/json_writer.hpp"
 #include "base/reasons.hpp"

@@ -5,11 +5,11 @@
 #include <algorithm>
 
 #include "arena/codec/generation_name.hpp"
+#include "arena/codec/json_text.hpp"
+#include "arena/commands/log_rows.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/log/scan_start.hpp"
-#include "arena/payload/json_text.hpp"
 #include "arena/read/findings.hpp"
-#include "arena/read/log_rows.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/state/state_rows.hpp"
 #include "base/whole_number.hpp"

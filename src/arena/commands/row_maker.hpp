@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "arena/read/log_rows.hpp"
+#include "arena/commands/log_rows.hpp"
 #include "arena/read/log_walk.hpp"
 #include "varve/store.hpp"
 

@@ -5,11 +5,11 @@
 
 #include "arena/codec/generation_name.hpp"
 #include "arena/commands/bookmark.hpp"
+#include "arena/commands/log_rows.hpp"
 #include "arena/commands/row_maker.hpp"
 #include "arena/commands/scan_walk.hpp"
 #include "arena/commands/view.hpp"
 #include "arena/log/scan_start.hpp"
-#include "arena/read/log_rows.hpp"
 #include "arena/read/log_walk.hpp"
 #include "arena/state/state_rows.hpp"
 #include "base/reasons.hpp"

@@ -2,7 +2,7 @@
 // The state face.
 #include "arena/commands/view.hpp"
 
-#include "arena/read/log_rows.hpp"
+#include "arena/commands/log_rows.hpp"
 #include "arena/state/fold.hpp"
 #include "arena/state/state_rows.hpp"
 #include "model/state_census.hpp"

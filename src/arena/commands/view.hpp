@@ -13,7 +13,7 @@
 #include "arena/read/store_map.hpp"
 #include "arena/read/walker.hpp"
 #include "arena/state/state.hpp"
-#include "engine/pinning_view.hpp"
+#include "engine/files/pinning_view.hpp"
 #include "varve/store.hpp"
 
 namespace varve::arena {

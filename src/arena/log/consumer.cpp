@@ -11,7 +11,7 @@
 #include "arena/log/position.hpp"
 #include "base/checksum.hpp"
 #include "base/reasons.hpp"
-#include "engine/pinning_view.hpp"
+#include "engine/files/pinning_view.hpp"
 #include "varve/arena_consumer.hpp"
 
 namespace varve::arena {

@@ -13,7 +13,7 @@
 #include "arena/read/walker.hpp"
 #include "base/reasons.hpp"
 #include "base/shell_word.hpp"
-#include "engine/pinning_view.hpp"
+#include "engine/files/pinning_view.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
 

@@ -12,7 +12,7 @@
 #include "arena/log/position_reader.hpp"
 #include "arena/log/record_index.hpp"
 #include "base/reasons.hpp"
-#include "engine/pinning_view.hpp"
+#include "engine/files/pinning_view.hpp"
 #include "varve/arena_reader.hpp"
 
 namespace varve::arena {

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "arena/payload/json_text.hpp"
+#include "arena/codec/json_text.hpp"
 #include "arena/payload/mutation_table.hpp"
 #include "arena/payload/value_rules.hpp"
 #include "base/cursor.hpp"

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "arena/payload/json_text.hpp"
+#include "arena/codec/json_text.hpp"
 #include "base/integral_number.hpp"
 
 namespace varve::arena {

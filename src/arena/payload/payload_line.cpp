@@ -7,11 +7,11 @@
 #include <array>
 #include <optional>
 
+#include "arena/codec/json_text.hpp"
 #include "arena/payload/engine_rules.hpp"
 #include "arena/payload/integral_values.hpp"
-#include "arena/payload/json_text.hpp"
 #include "base/integral_number.hpp"
-#include "base/json_path.hpp"
+#include "base/json/json_path.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 

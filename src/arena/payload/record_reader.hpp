@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "arena/payload/json_text.hpp"
+#include "arena/codec/json_text.hpp"
 #include "base/cursor.hpp"
 #include "base/text_coding.hpp"
 

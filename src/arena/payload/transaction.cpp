@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "arena/payload/json_text.hpp"
+#include "arena/codec/json_text.hpp"
 #include "arena/payload/mutation_table.hpp"
 #include "base/json_writer.hpp"
 

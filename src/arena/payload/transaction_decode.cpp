@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "arena/payload/json_text.hpp"
+#include "arena/codec/json_text.hpp"
 #include "arena/payload/mutation_table.hpp"
 #include "arena/payload/transaction.hpp"
 #include "arena/payload/value_rules.hpp"

@@ -6,7 +6,7 @@
 #include <charconv>
 #include <cmath>
 
-#include "arena/payload/json_text.hpp"
+#include "arena/codec/json_text.hpp"
 #include "arena/payload/mutation_table.hpp"
 #include "arena/payload/record_reader.hpp"
 #include "arena/payload/value_rules.hpp"

@@ -4,7 +4,7 @@
 #include <bit>
 #include <charconv>
 
-#include "arena/payload/json_text.hpp"
+#include "arena/codec/json_text.hpp"
 #include "arena/payload/mutation_table.hpp"
 #include "arena/payload/txn3.hpp"
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "arena/codec/entries.hpp"
-#include "arena/payload/json_text.hpp"
+#include "arena/codec/json_text.hpp"
 #include "arena/payload/transaction.hpp"
 #include "arena/read/findings.hpp"
 #include "base/bytes.hpp"

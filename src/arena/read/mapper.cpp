@@ -11,8 +11,8 @@
 #include "arena/read/store_around.hpp"
 #include "arena/read/store_map.hpp"
 #include "base/reasons.hpp"
-#include "engine/pinning_view.hpp"
-#include "engine/replace/inner_swap.hpp"
+#include "engine/files/inner_swap.hpp"
+#include "engine/files/pinning_view.hpp"
 #include "model/make_finding.hpp"
 
 namespace varve::arena {

@@ -5,7 +5,7 @@
 #include <cerrno>
 
 #include "arena/read/log_walk.hpp"
-#include "engine/pinning_view.hpp"
+#include "engine/files/pinning_view.hpp"
 #include "io/join.hpp"
 
 namespace varve::arena {

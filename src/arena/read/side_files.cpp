@@ -8,11 +8,11 @@
 #include "arena/log/writer_hints.hpp"
 #include "arena/read/engine_calls.hpp"
 #include "arena/read/findings.hpp"
-#include "arena/read/key_trial.hpp"
 #include "arena/read/later_generations.hpp"
+#include "arena/warm/key_trial.hpp"
 #include "base/checksum.hpp"
 #include "base/reasons.hpp"
-#include "engine/renamed_segments.hpp"
+#include "engine/files/renamed_segments.hpp"
 #include "io/secret.hpp"
 #include "model/options.hpp"
 

@@ -7,7 +7,7 @@
 #include <set>
 #include <utility>
 
-#include "arena/payload/json_text.hpp"
+#include "arena/codec/json_text.hpp"
 #include "base/json_writer.hpp"
 
 namespace varve::arena {

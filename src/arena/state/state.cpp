@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "arena/payload/json_text.hpp"
+#include "arena/codec/json_text.hpp"
 #include "base/interrupt.hpp"
 
 namespace varve::arena {

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "arena/payload/json_text.hpp"
+#include "arena/codec/json_text.hpp"
 #include "base/json_writer.hpp"
 #include "engine/json_line.hpp"
 #include "engine/row_batcher.hpp"

@@ -9,7 +9,7 @@
 #include "arena/codec/entries.hpp"
 #include "arena/write/journal.hpp"
 #include "base/text_coding.hpp"
-#include "engine/replace/inner_swap.hpp"
+#include "engine/files/inner_swap.hpp"
 #include "io/create_or_undo.hpp"
 #include "io/publish.hpp"
 #include "io/sync_ancestors.hpp"

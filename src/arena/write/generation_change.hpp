@@ -9,7 +9,7 @@
 #include "arena/read/log_frames.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "arena/write/journal.hpp"
-#include "engine/replace/safe_change.hpp"
+#include "engine/files/safe_change.hpp"
 #include "io/publish.hpp"
 
 namespace varve::arena {

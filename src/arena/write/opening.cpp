@@ -12,7 +12,7 @@
 #include "arena/read/side_files.hpp"
 #include "arena/write/earlier_remains.hpp"
 #include "arena/write/journal.hpp"
-#include "engine/caches.hpp"
+#include "engine/files/caches.hpp"
 #include "io/disk_reserve.hpp"
 
 namespace varve::arena {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "arena/read/store_map.hpp"
-#include "engine/replace/safe_change.hpp"
+#include "engine/files/safe_change.hpp"
 
 namespace varve::arena {
 

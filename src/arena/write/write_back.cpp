@@ -11,7 +11,7 @@
 #include "arena/log/losses.hpp"
 #include "base/checksum.hpp"
 #include "base/text_coding.hpp"
-#include "engine/aside.hpp"
+#include "engine/files/aside.hpp"
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
 #include "io/zero_ahead.hpp"

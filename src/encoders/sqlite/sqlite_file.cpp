@@ -12,7 +12,7 @@
 #include "base/allocated.hpp"
 #include "base/in_quotes.hpp"
 #include "base/text_coding.hpp"
-#include "engine/replace/replace_file.hpp"
+#include "engine/files/replace_file.hpp"
 #include "model/column_types.hpp"
 
 namespace varve::output {

@@ -9,7 +9,7 @@
 
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
 #include "engine/backup/backed_up_store.hpp"

@@ -11,10 +11,10 @@
 #include "engine/backup/backup_name.hpp"
 #include "engine/backup/catalogue_check.hpp"
 #include "engine/backup/copy_catalogue.hpp"
+#include "engine/files/inner_swap.hpp"
 #include "engine/fill/fill_rules.hpp"
 #include "engine/fill/overlay.hpp"
 #include "engine/piece.hpp"
-#include "engine/replace/inner_swap.hpp"
 #include "io/hard_link.hpp"
 #include "io/join.hpp"
 

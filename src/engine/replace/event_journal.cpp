@@ -15,7 +15,7 @@
 #include "base/bytes.hpp"
 #include "base/checksum.hpp"
 #include "base/ensure.hpp"
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/note_text.hpp"
 #include "engine/replace/legacy_notes.hpp"
 #include "io/access.hpp"

@@ -19,8 +19,8 @@
 #include "base/reasons.hpp"
 #include "base/whole_number.hpp"
 #include "base/words.hpp"
+#include "engine/files/inner_swap.hpp"
 #include "engine/fill/overlay.hpp"
-#include "engine/replace/inner_swap.hpp"
 #include "io/join.hpp"
 #include "io/small_file.hpp"
 

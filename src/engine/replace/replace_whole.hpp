@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/replace/safe_change.hpp"
+#include "engine/files/safe_change.hpp"
 #include "engine/replace/store_history.hpp"
 
 namespace varve::model {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "engine/tree_walk.hpp"
+#include "engine/files/tree_walk.hpp"
 #include "varve/store.hpp"
 
 namespace varve::model {

@@ -19,9 +19,9 @@
 #include "exports/export_parquet.hpp"
 #include "exports/export_resume.hpp"
 #include "exports/export_target.hpp"
-#include "exports/output_file.hpp"
 #include "model/gap_list.hpp"
 #include "model/table_options.hpp"
+#include "store/output_file.hpp"
 
 namespace varve::exports {
 

@@ -12,7 +12,7 @@
 
 #include "base/checksum.hpp"
 #include "base/words.hpp"
-#include "engine/tree_walk.hpp"
+#include "engine/files/tree_walk.hpp"
 #include "io/publish.hpp"
 #include "io/small_file.hpp"
 #include "model/deletion_keys.hpp"

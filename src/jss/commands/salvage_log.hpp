@@ -7,7 +7,7 @@
 
 #include "engine/salvage_output.hpp"
 #include "engine/verdict_sink.hpp"
-#include "jss/commands/intact_segments.hpp"
+#include "jss/admin/intact_segments.hpp"
 #include "jss/read/archive.hpp"
 
 namespace varve::jss {

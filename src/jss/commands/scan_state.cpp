@@ -9,7 +9,7 @@
 
 #include "base/assert.hpp"
 #include "base/reasons.hpp"
-#include "base/sha256_each.hpp"
+#include "base/sha256/sha256_each.hpp"
 #include "engine/state_order.hpp"
 #include "io/read_meter.hpp"
 #include "jss/commands/view.hpp"

@@ -13,10 +13,10 @@
 #include <vector>
 
 #include "base/checksum.hpp"
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/whole_number.hpp"
+#include "engine/files/replace_file.hpp"
 #include "engine/line_fields.hpp"
-#include "engine/replace/replace_file.hpp"
 #include "io/take_after.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/payload/identifiers.hpp"

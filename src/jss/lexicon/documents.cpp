@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/json_parsed.hpp"
-#include "base/json_path.hpp"
-#include "io/text_file.hpp"
+#include "base/json/json_parsed.hpp"
+#include "base/json/json_path.hpp"
+#include "io/text/text_file.hpp"
 #include "jss/lexicon/json_parts.hpp"
 #include "jss/payload/identifiers.hpp"
 

@@ -7,7 +7,7 @@
 #include "base/assert.hpp"
 #include "base/checksum.hpp"
 #include "base/cursor.hpp"
-#include "base/sha256_each.hpp"
+#include "base/sha256/sha256_each.hpp"
 #include "base/text_coding.hpp"
 
 namespace varve::jss {

@@ -10,7 +10,7 @@
 
 #include <functional>
 #include "base/integral_number.hpp"
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/text_coding.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor_walk.hpp"

@@ -5,7 +5,7 @@
 #include <type_traits>
 
 #include "base/integral_number.hpp"
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 #include "jss/codec/layout.hpp"

@@ -11,7 +11,7 @@
 
 #include "base/escaped_text.hpp"
 #include "base/json_writer.hpp"
-#include "base/sha256_each.hpp"
+#include "base/sha256/sha256_each.hpp"
 #include "engine/json_line.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/payload/cid.hpp"

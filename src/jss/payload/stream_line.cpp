@@ -2,7 +2,7 @@
 #include "jss/payload/stream_line.hpp"
 
 #include "base/integral_number.hpp"
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/whole_number.hpp"
 #include "engine/line_fields.hpp"
 #include "jss/payload/cid.hpp"

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/json_writer.hpp"
-#include "base/sha256_each.hpp"
+#include "base/sha256/sha256_each.hpp"
 #include "base/time_text.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/lexicon/validator.hpp"

@@ -4,8 +4,8 @@
 #include <cerrno>
 #include <utility>
 
-#include "engine/renamed_segments.hpp"
-#include "engine/tree_walk.hpp"
+#include "engine/files/renamed_segments.hpp"
+#include "engine/files/tree_walk.hpp"
 #include "io/join.hpp"
 #include "io/same_state.hpp"
 #include "io/system_file.hpp"

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/note_text.hpp"
 
 namespace varve::jss {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "engine/replace/inner_swap.hpp"
+#include "engine/files/inner_swap.hpp"
 #include "io/join.hpp"
 #include "io/record_lock.hpp"
 #include "jss/codec/names.hpp"

@@ -6,7 +6,7 @@
 #include <charconv>
 #include <cstdint>
 
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/reasons.hpp"
 #include "jss/read/segment_gap.hpp"
 #include "jss/read/snapshot_plan.hpp"

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/pipeline.hpp"
-#include "base/sha256_each.hpp"
+#include "base/sha256/sha256_each.hpp"
 #include "jss/payload/cid.hpp"
 #include "jss/payload/dag_cbor.hpp"
 #include "jss/state/state.hpp"

@@ -6,7 +6,7 @@
 
 #include "base/endian.hpp"
 #include "base/text_coding.hpp"
-#include "engine/aside.hpp"
+#include "engine/files/aside.hpp"
 #include "io/publish.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"

@@ -9,7 +9,7 @@
 #include "base/checksum.hpp"
 #include "base/ordered_work.hpp"
 #include "base/reasons.hpp"
-#include "engine/replace/replace_file.hpp"
+#include "engine/files/replace_file.hpp"
 #include "io/small_file.hpp"
 #include "io/take_after.hpp"
 #include "jss/codec/names.hpp"

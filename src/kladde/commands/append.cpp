@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "kladde/commands/record_line.hpp"
 #include "kladde/commands/view.hpp"
-#include "kladde/payload/record_line.hpp"
 #include "kladde/read/lost_header.hpp"
 #include "kladde/write/store_core.hpp"
 #include "model/consequences.hpp"

@@ -6,7 +6,7 @@
 #include "base/text_coding.hpp"
 #include "engine/function_sink.hpp"
 #include "engine/state_order.hpp"
-#include "kladde/document/versions.hpp"
+#include "kladde/document/types/versions.hpp"
 
 namespace varve::kladde {
 

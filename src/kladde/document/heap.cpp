@@ -6,7 +6,7 @@
 
 #include "base/assert.hpp"
 #include "kladde/codec/layout.hpp"
-#include "kladde/document/type_shape.hpp"
+#include "kladde/document/types/type_shape.hpp"
 #include "kladde/write/consolidation.hpp"
 #include "kladde/write/store_core.hpp"
 

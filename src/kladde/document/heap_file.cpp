@@ -13,7 +13,7 @@
 
 #include "base/assert.hpp"
 #include "base/ensure.hpp"
-#include "engine/replace/replace_file.hpp"
+#include "engine/files/replace_file.hpp"
 #include "io/take_after.hpp"
 #include "kladde/document/heap.hpp"
 #include "kladde/write/store_core.hpp"

@@ -3,7 +3,7 @@
 // so the type is compared before that.
 #include "base/text_coding.hpp"
 #include "kladde/document/heap.hpp"
-#include "kladde/document/type_match.hpp"
+#include "kladde/document/types/type_match.hpp"
 #include "kladde/write/store_core.hpp"
 #include "model/repair_advice.hpp"
 

@@ -7,7 +7,7 @@
 #include <cstring>
 #include <thread>
 
-#include "engine/replace/replace_file.hpp"
+#include "engine/files/replace_file.hpp"
 #include "kladde/read/follower_signal.hpp"
 #include "kladde/state/id_order.hpp"
 

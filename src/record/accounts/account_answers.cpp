@@ -9,7 +9,7 @@
 
 #include "base/checksum.hpp"
 #include "base/cursor.hpp"
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/reasons.hpp"
 #include "base/words.hpp"
 #include "jss/payload/cbor_item.hpp"

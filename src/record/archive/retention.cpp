@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "base/json_writer.hpp"
-#include "engine/replace/safe_change.hpp"
+#include "engine/files/safe_change.hpp"
 #include "io/disk_reserve.hpp"
 #include "io/join.hpp"
 #include "jss/codec/footer.hpp"

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/checksum.hpp"
-#include "io/text_file.hpp"
+#include "io/text/text_file.hpp"
 #include "jss/codec/layout.hpp"
 #include "jss/payload/identifiers.hpp"
 #include "jss/read/select.hpp"

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "engine/backup/copy_catalogue.hpp"
-#include "engine/replace/inner_swap.hpp"
-#include "engine/replace/staging_directory.hpp"
+#include "engine/files/inner_swap.hpp"
+#include "engine/files/staging_directory.hpp"
 #include "engine/replace/store_guard.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "engine/backup/catalogue_check.hpp"
-#include "engine/tree_walk.hpp"
+#include "engine/files/tree_walk.hpp"
 
 namespace varve::store {
 

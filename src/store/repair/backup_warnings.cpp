@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "engine/backup/backup_name.hpp"
+#include "engine/files/inner_swap.hpp"
 #include "engine/fill/fill.hpp"
-#include "engine/replace/inner_swap.hpp"
 #include "engine/replace/legacy_notes.hpp"
 #include "io/join.hpp"
 #include "model/lost_header_file.hpp"

@@ -13,8 +13,8 @@
 
 #include "base/article.hpp"
 #include "base/words.hpp"
+#include "engine/files/inner_swap.hpp"
 #include "engine/fill/survey.hpp"
-#include "engine/replace/inner_swap.hpp"
 #include "io/access.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"

@@ -5,8 +5,8 @@
 #include <cerrno>
 #include <utility>
 
+#include "engine/files/inner_swap.hpp"
 #include "engine/fill/fill.hpp"
-#include "engine/replace/inner_swap.hpp"
 #include "engine/salvage_context.hpp"
 #include "io/access.hpp"
 #include "model/cursor.hpp"

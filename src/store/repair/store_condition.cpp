@@ -4,10 +4,10 @@
 #include <algorithm>
 #include <set>
 
+#include "engine/files/tree_walk.hpp"
 #include "engine/fill/fill.hpp"
 #include "engine/fill/fill_copies.hpp"
 #include "engine/function_sink.hpp"
-#include "engine/tree_walk.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
 

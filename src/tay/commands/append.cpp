@@ -8,7 +8,7 @@
 #include "base/text_coding.hpp"
 #include "io/create_or_undo.hpp"
 #include "io/read_meter.hpp"
-#include "tay/commands/write_steps.hpp"
+#include "tay/admin/write_steps.hpp"
 #include "tay/payload/event_fault.hpp"
 #include "tay/payload/event_line.hpp"
 #include "tay/payload/v2_records.hpp"

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "tay/commands/write_steps.hpp"
+#include "tay/admin/write_steps.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"
 #include "tay/queue/job_client.hpp"

@@ -5,7 +5,7 @@
 #include "engine/verify_progress.hpp"
 #include "model/lost_records.hpp"
 #include "model/make_finding.hpp"
-#include "tay/commands/repair_impact.hpp"
+#include "tay/admin/repair_impact.hpp"
 #include "tay/commands/verify_since.hpp"
 #include "tay/commands/view.hpp"
 #include "tay/read/examine.hpp"

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "engine/pinning_view.hpp"
+#include "engine/files/pinning_view.hpp"
 #include "tay/format.hpp"
 #include "tay/format_options.hpp"
 #include "tay/read/examine.hpp"

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <array>
 
-#include "base/json_parsed.hpp"
+#include "base/json/json_parsed.hpp"
 #include "base/words.hpp"
 #include "engine/line_fields.hpp"
 #include "tay/codec/layout.hpp"

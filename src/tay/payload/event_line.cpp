@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "base/json_parsed.hpp"
-#include "base/json_path.hpp"
+#include "base/json/json_parsed.hpp"
+#include "base/json/json_path.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"
 #include "tay/payload/event.hpp"

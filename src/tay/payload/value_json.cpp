@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/json_parsed.hpp"
-#include "base/json_path.hpp"
+#include "base/json/json_parsed.hpp"
+#include "base/json/json_path.hpp"
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
 #include "engine/line_fields.hpp"

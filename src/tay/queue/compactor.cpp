@@ -8,8 +8,8 @@
 #include <tuple>
 #include <utility>
 
-#include "engine/replace/safe_change.hpp"
-#include "engine/tree_walk.hpp"
+#include "engine/files/safe_change.hpp"
+#include "engine/files/tree_walk.hpp"
 #include "tay/queue/tail_copy.hpp"
 #include "tay/state/other_epochs.hpp"
 #include "tay/write/epoch_writer.hpp"

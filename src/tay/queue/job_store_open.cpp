@@ -3,7 +3,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "engine/replace/inner_swap.hpp"
+#include "engine/files/inner_swap.hpp"
 #include "engine/replace/salvage_in_place.hpp"
 #include "tay/format.hpp"
 #include "tay/queue/job_store_impl.hpp"

@@ -8,7 +8,7 @@
 
 #include "base/bytes.hpp"
 #include "base/text_coding.hpp"
-#include "engine/replace/inner_swap.hpp"
+#include "engine/files/inner_swap.hpp"
 #include "tay/codec/entries.hpp"
 #include "tay/read/refusal.hpp"
 

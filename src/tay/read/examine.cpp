@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/checksum.hpp"
-#include "engine/tree_walk.hpp"
+#include "engine/files/tree_walk.hpp"
 #include "model/beyond_salvage.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/read/checkpoint.hpp"

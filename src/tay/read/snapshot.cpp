@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "base/reasons.hpp"
-#include "engine/pinning_view.hpp"
-#include "engine/renamed_segments.hpp"
-#include "engine/tree_walk.hpp"
+#include "engine/files/pinning_view.hpp"
+#include "engine/files/renamed_segments.hpp"
+#include "engine/files/tree_walk.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/read/v2_root.hpp"
 

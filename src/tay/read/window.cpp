@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/reasons.hpp"
-#include "engine/tree_walk.hpp"
+#include "engine/files/tree_walk.hpp"
 
 namespace varve::tay {
 

@@ -4,7 +4,7 @@
 
 #include "base/ensure.hpp"
 #include "base/reasons.hpp"
-#include "engine/tree_walk.hpp"
+#include "engine/files/tree_walk.hpp"
 #include "tay/write/log_writer.hpp"
 
 namespace varve::tay {

@@ -5,7 +5,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "engine/tree_walk.hpp"
+#include "engine/files/tree_walk.hpp"
 #include "io/create_or_undo.hpp"
 #include "io/sync_ancestors.hpp"
 #include "tay/read/log_pass.hpp"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "kladde/commands/page_fates.hpp"
+#include "kladde/admin/page_fates.hpp"
 
 #include <gtest/gtest.h>
 

@@ -4,7 +4,7 @@
 
 #include <gmock/gmock.h>
 
-#include "kladde/commands/convert.hpp"
+#include "kladde/admin/convert.hpp"
 #include "kladde/format.hpp"
 #include "tests/kladde/convert/typed_open.hpp"
 #include "tests/kladde/helpers.hpp"

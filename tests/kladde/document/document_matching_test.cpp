@@ -6,7 +6,7 @@
 #include <random>
 
 #include "kladde/document/heap.hpp"
-#include "kladde/document/type_match.hpp"
+#include "kladde/document/types/type_match.hpp"
 #include "tests/kladde/helpers.hpp"
 #include "varve/kladde_document.hpp"
 

@@ -3,8 +3,8 @@
 // name.
 #include <gmock/gmock.h>
 
-#include "kladde/document/alternative_names.hpp"
-#include "kladde/document/type_match.hpp"
+#include "kladde/document/types/alternative_names.hpp"
+#include "kladde/document/types/type_match.hpp"
 #include "kladde/format.hpp"
 #include "tests/kladde/helpers.hpp"
 #include "varve/kladde_document.hpp"

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <array>
 
-#include "tay/commands/write_steps.hpp"
+#include "tay/admin/write_steps.hpp"
 #include "tay/queue/compactor.hpp"
 #include "tay/queue/job_protocol.hpp"
 #include "varve/tay.hpp"

@@ -6,8 +6,8 @@
 #include <mutex>
 #include <sstream>
 
+#include "explorer/services/context.hpp"
 #include "http/answers.hpp"
-#include "serve/context.hpp"
 #include "serve/stream_service.hpp"
 #include "tests/life/readers/store.hpp"
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What a repair says about the jobs, and the holds that keep them from running again.
-#include "tay/commands/repair_impact.hpp"
+#include "tay/admin/repair_impact.hpp"
 
 #include "model/consequences.hpp"
 #include "store/repair/salvage.hpp"
+#include "tay/admin/restore_impact.hpp"
 #include "tay/codec/record.hpp"
 #include "tay/commands/append.hpp"
-#include "tay/commands/restore_impact.hpp"
 #include "tay/format.hpp"
 #include "tests/tay/crash_checks.hpp"
 #include "tests/tay/queue_fixtures.hpp"

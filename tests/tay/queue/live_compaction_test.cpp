@@ -7,8 +7,8 @@
 #include <thread>
 
 #include "base/interrupt.hpp"
+#include "tay/admin/write_steps.hpp"
 #include "tay/commands/append.hpp"
-#include "tay/commands/write_steps.hpp"
 #include "tay/queue/compactor.hpp"
 #include "tay/queue/error_log.hpp"
 #include "tay/read/examine.hpp"

@@ -18,7 +18,7 @@
 #include <utility>
 
 #include "cli/exit_codes.hpp"
-#include "engine/replace/staging_directory.hpp"
+#include "engine/files/staging_directory.hpp"
 
 namespace varve::cli {
 

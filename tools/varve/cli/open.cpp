@@ -9,7 +9,7 @@
 
 #include "base/article.hpp"
 #include "base/bytes.hpp"
-#include "base/text_decoder.hpp"
+#include "base/zstd/text_decoder.hpp"
 #include "cli/remedy.hpp"
 #include "cli/remote_session.hpp"
 #include "model/table_names.hpp"

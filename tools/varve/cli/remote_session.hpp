@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cli/session.hpp"
-#include "remote/remote_pacer.hpp"
+#include "remote/common/remote_pacer.hpp"
 
 namespace varve::cli {
 

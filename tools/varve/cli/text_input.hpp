@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/text_decoder.hpp"
+#include "base/zstd/text_decoder.hpp"
 #include "io/posix_calls.hpp"
 #include "varve/result.hpp"
 

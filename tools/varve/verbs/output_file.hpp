@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cli/session.hpp"
-#include "exports/output_file.hpp"
+#include "store/output_file.hpp"
 
 namespace varve::cli {
 

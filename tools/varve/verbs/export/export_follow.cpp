@@ -15,10 +15,10 @@
 #include "remote/remote_http.hpp"
 #include "terminal/log_relay.hpp"
 #include "terminal/numbers.hpp"
-#include "verbs/network/listen_address.hpp"
-#include "verbs/network/record_service.hpp"
 #include "verbs/read/scan_verb.hpp"
 #include "verbs/read/table_choice.hpp"
+#include "verbs/service/listen_address.hpp"
+#include "verbs/service/record_service.hpp"
 
 namespace varve::cli {
 

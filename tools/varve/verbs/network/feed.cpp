@@ -19,9 +19,9 @@
 #include "terminal/numbers.hpp"
 #include "verbs/export/export_follow.hpp"
 #include "verbs/network/record_options.hpp"
-#include "verbs/network/record_service.hpp"
 #include "verbs/network/record_status.hpp"
 #include "verbs/read/scan_verb.hpp"
+#include "verbs/service/record_service.hpp"
 
 namespace varve::cli {
 

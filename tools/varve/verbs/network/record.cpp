@@ -15,8 +15,8 @@
 #include "record/record_world.hpp"
 #include "remote/remote_view.hpp"
 #include "verbs/network/record_options.hpp"
-#include "verbs/network/record_service.hpp"
 #include "verbs/network/record_status.hpp"
+#include "verbs/service/record_service.hpp"
 
 namespace varve::cli {
 

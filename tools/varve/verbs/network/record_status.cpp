@@ -9,7 +9,7 @@
 
 #include "http/monitor.hpp"
 #include "terminal/numbers.hpp"
-#include "verbs/network/listen_address.hpp"
+#include "verbs/service/listen_address.hpp"
 
 namespace varve::cli {
 

@@ -8,9 +8,9 @@
 #include "cli/open.hpp"
 #include "cli/store_entries.hpp"
 #include "encoders/report_json.hpp"
-#include "engine/caches.hpp"
+#include "engine/files/caches.hpp"
 #include "terminal/numbers.hpp"
-#include "verbs/write/feed.hpp"
+#include "verbs/lines/feed.hpp"
 
 namespace varve::cli {
 

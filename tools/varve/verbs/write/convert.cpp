@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve convert`: a job store or a document in the latest revision of its format.
 #include "base/reasons.hpp"
-#include "engine/replace/staging_directory.hpp"
+#include "engine/files/staging_directory.hpp"
 #include "model/job_queue_format.hpp"
 #include "remote/remote_http.hpp"
 #include "terminal/style.hpp"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve recover`: the format's own recovery, in place.
-#include "engine/replace/inner_swap.hpp"
+#include "engine/files/inner_swap.hpp"
 #include "verbs/write/repair_text.hpp"
 #include "verbs/write/write_report.hpp"
 

@@ -1,0 +1,285 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The write-ahead log. A position is a pair of generation and offset.
+#include <atomic>
+#include <memory>
+#include <tuple>
+#include <utility>
+
+#include "../requests.hpp"
+#include "arena/log/plain_log.hpp"
+#include "arena/write/journal.hpp"
+#include "base/bytes.hpp"
+#include "io/per_process.hpp"
+#include "store/backup/backup_directory.hpp"
+#include "varve/arena_consumer.hpp"
+#include "varve/log.hpp"
+
+namespace varve::python {
+
+using PositionPair = std::pair<std::uint64_t, std::uint64_t>;
+
+inline PositionPair pair_of(arena::Position position) {
+  return {position.generation, position.offset};
+}
+
+inline auto bounds_of(arena::RecordNumbers numbers) {
+  return std::pair(numbers.first, numbers.end);
+}
+
+}  // namespace varve::python
+
+template <>
+struct pybind11::detail::type_caster<varve::arena::Position>
+    : varve::python::CastThrough<varve::python::pair_of> {};
+template <>
+struct pybind11::detail::type_caster<varve::arena::RecordNumbers>
+    : varve::python::CastThrough<varve::python::bounds_of> {};
+
+namespace varve::python {
+
+namespace {
+
+std::vector<base::ByteSpan> payloads_of(const std::vector<std::string>& records) {
+  std::vector<base::ByteSpan> payloads;
+  payloads.reserve(records.size());
+  for (const std::string& record : records) {
+    payloads.push_back(base::as_bytes(record));
+  }
+  return payloads;
+}
+
+arena::Durability durability_of(bool sync) {
+  return sync ? arena::Durability::synced : arena::Durability::written;
+}
+
+// A list of (number, position, payload).
+auto copied_batch(Result<std::span<const arena::NumberedRecord>> batch) {
+  std::vector<std::tuple<std::uint64_t, arena::Position, RawText>> copies;
+  for (const arena::NumberedRecord& record : unwrap(std::move(batch))) {
+    copies.emplace_back(record.number, record.position,
+                        RawText{std::string(base::as_text(record.payload))});
+  }
+  return copies;
+}
+
+template <class T>
+struct OpenInProcess {
+  std::mutex mutex;  // guards the object
+  std::unique_ptr<T> object;
+};
+
+// Calls take turns, since a payload is valid only until the next one. A forked child opens its own
+// reader, because a thread of the parent may have been waiting in this one.
+class SharedLogReader {
+ public:
+  SharedLogReader(const std::string& path, const std::string& key_file, bool durable)
+      : files_(io::posix_file_system().anchored()), path_(path), options_{key_file, durable} {
+    use();
+  }
+
+  Held<arena::LogReader, std::unique_lock<std::mutex>> use() {
+    auto& [mutex, reader] = open_.get();
+    std::unique_lock lock(mutex);
+    if (closed_) {
+      refuse("closed", "the reader is closed");
+    }
+    if (!reader) {
+      reader = unwrap(arena::LogReader::open(files_, store::store_path(files_, path_), options_));
+    }
+    return {std::move(lock), *reader};
+  }
+
+  void close() {
+    const std::scoped_lock lock(open_.get().mutex);
+    closed_ = true;
+    open_.get().object.reset();
+  }
+
+ private:
+  io::FileSystem& files_;
+  std::string path_;
+  arena::ReaderOptions options_;
+  std::atomic<bool> closed_ = false;
+  io::PerProcess<OpenInProcess<arena::LogReader>> open_;
+};
+
+// Calls take turns. A forked child finds the consumer closed, since the name stays the parent's.
+class SharedConsumer {
+ public:
+  SharedConsumer(const std::string& path, const std::string& name, bool at_end) {
+    const auto open = at_end ? arena::Consumer::open_at_end : arena::Consumer::open;
+    open_.get().object = unwrap(open(io::posix_file_system(), path, name));
+  }
+
+  Held<arena::Consumer, std::unique_lock<std::mutex>> use() {
+    auto& [mutex, consumer] = open_.get();
+    std::unique_lock lock(mutex);
+    if (!consumer) {
+      refuse("closed", "the consumer is closed, or was opened before this process forked");
+    }
+    return {std::move(lock), *consumer};
+  }
+
+  void close() {
+    const std::scoped_lock lock(open_.get().mutex);
+    open_.get().object.reset();
+  }
+
+ private:
+  io::PerProcess<OpenInProcess<arena::Consumer>> open_;
+};
+
+std::unique_ptr<arena::Journal> open_journal(const std::string& path, const std::string& key_file,
+                                             bool create, bool keep_valid_prefix,
+                                             std::optional<std::uint64_t> segment_bytes,
+                                             bool lazy_drop, bool without_holes, bool standalone) {
+  const InHandle away;
+  arena::JournalOptions options;
+  options.key_file = key_file;
+  options.keep_valid_prefix = keep_valid_prefix;
+  options.segment_bytes = segment_bytes;
+  options.lazy_drop = lazy_drop;
+  options.without_holes = without_holes;
+  options.standalone = standalone;
+  const auto open = create ? arena::Journal::open_or_create : arena::Journal::open;
+  io::FileSystem& files = io::posix_file_system();
+  return unwrap(open(files, store::store_path(files, path), options));
+}
+
+void define_journal(py::module_& module) {
+  using arena::Journal;
+  py::class_<Journal> log(module, "Log");
+  log.def(py::init(&open_journal));
+  log.def("warning",
+          [](const Journal& journal) { return RawText{arena::warning_of(journal.opening())}; });
+  auto def = handle_methods(log);
+  def("append_all", [](Journal& journal, const std::vector<std::string>& records, bool sync) {
+    return journal.append_all(payloads_of(records), durability_of(sync));
+  });
+  def("append_numbered", [](Journal& journal, const std::vector<std::string>& records, bool sync) {
+    return journal.append_numbered(payloads_of(records), durability_of(sync));
+  });
+  def("end", [](Journal& journal) {
+    const arena::JournalEnd end = journal.end();
+    if (end.generation.empty() && journal.poisoned()) {
+      unwrap(journal.flush());  // fails with the reason
+    }
+    return end.position;
+  });
+  def("drop_before",
+      [](Journal& journal, PositionPair at) { return journal.drop_before({at.first, at.second}); });
+  def("drop_consumed", [](Journal& journal) {
+    const arena::ConsumedRecords consumed = unwrap(journal.drop_consumed());
+    return std::pair(consumed.dropped, RawText{consumed.obstacle ? consumed.obstacle->text() : ""});
+  });
+  def("sync", &Journal::sync);
+  def("numbers", &Journal::numbers);
+  def("drop_before_number", &Journal::drop_before_number);
+  def("truncate_after", &Journal::truncate_after);
+  def("restart_at", &Journal::restart_at);
+  def("close", &Journal::close);
+}
+
+// The next records of a replay as (number, payload), of about 1 MiB at most. Empty at its end.
+auto copied_records(Log& log, Log::Impl::Replay& replay) {
+  constexpr std::size_t k_max_bytes = std::size_t{1} << 20;
+  unwrap(log.numbers());  // fails if the log was closed, or belongs to another process
+  Log::Impl& inside = Log::Impl::of(log);
+  std::vector<std::pair<std::uint64_t, RawText>> copies;
+  std::size_t bytes = 0;
+  unwrap(inside.resume(replay, [&](std::uint64_t number, std::string_view record) {
+    bytes += sizeof(RawText) + record.size();
+    copies.emplace_back(number, RawText{std::string(record)});
+    return bytes < k_max_bytes;
+  }));
+  if (replay.rest.first == replay.rest.end) {
+    inside.end_replay(std::exchange(replay, {}));
+  }
+  return copies;
+}
+
+void define_numbered_log(py::module_& module) {
+  const py::class_<Log::Impl::Replay> replays(module, "Replay");
+  py::class_<Log> logs(module, "NumberedLog");
+  logs.def(py::init([](const std::string& path) {
+    const InHandle away;
+    return unwrap(Log::open(store::store_path(io::posix_file_system(), path)));
+  }));
+  auto def = handle_methods(logs);
+  def("warning", [](const Log& log) { return RawText{log.warning()}; });
+  def("append_batch",
+      [](Log& log, const std::vector<std::string>& records, std::optional<std::uint64_t> expected) {
+        return log.append_batch(std::vector<std::string_view>(records.begin(), records.end()),
+                                expected);
+      });
+  def("begin_replay",
+      [](Log& log, std::uint64_t from) { return unwrap(Log::Impl::of(log).begin_replay(from)); });
+  def("records", &copied_records);
+  def("read", [](Log& log, std::uint64_t number) { return RawText{unwrap(log.read(number))}; });
+  def("numbers", [](Log& log) {
+    const LogNumbers numbers = unwrap(log.numbers());
+    return std::pair(numbers.first, numbers.end);
+  });
+  def("drop_before", &Log::drop_before);
+  def("drop_consumed", &Log::drop_consumed);
+  def("truncate_from", &Log::truncate_from);
+  def("restart_at", &Log::restart_at);
+  def("close", &Log::close);
+}
+
+void define_log_reader(py::module_& module) {
+  py::class_<SharedLogReader> readers(module, "LogReader");
+  readers.def(py::init<const std::string&, const std::string&, bool>(), py::call_guard<InHandle>());
+  auto def = handle_methods(readers);
+  // (position, next, payload), or None. Without `wait_ms` the record must be at the position.
+  def("record", [](SharedLogReader& shared, PositionPair at, std::optional<std::uint32_t> wait_ms) {
+    const auto reader = shared.use();
+    const arena::Position position{at.first, at.second};
+    const std::optional<arena::Record> found =
+        wait_ms ? unwrap(reader->next(position, std::chrono::milliseconds(*wait_ms)))
+                : unwrap(reader->read(position));
+    return found ? std::optional(std::tuple(found->position, found->next,
+                                            RawText{std::string(base::as_text(found->payload))}))
+                 : std::nullopt;
+  });
+  def("numbered",
+      [](SharedLogReader& shared, std::uint64_t number, std::size_t limit, std::uint32_t wait_ms) {
+        const auto reader = shared.use();
+        return copied_batch(reader->read_batch(number, limit, std::chrono::milliseconds(wait_ms)));
+      });
+  def("first", [](SharedLogReader& shared) { return shared.use()->first(); });
+  def("first_number", [](SharedLogReader& shared) { return shared.use()->first_number(); });
+  def("skip_damage", [](SharedLogReader& shared, std::uint64_t number) {
+    return shared.use()->skip_damage(number);
+  });
+  def("close", &SharedLogReader::close);
+}
+
+void define_consumer(py::module_& module) {
+  py::class_<SharedConsumer> consumers(module, "Consumer");
+  consumers.def(py::init<const std::string&, const std::string&, bool>(),
+                py::call_guard<InHandle>());
+  auto def = handle_methods(consumers);
+  def("read_batch", [](SharedConsumer& shared, std::size_t limit, std::uint32_t wait_ms) {
+    const auto consumer = shared.use();
+    return copied_batch(consumer->read_batch(limit, std::chrono::milliseconds(wait_ms)));
+  });
+  def("commit", [](SharedConsumer& shared, std::optional<std::uint64_t> last) {
+    return shared.use()->commit(last);
+  });
+  def("skip_damage", [](SharedConsumer& shared) { return shared.use()->skip_damage(); });
+  def("place", [](SharedConsumer& shared) { return shared.use()->place(); });
+  def("remove", [](SharedConsumer& shared) { return shared.use()->remove(); });
+  def("close", &SharedConsumer::close);
+}
+
+}  // namespace
+
+void define_log(py::module_& module) {
+  define_journal(module);
+  define_numbered_log(module);
+  define_log_reader(module);
+  define_consumer(module);
+}
+
+}  // namespace varve::python

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "kladde/admin/salvage_consequences.hpp"
+
+#include "model/consequences.hpp"
+
+namespace varve::kladde {
+
+namespace {
+
+using model::Bound;
+using model::count_of;
+using model::Harm;
+
+std::string entries_text(std::uint64_t count) { return count_of(count, "entry", "entries"); }
+
+// The entries that the world which was not taken shows, damaged ones included; 0 if it shows none.
+std::uint64_t entries_of_other(const SalvageSource& source) {
+  if (!source.other) {
+    return 0;
+  }
+  const auto damage =
+      examine_world_value(*source.file, source.other->world, source.load, Digests::no);
+  return damage ? damage->entries : 0;
+}
+
+void state_lost_entries(const SalvageSource& source, const ValueDamage& damage, bool drops,
+                        SalvageReport& report) {
+  Json::Array named;
+  Json::Array reset;
+  Json::Array invented;
+  std::uint64_t nameless = 0;
+  for (const DamagedValue& value : damage.values) {
+    if (value.part == DamagedValue::Part::unknown_keys) {
+      nameless += value.count;
+    } else {
+      (value.is_entry ? named : reset).emplace_back(value.path);
+    }
+    if (value.is_invented) {
+      invented.emplace_back(value.path);
+    }
+  }
+  const std::uint64_t kept = damage.entries - named.size() - nameless;
+  const bool is_uncounted =
+      !damage.examined || !reset.empty() || !source.taken.table_whole ||
+      (source.load.generation == Generation::older && !source.older_is_complete);
+  const std::uint64_t other = is_uncounted ? entries_of_other(source) : 0;
+  const auto add = [&](const char* code, Harm harm, Bound bound, std::uint64_t count,
+                       std::string message, Json::Array items = {}) {
+    if (count != 0) {
+      model::add_consequence(report,
+                             {code, harm, bound, count, std::move(message), std::move(items)});
+    }
+  };
+  if (damage.needs_backup != nullptr) {
+    add("document_unusable", Harm::wrong, Bound::at_least, 1,
+        std::string("the copy may not open, because ") + damage.needs_backup +
+            "; restore a backup if no other way helps");
+  } else if (!drops) {
+    add("damaged_values_kept", Harm::wrong, Bound::exact, damage.values.size(),
+        "the copy keeps the damage in " + count_of(damage.values.size(), "place") +
+            ", so it has wrong values or does not open");
+  } else {
+    add("values_reset", Harm::wrong, Bound::exact, invented.size(),
+        "the copy has wrong values in " + count_of(invented.size(), "field") +
+            ", which cannot be dropped and so become zero or empty",
+        invented);
+  }
+  add("entries_lost", Harm::lost, Bound::exact, named.size(),
+      "the document loses " + entries_text(named.size()), named);
+  add("unnamed_entries_lost", Harm::lost, Bound::at_most, nameless,
+      "the document loses up to " + entries_text(nameless) + " whose keys are lost too");
+  add("fields_lost", Harm::lost, Bound::at_least, reset.size(),
+      "the document loses the contents of " + count_of(reset.size(), "field") +
+          ", with an unknown number of entries",
+      reset);
+  add("entries_from_backup", Harm::changed, Bound::at_most, damage.from_backup.size(),
+      entries_text(damage.from_backup.size()) + " will be taken from " + damage.backup +
+          ", which undoes any later change to them; a deleted one may return in place of a newer "
+          "one",
+      Json::Array(damage.from_backup.begin(), damage.from_backup.end()));
+  if (!damage.from_backup.empty() || damage.has_types_from_backup) {
+    report.detail.set("taken_from", damage.backup);
+  }
+  const std::uint64_t more = other - std::min(other, damage.entries);
+  add("entries_of_other_state", Harm::lost, Bound::at_most, more,
+      "the document lacks " + entries_text(more) + " that the file's other state shows");
+  if (damage.examined) {
+    model::add_consequence(report, {"entries_kept", Harm::none, Bound::exact, kept,
+                                    "the document keeps " + entries_text(kept)});
+  }
+}
+
+void offer_other_ways(const SalvageSource& source, const SalvageRequest& request, bool typed,
+                      SalvageReport& report) {
+  model::WayOptions added;
+  if (typed && !request.options.contains("drop-damaged")) {
+    added.emplace("drop-damaged", "1");
+    model::offer_way(report, added);
+  }
+  // Without types, only the pages show whether the other world is worth a look.
+  const auto may_be_better = [&](const LookedAtWorld& other) {
+    return typed || (other.table_whole &&
+                     other.world.bad_pages.count() < source.taken.world.bad_pages.count());
+  };
+  if (source.other && may_be_better(*source.other) && !request.options.contains("world")) {
+    added.emplace("world", source.load.generation == Generation::older ? "newer" : "older");
+    model::offer_way(report, added);
+  }
+}
+
+}  // namespace
+
+void state_consequences(const SalvageSource& source, const SalvageRequest& request,
+                        const SalvageFindings& found, SalvageReport& report) {
+  const auto add_unknown = [&](const char* code, const char* message) {
+    model::add_consequence(report, {code, Harm::lost, Bound::at_least, 0, message});
+  };
+  if (found.damage != nullptr) {
+    state_lost_entries(source, *found.damage, request.options.contains("drop-damaged"), report);
+  } else if (const std::uint64_t count = found.zeroed_allocations; count != 0) {
+    model::add_consequence(report, {"allocations_zeroed", Harm::lost, Bound::exact, count,
+                                    "the copy has zeros in " + count_of(count, "allocation")});
+  }
+  if (!source.taken.table_whole) {
+    add_unknown("values_outdated",
+                "a part of the address table is lost, so any value may be missing or out of date");
+    // The statements that the lost ones had overridden count again, and ids are reused. Nothing
+    // shows which those are, so parts of several states can meet in one entry.
+    if (source.taken.world.header.schema_table != 0) {
+      model::add_consequence(
+          report, {"values_may_be_wrong", Harm::wrong, Bound::at_least, 0,
+                   "the copy may have wrong values, even those of another key, and nothing shows "
+                   "which; restore a backup if you have one"});
+    }
+  }
+  if (source.load.generation == Generation::older && !source.older_is_complete) {
+    if (const std::uint64_t count = source.undone_records; count != 0) {
+      model::add_consequence(
+          report, {"changes_undone", Harm::lost, Bound::at_most, count,
+                   "the older state lacks the latest changes, up to " + count_of(count, "write")});
+    } else {
+      add_unknown("changes_undone", "the older state may lack the latest changes");
+    }
+  } else if (found.may_lack_latest) {
+    add_unknown("changes_undone", "an unknown number of the latest changes may be lost");
+  }
+  if (!report.consequences.empty()) {
+    if (found.is_empty && (found.damage == nullptr || !found.damage->examined)) {
+      model::add_consequence(report,
+                             {"entries_kept", Harm::none, Bound::exact, 0, "the copy is empty"});
+    }
+    offer_other_ways(source, request, found.damage != nullptr, report);
+  }
+}
+
+}  // namespace varve::kladde

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The jobs that a salvage or a restore affects, and the consequences that name them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "tay/admin/job_fate.hpp"
+#include "tay/read/examine.hpp"
+#include "varve/consequence.hpp"
+
+namespace varve::tay {
+
+// An item of a consequence. `state` is the last one that is known, which the repaired store may not
+// have.
+Json affected_job(const Id& id, JobState state, std::string_view worker);
+
+std::uint64_t active_schedules(const Examination& found);
+
+class AffectedJobs {
+ public:
+  // `state` and `worker` are as in affected_job().
+  void add(JobFate fate, const Id& id, JobState state, std::string_view worker);
+  bool may_repeat_jobs() const { return !again_.empty() || !perhaps_again_.empty(); }
+  // With `holds`, the jobs that could run again are held instead.
+  std::vector<Consequence> consequences(bool holds) &&;
+
+  std::optional<std::uint64_t> lost_records = 0;  // unset if their number is unknown
+  std::uint64_t lost_insertions = 0;              // those among them that began a listed job
+  std::uint64_t schedules = 0;                    // that may go back
+
+ private:
+  void add_repeated(std::vector<Consequence>& out);
+  void add_lost(std::vector<Consequence>& out);
+
+  Json::Array held_;
+  Json::Array again_;
+  Json::Array perhaps_again_;
+  Json::Array vanishing_;
+  Json::Array vanishing_ended_;
+};
+
+}  // namespace varve::tay

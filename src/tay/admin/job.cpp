@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The actions of `job` that make a change themselves or ask
+// the store's owner to.
+#include <algorithm>
+#include <cerrno>
+#include <limits>
+#include <utility>
+
+#include "base/reasons.hpp"
+#include "base/text_coding.hpp"
+#include "tay/admin/job_lock_wait.hpp"
+#include "tay/admin/write_steps.hpp"
+#include "tay/commands/append.hpp"
+#include "tay/commands/job_list.hpp"
+#include "tay/commands/scan.hpp"
+#include "tay/payload/job_options.hpp"
+#include "tay/queue/job_client.hpp"
+#include "tay/queue/job_protocol.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+using JobAction = model::JobChange::Action;
+
+// Long enough for an owner that is opening or compacting a large store.
+constexpr std::chrono::seconds k_owner_reply_timeout(60);
+
+bool is_on_one_job(const model::JobChange& change) {
+  return change.action == JobAction::add || change.action == JobAction::retry ||
+         change.action == JobAction::cancel;
+}
+
+// The other changes are requests, to the owner or to a protocol of our own.
+Result<WriteReport> change_by_requests(
+    const model::JobChange& change,
+    const std::function<Result<Bytes>(const char* type, Json)>& ask) {
+  WriteReport report;
+  if (change.action == JobAction::unschedule) {
+    VARVE_ASSIGN(const Bytes reply,
+                 ask("cancel_schedule", Json::object().set("schedule_id", change.id)));
+    if (MapFields(reply).boolean("declared")) {
+      report.detail.set("warning",
+                        "a connected program declares this schedule, and starts it again when it "
+                        "reconnects; remove it from that program too");
+    }
+    report.detail.set("schedule_id", change.id);
+    return report;
+  }
+  if (change.action == JobAction::policy) {
+    VARVE_ASSIGN(const Bytes reply, ask("set_policy", Json::object()
+                                                          .set("queue", change.id)
+                                                          .set("policy", change.policy)
+                                                          .set("reset", change.resets_policy)));
+    if (change.policy.find("paused") != nullptr && !MapFields(reply).boolean("has_jobs")) {
+      report.detail.set("warning", "the store has no job in this queue; check its name");
+    }
+
+    return report;
+  }
+  const bool cancels = change.action == JobAction::cancel_matching;
+  const bool releases = change.action == JobAction::release_matching;
+  const std::string done = cancels ? "cancelled" : releases ? "released" : "retried";
+  std::uint64_t count = 0;
+  std::string after;
+  do {
+    auto reply = ask(cancels    ? "cancel_jobs"
+                     : releases ? "release_jobs"
+                                : "retry_jobs",
+                     page_request(change.filter, after).set("dry_run", change.only_count));
+    if (!reply && count != 0 && !change.only_count) {
+      // Beginning again could retry a job that has failed once more meanwhile.
+      reply.error().reason = "partly_" + done;
+      reply.error().message += "; at least " + std::to_string(count) + " jobs were " + done;
+    }
+    VARVE_TRY(reply);
+    MapFields in(*reply);
+    count += in.integer(done);
+    after = is_given(in, "next") ? in.text("next") : "";
+  } while (!after.empty());
+  report.dry_run = change.only_count;
+  report.detail.set(done, count);
+  return report;
+}
+
+Result<WriteReport> change_by_own_requests(JobEngine& engine, const model::JobChange& change) {
+  if (!change.filter.error.empty()) {
+    VARVE_TRY(engine.errors().load(&engine.jobs()));
+  }
+  if (change.action == JobAction::policy || change.filter.held) {
+    VARVE_TRY(engine.load_policies());
+  }
+  Scheduler scheduler(engine);
+  JobProtocol protocol(engine, scheduler, {}, false, {});
+  return change_by_requests(change, [&](const char* type, Json fields) -> Result<Bytes> {
+    const auto text_of = [](std::string_view frame) {
+      return take_frame(frame, frame.size()).value().value();
+    };
+    JobPeer peer;
+    peer.greeted = true;
+    std::string request;
+    append_frame(request, type, "request", std::move(fields));
+    VARVE_TRY(protocol.handle(peer, text_of(request)));
+    VARVE_TRY(engine.writer().commit());
+    return accepted_reply(text_of(peer.output));
+  });
+}
+
+Result<Id> job_id_for(const model::JobChange& change, io::Environment& environment) {
+  Id id{};
+  if (!is_on_one_job(change)) {
+    return id;
+  }
+  if (change.id.empty() && change.action == JobAction::add) {
+    while (is_zero(id)) {
+      environment.random(id);
+    }
+    return id;
+  }
+  if (const auto parsed = parse_id(change.id)) {
+    return *parsed;
+  }
+  return fail(ErrorCode::invalid_argument, "job_id",
+              "'" + change.id + "' is not a job id; expected 32 hex digits");
+}
+
+JobDefinition definition_for(const model::JobChange& change) {
+  // A value that is too large stays too large, so that the encoder refuses it.
+  const auto narrow = [](std::uint64_t value) {
+    return static_cast<std::uint32_t>(
+        std::min<std::uint64_t>(value, std::numeric_limits<std::uint32_t>::max()));
+  };
+  JobDefinition out;
+  out.worker_key = change.worker;
+  out.queue_key = change.queue.value_or(out.queue_key);
+  out.args_json = change.args_json.value_or(out.args_json);
+  out.max_attempts = narrow(change.max_attempts.value_or(out.max_attempts));
+  out.timeout_ms = narrow(change.timeout_ms.value_or(out.timeout_ms));
+  out.scheduled_at_ms = change.scheduled_at_ms;
+  return out;
+}
+
+Result<WriteReport> change_through_owner(io::FileSystem& files, const std::string& path,
+                                         const model::JobChange& change, const Id& id) {
+  if (!is_on_one_job(change)) {
+    return change_by_requests(change, [&](const char* type, Json members) {
+      return ask_owner(files, path, type, std::move(members), k_owner_reply_timeout);
+    });
+  }
+  const bool adds = change.action == JobAction::add;
+  JobDefinition definition = definition_for(change);
+  Json fields = Json::object().set("job_id", base::to_hex(id)).set("full", true);
+  if (change.is_time_relative && !change.id.empty()) {
+    if (const auto first = ask_owner(files, path, "status", fields, k_owner_reply_timeout)) {
+      MapFields job(MapFields(*first).map("job"));
+      if (is_given(job, "scheduled_at")) {
+        definition.scheduled_at_ms = job.time("scheduled_at");
+      }
+    } else if (first.error().reason != reasons::k_unknown_job) {
+      return std::unexpected(first.error());
+    }
+  }
+  if (adds) {
+    fields = job_request_json(definition, id).set("full", true);
+  }
+  const char* const type = adds                                ? "enqueue"
+                           : change.action == JobAction::retry ? "retry"
+                                                               : "cancel";
+  auto reply = ask_owner(files, path, type, std::move(fields), k_owner_reply_timeout);
+  if (!reply && reply.error().reason == reasons::k_unknown_outcome) {
+    reply.error().message += ", " + base::to_hex(id);
+  }
+  VARVE_TRY(reply);
+  MapFields in(*reply);
+  MapFields job(in.map("job"));
+  WriteReport report;
+  if (!adds || !in.boolean("existed")) {
+    report.actions.push_back({"", "append a record through the store's owner", 0, 0});
+  }
+  report.detail.set("job_id", base::to_hex(id))
+      .set("state", job.text("state"))
+      .set("revision", job.integer("revision"));
+  return report;
+}
+
+Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& path,
+                                    const model::JobChange& change, const Id& id,
+                                    const LogWriterOptions& options) {
+  const bool adds = change.action == JobAction::add;
+  LogWriterOptions opening = options;
+  opening.budgets = without_retained(options.budgets);
+  auto candidate = recovered(files, path, opening, Replayed::jobs);
+  VARVE_TRY(candidate);
+  if (adds && change.id.empty() && candidate->jobs.find(id) != nullptr) {
+    return fail(ErrorCode::invalid_argument, "conflict", "the random job id is taken; try again");
+  }
+  VARVE_ASSIGN(JobEngine engine, activated_engine(*candidate, options));
+  if (!is_on_one_job(change)) {
+    return change_by_own_requests(engine, change);
+  }
+  JobEngine::Insertion job;
+  if (adds) {
+    JobDefinition wanted = definition_for(change);
+    if (const auto kept = engine.scheduled_at_ms(id); kept && change.is_time_relative) {
+      wanted.scheduled_at_ms = kept;
+    }
+    VARVE_ASSIGN(const Bytes definition, encode_job_definition(wanted));
+    VARVE_ASSIGN(job, engine.insert(engine.prepare(id, definition)));
+  } else {
+    VARVE_ASSIGN(job.job, engine.require(id));
+    VARVE_TRY(change.action == JobAction::retry ? engine.retry(job.job) : engine.cancel(job.job));
+  }
+  LogWriter& writer = engine.writer();
+  const std::uint64_t length = writer.waiting_bytes();
+  VARVE_TRY(writer.commit());
+  WriteReport report;
+  if (!job.existed) {
+    report.actions.push_back({candidate->facts.segments_prefix + segment_name(writer.segment_id()),
+                              "append a record", writer.segment_bytes() - length, length});
+  }
+  report.detail.set("job_id", base::to_hex(id))
+      .set("state", to_text(engine.job(job.job).state))
+      .set("revision", engine.job(job.job).revision);
+  return report;
+}
+
+Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& path,
+                                     const model::JobChange& change, const WriteRequest& request) {
+  if (request.options.contains("retention")) {
+    return fail(ErrorCode::invalid_argument, "usage", "--retention applies only to job serve");
+  }
+  VARVE_ASSIGN(const LogWriterOptions options, requested_options(request));
+  VARVE_ASSIGN(const Id id, job_id_for(change, *options.environment));
+  if (change.action == JobAction::add) {
+    VARVE_TRY(encode_job_definition(definition_for(change)));  // before the store is opened
+  }
+  LockWait wait(files, path, k_serving_signal, k_owner_reply_timeout);
+  for (;;) {
+    auto direct = change_as_owner(files, path, change, id, options);
+    // A user who may not write to the store may still be admitted to its socket.
+    const bool denied =
+        !direct && (direct.error().path.ends_with(k_lock_name) || direct.error().path == path) &&
+        (direct.error().system_errno == EACCES || direct.error().system_errno == EROFS);
+    if (direct || (!denied && direct.error().reason != reasons::k_store_busy)) {
+      return direct;
+    }
+    auto asked = change_through_owner(files, path, change, id);
+    if (asked || asked.error().reason != reasons::k_no_listener) {
+      return asked;
+    }
+    if (!wait.again()) {
+      direct.error().message += denied ? "; another user needs a running server with "
+                                         "`--socket-mode 660`, and must be in its group"
+                                       : " and does not listen; call listen() in that process, or "
+                                         "run `varve job serve` instead";
+      return direct;
+    }
+  }
+}
+
+}  // namespace
+
+Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
+                               const model::JobChange& change, const WriteRequest& request) {
+  if (change.action != JobAction::policy) {
+    return apply_job_change(files, path, change, request);
+  }
+  WriteReport report;
+  if (change.resets_policy || !change.policy.as_object()->empty()) {
+    VARVE_ASSIGN(report, apply_job_change(files, path, change, request));
+  }
+  VARVE_ASSIGN(Json::Array policies, list_policies(files, path));
+  report.detail.set("policies", std::move(policies));
+  return report;
+}
+
+}  // namespace varve::tay

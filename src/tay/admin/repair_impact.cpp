@@ -1,0 +1,337 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+#include "tay/admin/repair_impact.hpp"
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "engine/fill/fill.hpp"
+#include "model/beyond_salvage.hpp"
+#include "model/consequences.hpp"
+#include "model/make_finding.hpp"
+#include "tay/admin/salvage_from_backup.hpp"
+#include "tay/payload/v2_records.hpp"
+#include "tay/queue/error_log.hpp"
+#include "tay/queue/policy_file.hpp"
+#include "tay/read/v2_root.hpp"
+
+namespace varve::tay {
+
+namespace {
+
+using model::Bound;
+using model::count_of;
+using model::Harm;
+
+// Names the lost jobs that a backup has, as recovered or as vanishing, and no longer counts their
+// records among those that nothing is known of.
+void tell_backup_jobs(const BackupJobs& backup, bool are_taken, AffectedJobs& affected,
+                      SalvageReport& report) {
+  Json::Array recovered;
+  std::uint64_t results = 0;
+  for (const auto& [id, saved] : backup.jobs) {
+    if (!saved.is_lost) {
+      ++results;
+    } else if (are_taken) {
+      recovered.push_back(affected_job(id, saved.job.state, saved.worker_key));
+    } else {
+      affected.add(JobFate::vanishes, id, saved.job.state, saved.worker_key);
+    }
+  }
+  if (affected.lost_records) {
+    *affected.lost_records -= std::min(*affected.lost_records, backup.lost_records);
+  }
+  if (are_taken) {
+    report.detail.set("taken_from", backup.from);
+  }
+  if (const std::uint64_t count = recovered.size(); count != 0) {
+    model::add_consequence(
+        report,
+        {"jobs_recovered", Harm::none, Bound::exact, count,
+         count_of(count, "lost job") + " will be taken from " + backup.from, std::move(recovered)});
+  }
+  if (results != 0 && are_taken) {
+    model::add_consequence(
+        report, {"results_recovered", Harm::none, Bound::exact, results,
+                 count_of(results, "lost result") + " will be taken from " + backup.from});
+  } else if (results != 0) {
+    model::add_consequence(report, {"results_vanish", Harm::lost, Bound::exact, results,
+                                    count_of(results, "completed job") + " will have no result"});
+  }
+}
+
+JobState state_after_event(const Event& event) {
+  switch (event.type) {
+    case EventType::inserted:
+      return event.due_at <= event.at ? JobState::available : JobState::scheduled;
+    case EventType::started:
+      return JobState::executing;
+    case EventType::cancelled:
+      return JobState::cancelled;
+    case EventType::finished: {
+      const auto disposition = static_cast<Disposition>(event.disposition);
+      return disposition == Disposition::completed   ? JobState::completed
+             : disposition == Disposition::retryable ? JobState::retryable
+                                                     : JobState::discarded;
+    }
+    default:
+      return JobState::available;
+  }
+}
+
+// A result counts as a successful finish. The job id of a schedule's record is all zeros.
+std::optional<Event> event_of_record(const RecordHeader& header, ByteSpan payload, bool is_v2,
+                                     const EventBudget& budget) {
+  V2Mutation found;
+  if (is_v2 && header.schema == k_event_schema && header.type == k_type_mutation) {
+    return decode_mutation(payload, budget, found) ? std::nullopt : std::optional(found.event);
+  }
+  if (is_v2) {
+    Event facts;
+    if (!read_v2_facts(header, payload, budget, facts)) {
+      return std::nullopt;
+    }
+    found.event.job_id = facts.job_id;
+    found.event.type = header.schema == k_schema2 ? EventType::finished : EventType::available;
+    return found.event;
+  }
+  const bool decodes = header.type <= k_event_types && header.schema == k_event_schema &&
+                       !decode_event(EventType{header.type}, payload, budget, found.event);
+  return decodes ? std::optional(found.event) : std::nullopt;
+}
+
+}  // namespace
+
+SalvageImpact::SalvageImpact(const Snapshot& snapshot, const Examination& found,
+                             const SalvageRequest& request, const EventBudget& budget)
+    : snapshot_(snapshot),
+      found_(found),
+      holds_jobs_(request.options.contains("hold")),
+      budget_(budget) {
+  if (snapshot.v2 && snapshot.v2->manifest) {
+    first_change_ = snapshot.v2->manifest->tail_first_sequence;
+  }
+  find_holes();
+  is_end_lost_ = is_end_lost_ || model::context_of(request).lost_end_bytes;
+}
+
+void SalvageImpact::find_holes() {
+  // Stretches of sequences that are there. An empty one shows only that the log got so far.
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> present = {{first_change_, first_change_}};
+  for (const Segment& segment : found_.segments) {
+    if (segment.header && snapshot_.store_id && segment.header->store_id != *snapshot_.store_id) {
+      continue;
+    }
+    if (segment.header) {
+      present.emplace_back(segment.header->first_sequence, segment.header->first_sequence);
+    }
+    if (segment.footer) {
+      present.emplace_back(segment.footer->last_sequence + 1, segment.footer->last_sequence + 1);
+    }
+    for (const LogRun& run : segment.runs) {
+      present.emplace_back(run.first_sequence, run.first_sequence + run.count);
+    }
+  }
+  std::ranges::sort(present);
+  std::uint64_t next = 1;
+  for (const auto& [first, end] : present) {
+    if (first > next) {
+      lost_records_ += first - next;
+      after_last_hole_ = first > first_change_ ? first : 0;
+    }
+    next = std::max(next, end);
+  }
+  is_end_lost_ = lacks_last_segment(snapshot_);
+  is_end_doubtful_ = !found_.segments.empty() && found_.segments.back().footer;
+  for (const Segment& segment : std::views::reverse(found_.segments)) {
+    const std::uint64_t end = segment.runs.empty() ? k_header_bytes : segment.runs.back().end;
+    if (!segment.footer && segment.bytes() != end) {
+      (found_.verdict() == Verdict::torn ? is_end_doubtful_ : is_end_lost_) = true;
+    }
+    // A last segment with nothing but a damaged header does not show where the previous one ended.
+    if (segment.header || segment.footer || !segment.runs.empty()) {
+      break;
+    }
+  }
+  // An index has no sequences, and a segment of another store has not this one's.
+  const bool has_foreign_end = !found_.segments.empty() && found_.segments.back().header &&
+                               snapshot_.store_id &&
+                               found_.segments.back().header->store_id != *snapshot_.store_id;
+  const bool lost_index = snapshot_.v2 && !snapshot_.v2->index_files.empty() && found_.first &&
+                          !found_.first->file.starts_with(snapshot_.segments_prefix);
+  is_end_lost_ = is_end_lost_ || has_foreign_end || lost_index;
+}
+
+void SalvageImpact::see(const RecordHeader& header, ByteSpan payload, bool kept, bool bridged) {
+  // A copy of a segment repeats records, and the snapshots precede all changes.
+  if (seen_.has(header.sequence) || header.sequence < first_change_) {
+    return;
+  }
+  seen_.add(header.sequence, header.sequence + 1);
+  const bool follows_holes = header.sequence >= after_last_hole_;
+  if (kept && !bridged && traces_.empty() && (after_last_hole_ == 0 || !follows_holes)) {
+    return;
+  }
+  const auto event = event_of_record(header, payload, snapshot_.v2 != nullptr, budget_);
+  if (!event) {  // as good as lost
+    ++lost_records_;
+    after_last_hole_ = std::max(after_last_hole_, header.sequence + 1);
+    for (auto& [id, trace] : traces_) {
+      trace.is_current = false;
+    }
+  } else if (is_zero(event->job_id)) {
+    has_left_out_schedules_ = has_left_out_schedules_ || !kept;
+  } else if (kept) {
+    Trace& trace = traces_[event->job_id];
+    trace = {.is_current = follows_holes, .is_bridged = bridged || trace.is_bridged};
+  } else {
+    Trace& trace = traces_[event->job_id];
+    trace.is_current = false;
+    trace.left_out = state_after_event(*event);
+    trace.has_run = trace.has_run || trace.left_out >= JobState::executing;
+    if (event->type == EventType::inserted) {
+      trace.worker = event->definition.worker_key;
+    }
+  }
+}
+
+bool SalvageImpact::is_from_backup(const Id& id) const {
+  return backup_ != nullptr && backup_->jobs.contains(id);
+}
+
+JobChangeSince SalvageImpact::change_since(const Id& id, const Trace& trace,
+                                           bool doubts_all) const {
+  if (trace.left_out) {
+    return trace.has_run ? JobChangeSince::run : JobChangeSince::certain;
+  }
+  const bool may_lack_records = doubts_all || (after_last_hole_ != 0 && !trace.is_current);
+  return may_lack_records || trace.is_bridged || is_from_backup(id) ? JobChangeSince::possible
+                                                                    : JobChangeSince::none;
+}
+
+AffectedJobs SalvageImpact::find_affected(const JobTable& jobs, bool doubts_all,
+                                          Holds& holds) const {
+  AffectedJobs affected;
+  for (std::size_t i = 0; i < jobs.size(); ++i) {
+    const Job& job = jobs.jobs()[i];
+    const auto found = traces_.find(job.id);
+    const Trace trace = found != traces_.end() ? found->second : Trace();
+    const bool is_held = is_on_hold(holds, job);
+    JobChangeSince change = change_since(job.id, trace, doubts_all);
+    // A hold outlasts its job's cancellation or loss, and applies again if the job comes back.
+    if (is_held && (is_end_lost_ || is_from_backup(job.id))) {
+      change = std::max(change, JobChangeSince::certain);
+    }
+    const JobFate fate = fate_of_job({.has_ended = is_terminal(job.state),
+                                      // No other end can be followed by a record.
+                                      .was_retried = job.state == JobState::discarded,
+                                      .is_held = is_held,
+                                      .change = change});
+    affected.add(fate, job.id, trace.left_out.value_or(job.state), jobs.text(job.worker));
+    if (holds_jobs_ && (fate == JobFate::runs_again || fate == JobFate::may_run_again)) {
+      holds[job.id] = job.inserted_at;
+    }
+  }
+  // With a lost snapshot, a backup may already account for a job's first record.
+  const bool counts_insertions =
+      (!snapshot_.v2 || snapshot_.v2->manifest) && (backup_ == nullptr || backup_->jobs.empty());
+  for (const auto& [id, trace] : traces_) {
+    if (trace.left_out && jobs.find(id) == nullptr && !is_from_backup(id)) {
+      affected.add(JobFate::vanishes, id, *trace.left_out, trace.worker);
+      if (counts_insertions && trace.worker.empty()) {  // only its first record names the worker
+        ++affected.lost_insertions;
+      }
+    }
+  }
+  affected.lost_records = is_end_lost_ ? std::nullopt : std::optional(lost_records_);
+  if (is_end_lost_ || after_last_hole_ != 0 || has_left_out_schedules_) {
+    affected.schedules = std::max<std::uint64_t>(active_schedules(found_), has_left_out_schedules_);
+  }
+  return affected;
+}
+
+void SalvageImpact::offer_other_ways(bool may_hold, bool is_renumbered,
+                                     SalvageReport& report) const {
+  const bool may_keep_more = !is_renumbered && report.set_aside.records != 0;
+  if (may_keep_more) {
+    model::offer_way(report, {{"renumber", "1"}});
+  }
+  if (!holds_jobs_ && may_hold) {
+    model::offer_way(report, {{"hold", "1"}});
+  }
+  if (!holds_jobs_ && may_keep_more) {
+    model::offer_way(report, {{"hold", "1"}, {"renumber", "1"}});
+  }
+}
+
+Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
+                                    SalvageReport& report) const {
+  const auto stored = read_holds(*snapshot_.root);
+  if (!stored && stored.error().code != ErrorCode::damaged) {
+    return stored;
+  }
+  Holds holds = stored.value_or(Holds());
+  // Without the list, any job may have been held by an earlier salvage.
+  const bool doubts_all = is_end_lost_ || !stored || (is_end_doubtful_ && holds_jobs_);
+  if (report.verdict == Verdict::clean && report.missing_bytes() == 0 && !doubts_all) {
+    return holds;
+  }
+  AffectedJobs affected = find_affected(jobs, doubts_all, holds);
+  const bool has_backup_jobs = backup_ != nullptr && !backup_->jobs.empty();
+  if (has_backup_jobs) {
+    tell_backup_jobs(*backup_, holds_jobs_, affected, report);
+  }
+  const bool may_hold = affected.may_repeat_jobs() || has_backup_jobs;
+  for (Consequence& one : std::move(affected).consequences(holds_jobs_)) {
+    model::add_consequence(report, std::move(one));
+  }
+  // Unless held jobs show the doubt, a cut queue would pass for one that has lost nothing.
+  const bool hides_cut = !is_end_lost_ && report.missing_bytes() != 0 && !(holds_jobs_ && may_hold);
+  if (is_end_doubtful_ && (!doubts_all || hides_cut)) {
+    model::add_consequence(
+        report,
+        {"end_unfinished", Harm::none, Bound::at_least, 0,
+         "the log ends as after a crash, which loses no acknowledged change; if something else "
+         "shortened it, jobs may vanish, or run again unless you pass --hold"});
+  }
+  offer_other_ways(may_hold, is_renumbered, report);
+  if (is_renumbered) {
+    model::add_consequence(report, {"renumbered", Harm::none, Bound::at_most, report.kept.records,
+                                    "events get new sequence numbers; jobs keep their ids"});
+  }
+  return holds;
+}
+
+Result<bool> report_side_files(const Snapshot& snapshot, FindingSink& findings, bool is_quick) {
+  // No job depends on the file of errors, but no backup or salvage can copy it past a bad sector.
+  if (const JobTable none; !is_quick) {
+    if (const auto read = ErrorLog(*snapshot.root).load(&none);
+        !read && model::is_unreadable(read.error())) {
+      return std::unexpected(read.error());
+    }
+  }
+  bool any_is_damaged = false;
+  const auto report = [&](const auto& read, const char* code, std::string_view name,
+                          std::string_view unit) -> Result<void> {
+    if (read) {
+      return {};
+    }
+    if (model::is_unreadable(read.error())) {
+      return std::unexpected(read.error());
+    }
+    // A reader without permission for the file learns nothing about it.
+    const bool is_damaged = read.error().code == ErrorCode::damaged;
+    any_is_damaged = any_is_damaged || is_damaged;
+    Finding finding = model::error_finding(code, std::string(name), read.error().message);
+    finding.severity = is_damaged ? Severity::error : Severity::warning;
+    finding.unit = unit;
+    findings.add(std::move(finding));
+    return {};
+  };
+  VARVE_TRY(report(read_policies(*snapshot.root), "damaged_policies", k_policies_name,
+                   model::k_required_file_unit));
+  VARVE_TRY(report(read_holds(*snapshot.root), "damaged_holds", k_holds_name, "file"));
+  return any_is_damaged;
+}
+
+}  // namespace varve::tay

@@ -1,29 +1,53 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-# What the chosen components need in order to compile. The manual gives the reason for each library.
-varve_find_libraries(find_package REQUIRED)
-set(varve_private_includes "")
-if("rest" IN_LIST varve_parts)
-  # Headers alone.
-  find_path(VARVE_FLATBUFFERS flatbuffers/flatbuffers.h REQUIRED)
-  # Headers alone, too: the library is loaded at the first use of an address.
-  find_package(CURL 7.75 REQUIRED)
-  list(APPEND varve_private_includes "${VARVE_FLATBUFFERS}" ${CURL_INCLUDE_DIRS})
+# Finds the libraries of what was chosen, and sets
+#   varve_components       the components that can be linked
+#   varve_library_modules  the modules of libvarve.a
+#   varve_chosen_modules   all modules that get a target; each is compiled only if something links it
+varve_modules_of_products(varve_chosen_modules ${varve_chosen_products})
+if(VARVE_BUILD_TESTS)  # they link each product
+  list(TRANSFORM varve_products PREPEND absent_ OUTPUT_VARIABLE stand_ins)
+  list(APPEND varve_chosen_modules ${stand_ins})
 endif()
-if("tay" IN_LIST varve_parts)
-  find_path(VARVE_CCTZ_INCLUDE cctz/time_zone.h REQUIRED)
-  list(APPEND varve_private_includes "${VARVE_CCTZ_INCLUDE}")
+if(NOT VARVE_BUILD_PYTHON)
+  varve_leave_out(varve_chosen_modules bindings/python)
 endif()
-if(VARVE_BUILD_TOOL)
-  find_package(CLI11 REQUIRED)
-  find_package(wslay REQUIRED)
+if(NOT VARVE_BUILD_TOOL)
+  varve_leave_out(varve_chosen_modules ${varve_program_folders})
 endif()
-# What varve/log.hpp needs once the linker has dropped the code that it does not call. Without
-# sections, or with a parent's instrumentation, the linker may be unable to drop it.
-if(varve_section_options AND PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize")
-  set(varve_log_libraries Threads::Threads ${CMAKE_DL_LIBS} varve::dependency_FMT
-      PkgConfig::VARVE_XXHASH PkgConfig::VARVE_ISAL PkgConfig::VARVE_LZ4)
-  set(varve_log_modules fmt libxxhash libisal liblz4)
-else()
-  set(varve_log_libraries ${varve_core_libraries} ${varve_arena_libraries})
-  set(varve_log_modules ${varve_modules})
+if(NOT (VARVE_BUILD_TOOL OR VARVE_BUILD_PYTHON OR VARVE_BUILD_SQLITE OR VARVE_BUILD_DUCKDB))
+  set(varve_chosen_modules "")
 endif()
+foreach(component ${varve_components})
+  list(APPEND varve_chosen_modules ${varve_component_${component}})
+endforeach()
+varve_libraries_of(libraries ${varve_chosen_modules})
+list(REMOVE_ITEM libraries pybind11)  # bindings/python finds it, for its interpreter
+varve_find_libraries(${libraries})
+if(varve_missing)
+  message(FATAL_ERROR "Varve needs these libraries with their headers: ${varve_missing}. On Debian, "
+                      "`scripts/packages build` installs them.")
+endif()
+
+# A light component and its format come together, if the format's libraries are there.
+foreach(light ${varve_light_components})
+  set(format ${varve_${light}_format})
+  if(format IN_LIST varve_components)
+    list(APPEND varve_components ${light})
+  elseif(light IN_LIST varve_components)
+    varve_libraries_of(libraries ${varve_component_${format}})
+    varve_find_libraries(${libraries})
+    if(varve_missing)
+      message(STATUS "Varve: varve::${format} is not available without ${varve_missing}")
+    else()
+      list(APPEND varve_components ${format})
+    endif()
+  endif()
+endforeach()
+list(REMOVE_DUPLICATES varve_components)
+
+set(varve_library_modules "")
+foreach(component ${varve_components})
+  list(APPEND varve_library_modules ${varve_component_${component}})
+endforeach()
+varve_closure(varve_library_modules ${varve_library_modules})
+varve_closure(varve_chosen_modules ${varve_chosen_modules} ${varve_library_modules})

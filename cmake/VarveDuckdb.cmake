@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 # DuckDB's library writes Parquet. The program loads it from ../lib/varve, relative to itself.
-option(VARVE_FETCH_DUCKDB "Download DuckDB's library with npm, for Parquet" ${PROJECT_IS_TOP_LEVEL})
-
 set(varve_duckdb_dir "${PROJECT_BINARY_DIR}/tools/lib/varve")
 if(VARVE_FETCH_DUCKDB AND VARVE_BUILD_TOOL AND NOT CMAKE_CROSSCOMPILING)
   execute_process(COMMAND "${CMAKE_COMMAND}" -D "DIRECTORY=${varve_duckdb_dir}"

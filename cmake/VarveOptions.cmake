@@ -57,7 +57,7 @@ if(NOT PROJECT_IS_TOP_LEVEL OR CMAKE_CXX_FLAGS MATCHES "-fno-(exceptions|rtti)")
 endif()
 if(NOT PROJECT_IS_TOP_LEVEL)
   # An include path that comes from the parent may have another fmt than the one that is linked.
-  # Only then is fmt compiled in, because that adds 100 KB to a program.
+  # Only then is fmt compiled in, because each batch then compiles more.
   get_directory_property(parent_includes INCLUDE_DIRECTORIES)
   get_directory_property(parent_libraries LINK_LIBRARIES)
   get_directory_property(parent_options COMPILE_OPTIONS)
@@ -88,8 +88,6 @@ endif()
 # The linker keeps the first copy of each template. With these options, that is the library's optimised
 # copy and not one from an unoptimised program.
 set(varve_library_first "LINKER:--whole-archive,$<TARGET_FILE:varve>,--no-whole-archive")
-# For code that does little work per record, and compiles about a fifth sooner so.
-set(varve_lightly_optimised "$<$<CONFIG:Release>:-O1>")
 # Under the sanitizers, optimising doubles the time to compile. It pays only for the library.
 function(varve_unoptimised_when_sanitized target)
   if(VARVE_SANITIZE AND VARVE_BUILD_TESTS)

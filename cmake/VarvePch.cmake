@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-# Precompiled headers of the standard library and of the test framework: most of a compile's time is
-# reading those. The option is for clang, where it halves a compile; with g++, only the tests gain, and
-# VarveTestProgram.cmake gives them theirs. Sources still include what they use.
-option(VARVE_PCH "Precompile the standard headers" OFF)
+# Precompiled headers of the standard library, which every batch would otherwise read again. The tests
+# have their own (VarveTestProgram.cmake). Sources still include what they use.
+option(VARVE_PCH "Precompile the standard headers" ON)
 if(VARVE_PCH AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   # With timestamps in it, a precompiled header differs in each clone and defeats the compiler cache.
   target_compile_options(varve_settings INTERFACE

@@ -6,7 +6,7 @@ option(VARVE_UNITY "Compile the sources of a component several at a time" ON)
 
 # Larger batches save a fifth of a full build, but cost memory and time after a change to one file.
 set(VARVE_BATCH_FILES 42 CACHE STRING "The most sources of the library that are compiled together")
-set(VARVE_LARGE_BATCH_FACTOR 3 CACHE STRING "How many times as many for the tests and the program")
+set(VARVE_LARGE_BATCH_FACTOR 3 CACHE STRING "How many times as many for the tests")
 
 # Puts the sources of a target into batches of even size, component by component. LARGE multiplies
 # their size, for code that is quick to compile.
@@ -49,20 +49,5 @@ function(varve_batch target)
       math(EXPR position "${position} + 1")
       set_source_files_properties("${source}" PROPERTIES UNITY_GROUP "${folder}_${batch}")
     endforeach()
-  endforeach()
-endfunction()
-
-# Adds a compiler option to the batches of the given folders of src/. An option on one of their
-# sources would take it out of its batch.
-function(varve_batch_option target option)
-  list(JOIN ARGN "|" folders)
-  get_target_property(sources ${target} SOURCES)
-  foreach(source ${sources})
-    get_source_file_property(batch "${source}" UNITY_GROUP)
-    if(batch MATCHES "^src_(${folders})_")
-      set_source_files_properties(
-        "${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_${batch}_cxx.cxx"
-        PROPERTIES COMPILE_OPTIONS "${option}")
-    endif()
   endforeach()
 endfunction()

@@ -6,7 +6,8 @@ set_target_properties(varve_duckdb PROPERTIES
   PREFIX "" OUTPUT_NAME varve SUFFIX .duckdb_extension
   CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON)
 target_include_directories(varve_duckdb PRIVATE "${PROJECT_SOURCE_DIR}/src")
-target_link_libraries(varve_duckdb PRIVATE varve varve_settings)
+varve_library_of_products(library ${varve_chosen_products})
+target_link_libraries(varve_duckdb PRIVATE ${library} varve_settings)
 target_link_options(varve_duckdb PRIVATE "LINKER:--exclude-libs,ALL")
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64|arm64")
   set(platform linux_arm64)

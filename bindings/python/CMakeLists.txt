@@ -10,15 +10,27 @@ find_package(Python 3.9 REQUIRED COMPONENTS Interpreter Development.Module)
 list(APPEND CMAKE_IGNORE_PREFIX_PATH /)
 find_package(pybind11 2.10 REQUIRED CONFIG)
 
-file(GLOB module_sources CONFIGURE_DEPENDS *.cpp)
-pybind11_add_module(varve_python MODULE NO_EXTRAS ${module_sources})
-target_link_libraries(varve_python PRIVATE varve varve_settings)
-varve_batch(varve_python)
-target_include_directories(varve_python PRIVATE "${PROJECT_SOURCE_DIR}/src")
-set_target_properties(varve_python PROPERTIES OUTPUT_NAME _varve CXX_VISIBILITY_PRESET hidden
-  LIBRARY_OUTPUT_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}/varve")
-# What the static library has stays inside the module.
-target_link_options(varve_python PRIVATE -Wl,--exclude-libs,ALL)
+set(varve_pybind11_target pybind11::headers Python::Module)
+varve_add_modules(added "${CMAKE_CURRENT_SOURCE_DIR}")
+set_property(GLOBAL PROPERTY varve_python_suffix ".${Python_SOABI}${CMAKE_SHARED_MODULE_SUFFIX}")
+
+# Makes the native module with the given products in `directory`.
+function(varve_add_python_module target directory)
+  varve_modules_of_products(modules ${ARGN})
+  varve_leave_out(modules src tools)
+  varve_objects_of(objects ${modules})
+  varve_library_of_products(library ${ARGN})
+  get_property(suffix GLOBAL PROPERTY varve_python_suffix)
+  add_library(${target} MODULE ${objects})
+  set_target_properties(${target} PROPERTIES OUTPUT_NAME _varve PREFIX "" SUFFIX "${suffix}"
+                        LIBRARY_OUTPUT_DIRECTORY "${directory}")
+  target_link_libraries(${target} PRIVATE ${library} varve_settings)
+  # The library comes first, for its optimised templates, and stays inside the module.
+  target_link_options(${target} PRIVATE LINKER:--exclude-libs,ALL,--gc-sections
+                      "LINKER:--whole-archive,$<TARGET_FILE:${library}>,--no-whole-archive")
+endfunction()
+varve_add_python_module(varve_python "${CMAKE_CURRENT_BINARY_DIR}/varve" ${varve_chosen_products})
+
 file(GLOB_RECURSE package_files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
      varve/*.py varve/*.pyi varve/py.typed)
 foreach(file ${package_files})
@@ -53,9 +65,14 @@ endif()
 if(NOT SKBUILD_PROJECT_VERSION VERSION_EQUAL PROJECT_VERSION)
   message(FATAL_ERROR "pyproject.toml and CMakeLists.txt state different versions")
 endif()
+add_custom_target(varve_wheel_parts DEPENDS varve_python varve_tool)
 install(TARGETS varve_python LIBRARY DESTINATION varve COMPONENT Python)
 install(TARGETS varve_tool RUNTIME DESTINATION varve/bin COMPONENT Python)
 foreach(extension varve_sqlite varve_duckdb)
+  if(NOT TARGET ${extension})
+    continue()
+  endif()
+  add_dependencies(varve_wheel_parts ${extension})
   # Stripped by the linker, because `strip` would remove the footer that DuckDB checks.
   target_link_options(${extension} PRIVATE -s)
   install(PROGRAMS $<TARGET_FILE:${extension}> DESTINATION varve/lib/varve COMPONENT Python)

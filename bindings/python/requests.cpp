@@ -5,7 +5,10 @@
 
 #include <algorithm>
 
+#include "base/time_text.hpp"
+#include "base/words.hpp"
 #include "encoders/report_json.hpp"
+#include "model/missing_product.hpp"
 #include "model/uri_option.hpp"
 #include "store/damage_advice.hpp"
 #include "store/scan_settings.hpp"
@@ -47,13 +50,37 @@ void raise(const py::object& type, const Error& error) {
   PyErr_SetObject(type.ptr(), raised.ptr());
 }
 
+// Python calls this for a name that the module lacks.
+void refuse_missing_name(const std::string& name) {
+  constexpr std::pair<const char*, const char*> k_names_of[] = {
+      {"log", "Log LogReader NumberedLog Consumer"},
+      {"queue", "JobStore ask_job_owner check_job"},
+      {"feed", "Store ScanArguments Findings LineScan Following ExportOptions"}};
+  for (const auto& [product, defined] : k_names_of) {
+    if (base::lists_word(defined, name)) {
+      throw Failure{model::missing_product("this call", product).error()};
+    }
+  }
+  throw py::attribute_error("module 'varve._varve' has no attribute '" + name + "'");
+}
+
+std::vector<void (*)(py::module_&)>& module_parts() {
+  static std::vector<void (*)(py::module_&)> parts;
+  return parts;
+}
+
 }  // namespace
 
+ModulePart::ModulePart(void (*define)(py::module_& module)) { module_parts().push_back(define); }
+
 store::Located locate(const std::string& path, const std::string& format) {
-  return unwrap(store::locate(formats(), io::posix_file_system(), path, format));
+  store::Located located = unwrap(store::locate(formats(), io::posix_file_system(), path, format));
+  unwrap(model::require_built(*located.format, path));
+  return located;
 }
 
 std::map<std::string, std::string> options_of(const Format& format, const Words& words) {
+  unwrap(model::require_built(format, ""));
   std::map<std::string, std::string> options;
   for (const auto& [name, value] : words) {
     if (!names(format.options(), name)) {
@@ -166,7 +193,9 @@ PYBIND11_MODULE(_varve, module) {
   module.def("formats", [] {
     std::vector<std::string> names;
     for (const varve::Format* format : varve::formats()) {
-      names.emplace_back(format->name());
+      if (varve::model::is_built(*format)) {
+        names.emplace_back(format->name());
+      }
     }
     return names;
   });
@@ -180,9 +209,17 @@ PYBIND11_MODULE(_varve, module) {
     }
     return options;
   });
-  define_reading(module);
-  define_following(module);
-  define_writing(module);
-  define_jobs(module);
-  define_log(module);
+  module.def("parse_time", [](const std::string& text) {
+    const auto time = varve::base::parse_typed_time(text, varve::io::system_environment().now_us());
+    if (!time) {
+      throw py::value_error("'" + text + "': " + std::string(varve::base::k_time_forms));
+    }
+    return py::make_tuple(time->microseconds, time->warning);
+  });
+  if (!varve::model::missing_products(varve::formats()).empty()) {
+    module.def("__getattr__", refuse_missing_name);
+  }
+  for (const auto define : module_parts()) {
+    define(module);
+  }
 }

@@ -127,11 +127,11 @@ struct CastThrough {
   }
 };
 
-void define_following(py::module_& module);
-void define_jobs(py::module_& module);
-void define_log(py::module_& module);
-void define_reading(py::module_& module);
-void define_writing(py::module_& module);
+// A product's part of the module. It adds itself while the module is loaded, so that a wheel has
+// the parts that it links.
+struct ModulePart {
+  explicit ModulePart(void (*define)(py::module_& module));
+};
 
 }  // namespace varve::python
 

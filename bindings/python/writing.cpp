@@ -165,8 +165,6 @@ RawText restore(const std::string& backup, const std::string& target, bool repla
   return {output::write_json("restore", backup, restored.format->name(), restored.report).text()};
 }
 
-}  // namespace
-
 void define_writing(py::module_& module) {
   py::class_<Writer>(module, "Writer")
       .def(py::init<const std::string&, const std::string&, unsigned, const Words&>(), Handled())
@@ -184,5 +182,9 @@ void define_writing(py::module_& module) {
   module.def("restore", &restore, without_gil);
   module.def("keep_up", &keep_up, without_gil);
 }
+
+const ModulePart k_writing_part(define_writing);
+
+}  // namespace
 
 }  // namespace varve::python

@@ -18,7 +18,8 @@ PYTHON = "/usr/bin/python3 -B"
 FORMATS = "src/arena src/kladde src/tay src/jss"
 CORE = "src/base src/io src/model src/engine"
 PRODUCT = "src include tools bindings"
-BUILD_FILES = "CMakeLists.txt CMakePresets.json cmake pyproject.toml src/CMakeLists.txt"
+MODULES = " ".join(sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("*/*/modules.cmake")))
+BUILD_FILES = f"CMakeLists.txt CMakePresets.json cmake pyproject.toml src/CMakeLists.txt {MODULES}"
 # The folders that start threads or guard state with locks.
 THREADED = (
     "src/base src/io src/arena/write src/arena/log src/jss/read src/kladde/read src/tay/queue "
@@ -197,7 +198,7 @@ def tools() -> list[Part]:
         tool(
             "quickstart",
             "scripts/quickstart",
-            f"scripts/quickstart {BUILD_FILES}",
+            f"scripts/quickstart scripts/demonstrate {BUILD_FILES}",
             1,
             EVERYTHING,
         ),
@@ -397,6 +398,7 @@ def scale() -> list[Part]:
 
 def install() -> list[Part]:
     scripts = {name: f"packaging {name}" for name in ("page", "git", "gcc", "sqlite")}
+    scripts["products"] = "products"
     scripts["debian12"] = "platforms debian12-root-duckdb"
     scripts["debian13"] = "platforms debian13-sudo-plain"
     for name in ("deploy", "aarch64", "musl", "components", "wheels"):

@@ -7,10 +7,10 @@
 
 #include "arena/admin/restored_consumers.hpp"
 #include "arena/admin/tenants.hpp"
-#include "arena/codec/codec.hpp"
 #include "arena/codec/entries.hpp"
 #include "arena/commands/append.hpp"
 #include "arena/commands/view.hpp"
+#include "arena/detect.hpp"
 #include "arena/log/disk_space.hpp"
 #include "arena/read/engine_files.hpp"
 #include "engine/backup/succession.hpp"
@@ -145,43 +145,6 @@ constexpr OptionSpec k_options[] = {
      "verify", "hms"},
 };
 
-// Whether the first bytes of a segment can be the beginning of one.
-bool begins_as_segment(const io::Directory& directory, std::string_view name) {
-  const auto file = directory.open_file(name, io::OpenMode::read);
-  std::byte header[k_header_bytes];
-  if (!file) {
-    return false;
-  }
-  const auto n = (*file)->read_at(header, 0);
-  return n && *n == k_header_bytes &&
-         check_header(decode_header(header), k_large_segment_bytes).kind != UnitKind::invalid;
-}
-
-Confidence detect_arena(io::Directory& arena) {
-  const auto manifest = read_small_file(arena, k_manifest_name);
-  if (manifest && *manifest && (*manifest)->find(k_manifest_magic) != std::string::npos) {
-    return Confidence::by_content;
-  }
-  const auto entries = arena.list();
-  if (!entries) {
-    return Confidence::none;
-  }
-  Confidence found = Confidence::none;
-  for (const io::DirectoryEntry& entry : *entries) {
-    const bool segment =
-        entry.identity.type == io::FileType::regular && segment_number(entry.name).has_value();
-    const bool generation = entry.identity.type == io::FileType::directory &&
-                            entry.name.starts_with(k_generation_prefix);
-    if (segment && begins_as_segment(arena, entry.name)) {
-      return Confidence::by_content;
-    }
-    if (segment || generation) {
-      found = Confidence::by_name;
-    }
-  }
-  return found;
-}
-
 constexpr std::uint64_t k_probe_dimensions = 4096;
 
 Result<std::unique_ptr<Appender>> append_to_one_store(io::FileSystem& files,
@@ -244,21 +207,7 @@ class ArenaFormat final
   std::string_view advice(Verdict verdict) const override;
 
   Confidence detect(io::FileSystem& files, const std::string& path) const override {
-    const auto root = files.open_directory(path);
-    if (!root) {
-      return Confidence::none;
-    }
-    const auto arena = (*root)->open_directory(k_arena_directory);
-    if (!arena) {
-      // A link is not followed; opening says so.
-      const auto other = (*root)->identity_of(k_arena_directory);
-      const Confidence here = other && other->type == io::FileType::symlink ? Confidence::by_name
-                                                                            : detect_arena(**root);
-      return here == Confidence::none && !find_tenants(files, path).empty() ? Confidence::by_name
-                                                                            : here;
-    }
-    const Confidence inside = detect_arena(**arena);
-    return inside == Confidence::none ? Confidence::by_name : inside;
+    return detect_store(files, path);
   }
 
   Result<std::unique_ptr<StoreView>> open(io::FileSystem& files, const std::string& path,

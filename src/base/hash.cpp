@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// XXH3 through libxxhash, SHA-256 through libcrypto.
-#include <openssl/sha.h>
+// XXH3 through libxxhash.
 #include <xxhash.h>
 
 #include "base/allocated.hpp"
@@ -42,36 +41,5 @@ void Xxh3Stream::update(ByteSpan bytes) {
   }
 }
 std::uint64_t Xxh3Stream::digest() const { return XXH3_64bits_digest(impl_->state); }
-
-// These functions allocate nothing and cannot fail. Their successors (EVP) load a provider at the
-// first call; if memory runs out there, they fail for the rest of the process without saying why.
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
-
-struct Sha256Stream::Impl {
-  SHA256_CTX context;
-};
-
-Sha256Stream::Sha256Stream() : impl_(std::make_unique<Impl>()) { SHA256_Init(&impl_->context); }
-Sha256Stream::~Sha256Stream() = default;
-void Sha256Stream::update(ByteSpan bytes) {
-  SHA256_Update(&impl_->context, bytes.data(), bytes.size());
-}
-Sha256 Sha256Stream::digest() {
-  Sha256 out{};
-  SHA256_Final(reinterpret_cast<unsigned char*>(out.data()), &impl_->context);
-  return out;
-}
-
-Sha256 sha256(ByteSpan bytes) {
-  SHA256_CTX context;
-  SHA256_Init(&context);
-  SHA256_Update(&context, bytes.data(), bytes.size());
-  Sha256 out{};
-  SHA256_Final(reinterpret_cast<unsigned char*>(out.data()), &context);
-  return out;
-}
-
-#pragma GCC diagnostic pop
 
 }  // namespace varve::base

@@ -52,7 +52,7 @@ Json body_json(const VerifyReceipt& receipt) {
       .set("parts", std::move(parts));
 }
 
-std::string digest_of(const VerifyReceipt& receipt) {
+std::string receipt_digest(const VerifyReceipt& receipt) {
   return base::to_hex(base::sha256(base::as_bytes(body_json(receipt).text())));
 }
 
@@ -192,7 +192,7 @@ const VerifyReceipt::Part* VerifyReceipt::find(std::string_view file) const {
 }
 
 Json to_json(const VerifyReceipt& receipt) {
-  return body_json(receipt).set("sha256", digest_of(receipt));
+  return body_json(receipt).set("sha256", receipt_digest(receipt));
 }
 
 Result<VerifyReceipt> parse_verify_receipt(std::string_view text) {
@@ -214,7 +214,7 @@ Result<VerifyReceipt> parse_verify_receipt(std::string_view text) {
   if (reader.failed()) {
     return no_receipt("the receipt is damaged: a member is missing or of the wrong type");
   }
-  if (digest != digest_of(receipt)) {
+  if (digest != receipt_digest(receipt)) {
     return no_receipt("the receipt is damaged: its digest does not match");
   }
   return receipt;

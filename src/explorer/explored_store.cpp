@@ -12,7 +12,7 @@
 #include "base/start_thread.hpp"
 #include "base/text_coding.hpp"
 #include "model/descriptor.hpp"
-#include "remote/remote_http.hpp"
+#include "remote/common/address.hpp"
 #include "store/explain_marks.hpp"
 
 namespace varve::serve {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Requests and answers as the services see them.
+// Requests and answers as the services see them. The client uses them without the server, so
+// they are all in this header.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -27,7 +29,9 @@ constexpr char ascii_lower(char c) {
 // Orders header names without regard to the case of ASCII letters.
 struct HeaderOrder {
   using is_transparent = void;
-  bool operator()(std::string_view a, std::string_view b) const;
+  bool operator()(std::string_view a, std::string_view b) const {
+    return std::ranges::lexicographical_compare(a, b, {}, ascii_lower, ascii_lower);
+  }
 };
 using HeaderMap = std::multimap<std::string, std::string, HeaderOrder>;
 
@@ -40,8 +44,14 @@ struct HttpRequest {
   std::string peer;  // "address:port"
 
   // The first value, or nullptr.
-  const std::string* parameter(const std::string& name) const;
-  const std::string* header(std::string_view name) const;
+  const std::string* parameter(const std::string& name) const {
+    const auto found = parameters.find(name);
+    return found == parameters.end() ? nullptr : &found->second;
+  }
+  const std::string* header(std::string_view name) const {
+    const auto found = headers.find(name);
+    return found == headers.end() ? nullptr : &found->second;
+  }
 };
 
 // A stretch of an open file as an answer's body: sent without passing through memory where the

@@ -2,19 +2,18 @@
 // The format's entry in the registration table: detection, options, filters, opening.
 #include "jss/format.hpp"
 
-#include <array>
 #include <span>
 #include <utility>
 
 #include "engine/writable_format.hpp"
 #include "jss/admin/backup.hpp"
 #include "jss/admin/fill.hpp"
-#include "jss/codec/names.hpp"
 #include "jss/commands/append.hpp"
 #include "jss/commands/deletions.hpp"
 #include "jss/commands/removed_rows.hpp"
 #include "jss/commands/table_view.hpp"
 #include "jss/commands/view.hpp"
+#include "jss/detect.hpp"
 #include "jss/index/index_layout.hpp"
 #include "jss/read/archive_memory.hpp"
 #include "jss/read/server_directory.hpp"
@@ -141,37 +140,6 @@ constexpr std::string_view k_fingerprint[] = {"witnessed_at", "kind", "did",    
 // Its views share at most 192 MiB of what they learn about an archive.
 std::unique_ptr<const Format> remembering_format();
 
-// True if the file begins with the magic. Files that cannot be read answer no.
-bool has_magic(const Result<std::unique_ptr<io::File>>& file) {
-  if (!file) {
-    return false;
-  }
-  std::array<std::byte, k_magic.size()> start;
-  const auto n = (*file)->read_at(start, 0);
-  return n && *n == start.size() && base::as_text(start) == k_magic;
-}
-
-Confidence detect_directory(io::Directory& directory, bool look_below) {
-  const auto entries = directory.list();
-  if (!entries) {
-    return Confidence::none;
-  }
-  Confidence found = Confidence::none;
-  for (const io::DirectoryEntry& entry : *entries) {
-    if (entry.identity.type == io::FileType::regular && segment_number(entry.name)) {
-      found = Confidence::by_name;
-      if (has_magic(directory.open_file(entry.name, io::OpenMode::read))) {
-        return Confidence::by_content;
-      }
-    }
-  }
-  if (found == Confidence::none && look_below) {
-    const auto below = directory.open_directory("segments");
-    return below ? detect_directory(**below, false) : Confidence::none;
-  }
-  return found;
-}
-
 class JssFormat final : public model::WritableFormat<init_store, open_store_appender, recover_store,
                                                      backup_store, salvage_store> {
  public:
@@ -207,21 +175,7 @@ class JssFormat final : public model::WritableFormat<init_store, open_store_appe
   std::string_view key_help() const override { return "SEQ, at://DID/COLLECTION/RKEY or @OFFSET"; }
 
   Confidence detect(io::FileSystem& files, const std::string& path) const override {
-    const auto identity = files.identity_of(path);
-    if (!identity) {
-      return Confidence::none;
-    }
-    if (identity->type == io::FileType::directory) {
-      const auto directory = files.open_directory(path);
-      return directory ? detect_directory(**directory, true) : Confidence::none;
-    }
-    if (identity->type != io::FileType::regular) {
-      return Confidence::none;
-    }
-    if (has_magic(files.open_file(path, io::OpenMode::read))) {
-      return Confidence::by_content;
-    }
-    return path.ends_with(k_name_suffix) ? Confidence::by_name : Confidence::none;
+    return detect_store(files, path);
   }
 
   Result<std::unique_ptr<StoreView>> open(io::FileSystem& files, const std::string& path,

@@ -2,7 +2,6 @@
 // The format's entry in the registration table: detection, options, filters, opening.
 #include "kladde/format.hpp"
 
-#include <array>
 #include <string>
 
 #include "base/text_coding.hpp"
@@ -10,13 +9,12 @@
 #include "kladde/admin/convert.hpp"
 #include "kladde/commands/append.hpp"
 #include "kladde/commands/view.hpp"
+#include "kladde/detect.hpp"
 #include "model/descriptor.hpp"
 
 namespace varve::kladde {
 
 namespace {
-
-constexpr std::string_view k_name_suffix = ".kladde";
 
 constexpr FilterSpec k_filters[] = {
     {"id",
@@ -46,13 +44,6 @@ constexpr OptionSpec k_options[] = {
      {}},
     {"root", "", "print the root value, decoded by its type descriptor", "get", {}},
 };
-
-bool begins_with_magic(const io::File& file, std::uint64_t offset) {
-  std::array<std::byte, k_magic.size()> start;
-  const auto got = file.read_at(start, offset);
-  return got && *got == start.size() && std::as_bytes(std::span(k_magic)).size() == start.size() &&
-         std::equal(start.begin(), start.end(), std::as_bytes(std::span(k_magic)).begin());
-}
 
 class KladdeFormat final : public model::WritableFormat<init_store, append_to_store, recover_store,
                                                         backup_store, salvage_store> {
@@ -95,14 +86,7 @@ class KladdeFormat final : public model::WritableFormat<init_store, append_to_st
   }
 
   Confidence detect(io::FileSystem& files, const std::string& path) const override {
-    const auto file = files.open_file(path, io::OpenMode::read);
-    if (!file) {
-      return Confidence::none;
-    }
-    if (begins_with_magic(**file, 0) || begins_with_magic(**file, k_page_bytes)) {
-      return Confidence::by_content;
-    }
-    return path.ends_with(k_name_suffix) ? Confidence::by_name : Confidence::none;
+    return detect_store(files, path);
   }
 
   Result<std::unique_ptr<StoreView>> open(io::FileSystem& files, const std::string& path,

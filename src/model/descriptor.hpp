@@ -66,6 +66,10 @@ struct RepairTraits {
 };
 
 struct FormatDescriptor {
+  // Set only for the stand-in of a format that this program lacks: the product that has it. Such a
+  // format recognises its stores, and refuses everything else (model/missing_product.hpp).
+  std::string_view missing_product = {};
+
   // Layout.
 
   // A foreign file or directory among a store's own makes it a damaged store.

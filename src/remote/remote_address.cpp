@@ -43,22 +43,6 @@ const char* read_authority(RemoteAddress& address) {
 
 }  // namespace
 
-bool is_remote(std::string_view store) {
-  return store.starts_with("http://") || store.starts_with("https://") ||
-         store.starts_with("s3://");
-}
-
-std::string shown_address(std::string_view url) {
-  if (!is_remote(url)) {
-    return std::string(url);
-  }
-  // The key of an object may contain any character.
-  std::string out(url.starts_with("s3://") ? url : url.substr(0, url.find_first_of("?#")));
-  const std::size_t host = out.find("://") + 3;
-  const std::size_t user = out.rfind('@', out.find('/', host));
-  return user == std::string::npos ? out : out.erase(host, user + 1 - host);
-}
-
 Result<RemoteAddress> RemoteAddress::parse(const std::string& url) {
   const auto refuse = [&](const char* why) {
     return fail(ErrorCode::invalid_argument, "usage",

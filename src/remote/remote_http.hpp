@@ -15,16 +15,11 @@
 #include <string_view>
 
 #include "http/http.hpp"
+#include "remote/common/address.hpp"
 #include "remote/common/remote_pacer.hpp"
 #include "varve/result.hpp"
 
 namespace varve::serve {
-
-// True if a STORE is an address: "http://...", "https://..." or "s3://...".
-bool is_remote(std::string_view store);
-
-// The address as messages show it: without a user name, password, query or fragment.
-std::string shown_address(std::string_view url);
 
 // A remote archive's address, taken apart.
 struct RemoteAddress {

@@ -138,6 +138,8 @@ Result<Located> locate_remote(const std::string& url, std::string_view format_na
   return locate_objects(url, format_name, open);
 }
 
+const Format& format_of_addresses() { return serve::remote_format(); }
+
 Result<std::unique_ptr<io::FileSystem>> open_remote_files(const Format& format,
                                                           const std::string& url,
                                                           const OpenOptions& options,

@@ -16,23 +16,9 @@ namespace varve::serve {
 
 class RemoteFileSystem;
 
-// The names of the open options that hold paths: of a file with the API key, and of one with the
-// certificates that an https server's may be signed by.
-inline constexpr const char* k_api_key_file_option = "api-key-file";
-inline constexpr const char* k_ca_file_option = "ca-file";
-// The query of a presigned address, for a caller that keeps it out of the path.
-inline constexpr const char* k_query_option = "url-query";
-
-// The key in the file, or in the environment variable VARVE_API_KEY where the path is empty; empty
-// if there is none. Errors: invalid_argument if it holds more than one line of plain characters.
-Result<std::string> read_api_key(const std::string& path);
-
-// What the options of these names say (OpenOptions::options), and VARVE_MAX_WAIT. Errors: of
+// What the options of address.hpp say (OpenOptions::options), and VARVE_MAX_WAIT. Errors: of
 // reading the files.
 Result<RemoteOptions> remote_options(const std::map<std::string, std::string>& options);
-
-// `options` without the three above, for the format that reads the files.
-OpenOptions without_remote_options(OpenOptions options);
 
 // A format whose stores' paths are addresses (is_remote). Stateless.
 class RemoteFormat : public Format {

@@ -6,7 +6,7 @@
 #include "base/words.hpp"
 #include "io/join.hpp"
 #include "model/repair_advice.hpp"
-#include "remote/remote_http.hpp"
+#include "remote/common/address.hpp"
 #include "store/open.hpp"
 #include "store/repair/repair_backups.hpp"
 

@@ -12,7 +12,7 @@
 #include "engine/backup/backup_name.hpp"
 #include "engine/files/inner_swap.hpp"
 #include "io/join.hpp"
-#include "remote/remote_http.hpp"
+#include "remote/common/address.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/remote_store.hpp"
 

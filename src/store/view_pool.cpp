@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/interrupt.hpp"
-#include "remote/remote_http.hpp"
+#include "remote/common/address.hpp"
 #include "store/backup/backup_directory.hpp"
 
 namespace varve::store {

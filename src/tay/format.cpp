@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <cerrno>
 
 #include "engine/writable_format.hpp"
@@ -15,20 +14,11 @@
 #include "tay/commands/append.hpp"
 #include "tay/commands/job_list.hpp"
 #include "tay/commands/view.hpp"
+#include "tay/detect.hpp"
 
 namespace varve::tay {
 
 namespace {
-
-bool begins_with(const io::Directory& directory, std::string_view name, std::string_view magic) {
-  const auto file = directory.open_file(name, io::OpenMode::read);
-  if (!file) {
-    return false;
-  }
-  std::byte bytes[k_magic_bytes];
-  const auto got = (*file)->read_at(bytes, 0);
-  return got && *got == sizeof bytes && base::as_text(bytes) == magic;
-}
 
 class TayFormat final : public model::WritableFormat<init_store, open_store_appender, recover_store,
                                                      backup_store, salvage_store>,
@@ -75,21 +65,7 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
   }
 
   Confidence detect(io::FileSystem& files, const std::string& path) const override {
-    const auto root = files.open_directory(path);
-    if (!root) {
-      return Confidence::none;
-    }
-    if (begins_with(**root, k_store_name, k_store_magic) ||
-        begins_with(**root, k_store_v2_name, k_store_v2_magic) ||
-        begins_with(**root, k_current_name, k_current_magic)) {
-      return Confidence::by_content;
-    }
-    const auto segments = (*root)->open_directory(k_segments_name);
-    if (segments && begins_with(**segments, segment_name(1), k_header_magic)) {
-      return Confidence::by_content;
-    }
-    return named_like_a_store(**root, segments ? segments->get() : nullptr) ? Confidence::by_name
-                                                                            : Confidence::none;
+    return detect_store(files, path);
   }
 
   Result<std::unique_ptr<StoreView>> open(io::FileSystem& files, const std::string& path,
@@ -174,18 +150,6 @@ class TayFormat final : public model::WritableFormat<init_store, open_store_appe
   Result<void> carry_over(io::FileSystem& files, const std::string& restored,
                           const std::string& replaced, const WriteRequest& request) const override {
     return tay::carry_over(files, restored, replaced, request);
-  }
-
- private:
-  static bool named_like_a_store(const io::Directory& root, const io::Directory* segments) {
-    if (root.identity_of(k_lock_name)) {
-      return true;
-    }
-    const auto listed =
-        segments != nullptr ? segments->list() : Result<std::vector<io::DirectoryEntry>>();
-    return listed && std::ranges::any_of(*listed, [](const io::DirectoryEntry& entry) {
-             return segment_id_of(entry.name).has_value();
-           });
   }
 };
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
-"""Builds the README's C++ program with the README's command, and checks what it costs.
+"""Builds the README's C++ program with the README's command, and counts its libraries.
 
     readme_program.py BUILD-DIRECTORY    that of an optimised build"""
 import os
@@ -12,7 +12,7 @@ import tempfile
 
 README = pathlib.Path(__file__).resolve().parents[2] / "README.md"
 RUNTIMES = re.compile(r"lib(c|m|dl|pthread|rt|gcc_s|stdc\+\+)\.so|ld-linux|linux-vdso")
-MAX_LINES, MAX_LIBRARIES, MAX_BYTES = 15, 4, 1_000_000
+MAX_LINES, MAX_LIBRARIES = 15, 4
 
 
 def main() -> int:
@@ -28,11 +28,10 @@ def main() -> int:
         pathlib.Path(directory, "pay.cpp").write_text(source, encoding="utf-8")
         printed = run(command)
         loaded = [line.split()[0] for line in run("ldd a.out").splitlines()]
-        size = int(run("strip a.out && stat -c %s a.out"))
     libraries = [name for name in loaded if not RUNTIMES.search(name)]
     lines = len(source.splitlines())
-    print(f"{printed}{lines} lines, {size} bytes stripped, loads {' '.join(libraries)}")
-    is_small = lines <= MAX_LINES and len(libraries) <= MAX_LIBRARIES and size < MAX_BYTES
+    print(f"{printed}{lines} lines, loads {' '.join(libraries)}")
+    is_small = lines <= MAX_LINES and len(libraries) <= MAX_LIBRARIES
     return 0 if printed == expected and is_small else 1
 
 

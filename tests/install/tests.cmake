@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-# Only the code that ships has the size and the libraries that the README's program promises.
+# Only the code that ships has the libraries that the README's program promises.
 if(VARVE_INSTALL AND CMAKE_BUILD_TYPE STREQUAL "Release" AND varve_section_options
    AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   add_test(NAME install.readme_program

@@ -4,53 +4,35 @@
 
     check_tree.py [ROOT]
 
-Rules: who may include whom; no format named by the neutral parts; licence line;
-line length; nothing left open; every folder of code has a README; private names are unique."""
+Rules: a file includes only what its module declares, and modules keep their layers; no format
+named by the neutral parts; licence line; line length; nothing left open; every folder of code has a
+README; private names are unique."""
 import collections
 import pathlib
 import re
 import subprocess
 import sys
 
+import modules
 import private_names
+from modules import CORE, FORMAT_USERS, FORMATS
 
-FORMATS = {"arena", "kladde", "tay", "jss"}
-# What a folder of src/ may include besides itself and the public headers of its own layer.
-CORE = {"base", "io", "model", "engine"}
-ALLOWED = {
-    "base": set(),
-    "io": {"base"},
-    "model": {"base", "io"},
-    "engine": {"base", "io", "model"},
-    **{name: CORE for name in FORMATS},
-    "store": CORE | FORMATS | {"remote"},
-    "http": CORE,
-    "remote": CORE | {"store", "http", "jss"},
-    "query": CORE | {"store", "encoders"},
-    "encoders": CORE | {"store"},
-    "exports": CORE | {"store", "query", "encoders", "remote"},
-    "serve": CORE | {"store", "http", "explorer", "jss"},
-    **{name: CORE | {"store", "http", "remote", "jss"} for name in ("mirror", "record")},
-    "feed": CORE | {"store", "remote", "exports", "record", "jss"},
-    "explorer": CORE | {"store", "http", "remote", "query", "encoders", "jss"},
-    "gateway": CORE | {"http", "tay"},
-}
 CLIENTS = {"remote", "mirror", "record", "feed"}
-# The folders above the formats that speak a format's protocol; the others go through the registry.
-FORMAT_USERS = {*CLIENTS, "serve", "explorer", "gateway"}
-FORMAT_FOLDERS = {"codec", "payload", "read", "state", "write", "commands"}
+FORMAT_FOLDERS = {"codec", "payload", "read", "state", "write", "commands", "admin"}
 # The products that are built on a format's writer.
 PRODUCT_FOLDERS = {"tay": {"queue"}, "kladde": {"document"}}
-ABOVE_WRITE = {"commands"}.union(*PRODUCT_FOLDERS.values())
+ABOVE_WRITE = {"commands", "admin"}.union(*PRODUCT_FOLDERS.values())
 # The bare log's numbers are part of reading and of writing, so both may include its folder.
 # The same is true of the side index, and of the lexicons.
-OTHER_FOLDERS = {**PRODUCT_FOLDERS, "arena": {"log"}, "jss": {"index", "lexicon"}}
-COMMANDS = {"view", "verify", "scan", "get", "stats", "explain", "salvage", "backup", "append"}
+OTHER_FOLDERS = {**PRODUCT_FOLDERS, "arena": {"log", "warm"}, "jss": {"index", "lexicon"}}
+COMMANDS = {*(f"commands/{name}" for name in ("view", "verify", "scan", "get", "stats", "append")),
+            *(f"admin/{name}" for name in ("explain", "salvage", "backup"))}
 # The folders of a format that each of its folders may not include.
 NOT_INCLUDED = {
     **{folder: {"write", *ABOVE_WRITE} for folder in ("codec", "payload", "read")},
     **{folder: ABOVE_WRITE for folder in ("state", "write")},
-    **{folder: {"commands"} for folder in ("queue", "document", "log", "index", "lexicon")},
+    **{folder: {"commands", "admin"}
+       for folder in ("queue", "document", "log", "warm", "index", "lexicon")},
 }
 # Public headers that name a format, by their prefix: varve/tay.hpp, varve/tay_store.hpp...
 PUBLIC_BASE = {"result.hpp"}
@@ -93,11 +75,23 @@ def check_includes(path, text):
         elif target == room and room in FORMATS:
             if header.split("/")[1] in NOT_INCLUDED.get(parts[2], ()):
                 yield f"{room}/{parts[2]} may not include {header}"
-        elif target in ALLOWED and target != room:
-            if target not in ALLOWED.get(room, set()):
-                yield f"{room} may not include {header}"
-            if target in FORMATS and room not in FORMAT_USERS and path.name != "registry.cpp":
-                yield f"only the registration table may include a format: {header}"
+        elif target in FORMATS and room not in FORMAT_USERS and path.name != "registry.cpp":
+            yield f"only the registration table may include a format: {header}"
+
+
+def check_module(root, owners, path, text):
+    """`owners` has the module of each folder."""
+    module = owners.get(path.parent.as_posix())
+    if module is None:
+        if path.parts[0] in {"src", "tools"} or path.parts[1] in {"c", "python"}:
+            yield "its folder is in no module; declare it in modules.cmake"
+        return
+    for header in INCLUDE.findall(text):
+        places = [(root / base / header).resolve() for base in (path.parent, "src", "tools/varve")]
+        found = next((place for place in places if place.is_file()), None)
+        used = found and owners.get(found.parent.relative_to(root).as_posix())
+        if used and used.name not in (module.name, *module.uses, *module.may_use):
+            yield f"includes {header}, but the module {module.name} does not declare {used.name}"
 
 
 def check_neutrality(path, text):
@@ -136,8 +130,8 @@ def check_formats(root):
         for folder in sorted(found ^ (FORMAT_FOLDERS | OTHER_FOLDERS.get(name, set()))):
             yield f"src/{name}: the folder {folder} is missing or unexpected"
         for command in sorted(COMMANDS):
-            if not (top / "commands" / f"{command}.cpp").exists():
-                yield f"src/{name}/commands: no {command}.cpp"
+            if not (top / f"{command}.cpp").exists():
+                yield f"src/{name}: no {command}.cpp"
 
 
 def tracked(root):
@@ -153,6 +147,8 @@ def main():
     root = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ".").resolve()
     breaches = 0
     folders = {}
+    declared = modules.read(root)
+    owners = {folder: module for module in declared.values() for folder in module.folders}
     for path in tracked(root):
         if path.suffix not in {".cpp", ".hpp", ".h", ".c", ".py"} or not (root / path).exists():
             continue
@@ -162,6 +158,8 @@ def main():
             folders.setdefault(path.parent, {})[path] = text
             checks += check_includes(path, text)
             checks += check_neutrality(path, text)
+            if path.parts[0] in {"src", "tools", "bindings"}:
+                checks += check_module(root, owners, path, text)
         for breach in checks:
             print(f"{path}: {breach}")
             breaches += 1
@@ -176,11 +174,12 @@ def main():
             print(f"{path}: {breach}")
             breaches += 1
     for folder, texts in sorted(folders.items()):
-        described = any((root / one / "README.md").exists() for one in (folder, folder.parent))
+        described = any((root / one / "README.md").exists()
+                        for one in (folder, *folder.parents) if len(one.parts) >= 2)
         if folder.parts[0] in {"src", "tools"} and not described:
             print(f"{folder}: no README.md")
             breaches += 1
-    for breach in check_formats(root):
+    for breach in (*check_formats(root), *modules.layer_breaches(declared)):
         print(breach)
         breaches += 1
     print(f"{breaches} breaches")

@@ -1,17 +1,28 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-# Everything but main() is one object library, so that tests can call the program in-process. It is
-# no static library: verbs register themselves, and a linker would drop objects nobody names.
-file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS cli/*.cpp terminal/*.cpp verbs/*.cpp)
-add_library(varve_cli OBJECT ${cli_sources})
-target_include_directories(varve_cli PUBLIC
-  "${PROJECT_SOURCE_DIR}/src" "${CMAKE_CURRENT_SOURCE_DIR}")
-target_link_libraries(varve_cli PUBLIC varve_serve varve varve_settings CLI11::CLI11)
-target_compile_options(varve_cli PRIVATE "${varve_lightly_optimised}")
-varve_precompile(varve_cli)
-varve_batch(varve_cli LARGE)
-varve_unoptimised_when_sanitized(varve_cli)
+varve_add_modules(added "${CMAKE_CURRENT_SOURCE_DIR}")
+foreach(name ${added})
+  target_include_directories(varve.${name} PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
+endforeach()
 
-add_executable(varve_tool main.cpp)
-set_target_properties(varve_tool PROPERTIES OUTPUT_NAME varve)
-target_link_libraries(varve_tool PRIVATE varve_cli)
-target_link_options(varve_tool PRIVATE "${varve_library_first}")
+# Makes the program `varve` with the given products. It takes their objects and no archive, because
+# commands register themselves, and a linker would drop the objects that nobody names.
+function(varve_add_program target)
+  varve_modules_of_products(modules ${ARGN})
+  varve_leave_out(modules bindings)
+  varve_objects_of(objects ${modules})
+  varve_links_of(links ${modules})
+  add_executable(${target} ${objects})
+  set_target_properties(${target} PROPERTIES OUTPUT_NAME varve)
+  target_link_libraries(${target} PRIVATE varve_settings ${links})
+endfunction()
+varve_add_program(varve_tool ${varve_chosen_products})
+
+# For the tests, which call the program in their own process: all of it but main().
+if(varve_is_whole)
+  list(REMOVE_ITEM added main)
+  varve_objects_of(objects ${added})
+  add_library(varve_cli INTERFACE)
+  target_sources(varve_cli INTERFACE ${objects})
+  target_include_directories(varve_cli INTERFACE "${CMAKE_CURRENT_SOURCE_DIR}")
+  target_link_libraries(varve_cli INTERFACE varve_serve varve_settings)
+endif()

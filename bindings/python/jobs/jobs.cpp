@@ -182,8 +182,6 @@ Result<std::string> listen_for_jobs(SharedJobs& jobs, const std::string& socket_
   return jobs.use()->listen(options);
 }
 
-}  // namespace
-
 void define_jobs(py::module_& module) {
   module.def("ask_job_owner", ask_job_owner, py::call_guard<WithoutGil>());
   module.def("check_job", check_job);
@@ -256,5 +254,9 @@ void define_jobs(py::module_& module) {
   });
   def("close", &SharedJobs::close);
 }
+
+const ModulePart k_jobs_part(define_jobs);
+
+}  // namespace
 
 }  // namespace varve::python

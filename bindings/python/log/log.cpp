@@ -273,13 +273,15 @@ void define_consumer(py::module_& module) {
   def("close", &SharedConsumer::close);
 }
 
-}  // namespace
-
 void define_log(py::module_& module) {
   define_journal(module);
   define_numbered_log(module);
   define_log_reader(module);
   define_consumer(module);
 }
+
+const ModulePart k_log_part(define_log);
+
+}  // namespace
 
 }  // namespace varve::python

@@ -114,8 +114,6 @@ class Following {
   std::unique_ptr<store::RowStream> stream_;
 };
 
-}  // namespace
-
 void define_following(py::module_& module) {
   py::class_<Following>(module, "Following")
       .def(py::init<const std::string&, const std::string&, std::uint64_t, const Words&,
@@ -125,5 +123,9 @@ void define_following(py::module_& module) {
       .def("next", &Following::next, py::call_guard<WithoutGil>())
       .def("close", &Following::close, py::call_guard<WithoutGil>());
 }
+
+const ModulePart k_following_part(define_following);
+
+}  // namespace
 
 }  // namespace varve::python

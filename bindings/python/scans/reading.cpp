@@ -8,7 +8,6 @@
 #include <memory>
 
 #include "../requests.hpp"
-#include "base/time_text.hpp"
 #include "encoders/arrow/arrow_stream.hpp"
 #include "encoders/column_traits.hpp"
 #include "encoders/report_json.hpp"
@@ -385,16 +384,7 @@ struct EndUnlocked {
   }
 };
 
-}  // namespace
-
 void define_reading(py::module_& module) {
-  module.def("parse_time", [](const std::string& text) {
-    const auto time = base::parse_typed_time(text, io::system_environment().now_us());
-    if (!time) {
-      throw py::value_error("'" + text + "': " + std::string(base::k_time_forms));
-    }
-    return py::make_tuple(time->microseconds, time->warning);
-  });
   module.def("is_account_deletion", [](const std::string& payload) {
     return jss::is_account_deletion(base::as_bytes(payload));
   });
@@ -458,5 +448,9 @@ void define_reading(py::module_& module) {
       .def("next", &LineScan::next, Unlocked())
       .def("close", &LineScan::close, Unlocked());
 }
+
+const ModulePart k_reading_part(define_reading);
+
+}  // namespace
 
 }  // namespace varve::python

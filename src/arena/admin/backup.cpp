@@ -13,6 +13,7 @@
 #include "arena/admin/tenants.hpp"
 #include "arena/codec/entries.hpp"
 #include "arena/commands/append.hpp"
+#include "arena/detect.hpp"
 #include "arena/log/consumer_file.hpp"
 #include "arena/log/record_index.hpp"
 #include "arena/read/pinned_log.hpp"

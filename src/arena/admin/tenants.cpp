@@ -8,6 +8,7 @@
 
 #include "arena/commands/log_rows.hpp"
 #include "arena/commands/view.hpp"
+#include "arena/detect.hpp"
 #include "arena/state/state_rows.hpp"
 #include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
@@ -19,7 +20,6 @@ namespace varve::arena {
 
 namespace {
 
-constexpr std::string_view k_tenants_directory = "tenants";
 constexpr std::string_view k_tenant_column = "tenant";
 
 std::unexpected<Error> name_one_tenant(const std::string& path, const std::string& example) {
@@ -331,39 +331,6 @@ class TenantsView final : public StoreView {
 };
 
 }  // namespace
-
-std::vector<std::string> find_tenants(io::FileSystem& files, const std::string& path) {
-  const std::string prefix = io::split_path(path).name == k_tenants_directory
-                                 ? ""
-                                 : std::string(k_tenants_directory) + "/";
-  const auto is_store = [&](const std::string& directory) {
-    return files.identity_of(directory + "/" + std::string(k_arena_directory)).has_value();
-  };
-  const auto directory = files.open_directory(path + "/" + prefix);
-  if (!directory || is_store(path) ||
-      files.identity_of(path + "/" + std::string(k_manifest_name))) {
-    return {};
-  }
-  // A directory with a tenant's name counts even if its arena is gone, so that the loss is
-  // reported.
-  std::vector<std::string> tenants;
-  bool any_store = false;
-  const std::string root = path + "/";
-  for (const io::DirectoryEntry& entry :
-       (*directory)->list().value_or(std::vector<io::DirectoryEntry>())) {
-    if (entry.name.contains('.')) {  // a kept original, a staging directory, or a copy such as .bak
-      continue;
-    }
-    const std::string tenant = prefix + entry.name;
-    const bool has_arena = is_store(root + tenant);
-    any_store = any_store || has_arena;
-    if (has_arena || (entry.identity.type != io::FileType::regular && base::from_hex(entry.name))) {
-      tenants.push_back(tenant);
-    }
-  }
-  std::ranges::sort(tenants);
-  return any_store ? tenants : std::vector<std::string>();
-}
 
 std::unique_ptr<StoreView> open_tenants(io::FileSystem& files, std::string path,
                                         std::vector<std::string> tenants,

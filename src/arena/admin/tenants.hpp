@@ -10,10 +10,6 @@
 
 namespace varve::arena {
 
-// The tenants' directories relative to `path`, sorted, if `path` is a data directory or its
-// `tenants` and is not a store itself. Otherwise empty.
-std::vector<std::string> find_tenants(io::FileSystem& files, const std::string& path);
-
 // A view of all tenants, one after the other. Its rows have one more column, `tenant`.
 std::unique_ptr<StoreView> open_tenants(io::FileSystem& files, std::string path,
                                         std::vector<std::string> tenants,

@@ -14,46 +14,6 @@ namespace varve::arena {
 
 namespace {
 
-HeaderCheck invalid(const FrameHeader& header, const char* word, std::uint64_t field_offset,
-                    Number expected, Number actual) {
-  return {UnitKind::invalid, header, Fault{word, field_offset, expected, actual}};
-}
-
-}  // namespace
-
-HeaderCheck check_header(const FrameHeader& header, std::uint64_t room) {
-  VARVE_ASSERT(room >= k_header_bytes);
-  if (header.raw_len == 0 && header.comp_len == 0) {
-    if (header.crc32 == 0 && header.seq == k_marker_seq) {
-      return {UnitKind::marker, header, {}};
-    }
-    if (header.crc32 == 0 && header.seq == 0) {
-      return {UnitKind::zero_header, header, {}};
-    }
-    return invalid(header, reason::k_both_lengths_zero, k_raw_len_offset, {}, {});
-  }
-  if (header.raw_len == 0 || header.raw_len > k_max_payload_bytes) {
-    return invalid(header, reason::k_raw_len, k_raw_len_offset,
-                   Number::decimal(k_max_payload_bytes), Number::decimal(header.raw_len));
-  }
-  if (header.comp_len == 0 || header.comp_len > header.raw_len) {
-    return invalid(header, reason::k_comp_len, k_comp_len_offset, Number::decimal(header.raw_len),
-                   Number::decimal(header.comp_len));
-  }
-  const std::uint64_t most = k_max_lz4_ratio * header.comp_len;
-  if (header.compressed() && header.raw_len > most) {
-    return invalid(header, reason::k_ratio, k_raw_len_offset, Number::decimal(most),
-                   Number::decimal(header.raw_len));
-  }
-  if (header.comp_len > room - k_header_bytes) {
-    return invalid(header, reason::k_bounds, k_comp_len_offset,
-                   Number::decimal(room - k_header_bytes), Number::decimal(header.comp_len));
-  }
-  return {UnitKind::frame, header, {}};
-}
-
-namespace {
-
 // True if the payload has as many zero bytes in a row as the shortest match has bytes.
 bool has_zero_run(base::ByteSpan payload) {
   // Text has no zero byte at all, and nothing finds one faster.

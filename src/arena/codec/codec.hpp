@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "arena/codec/layout.hpp"
+#include "base/assert.hpp"
 #include "base/bytes.hpp"
 #include "varve/result.hpp"
 
@@ -58,7 +59,39 @@ inline bool is_frame_header(const FrameHeader& header, std::uint64_t room) {
 
 // Steps 2 to 6. `room` is the number of bytes from the header's first byte to the end of the
 // segment image (L - o), at least 16.
-HeaderCheck check_header(const FrameHeader& header, std::uint64_t room);
+inline HeaderCheck check_header(const FrameHeader& header, std::uint64_t room) {
+  VARVE_ASSERT(room >= k_header_bytes);
+  const auto invalid = [&](const char* word, std::uint64_t field, Number expected, Number actual) {
+    return HeaderCheck{UnitKind::invalid, header, Fault{word, field, expected, actual}};
+  };
+  if (header.raw_len == 0 && header.comp_len == 0) {
+    if (header.crc32 == 0 && header.seq == k_marker_seq) {
+      return {UnitKind::marker, header, {}};
+    }
+    if (header.crc32 == 0 && header.seq == 0) {
+      return {UnitKind::zero_header, header, {}};
+    }
+    return invalid(reason::k_both_lengths_zero, k_raw_len_offset, {}, {});
+  }
+  if (header.raw_len == 0 || header.raw_len > k_max_payload_bytes) {
+    return invalid(reason::k_raw_len, k_raw_len_offset, Number::decimal(k_max_payload_bytes),
+                   Number::decimal(header.raw_len));
+  }
+  if (header.comp_len == 0 || header.comp_len > header.raw_len) {
+    return invalid(reason::k_comp_len, k_comp_len_offset, Number::decimal(header.raw_len),
+                   Number::decimal(header.comp_len));
+  }
+  const std::uint64_t most = k_max_lz4_ratio * header.comp_len;
+  if (header.compressed() && header.raw_len > most) {
+    return invalid(reason::k_ratio, k_raw_len_offset, Number::decimal(most),
+                   Number::decimal(header.raw_len));
+  }
+  if (header.comp_len > room - k_header_bytes) {
+    return invalid(reason::k_bounds, k_comp_len_offset, Number::decimal(room - k_header_bytes),
+                   Number::decimal(header.comp_len));
+  }
+  return {UnitKind::frame, header, {}};
+}
 
 // Steps 7 and 8. `data` are the comp_len stored bytes of a header that passed check_header; `room`
 // is memory for raw_len bytes (may be null if the frame is not compressed). On success `payload`

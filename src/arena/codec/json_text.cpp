@@ -295,4 +295,16 @@ void append_compact(std::string& out, std::string_view value_token) {
   out.append(value_token, clean_from);
 }
 
+std::string text_of(std::string_view string_token) {
+  std::string scratch;
+  return std::string(unescape(string_token, scratch));
+}
+
+std::vector<std::string_view> elements_of(std::string_view array_token) {
+  std::vector<std::string_view> out;
+  JsonReader reader(array_token);
+  reader.array([&] { return reader.value(out.emplace_back()); });
+  return out;
+}
+
 }  // namespace varve::arena

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace varve::arena {
 
@@ -77,6 +78,9 @@ class JsonReader {
 // The text that a string token stands for: a view into the token if it has no escapes, else into
 // `scratch`. The token must come from JsonReader.
 std::string_view unescape(std::string_view string_token, std::string& scratch);
+std::string text_of(std::string_view string_token);
+// The tokens in an array token.
+std::vector<std::string_view> elements_of(std::string_view array_token);
 
 // An integer token without sign, fraction or exponent.
 std::optional<std::uint64_t> unsigned_integer(std::string_view number_token);

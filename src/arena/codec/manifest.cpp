@@ -228,26 +228,6 @@ bool valid_generation_name(std::string_view name) {
   return name.starts_with(k_generation_prefix) && std::all_of(name.begin(), name.end(), plain);
 }
 
-std::optional<std::uint32_t> segment_number(std::string_view name) {
-  constexpr std::string_view k_prefix = "seg_";
-  constexpr std::string_view k_suffix = ".bin";
-  if (!name.starts_with(k_prefix) || !name.ends_with(k_suffix) ||
-      name.size() <= k_prefix.size() + k_suffix.size()) {
-    return std::nullopt;
-  }
-  const std::string_view digits =
-      name.substr(k_prefix.size(), name.size() - k_prefix.size() - k_suffix.size());
-  if (digits.size() > 1 && digits[0] == '0') {
-    return std::nullopt;
-  }
-  std::uint32_t number = 0;
-  const auto result = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-  if (result.ec != std::errc() || result.ptr != digits.data() + digits.size()) {
-    return std::nullopt;
-  }
-  return number;
-}
-
 std::string segment_name(std::uint32_t number) { return fmt::format("seg_{}.bin", number); }
 
 }  // namespace varve::arena

@@ -3,6 +3,7 @@
 // (1.1) and CURRENT (1.3). Parsing and writing of their text; no files.
 #pragma once
 
+#include <charconv>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -57,7 +58,25 @@ std::optional<LogPlace> parse_committed_end(std::string_view bytes);
 bool valid_generation_name(std::string_view name);
 
 // The number in "seg_<n>.bin", decimal without leading zeros; nullopt for other names.
-std::optional<std::uint32_t> segment_number(std::string_view name);
+inline std::optional<std::uint32_t> segment_number(std::string_view name) {
+  constexpr std::string_view k_prefix = "seg_";
+  constexpr std::string_view k_suffix = ".bin";
+  if (!name.starts_with(k_prefix) || !name.ends_with(k_suffix) ||
+      name.size() <= k_prefix.size() + k_suffix.size()) {
+    return std::nullopt;
+  }
+  const std::string_view digits =
+      name.substr(k_prefix.size(), name.size() - k_prefix.size() - k_suffix.size());
+  if (digits.size() > 1 && digits[0] == '0') {
+    return std::nullopt;
+  }
+  std::uint32_t number = 0;
+  const auto result = std::from_chars(digits.data(), digits.data() + digits.size(), number);
+  if (result.ec != std::errc() || result.ptr != digits.data() + digits.size()) {
+    return std::nullopt;
+  }
+  return number;
+}
 std::string segment_name(std::uint32_t number);
 
 }  // namespace varve::arena

@@ -10,25 +10,6 @@
 
 namespace varve::arena {
 
-TransactionForm form_of(base::ByteSpan payload) {
-  const std::string_view text = base::as_text(payload);
-  if (text.starts_with(k_txn2_magic)) {
-    return TransactionForm::txn2;
-  }
-  if (text.starts_with(k_txn3_magic)) {
-    return TransactionForm::txn3;
-  }
-  if (!text.starts_with(k_txn_prefix)) {
-    return TransactionForm::unknown;
-  }
-  std::size_t at = k_txn_prefix.size();
-  while (at < text.size() && text[at] >= '0' && text[at] <= '9') {
-    ++at;
-  }
-  const bool other = at > k_txn_prefix.size() && at < text.size() && text[at] == '\0';
-  return other ? TransactionForm::other_txn : TransactionForm::unknown;
-}
-
 std::string_view to_text(MutationKind kind) { return spec_of(kind).name; }
 
 std::span<const std::string_view> keys_of(MutationKind kind) {
@@ -150,11 +131,6 @@ bool is_canonical(base::ByteSpan payload, std::span<const Mutation> mutations,
   return scratch == base::as_text(payload);
 }
 
-std::string text_of(std::string_view string_token) {
-  std::string scratch;
-  return std::string(unescape(string_token, scratch));
-}
-
 std::string unknown_members(std::string_view object_token,
                             std::span<const std::string_view> known) {
   std::string out;
@@ -222,13 +198,6 @@ std::vector<std::string> ids_of(std::string_view array_token) {
     out.push_back(text_of(token));
     return true;
   });
-  return out;
-}
-
-std::vector<std::string_view> elements_of(std::string_view array_token) {
-  std::vector<std::string_view> out;
-  JsonReader reader(array_token);
-  reader.array([&] { return reader.value(out.emplace_back()); });
   return out;
 }
 

@@ -12,11 +12,12 @@
 #include <string_view>
 #include <vector>
 
+#include "arena/codec/json_text.hpp"
+#include "arena/codec/transaction_form.hpp"
 #include "base/bytes.hpp"
 
 namespace varve::arena {
 
-inline constexpr std::string_view k_txn2_magic{"HMS-TXN-2\0", 10};
 inline constexpr std::string_view k_txn3_magic{"HMS-TXN-3\0", 10};
 inline constexpr std::string_view k_txn_prefix = "HMS-TXN-";
 
@@ -26,8 +27,6 @@ enum class TransactionForm : std::uint8_t {
   other_txn,  // HMS-TXN-, other digits, NUL: newer or older than what is described
   unknown,
 };
-TransactionForm form_of(base::ByteSpan payload);
-
 inline constexpr std::size_t k_max_mutations = 4096;
 inline constexpr std::size_t k_max_chunks = 4096;
 inline constexpr std::size_t k_max_children = 4094;
@@ -145,7 +144,6 @@ bool is_canonical(base::ByteSpan payload, std::span<const Mutation> mutations,
                   std::string& scratch);
 
 // Reading tokens that decode_transaction accepted.
-std::string text_of(std::string_view string_token);
 
 // The members of an object whose keys are not in `known`, compact and separated by commas. Empty if
 // there are none, or if the token is empty.
@@ -165,7 +163,6 @@ struct SparseVector {
 };
 SparseVector vector_of(std::string_view vec_token);
 std::vector<std::string> ids_of(std::string_view array_token);
-std::vector<std::string_view> elements_of(std::string_view array_token);
 std::vector<Chunk> chunks_of(std::string_view array_token);
 // The reverse: a compact array.
 std::string chunks_text(std::span<const Chunk> chunks);

@@ -16,6 +16,7 @@
 #include "arena/log/first_record.hpp"
 #include "arena/payload/encryption.hpp"
 #include "arena/read/segment_image.hpp"
+#include "arena/read/small_file.hpp"
 #include "io/file_pins.hpp"
 #include "varve/file_system.hpp"
 #include "varve/finding.hpp"
@@ -141,13 +142,5 @@ Result<StoreMap> map_store(io::FileSystem& files, const std::string& path,
 inline Result<StoreMap> map_bare_log(io::FileSystem& files, const std::string& path) {
   return map_store(files, path, {"", std::nullopt, "", nullptr});
 }
-
-// Reads a whole small file; nullopt if it does not exist. Larger ones than
-// k_max_small_file_bytes, and what is not a regular file, are errors.
-Result<std::optional<std::string>> read_small_file(const io::Directory& directory,
-                                                   std::string_view name);
-
-// True for errors that mean "no such file".
-bool is_missing(const Error& error);
 
 }  // namespace varve::arena

@@ -5,6 +5,7 @@
 
 #include "base/allocated.hpp"
 #include "base/compression.hpp"
+#include "base/library_versions.hpp"
 
 namespace varve::base {
 
@@ -46,5 +47,7 @@ std::size_t lz4_encode_to(ByteSpan input, std::span<std::byte> out) {
                                               : LZ4_compress_default(from, to, size, room);
   return n > 0 ? static_cast<std::size_t>(n) : 0;
 }
+
+std::string_view lz4_version() { return LZ4_versionString(); }
 
 }  // namespace varve::base

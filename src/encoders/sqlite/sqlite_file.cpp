@@ -11,6 +11,7 @@
 
 #include "base/allocated.hpp"
 #include "base/in_quotes.hpp"
+#include "base/library_versions.hpp"
 #include "base/text_coding.hpp"
 #include "engine/files/replace_file.hpp"
 #include "model/column_types.hpp"
@@ -283,3 +284,5 @@ Result<void> SqliteFile::read_back(const std::string& path) {
 }
 
 }  // namespace varve::output
+
+std::string_view varve::base::sqlite_version() { return sqlite3_libversion(); }

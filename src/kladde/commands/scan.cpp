@@ -6,11 +6,11 @@
 #include "engine/row_batcher.hpp"
 #include "engine/verdict_sink.hpp"
 #include "kladde/commands/bookmark.hpp"
+#include "kladde/commands/rows.hpp"
 #include "kladde/commands/view.hpp"
 #include "kladde/read/contents.hpp"
 #include "kladde/read/live.hpp"
 #include "kladde/read/lost_header.hpp"
-#include "kladde/read/rows.hpp"
 
 namespace varve::kladde {
 

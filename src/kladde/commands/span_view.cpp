@@ -5,8 +5,8 @@
 #include "base/text_coding.hpp"
 #include "engine/row_batcher.hpp"
 #include "engine/verdict_sink.hpp"
+#include "kladde/commands/rows.hpp"
 #include "kladde/commands/view.hpp"
-#include "kladde/read/rows.hpp"
 #include "kladde/state/span_world.hpp"
 
 namespace varve::kladde {

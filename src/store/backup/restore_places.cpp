@@ -12,6 +12,7 @@
 #include "engine/replace/store_guard.hpp"
 #include "io/join.hpp"
 #include "model/descriptor.hpp"
+#include "model/missing_product.hpp"
 #include "store/open.hpp"
 #include "store/output_place.hpp"
 
@@ -111,6 +112,7 @@ Result<RestoreSource> find_restore_source(std::span<const Format* const> formats
     return fail(ErrorCode::unsupported, "format",
                 "backup.json names the unknown format '" + catalogue->format + "'", directory);
   }
+  VARVE_TRY(model::require_built(*format, directory));
   below.erase(0, catalogue->store.size() + 1);
   RestoreSource source{directory, io::join(directory, catalogue->store), *std::move(catalogue),
                        format};

@@ -18,6 +18,7 @@
 #include "io/access.hpp"
 #include "io/join.hpp"
 #include "model/consequences.hpp"
+#include "model/missing_product.hpp"
 #include "store/backup/restore_places.hpp"
 #include "store/open.hpp"
 #include "store/repair/repair_backups.hpp"
@@ -235,6 +236,7 @@ Result<RepairReport> repair_watched(std::span<const Format* const> formats, Erro
     VARVE_TRY(finish_killed_swap(files, path));
   }
   VARVE_ASSIGN(const Format* const found, format_to_repair(formats, files, path, request, format));
+  VARVE_TRY(model::require_built(*found, path));
   for (const auto& option : request.options) {
     if (std::ranges::none_of(found->options(), [&](const OptionSpec& spec) {
           return spec.name == option.first && base::lists_word(spec.verbs, "repair");

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include <fmt/format.h>
-#include <lz4.h>
 #include <openssl/crypto.h>
-#include <sqlite3.h>
 #include <xxhash.h>
 #include <zstd.h>
 
+#include "base/library_versions.hpp"
 #include "varve/store.hpp"
 
 namespace varve {
@@ -19,10 +18,14 @@ std::string version_details() {
 #else
   const char* path = "generic";
 #endif
-  return fmt::format("zstd {}\nlz4 {}\nxxhash {}.{}.{}\nsqlite {}\n{}\ncpu path: {}\n",
-                     ZSTD_versionString(), LZ4_versionString(), XXH_versionNumber() / 10000,
+  const auto line = [](std::string_view name, std::string_view version) {
+    return version.empty() ? std::string() : fmt::format("{} {}\n", name, version);
+  };
+  return fmt::format("zstd {}\n{}xxhash {}.{}.{}\n{}{}\ncpu path: {}\n", ZSTD_versionString(),
+                     line("lz4", base::lz4_version()), XXH_versionNumber() / 10000,
                      XXH_versionNumber() / 100 % 100, XXH_versionNumber() % 100,
-                     sqlite3_libversion(), OpenSSL_version(OPENSSL_VERSION), path);
+                     line("sqlite", base::sqlite_version()), OpenSSL_version(OPENSSL_VERSION),
+                     path);
 }
 
 }  // namespace varve

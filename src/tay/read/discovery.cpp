@@ -2,7 +2,6 @@
 #include "tay/read/discovery.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <memory>
 #include <utility>
 
@@ -17,16 +16,6 @@ namespace varve::tay {
 namespace {
 
 using Entries = std::vector<io::DirectoryEntry>;
-
-std::optional<std::uint64_t> id_from_digits(std::string_view digits) {
-  std::uint64_t id = 0;
-  const char* end = digits.data() + digits.size();
-  const auto parsed = std::from_chars(digits.data(), end, id);
-  if (parsed.ec != std::errc() || parsed.ptr != end || id == 0) {
-    return std::nullopt;
-  }
-  return id;
-}
 
 bool is_lower_hex(std::string_view text) {
   return std::ranges::all_of(
@@ -216,20 +205,6 @@ void judge_all(Entries& entries, std::uint64_t entry_limit, bool root, Listing& 
 }
 
 }  // namespace
-
-std::string segment_name(std::uint64_t id) {
-  std::string digits = std::to_string(id);
-  digits.insert(0, k_segment_digits - digits.size(), '0');
-  return digits += k_segment_suffix;
-}
-
-std::optional<std::uint64_t> segment_id_of(std::string_view name) {
-  if (name.size() != k_segment_digits + k_segment_suffix.size() ||
-      !name.ends_with(k_segment_suffix)) {
-    return std::nullopt;
-  }
-  return id_from_digits(name.substr(0, k_segment_digits));
-}
 
 std::string segment_stage_name(std::uint64_t id, std::span<const std::byte> nonce) {
   std::string name(k_segment_stage_prefix);

@@ -9,15 +9,11 @@
 #include <vector>
 
 #include "tay/codec/layout.hpp"
+#include "tay/codec/names.hpp"
 #include "varve/file_system.hpp"
 #include "varve/tay_refusal.hpp"
 
 namespace varve::tay {
-
-// "00000000000000000007.tay"
-std::string segment_name(std::uint64_t id);
-// The id of a canonical segment name; nullopt for any other name.
-std::optional<std::uint64_t> segment_id_of(std::string_view name);
 
 // ".tay-new-<20 digits>-<nonce>.tmp" and ".tay-store-<nonce>.tmp"; the nonce is 16 bytes.
 std::string segment_stage_name(std::uint64_t id, std::span<const std::byte> nonce);

@@ -9,6 +9,8 @@
 #include <filesystem>
 #include "cli/exit_codes.hpp"
 #include "cli/ordinary_options.hpp"
+#include "cli/products.hpp"
+#include "model/missing_product.hpp"
 #include "terminal/stream.hpp"
 #include "terminal/table.hpp"
 
@@ -49,14 +51,30 @@ std::string paragraphs(const std::string& text, std::size_t width) {
   return out;
 }
 
-std::vector<Example> first_steps() {
-  return {{"feed URL --table posts -o app.db", "keep Bluesky's posts in a database"},
-          {"init --as queue jobs", "create a job queue"},
-          {"init --as log outbox", "create a log"},
-          {"serve jobs", "look at any store in a browser"},
-          {"verify jobs", "check it"},
-          {"backup jobs --into backups", "back it up, even while it is in use"},
-          {"repair jobs --backups backups", "repair it"}};
+// Those that this program can run, with a store that it can make.
+std::vector<Example> first_steps(std::span<const Format* const> formats) {
+  const auto missing = model::missing_products(formats);
+  const auto has = [&](std::string_view product) {
+    return std::ranges::count(missing, product) == 0;
+  };
+  std::vector<Example> steps;
+  if (has("feed")) {
+    steps.push_back({"feed URL --table posts -o app.db", "keep Bluesky's posts in a database"});
+  }
+  if (has("queue")) {
+    steps.push_back({"init --as queue jobs", "create a job queue"});
+  }
+  if (has("log")) {
+    steps.push_back({"init --as log outbox", "create a log"});
+  }
+  const std::string store = has("queue") ? "jobs" : "STORE";
+  if (find_command("serve") != nullptr) {
+    steps.push_back({"serve " + store, "look at any store in a browser"});
+  }
+  steps.push_back({"verify " + store, "check it"});
+  steps.push_back({"backup " + store + " --into backups", "back it up, even while it is in use"});
+  steps.push_back({"repair " + store + " --backups backups", "repair it"});
+  return steps;
 }
 
 // Found from the program's own path, because an installation can be moved.
@@ -139,6 +157,7 @@ std::vector<HelpSection> help_sections() {
     }
   }
   sections.push_back({"About varve", std::move(others), true});
+  std::erase_if(sections, [](const HelpSection& section) { return section.commands.empty(); });
   return sections;
 }
 
@@ -177,7 +196,7 @@ std::string option_text(const Option& option) {
 
 std::string program_help(std::span<const Format* const> formats, HelpDetail detail,
                          const Style& style, std::size_t width) {
-  std::string out = example_lines(first_steps(), style, width);
+  std::string out = example_lines(first_steps(formats), style, width);
   out += "\nvarve VERB [OPTIONS] STORE...\n\n";
   out += paragraphs(program_description(), width);
   for (const HelpSection& section : help_sections()) {
@@ -193,9 +212,14 @@ std::string program_help(std::span<const Format* const> formats, HelpDetail deta
   if (!formats.empty()) {
     Table table(2);
     for (const Format* format : formats) {
-      table.add({std::string(format->name()), std::string(format->summary())});
+      if (model::is_built(*format)) {
+        table.add({std::string(format->name()), std::string(format->summary())});
+      }
     }
     out += style.bold("Formats") + '\n' + table.text(width, 2) + '\n';
+  }
+  if (const std::string missing = missing_products_text(formats); !missing.empty()) {
+    out += "Some commands and formats are absent, because " + missing + ".\n";
   }
   if (detail == HelpDetail::ordinary) {
     out += "`varve --help-all` also lists the low-level commands.\n";
@@ -243,8 +267,10 @@ std::string exit_code_help(const Style& style, std::size_t width) {
 std::string version_text(std::span<const Format* const> formats) {
   std::string out = fmt::format("varve {}\nformats:", version());
   for (const Format* format : formats) {
-    out += ' ';
-    out += format->name();
+    if (model::is_built(*format)) {
+      out += ' ';
+      out += format->name();
+    }
   }
   return out + '\n' + version_details();
 }

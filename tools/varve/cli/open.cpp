@@ -12,9 +12,10 @@
 #include "base/zstd/text_decoder.hpp"
 #include "cli/remedy.hpp"
 #include "cli/remote_session.hpp"
+#include "model/missing_product.hpp"
 #include "model/table_names.hpp"
 #include "model/table_options.hpp"
-#include "remote/remote_view.hpp"
+#include "remote/common/address.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/open.hpp"
 #include "store/output_place.hpp"
@@ -106,6 +107,7 @@ Result<void> take_log_options(const Session& session, Target& target) {
 }
 
 Result<void> take_options(const Session& session, Target& target) {
+  VARVE_TRY(model::require_built(*target.format, target.path));
   const Arguments& arguments = session.arguments();
   target.max_memory_bytes = k_default_max_memory_bytes;
   VARVE_TRY(arguments.read("max-memory", parse_size, target.max_memory_bytes));
@@ -162,7 +164,7 @@ std::optional<base::Packing> packing_of_file(io::FileSystem& files, const std::s
 
 Result<Target> remote_target(const Session& session, const std::string& url) {
   if (session.command().group == Group::write) {  // the format refuses; no request is needed
-    return target_of(session, serve::remote_format(), serve::shown_address(url));
+    return target_of(session, store::format_of_addresses(), serve::shown_address(url));
   }
   std::map<std::string, std::string> options = credential_options(session);
   if (std::string query = hidden_query(session.arguments(), url); !query.empty()) {

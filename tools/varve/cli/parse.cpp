@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "cli/parse.hpp"
+#include "cli/products.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -161,7 +162,11 @@ Result<Arguments> parse(const Command& command, std::span<const Format* const> f
     std::transform(words.rbegin(), words.rend(), reversed.begin(), guarded);
     app.parse(std::move(reversed));
   } catch (const CLI::ExtrasError&) {
-    return command_usage(command, unknown_option(command, app.remaining().front(), options));
+    const std::string missing = missing_products_text(formats);
+    return command_usage(
+        command,
+        unknown_option(command, app.remaining().front(), options) +
+            (missing.empty() ? "" : "; " + missing + ", whose formats have further options"));
   } catch (const CLI::ParseError& error) {
     return command_usage(command, error.what());
   }

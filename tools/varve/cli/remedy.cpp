@@ -12,7 +12,7 @@
 #include "model/cursor.hpp"
 #include "model/descriptor.hpp"
 #include "model/repair_advice.hpp"
-#include "remote/remote_http.hpp"
+#include "remote/common/address.hpp"
 #include "store/damage_advice.hpp"
 #include "store/open.hpp"
 #include "verbs/inspect/verify_text.hpp"

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "remote/remote_view.hpp"
+#include "remote/common/address.hpp"
 
 namespace varve::cli {
 

@@ -10,6 +10,7 @@
 #include "cli/help.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/parse.hpp"
+#include "cli/products.hpp"
 #include "cli/read_progress.hpp"
 #include "cli/remote_session.hpp"
 #include "cli/session.hpp"
@@ -43,13 +44,18 @@ int finish(Session& session, int code) {
 }
 
 // A command line that names no verb that could run. There is no session yet.
-int refuse(const Context& context, const std::vector<std::string>& words, std::string message) {
+int refuse(const Context& context, const std::vector<std::string>& words, Error error) {
+  error.message = without_secrets(std::move(error.message), words);
   Arguments arguments;
   if (std::find(words.begin(), words.end(), "--json") != words.end()) {
     arguments.options["json"] = {"1"};
   }
   Session session(context, k_no_verb, std::move(arguments));
-  return finish(session, session.conclude(usage_error(without_secrets(std::move(message), words))));
+  return finish(session, session.conclude(std::unexpected(std::move(error))));
+}
+
+int refuse(const Context& context, const std::vector<std::string>& words, std::string message) {
+  return refuse(context, words, usage_error(std::move(message)).error());
 }
 
 // The verb that other tools call `word`, or else the one that it may misspell; empty if none.
@@ -109,6 +115,9 @@ int dispatch(const Context& context, const std::vector<std::string>& words) {
   }
   if (first.starts_with('-')) {
     return refuse(context, words, fmt::format("put the verb before {}", first));
+  }
+  if (const auto built = refuse_missing_command(first); !built) {
+    return refuse(context, words, built.error());
   }
   const Command* command = find_command(first);
   if (command == nullptr) {

@@ -6,7 +6,7 @@
 #include <algorithm>
 
 #include "model/descriptor.hpp"
-#include "remote/remote_http.hpp"
+#include "remote/common/address.hpp"
 #include "terminal/style.hpp"
 
 namespace varve::cli {

@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "cli/exit_codes.hpp"
+#include "cli/products.hpp"
 #include "cli/session.hpp"
 
 namespace varve::cli {
@@ -25,6 +26,7 @@ Result<int> run_help(Session& session, const std::string& verb) {
     session.out().print(exit_code_help(session.style(), session.width()));
     return k_done;
   }
+  VARVE_TRY(refuse_missing_command(verb));
   const Command* const command = find_command(verb);
   const bool has_action = operands.size() > 1;
   if (command != nullptr && (!has_action || lists_word(command->actions, operands.back()))) {

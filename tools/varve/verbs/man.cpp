@@ -8,6 +8,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/help.hpp"
 #include "cli/session.hpp"
+#include "model/missing_product.hpp"
 
 namespace varve::cli {
 
@@ -88,7 +89,9 @@ std::string program_man_page(std::span<const Format* const> formats) {
   if (!formats.empty()) {
     out += ".SH FORMATS\n";
     for (const Format* format : formats) {
-      out += tagged(std::string(format->name()), std::string(format->summary()));
+      if (model::is_built(*format)) {
+        out += tagged(std::string(format->name()), std::string(format->summary()));
+      }
     }
   }
   out += ".SH ENVIRONMENT\n" + tagged("NO_COLOR", "if set, disables colour in text output");

@@ -8,7 +8,7 @@
 #include "base/text_coding.hpp"
 #include "cli/exit_codes.hpp"
 #include "encoders/report_json.hpp"
-#include "remote/remote_http.hpp"
+#include "remote/common/address.hpp"
 #include "store/explain_store.hpp"
 #include "store/open.hpp"
 #include "store/remote_store.hpp"

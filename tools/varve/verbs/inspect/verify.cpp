@@ -13,7 +13,7 @@
 #include "encoders/report_json.hpp"
 #include "engine/fill/fill.hpp"
 #include "exports/dataset/directory.hpp"
-#include "remote/remote_http.hpp"
+#include "remote/common/address.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "terminal/numbers.hpp"
 #include "varve/verify_receipt.hpp"

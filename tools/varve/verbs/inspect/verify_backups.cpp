@@ -15,9 +15,11 @@
 #include "cli/open.hpp"
 #include "engine/replace/store_history.hpp"
 #include "io/join.hpp"
+#include "model/missing_product.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "store/backup/backup_series.hpp"
 #include "store/backup/spared_parts.hpp"
+#include "store/open.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"
 #include "verbs/inspect/verify_text.hpp"
@@ -187,6 +189,10 @@ Result<int> verify_backups(Session& session, const std::string& directory) {
     const auto catalogue = model::read_catalogue(files, place);
     std::optional<double> age_s;
     if (catalogue && catalogue->valid) {
+      // A backup that this program cannot read has not failed.
+      if (const auto* format = store::find_format(session.context().formats, catalogue->format)) {
+        VARVE_TRY(model::require_built(*format, place));
+      }
       age_s = (now_us - static_cast<double>(catalogue->created_us)) / 1e6;
     }
     const std::vector<BackupProblem> problems =

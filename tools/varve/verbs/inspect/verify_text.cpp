@@ -12,7 +12,7 @@
 #include "engine/fill/fill.hpp"
 #include "io/join.hpp"
 #include "model/beyond_salvage.hpp"
-#include "remote/remote_view.hpp"
+#include "remote/common/address.hpp"
 #include "store/damage_advice.hpp"
 #include "terminal/numbers.hpp"
 #include "terminal/table.hpp"

@@ -11,7 +11,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/text_input.hpp"
 #include "io/text/text_file.hpp"
-#include "remote/remote_http.hpp"
+#include "remote/common/address.hpp"
 #include "terminal/log_relay.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/job/job_actions.hpp"

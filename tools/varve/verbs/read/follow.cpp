@@ -11,7 +11,7 @@
 #include "base/reasons.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
-#include "remote/remote_http.hpp"
+#include "remote/common/address.hpp"
 #include "store/cursor_file.hpp"
 #include "store/follow.hpp"
 #include "store/landmark.hpp"

@@ -14,7 +14,7 @@
 #include "cli/open.hpp"
 #include "cli/session.hpp"
 #include "explorer/services/context.hpp"
-#include "remote/remote_view.hpp"
+#include "remote/common/address.hpp"
 #include "store/remote_store.hpp"
 #include "verbs/service/listen_address.hpp"
 

@@ -3,7 +3,7 @@
 #include "base/reasons.hpp"
 #include "engine/files/staging_directory.hpp"
 #include "model/job_queue_format.hpp"
-#include "remote/remote_http.hpp"
+#include "remote/common/address.hpp"
 #include "terminal/style.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/write/write_report.hpp"

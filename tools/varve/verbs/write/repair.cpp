@@ -14,7 +14,7 @@
 #include "cli/open.hpp"
 #include "cli/text_input.hpp"
 #include "model/consequences.hpp"
-#include "remote/remote_view.hpp"
+#include "remote/common/address.hpp"
 #include "terminal/style.hpp"
 #include "verbs/write/repair_text.hpp"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "kladde/read/rows.hpp"
+#include "kladde/commands/rows.hpp"
 
 #include "engine/json_line.hpp"
 

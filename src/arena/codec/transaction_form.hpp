@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// Tells a transaction of Warm from any other payload, which even a bare log's writer must do.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "base/bytes.hpp"
+
+namespace varve::arena {
+
+inline constexpr std::string_view k_txn2_magic{"HMS-TXN-2\0", 10};
+
+inline TransactionForm form_of(base::ByteSpan payload) {
+  const std::string_view text = base::as_text(payload);
+  if (text.starts_with(k_txn2_magic)) {
+    return TransactionForm::txn2;
+  }
+  if (text.starts_with(k_txn3_magic)) {
+    return TransactionForm::txn3;
+  }
+  if (!text.starts_with(k_txn_prefix)) {
+    return TransactionForm::unknown;
+  }
+  std::size_t at = k_txn_prefix.size();
+  while (at < text.size() && text[at] >= '0' && text[at] <= '9') {
+    ++at;
+  }
+  const bool other = at > k_txn_prefix.size() && at < text.size() && text[at] == '\0';
+  return other ? TransactionForm::other_txn : TransactionForm::unknown;
+}
+
+}  // namespace varve::arena

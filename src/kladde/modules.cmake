@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+varve_module(kladde_document HOTTEST
+  FOLDERS codec read state write document
+  USES base io model base_sha256 engine_files kladde_types
+  MAY_USE engine)
+
+# A document matches its types once, when it opens.
+varve_module(kladde_types WARM
+  FOLDERS payload document/types
+  USES base io model base_sha256 kladde_document)
+
+varve_module(kladde HOTTEST
+  FOLDERS . commands
+  USES base io model engine engine_files base_json kladde_document kladde_types kladde_admin)
+
+varve_module(kladde_admin COLD
+  FOLDERS admin
+  USES base io model engine engine_files engine_repair kladde_document kladde_types kladde)

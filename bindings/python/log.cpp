@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The write-ahead log. A position is a pair of generation and offset.
+#include <algorithm>
 #include <atomic>
 #include <memory>
 #include <tuple>
@@ -180,26 +181,37 @@ void define_journal(py::module_& module) {
   def("close", &Journal::close);
 }
 
-// The next records of a replay as (number, payload), of about 1 MiB at most. Empty at its end.
-auto copied_records(Log& log, Log::Impl::Replay& replay) {
+struct CopiedReplay {
+  Log::Impl::Replay replay;
+  std::size_t copied_bytes = 0;
+};
+
+// The next records of a replay as (number, payload). Empty at its end. The caller may leave its
+// loop at any record, so a call copies only about as much as all earlier ones.
+auto copied_records(Log& log, CopiedReplay& pass) {
+  constexpr std::size_t k_min_bytes = std::size_t{2} << 10;
   constexpr std::size_t k_max_bytes = std::size_t{1} << 20;
   unwrap(log.numbers());  // fails if the log was closed, or belongs to another process
   Log::Impl& inside = Log::Impl::of(log);
   std::vector<std::pair<std::uint64_t, RawText>> copies;
-  std::size_t bytes = 0;
-  unwrap(inside.resume(replay, [&](std::uint64_t number, std::string_view record) {
-    bytes += sizeof(RawText) + record.size();
+  const std::size_t end_bytes =
+      pass.copied_bytes + std::clamp(pass.copied_bytes, k_min_bytes, k_max_bytes);
+  auto resumed = inside.resume(pass.replay, [&](std::uint64_t number, std::string_view record) {
+    pass.copied_bytes += sizeof(RawText) + record.size();
     copies.emplace_back(number, RawText{std::string(record)});
-    return bytes < k_max_bytes;
-  }));
-  if (replay.rest.first == replay.rest.end) {
-    inside.end_replay(std::exchange(replay, {}));
+    return pass.copied_bytes < end_bytes;
+  });
+  if (copies.empty()) {  // otherwise the records come first, and the next call meets the error
+    unwrap(std::move(resumed));
+  }
+  if (pass.replay.rest.first == pass.replay.rest.end) {
+    inside.reader.finish(pass.replay);
   }
   return copies;
 }
 
 void define_numbered_log(py::module_& module) {
-  const py::class_<Log::Impl::Replay> replays(module, "Replay");
+  const py::class_<CopiedReplay> replays(module, "Replay");
   py::class_<Log> logs(module, "NumberedLog");
   logs.def(py::init([](const std::string& path) {
     const InHandle away;
@@ -212,8 +224,14 @@ void define_numbered_log(py::module_& module) {
         return log.append_batch(std::vector<std::string_view>(records.begin(), records.end()),
                                 expected);
       });
-  def("begin_replay",
-      [](Log& log, std::uint64_t from) { return unwrap(Log::Impl::of(log).begin_replay(from)); });
+  def("append_unsynced",
+      [](Log& log, const std::string& record, std::optional<std::uint64_t> expected) {
+        return log.append_unsynced(record, expected);
+      });
+  def("sync", &Log::sync);
+  def("begin_replay", [](Log& log, std::uint64_t from) {
+    return CopiedReplay{unwrap(Log::Impl::of(log).begin_replay(from))};
+  });
   def("records", &copied_records);
   def("read", [](Log& log, std::uint64_t number) { return RawText{unwrap(log.read(number))}; });
   def("numbers", [](Log& log) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // A log: a directory of records, which are any bytes, under consecutive numbers from 0.
-// docs/guide/logs.md is the guide. arena.hpp has Warm's stores, unsynced appends and other
-// settings.
+// docs/guide/logs.md is the guide. log.h has the same calls for C and for older C++. arena.hpp has
+// Warm's stores and other settings.
 #pragma once
 
 #include <chrono>
@@ -27,9 +27,15 @@ struct LogNumbers {
   friend bool operator==(const LogNumbers&, const LogNumbers&) = default;
 };
 
-// The one writer of a log. Threads may share it, and their appends share syncs. A change is durable
-// when its call returns. After a failed write or sync, calls fail with ErrorCode::poisoned until
-// the log is opened again.
+struct LogRecord {
+  std::uint64_t number = 0;
+  std::string_view payload;
+};
+
+// The one writer of a log. Threads may share it: their appends share syncs, and their reads wait
+// for none. A change other than append_unsynced() is durable when its call returns, and reads see
+// it only then. After a failed write or sync, changes fail with ErrorCode::poisoned until the log
+// is opened again. A failure that wrote nothing leaves the log usable.
 class Log {
  public:
   // Creates a standalone log if `path` is missing or an empty directory. An existing log is
@@ -47,12 +53,20 @@ class Log {
   // not atomic: a crash during the call may keep only its first records.
   [[nodiscard]] Result<std::uint64_t> append_batch(std::span<const std::string_view> records,
                                                    std::optional<std::uint64_t> expected = {});
+  // As append(), but without a sync. The record survives a crash of the process at once, and a
+  // power failure after the next sync(), append() or close(). This object's reads see it at once.
+  [[nodiscard]] Result<std::uint64_t> append_unsynced(std::string_view record,
+                                                      std::optional<std::uint64_t> expected = {});
+  // Makes all earlier appends durable.
+  [[nodiscard]] Result<void> sync();
 
   // Calls visit(number, record) for the records that the log has now, from number `from` on, and
   // returns their count. 0 means the oldest record; any other dropped number is an error, and so
   // is a damaged record. `visit` may use the log, and may return false to stop.
   template <std::invocable<std::uint64_t, std::string_view> Visit>
-  [[nodiscard]] Result<std::uint64_t> for_each(std::uint64_t from, Visit&& visit);
+  [[nodiscard]] Result<std::uint64_t> for_each(std::uint64_t from, Visit&& visit) {
+    return replay(from, visitor_of(visit));
+  }
   [[nodiscard]] Result<std::string> read(std::uint64_t number);
   // `end` is the number that the next record gets.
   [[nodiscard]] Result<LogNumbers> numbers();
@@ -69,21 +83,51 @@ class Log {
 
   // What opening found that an operator should know, such as lost records. Normally empty.
   [[nodiscard]] std::string warning() const;
-  // Lets another writer open the log, as the destructor does.
+  // Syncs, and lets another writer open the log. So does the destructor, but it reports no failure.
   [[nodiscard]] Result<void> close();
 
+  class Reader;
   class Impl;
 
  private:
   using Visitor = std::function<bool(std::uint64_t, std::string_view)>;
+  template <class Visit>
+  static Visitor visitor_of(Visit& visit);
   explicit Log(std::unique_ptr<Impl> impl);
   [[nodiscard]] Result<std::uint64_t> replay(std::uint64_t from, const Visitor& visit);
   std::unique_ptr<Impl> impl_;
 };
 
-struct LogRecord {
-  std::uint64_t number = 0;
-  std::string_view payload;
+// Reads a log that any process may be writing, and keeps no place in it. It takes no lock, needs no
+// write access, and returns only durable records. One thread at a time.
+class Log::Reader {
+ public:
+  [[nodiscard]] static Result<Reader> open(const std::string& path);
+  Reader(Reader&& other) noexcept;
+  Reader& operator=(Reader&& other) noexcept;
+  ~Reader();
+
+  // These three are as in Log.
+  template <std::invocable<std::uint64_t, std::string_view> Visit>
+  [[nodiscard]] Result<std::uint64_t> for_each(std::uint64_t from, Visit&& visit) {
+    return replay(from, visitor_of(visit));
+  }
+  [[nodiscard]] Result<std::string> read(std::uint64_t number);
+  [[nodiscard]] Result<LogNumbers> numbers();
+
+  // From 1 to `limit` records from number `from` on, which are valid until the next call. 0 means
+  // the oldest record. At the end of the log it waits for up to `wait`, and then returns none. If
+  // it continues the last batch, and a truncation has removed records of that one, it fails with
+  // the reason "truncated".
+  [[nodiscard]] Result<std::span<const LogRecord>> read_batch(std::uint64_t from, std::size_t limit,
+                                                              std::chrono::milliseconds wait = {});
+
+  class Impl;
+
+ private:
+  explicit Reader(std::unique_ptr<Impl> impl);
+  [[nodiscard]] Result<std::uint64_t> replay(std::uint64_t from, const Visitor& visit);
+  std::unique_ptr<Impl> impl_;
 };
 
 // A named reader whose place the log keeps, so that it takes each durable record at least once. It
@@ -118,9 +162,9 @@ class Consumer {
   std::unique_ptr<Impl> impl_;
 };
 
-template <std::invocable<std::uint64_t, std::string_view> Visit>
-Result<std::uint64_t> Log::for_each(std::uint64_t from, Visit&& visit) {
-  return replay(from, [&visit](std::uint64_t number, std::string_view record) {
+template <class Visit>
+Log::Visitor Log::visitor_of(Visit& visit) {
+  return [&visit](std::uint64_t number, std::string_view record) {
     using Answer = std::invoke_result_t<Visit&, std::uint64_t, std::string_view>;
     if constexpr (std::is_void_v<Answer>) {
       visit(number, record);
@@ -129,7 +173,7 @@ Result<std::uint64_t> Log::for_each(std::uint64_t from, Visit&& visit) {
       static_assert(std::same_as<Answer, bool>, "the visitor of for_each must return void or bool");
       return visit(number, record);
     }
-  });
+  };
 }
 
 }  // namespace varve

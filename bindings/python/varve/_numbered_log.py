@@ -19,8 +19,8 @@ class LogRecord(NamedTuple):
 
 
 class NumberedLog:
-    """The one writer of a log, from `varve.open_log`. Threads may share it. A change is durable
-    when its call returns."""
+    """The one writer of a log, from `varve.open_log`. Threads may share it, and their reads wait
+    for no sync. A change other than `append_unsynced` is durable when its call returns."""
 
     def __init__(self, native: _varve.NumberedLog) -> None:
         self._native = native
@@ -37,6 +37,16 @@ class NumberedLog:
         copies = _copies(records)
         first = self._native.append_batch(copies, None if expected is None else _number(expected))
         return range(first, first + len(copies))
+
+    def append_unsynced(self, record: bytes, *, expected: int | None = None) -> int:
+        """As `append`, but without a sync. The record survives a crash of the process at once, and
+        a power failure after the next `sync`, `append` or `close`. This object reads it at once."""
+        return self._native.append_unsynced(_copies([record])[0],
+                                            None if expected is None else _number(expected))
+
+    def sync(self) -> None:
+        """Makes all earlier appends durable."""
+        self._native.sync()
 
     def records(self, start: int = 0) -> Iterator[LogRecord]:
         """Yields the records that the log has when the iteration begins, from number `start` on.
@@ -74,7 +84,7 @@ class NumberedLog:
         self._native.restart_at(_number(number))
 
     def close(self) -> None:
-        """Lets another writer open the log."""
+        """Syncs, and lets another writer open the log."""
         self._native.close()
 
     def __enter__(self) -> NumberedLog:

@@ -13,6 +13,14 @@ struct BareReader {
   // and so links no cipher (arena/read/engine_calls.hpp).
   static Result<std::unique_ptr<LogReader>> open(io::FileSystem& files, const std::string& path,
                                                  const ReaderOptions& options);
+  // The same for the log's own writer. This reader never syncs, nor waits for a sync.
+  static Result<std::unique_ptr<LogReader>> open_for_writer(io::FileSystem& files,
+                                                            const std::string& path);
+
+  // Of the records that the reader would return now.
+  static Result<RecordNumbers> numbers(LogReader& reader);
+  // The next read does not check that it continues the last one (the reason "truncated").
+  static void forget_last_read(LogReader& reader);
 };
 
 }  // namespace varve::arena

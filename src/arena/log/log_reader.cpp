@@ -82,11 +82,7 @@ class LogReader::Impl {
     }
     const auto nearby = read_nearby(number, limit);
     auto found = nearby.empty() ? search(number, limit, false) : deliver(number, nearby);
-    for (int attempt = 1; !found && attempt < model::k_max_version_attempts; ++attempt) {
-      if (!is_missing(found.error()) && found.error().reason != reasons::k_stale_position &&
-          found.error().reason != reasons::k_changing) {
-        break;
-      }
+    for (int attempt = 1; should_repeat(found, attempt); ++attempt) {
       found = search(number, limit, true);
     }
     return found;
@@ -127,6 +123,21 @@ class LogReader::Impl {
     return gathered_.records();
   }
 
+  Result<RecordNumbers> numbers() {
+    forget_ahead();
+    auto found = count_records(false);
+    for (int attempt = 1; should_repeat(found, attempt); ++attempt) {
+      found = count_records(true);
+    }
+    return found;
+  }
+
+  void forget_last_read() {
+    if (cursor_) {
+      cursor_->crc_before.reset();
+    }
+  }
+
   // Where the log continues, if the last find_numbers() met damage that can be passed.
   std::optional<std::uint64_t> number_after_damage() const {
     return after_damage_ ? std::optional(base_number_ + *after_damage_) : std::nullopt;
@@ -145,6 +156,13 @@ class LogReader::Impl {
 
   static bool is_damage(const Error& error) {
     return error.code == ErrorCode::damaged || error.system_errno == EIO;
+  }
+  // Whether an attempt has failed only because the writer replaced the generation.
+  template <class T>
+  static bool should_repeat(const Result<T>& found, int attempt) {
+    return !found && attempt < model::k_max_version_attempts &&
+           (is_missing(found.error()) || found.error().reason == reasons::k_stale_position ||
+            found.error().reason == reasons::k_changing);
   }
   std::uint64_t first_number() const { return base_number_ + log_.map().start.ordinal; }
   std::uint32_t segment_of(Position position) const {
@@ -269,14 +287,35 @@ class LogReader::Impl {
     }
   }
 
-  Result<void> move_cursor(std::uint64_t number) {
+  Result<RecordNumbers> count_records(bool again) {
+    VARVE_TRY(again ? log_.remap() : log_.refresh());
+    enter_generation();
+    const LogPlace past_end{log_.map().run().last_segment, UINT64_MAX};
+    VARVE_ASSIGN(const RecordMark end, seek(RecordIndex::at_place(past_end)));
+    // The count also stops at damage, which this read reports.
+    const Position position = log_.position_at(end.place);
+    VARVE_TRY(log_.find(position, true));
+    if (directories_ != log_.directories()) {
+      return replaced_meanwhile();
+    }
+    if (end.ordinal != 0) {
+      VARVE_TRY(log_.settle(position));
+    }
+    return RecordNumbers{first_number(), std::max(first_number(), base_number_ + end.ordinal)};
+  }
+
+  void enter_generation() {
     if (directories_ != log_.directories()) {
       truncations_ = truncations_of(log_.map().live_name);
       base_number_ = first_record_number(log_.map().live_name);
-      index_ = RecordIndex(PositionReader::k_max_skipped_bytes);
+      index_ = RecordIndex(FrameReader::k_max_skipped_bytes);
       loaded_segments_ = 0;
       directories_ = log_.directories();
     }
+  }
+
+  Result<void> move_cursor(std::uint64_t number) {
+    enter_generation();
     const auto crc_before = cursor_ ? cursor_->crc_before : std::nullopt;
     const auto truncated = [&] {
       return fail(ErrorCode::invalid_argument, "truncated",
@@ -374,6 +413,20 @@ Result<std::unique_ptr<LogReader>> BareReader::open(io::FileSystem& files, const
                                                     const ReaderOptions& options) {
   return LogReader::Impl::open(files, path, options, nullptr);
 }
+
+Result<std::unique_ptr<LogReader>> BareReader::open_for_writer(io::FileSystem& files,
+                                                               const std::string& path) {
+  VARVE_ASSIGN(auto reader, open(files, path, {}));
+  reader->impl_->log().serve_writer();
+  return reader;
+}
+
+Result<RecordNumbers> BareReader::numbers(LogReader& reader) {
+  reader.impl_->log().set_wait({});
+  return reader.impl_->numbers();
+}
+
+void BareReader::forget_last_read(LogReader& reader) { reader.impl_->forget_last_read(); }
 
 Result<Position> LogReader::first() {
   VARVE_TRY(impl_->log().refresh());

@@ -4,14 +4,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "arena/log/bare_reader.hpp"
 #include "arena/log/record_index.hpp"
 #include "arena/read/side_files.hpp"
 #include "arena/write/create.hpp"
 
 namespace varve {
-
-namespace {
 
 Result<void> require_log_path(const std::string& path) {
   if (path.empty()) {
@@ -20,9 +17,18 @@ Result<void> require_log_path(const std::string& path) {
   return {};
 }
 
-}  // namespace
+Result<LogNumbers> replayed_numbers(std::uint64_t from, LogNumbers now, const std::string& path) {
+  if (from != 0 && from < now.first) {
+    return arena::number_dropped(from, now.first, path);
+  }
+  if (from > now.end) {
+    return arena::number_ahead(from, now.end, path);
+  }
+  return LogNumbers{std::max(from, now.first), now.end};
+}
 
-Result<Log> Log::Impl::open(io::FileSystem& files, const std::string& path) {
+Result<Log> Log::Impl::open(io::FileSystem& files, const std::string& path,
+                            arena::JournalOptions options) {
   VARVE_TRY(require_log_path(path));
   VARVE_TRY(arena::create_standalone_if_absent(files, path));
   VARVE_ASSIGN(const arena::StoreMap map, arena::map_bare_log(files, path));
@@ -32,89 +38,48 @@ Result<Log> Log::Impl::open(io::FileSystem& files, const std::string& path) {
                 "varve.Log in Python",
                 path);
   }
-  arena::JournalOptions options;
   options.without_holes = arena::is_kept_without_holes(map);
   auto opened = std::make_unique<arena::Journal::Impl>(files, path, options, std::nullopt, nullptr);
   VARVE_TRY(opened->open());
+  opened->read_own_records();
   return Log(std::make_unique<Impl>(std::move(opened)));
 }
 
 Log::Impl::Impl(std::unique_ptr<arena::Journal::Impl> opened)
-    : core(*opened), journal(arena::Journal::Impl::journal_of(std::move(opened))) {}
+    : core(*opened),
+      journal(arena::Journal::Impl::journal_of(std::move(opened))),
+      reader(*core.own_reader) {}
 
-Log::Impl::Reading Log::Impl::exchange_idle(Reading other) {
-  const base::MutexLock held(idle_mutex_);
-  return std::exchange(idle_, std::move(other));
-}
-
-void Log::Impl::release_removed_segments() {
-  const std::uint64_t live = journal->end().position.generation;
-  const base::MutexLock held(idle_mutex_);
-  if (idle_.generation != live) {
-    idle_ = {};
+Log::Impl::~Impl() {
+  if (has_appended_unsynced) {
+    base::best_effort([this] { return journal->close(); });  // nobody is left to be told
   }
 }
 
-Result<Log::Impl::Reading> Log::Impl::take_reading() {
-  release_removed_segments();  // such a reader would report a truncation before this call
-  Reading reading = exchange_idle({});
-  if (!reading.reader) {
-    VARVE_ASSIGN(reading.reader, arena::BareReader::open(core.files, core.path, {}));
+Result<LogNumbers> Log::Impl::numbers() const {
+  VARVE_TRY(core.writer_guard.check());
+  if (!core.counted) {  // then nothing has been appended yet either
+    VARVE_TRY(core.numbers());
   }
-  return reading;
+  VARVE_ASSIGN(const arena::RecordNumbers now, reader.numbers());
+  return LogNumbers{now.first, now.end};
 }
 
 Result<Log::Impl::Replay> Log::Impl::begin_replay(std::uint64_t from) const {
-  VARVE_ASSIGN(const arena::RecordNumbers now, journal->numbers());
-  if (from != 0 && from < now.first) {
-    return arena::number_dropped(from, now.first, core.path);
-  }
-  if (from > now.end) {
-    return arena::number_ahead(from, now.end, core.path);
-  }
-  return Replay{{std::max(from, now.first), now.end}};
+  VARVE_ASSIGN(const LogNumbers now, numbers());
+  VARVE_ASSIGN(const LogNumbers rest, replayed_numbers(from, now, core.path));
+  return Replay{{rest.first, rest.end}};
 }
 
-Result<void> Log::Impl::resume(Replay& replay, const Visitor& visit) {
-  // Reads begin small, since the visitor may stop early.
-  constexpr std::uint64_t k_first_read_records = 128;
-  auto& [rest, reading] = replay;
-  if (rest.first != rest.end && !reading.reader) {
-    VARVE_ASSIGN(reading, take_reading());
-  }
-  for (std::uint64_t visited = 0; rest.first != rest.end; ++visited) {
-    if (reading.unvisited.empty() || reading.unvisited.front().number != rest.first) {
-      const std::uint64_t limit = std::min(rest.end - rest.first, k_first_read_records + visited);
-      reading.unvisited = {};
-      VARVE_ASSIGN(reading.unvisited, reading.reader->read_batch(rest.first, limit));
-      if (reading.unvisited.empty()) {
-        return fail(ErrorCode::invalid_argument, "truncated",
-                    "the log was truncated, and no longer has record " + std::to_string(rest.first),
-                    core.path);
-      }
-      reading.generation = reading.unvisited.front().position.generation;
-    }
-    const base::ByteSpan payload = reading.unvisited.front().payload;
-    reading.unvisited = reading.unvisited.subspan(1);
-    if (!visit(rest.first++, base::as_text(payload))) {
+Result<void> Log::Impl::resume(Replay& replay, const Visitor& visit) const {
+  while (replay.rest.first != replay.rest.end) {
+    const std::uint64_t number = replay.rest.first;
+    VARVE_ASSIGN(const base::ByteSpan payload, reader.next(replay));
+    if (!visit(number, base::as_text(payload))) {
       break;
     }
   }
   return {};
-}
-
-void Log::Impl::end_replay(Replay replay) {
-  if (replay.reading.reader) {
-    exchange_idle(std::move(replay.reading));
-  }
-}
-
-Result<void> Log::Impl::close() {
-  // In a forked child, the reader's mutex may belong to a thread that does not exist.
-  if (!core.writer_guard.inherited()) {
-    exchange_idle({});
-  }
-  return journal->close();
 }
 
 Log::Log(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -138,13 +103,21 @@ Result<std::uint64_t> Log::append_batch(std::span<const std::string_view> record
   return impl_->core.append_numbered(payloads, arena::Durability::synced, expected);
 }
 
+Result<std::uint64_t> Log::append_unsynced(std::string_view record,
+                                           std::optional<std::uint64_t> expected) {
+  impl_->has_appended_unsynced = true;
+  const base::ByteSpan payload = base::as_bytes(record);
+  return impl_->core.append_numbered({&payload, 1}, arena::Durability::written, expected);
+}
+
+Result<void> Log::sync() { return impl_->core.sync(); }
+
 Result<std::uint64_t> Log::replay(std::uint64_t from, const Visitor& visit) {
   VARVE_ASSIGN(Impl::Replay pass, impl_->begin_replay(from));
   const std::uint64_t first = pass.rest.first;
   VARVE_TRY(impl_->resume(pass, visit));
-  const std::uint64_t count = pass.rest.first - first;
-  impl_->end_replay(std::move(pass));
-  return count;
+  impl_->reader.finish(pass);
+  return pass.rest.first - first;
 }
 
 Result<std::string> Log::read(std::uint64_t number) {
@@ -155,51 +128,34 @@ Result<std::string> Log::read(std::uint64_t number) {
   if (number >= now.end) {
     return arena::number_ahead(number, now.end, impl_->core.path);
   }
-  std::string copy;
   Impl::Replay pass{{number, number + 1}};
-  VARVE_TRY(impl_->resume(pass, [&](std::uint64_t, std::string_view record) {
-    copy = record;
-    return true;
-  }));
-  impl_->end_replay(std::move(pass));
+  VARVE_ASSIGN(const base::ByteSpan payload, impl_->reader.next(pass));
+  std::string copy(base::as_text(payload));
+  impl_->reader.finish(pass);
   return copy;
 }
 
-Result<LogNumbers> Log::numbers() {
-  VARVE_ASSIGN(const arena::RecordNumbers now, impl_->journal->numbers());
-  return LogNumbers{now.first, now.end};
-}
+Result<LogNumbers> Log::numbers() { return impl_->numbers(); }
 
 Result<void> Log::drop_before(std::uint64_t number) {
-  VARVE_TRY(impl_->journal->drop_before_number(number));
-  impl_->release_removed_segments();
-  return {};
+  return impl_->journal->drop_before_number(number);
 }
 
 Result<std::uint64_t> Log::drop_consumed() {
   VARVE_ASSIGN(arena::ConsumedRecords consumed, impl_->journal->drop_consumed());
-  impl_->release_removed_segments();
   if (consumed.obstacle) {
     return std::unexpected(*std::move(consumed.obstacle));
   }
   return consumed.dropped;
 }
 
-Result<void> Log::truncate_from(std::uint64_t number) {
-  VARVE_TRY(impl_->core.truncate_from(number));
-  impl_->release_removed_segments();
-  return {};
-}
+Result<void> Log::truncate_from(std::uint64_t number) { return impl_->core.truncate_from(number); }
 
-Result<void> Log::restart_at(std::uint64_t number) {
-  VARVE_TRY(impl_->journal->restart_at(number));
-  impl_->release_removed_segments();
-  return {};
-}
+Result<void> Log::restart_at(std::uint64_t number) { return impl_->journal->restart_at(number); }
 
 std::string Log::warning() const { return arena::warning_of(impl_->journal->opening()); }
 
-Result<void> Log::close() { return impl_->close(); }
+Result<void> Log::close() { return impl_->journal->close(); }
 
 Result<Consumer> Consumer::Impl::open(io::FileSystem& files, const std::string& path,
                                       const std::string& name, Start start) {

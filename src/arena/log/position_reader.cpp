@@ -10,19 +10,13 @@
 #include "arena/read/engine_calls.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/side_files.hpp"
-#include "io/descriptor_limit.hpp"
 #include "io/same_state.hpp"
-#include "io/system_file.hpp"
 
 namespace varve::arena {
 
 namespace {
 
-constexpr std::size_t k_min_open_segments = 16;
-constexpr std::size_t k_min_guessed_bytes = 512;
-constexpr std::size_t k_max_guessed_bytes = std::size_t{16} << 10;
-// A batch stays in the second-level cache.
-constexpr std::size_t k_max_batch_bytes = std::size_t{256} << 10;
+constexpr std::size_t k_min_batch_bytes = std::size_t{16} << 10;
 
 // Whether another change would get another time. Times are as coarse as the system's tick, or on
 // some file systems as two seconds.
@@ -33,50 +27,6 @@ bool has_settled(const io::FileIdentity& directory) {
   return directory.changed_ns > 0 &&
          directory.changed_ns < io::system_environment().now_ns() - step_ns;
 }
-
-// The bytes of a file from one offset on, read as they are needed.
-class FrameWindow {
- public:
-  FrameWindow(const io::File& file, std::uint64_t offset, base::Buffer& data)
-      : file_(file), offset_(offset), data_(data) {}
-
-  bool has(std::size_t end) const { return end <= size_; }
-  // Whether the bytes before `end` could be read. A read takes `ahead` more, and may move them all.
-  bool load(std::size_t end, std::size_t ahead) {
-    if (!has(end)) {
-      data_.set_size(size_);
-      std::byte* const bytes = data_.reserve(end + ahead);
-      data_.set_size(0);
-      size_ += file_.read_at({bytes + size_, end + ahead - size_}, offset_ + size_).value_or(0);
-    }
-    return has(end);
-  }
-
-  // Where the frame after `count` others begins. A corrupt length could lead exactly to a later
-  // frame, so their seqs must be consecutive.
-  std::optional<std::size_t> skip(std::uint64_t count) {
-    constexpr std::size_t k_max_bytes = PositionReader::k_max_skipped_bytes;
-    std::size_t at = 0;
-    for (; count != 0; --count) {
-      const FrameHeader header = decode_header(data_.data() + at);
-      if (!is_frame_header(header, k_max_bytes - at)) {
-        return std::nullopt;
-      }
-      at += header.frame_bytes();
-      if (!load(at + k_header_bytes, k_max_bytes - at) ||
-          decode_header(data_.data() + at).seq != header.seq + 1) {
-        return std::nullopt;
-      }
-    }
-    return at;
-  }
-
- private:
-  const io::File& file_;
-  std::uint64_t offset_;
-  base::Buffer& data_;
-  std::size_t size_ = 0;
-};
 
 }  // namespace
 
@@ -92,7 +42,7 @@ Result<void> PositionReader::remap() {
   }
   // The old directory is still open, so a new one cannot have its inode.
   VARVE_ASSIGN(const io::FileIdentity live, map.live->identity());
-  open_ = std::vector<OpenSegment>(std::max(open_.size(), k_min_open_segments));
+  open_.close_all();
   if (generation_id(map.live_name) != generation_ || !live.same_object(live_)) {
     generation_ = generation_id(map.live_name);
     ++directories_;
@@ -189,7 +139,7 @@ Result<std::optional<Record>> PositionReader::find(Position position, bool cross
 }
 
 Result<void> PositionReader::settle(Position end) {
-  if (!(options_.durable || map_.standalone) ||
+  if (!(options_.durable || map_.standalone) || is_of_writer_ ||
       (durable_end_ && end.offset <= position_at(*durable_end_).offset)) {
     return {};
   }
@@ -209,80 +159,21 @@ Error PositionReader::in_store(Error error) const {
   return error;
 }
 
-Record PositionReader::record_at(Position position, const FrameHeader& header,
-                                 base::ByteSpan payload) {
-  last_header_ = header;
-  return {position, {position.generation, position.offset + header.frame_bytes()}, payload};
-}
-
-const io::File* PositionReader::segment_file(std::uint64_t number) {
-  if (const OpenSegment& slot = open_[number % open_.size()]; slot.file) {
-    if (slot.number == number) {
-      return slot.file.get();
-    }
-    // Only a reader that jumps gains from more open files.
-    const auto descriptor = static_cast<std::size_t>(io::descriptor_of(*slot.file).value_or(0));
-    if (number != last_opened_ + 1 && io::may_keep_descriptor(descriptor + 2 * open_.size())) {
-      open_ = std::vector<OpenSegment>(2 * open_.size());
-    }
-  }
-  if (number == last_opened_ + 1) {  // else an idle reader would keep dropped segments on disk
-    open_[last_opened_ % open_.size()] = {};
-  }
-  last_opened_ = number;
-  OpenSegment& slot = open_[number % open_.size()];
-  slot = {number,
-          map_.live->open_file(map_.segments[number].name, io::OpenMode::read).value_or(nullptr)};
-  return slot.file.get();
-}
-
 std::span<const Record> PositionReader::read_frames(Position from, std::uint64_t skip,
                                                     std::size_t limit) {
-  const std::uint64_t segment_bytes = map_.geometry.segment_bytes;
-  const std::uint64_t offset = from.offset % segment_bytes;
-  const std::uint64_t number = from.offset / segment_bytes;
+  const std::uint64_t number = from.offset / map_.geometry.segment_bytes;
   const bool is_near = from.generation == generation_ && number < map_.segments.size() &&
-                       skip <= k_max_skipped_bytes / k_header_bytes;
-  const io::File* const file = is_near ? segment_file(number) : nullptr;
+                       FrameReader::may_skip(skip);
+  const io::File* const file =
+      is_near ? open_.get(*map_.live, map_.segments[number].number).get() : nullptr;
   if (file == nullptr) {
     return {};
   }
-  // Frames and batches tend to be like the last ones.
-  const std::size_t guess = last_header_.frame_bytes() + last_header_.frame_bytes() / 4;
-  const std::size_t ahead =
-      limit == 1 ? std::clamp(guess, k_min_guessed_bytes, k_max_guessed_bytes)
-                 : std::clamp(2 * batch_bytes_, k_max_guessed_bytes, k_max_batch_bytes);
-  FrameWindow window(*file, offset, data_);
-  const bool loaded =
-      window.load(k_header_bytes, std::min(skip * guess, k_max_skipped_bytes) + ahead);
-  const auto begin = loaded ? window.skip(skip) : std::nullopt;
-  if (!begin) {
-    return {};
-  }
-  records_.clear();
-  window_offset_ = from.offset;
-  room_.reserve(limit == 1 ? 0 : k_max_batch_bytes);
-  std::size_t at = *begin;
-  for (std::size_t used = 0; records_.size() < limit && window.has(at + k_header_bytes);) {
-    const FrameHeader header = decode_header(data_.data() + at);
-    const std::size_t end = at + header.frame_bytes();
-    const std::size_t needed = used + (header.compressed() ? header.raw_len : 0);
-    // Only the first frame may grow the buffers, since payloads point into them.
-    const bool present =
-        is_frame_header(header, segment_bytes - std::min(segment_bytes, offset + at)) &&
-        (records_.empty() ? window.load(end, 0) : window.has(end) && needed <= room_.capacity());
-    base::ByteSpan payload;
-    if (!present || check_planned(
-                        header, {data_.data() + at + k_header_bytes, header.comp_len},
-                        [&] { return room_.reserve(needed) + used; }, payload)) {
-      break;
-    }
-    records_.push_back(record_at({generation_, from.offset + at}, header, payload));
-    at = end;
-    used = needed;
-  }
-  batch_bytes_ = at - *begin;
-  return records_;
+  // A batch tends to be like the last one.
+  const auto records = frames_.read(
+      *file, map_.geometry, {from, skip, limit, std::max(2 * batch_bytes_, k_min_batch_bytes)});
+  batch_bytes_ = stored_bytes(records);
+  return records;
 }
 
 // Every failure, also of a system call, is left for investigate() to report.
@@ -304,7 +195,7 @@ Result<std::optional<Record>> PositionReader::investigate(Position position, boo
   for (; place.segment < map_.segments.size(); place = {place.segment + 1, 0}) {
     position.offset = map_.geometry.global_offset(place.segment, place.offset);
     VARVE_ASSIGN(const auto image, map_.open_segment(place.segment));
-    VARVE_ASSIGN(const UnitCheck unit, check_at(*image, place.offset, data_, room_));
+    VARVE_ASSIGN(const UnitCheck unit, frames_.check(*image, place.offset));
     if (unit.kind == UnitKind::frame) {
       return record_at(position, unit.header, unit.payload);
     }

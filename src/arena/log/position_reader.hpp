@@ -9,8 +9,9 @@
 
 #include <optional>
 #include <span>
-#include <vector>
 
+#include "arena/log/frame_reader.hpp"
+#include "arena/log/open_segments.hpp"
 #include "arena/read/lease.hpp"
 #include "arena/read/log_walk.hpp"
 #include "varve/arena_reader.hpp"
@@ -20,9 +21,6 @@ namespace varve::arena {
 // One thread at a time. Payloads are valid until the next read.
 class PositionReader {
  public:
-  // read_frames() skips no more than this.
-  static constexpr std::uint64_t k_max_skipped_bytes = 4096;
-
   PositionReader(io::FileSystem& files, std::string path, const ReaderOptions& options,
                  const EngineCalls* engine);
 
@@ -40,11 +38,9 @@ class PositionReader {
   // How many live directories this reader has met.
   std::uint64_t directories() const { return directories_; }
   // Of the record that was read last.
-  const FrameHeader& last_header() const { return last_header_; }
+  const FrameHeader& last_header() const { return frames_.last_header(); }
   // Makes that one of the records of the last read_frames(), with no other read since.
-  void select(const Record& record) {
-    last_header_ = decode_header(data_.data() + (record.position.offset - window_offset_));
-  }
+  void select(const Record& record) { frames_.select(record); }
   Position position_at(LogPlace place) const {
     return {generation_, map_.geometry.global_offset(place.segment, place.offset)};
   }
@@ -58,16 +54,11 @@ class PositionReader {
   Result<void> settle(Position end);
   // How long the caller of the next reads is prepared to wait.
   void set_wait(std::chrono::milliseconds wait) { wait_ = wait; }
+  // Turns settle() off: the writer itself decides which of its records a read may return.
+  void serve_writer() { is_of_writer_ = true; }
 
  private:
-  struct OpenSegment {
-    std::uint64_t number = 0;
-    std::unique_ptr<io::File> file;
-  };
-
   bool has_same_names();
-  const io::File* segment_file(std::uint64_t number);
-  Record record_at(Position position, const FrameHeader& header, base::ByteSpan payload);
   Error in_store(Error error) const;
   std::optional<Record> read_directly(Position position);
   Result<std::optional<Record>> investigate(Position position, bool cross_segments,
@@ -86,20 +77,16 @@ class PositionReader {
   std::optional<io::FileIdentity> quiet_arena_;  // any change of a name in it changes this
   std::unique_ptr<io::File> first_record_;       // null if there is none
   std::uint64_t directories_ = 0;
-  std::vector<OpenSegment> open_;  // by number, modulo its size
-  std::uint64_t last_opened_ = 0;
+  OpenSegments open_;
   std::size_t batch_bytes_ = 0;  // of the frames that were read last
   std::optional<LogPlace> checked_end_;
   io::FileIdentity checked_file_;  // if that end has no marker
   std::optional<LogPlace> checked_boundary_;
   std::optional<LogPlace> durable_end_;
   std::chrono::milliseconds wait_ = {};
+  bool is_of_writer_ = false;
   LeaseClock::time_point lease_end_;
-  std::uint64_t window_offset_ = 0;  // the global offset of data_
-  FrameHeader last_header_;
-  std::vector<Record> records_;
-  base::Buffer data_;
-  base::Buffer room_;
+  FrameReader frames_;
   base::Bytes plain_;
 };
 

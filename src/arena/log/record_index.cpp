@@ -27,6 +27,8 @@ namespace {
 constexpr std::uint64_t k_first_count_bytes = 4096 + 512;
 
 constexpr std::size_t k_count_entry_bytes = 24;
+// As a distance between marks, it keeps every mark that is new.
+constexpr std::uint64_t k_any_distance = 1;
 
 std::uint64_t frame_id(std::uint32_t crc32, std::uint32_t seq) {
   return std::uint64_t{crc32} << 32U | seq;
@@ -149,7 +151,7 @@ bool seqs_match_counts(const StoreMap& map) {
 
 }  // namespace
 
-void RecordIndex::note(const RecordMark& mark) {
+void RecordIndex::note(const RecordMark& mark, std::uint64_t distance_bytes) {
   const auto segment_of = [](const auto& group) { return group.front().place.segment; };
   const auto after = mark.place.segment >= segment_of(marks_.back())
                          ? marks_.end()
@@ -157,8 +159,14 @@ void RecordIndex::note(const RecordMark& mark) {
   std::vector<RecordMark>& known = *std::prev(after);
   if (segment_of(known) != mark.place.segment) {
     marks_.emplace(after, 1, mark);
-  } else if (mark.place.offset >= known.back().place.offset + distance_bytes_) {
-    known.push_back(mark);
+    return;
+  }
+  const auto next = mark.place.offset >= known.back().place.offset
+                        ? known.end()
+                        : std::ranges::upper_bound(known, mark.place, {}, &RecordMark::place);
+  if (next == known.begin() ||
+      mark.place.offset >= std::prev(next)->place.offset + distance_bytes) {
+    known.insert(next, mark);
   }
 }
 
@@ -182,7 +190,8 @@ void RecordIndex::adopt(const RecordIndex& other, const RecordMark& from, std::u
     for (const auto& [ordinal, place] : group) {
       if (place >= from.place && place.segment < end_segment) {
         note({ordinal - from.ordinal + to.ordinal,
-              {place.segment - from.place.segment + to.place.segment, place.offset}});
+              {place.segment - from.place.segment + to.place.segment, place.offset}},
+             k_any_distance);
       }
     }
   }
@@ -196,10 +205,11 @@ void RecordIndex::note_frame(const RecordMark& mark, std::uint32_t crc32, std::u
   note(mark);
 }
 
-RecordIndex RecordIndex::excerpt(const RecordMark& target) const {
-  RecordIndex out;
+RecordIndex RecordIndex::excerpt(const RecordMark& target,
+                                 std::uint64_t mark_distance_bytes) const {
+  RecordIndex out(mark_distance_bytes);
   const RecordMark from = nearest(target);
-  out.note(from);
+  out.note(from, k_any_distance);
   for (auto start = starts_.upper_bound(from.place.segment); start != starts_.end(); ++start) {
     out.starts_.insert(*start);
     if (!is_not_past({start->second.ordinal, {start->first, 0}}, target)) {
@@ -207,6 +217,18 @@ RecordIndex RecordIndex::excerpt(const RecordMark& target) const {
     }
   }
   return out;
+}
+
+void RecordIndex::merge(const RecordIndex& excerpt) {
+  for (const auto& [segment, start] : excerpt.starts_) {
+    if (!start.saved) {
+      starts_[segment] = start;
+      has_unsaved_ = true;
+    }
+  }
+  for (const RecordMark& mark : excerpt.marks_ | std::views::join) {
+    note(mark, k_any_distance);
+  }
 }
 
 void RecordIndex::load(const io::Directory& arena, std::uint64_t generation, std::size_t segments) {
@@ -224,9 +246,9 @@ void RecordIndex::load(const io::Directory& arena, std::uint64_t generation, std
   }
 }
 
-void RecordIndex::save(io::Directory& arena, std::uint64_t generation) {
+RecordIndex::Counts RecordIndex::take_unsaved(std::uint64_t generation) {
   if (!std::exchange(has_unsaved_, false)) {
-    return;
+    return {};
   }
   base::Bytes bytes;
   std::uint32_t first = 0;
@@ -241,7 +263,7 @@ void RecordIndex::save(io::Directory& arena, std::uint64_t generation) {
     base::store_le(entry + 8, start.first_frame);
     base::store_le(entry + 16, count_entry_hash(generation, segment, entry));
   }
-  write_counts(arena, bytes, first * k_count_entry_bytes);
+  return {std::move(bytes), first * k_count_entry_bytes};
 }
 
 Result<void> RecordIndex::forget_later(io::Directory& arena, std::uint64_t generation,

@@ -26,6 +26,14 @@ struct StoreMap;
 
 class RecordIndex {
  public:
+  static constexpr std::uint64_t k_mark_distance_bytes = std::uint64_t{64} << 10;
+
+  // The entries of .varve-counts from an offset on.
+  struct Counts {
+    base::Bytes bytes;
+    std::uint64_t offset = 0;
+  };
+
   RecordIndex() = default;
   explicit RecordIndex(std::uint64_t mark_distance_bytes) : distance_bytes_(mark_distance_bytes) {}
 
@@ -34,12 +42,15 @@ class RecordIndex {
   void adopt(const RecordIndex& other, const RecordMark& from, std::uint32_t end_segment,
              const RecordMark& to);
   // What is needed to seek `target`, as an index of its own.
-  RecordIndex excerpt(const RecordMark& target) const;
+  RecordIndex excerpt(const RecordMark& target,
+                      std::uint64_t mark_distance_bytes = k_mark_distance_bytes) const;
+  // Takes what such an excerpt has found since.
+  void merge(const RecordIndex& excerpt);
 
   // Reads the cached counts of the first `segments` segments, as far as they are valid.
   void load(const io::Directory& arena, std::uint64_t generation, std::size_t segments);
-  // Writes the counts that were found since the last call. A failure loses only those.
-  void save(io::Directory& arena, std::uint64_t generation);
+  // The counts that were found since the last call, for write_counts(). Usually empty.
+  Counts take_unsaved(std::uint64_t generation);
   // Durably removes the counts after the first `segments` segments. If the log has lost those, its
   // next ones will start at other records.
   static Result<void> forget_later(io::Directory& arena, std::uint64_t generation,
@@ -48,7 +59,8 @@ class RecordIndex {
   std::optional<RecordMark> start_of(const SegmentRun& run, std::uint32_t segment);
 
   // Remembers the mark unless a known one is close before it.
-  void note(const RecordMark& mark);
+  void note(const RecordMark& mark) { note(mark, distance_bytes_); }
+  void note(const RecordMark& mark, std::uint64_t distance_bytes);
   // The same for the mark of a frame with this CRC and seq.
   void note_frame(const RecordMark& mark, std::uint32_t crc32, std::uint32_t seq);
   // The last known mark that is not past the ordinal or the place of `target`.
@@ -76,7 +88,7 @@ class RecordIndex {
   Result<RecordMark> count(const SegmentRun& run, RecordMark from, const RecordMark& target,
                            std::optional<std::uint64_t>* after_damage);
 
-  std::uint64_t distance_bytes_ = std::uint64_t{64} << 10;
+  std::uint64_t distance_bytes_ = k_mark_distance_bytes;
   std::vector<std::vector<RecordMark>> marks_{
       std::vector<RecordMark>(1)};                // ascending, grouped by segment
   std::map<std::uint32_t, SegmentStart> starts_;  // by segment

@@ -20,6 +20,7 @@ class TrimmedGeneration final : public GenerationChange {
   TrimmedGeneration(Journal::Impl& journal, const Trim& trim)
       : GenerationChange(journal), trim_(trim) {
     notes_committed_end_ = notes_committed_end_ || journal.map.has_committed_end;
+    is_urgent_ = trim.to.has_value();
   }
 
  private:
@@ -101,20 +102,22 @@ class TrimmedGeneration final : public GenerationChange {
     return {};
   }
 
-  // A truncation copies only the segment with the last record that it keeps.
+  // A truncation copies only the segment with the first record that it removes.
   Result<void> link_and_copy_tail(LogPlace to) {
     VARVE_ENSURE(carried_ == LogPlace());
-    const std::uint32_t cut = to.offset == 0 ? to.segment - 1 : to.segment;
+    const std::uint32_t cut = to.segment;
     VARVE_TRY(look_behind_ends({cut, 0}, cut));
     VARVE_TRY(link_segments(0, cut, 0));
     linked_segments_ = cut;
     carried_ = {cut, 0};
     {
       const base::MutexLock held(journal_.tail_mutex);
+      VARVE_TRY(journal_.refuse_if_dead());
       VARVE_ASSIGN(const RecordMark mark,
-                   journal_.index.seek({*old_, geometry(), to.segment},
+                   journal_.live->seek({*old_, geometry(), to.segment},
                                        RecordIndex::at_place(carried_), journal_.start));
-      index_.adopt(journal_.index, {}, cut, {});
+      adopt_marks({}, cut, {});
+      index_.note(mark);
       records_ = mark.ordinal;
     }
     VARVE_TRY(begin_writer(cut));
@@ -123,6 +126,12 @@ class TrimmedGeneration final : public GenerationChange {
       return journal_.uncountable({records_, to});
     }
     return settle_next_seq();
+  }
+
+  void adopt_marks(const RecordMark& from, std::uint32_t end_segment, const RecordMark& to)
+      VARVE_REQUIRES(journal_.tail_mutex) {
+    journal_.live->with_index(
+        [&](const RecordIndex& old) { index_.adopt(old, from, end_segment, to); });
   }
 
   // The last frame that is kept may have an odd seq, which the next ones must not confirm.
@@ -172,7 +181,7 @@ class TrimmedGeneration final : public GenerationChange {
     LogPlace end = journal_.writer->end();
     const std::uint64_t dropped = trim_.first_number - journal_.first_number;
     VARVE_ASSIGN(const RecordMark first,
-                 journal_.index.seek({*old_, geometry(), end.segment},
+                 journal_.live->seek({*old_, geometry(), end.segment},
                                      RecordIndex::at_place(carried_), journal_.start));
     if (first.ordinal != dropped + records_) {
       return journal_.uncountable(first);
@@ -180,7 +189,7 @@ class TrimmedGeneration final : public GenerationChange {
     const std::uint32_t target = copied_segments();
     VARVE_TRY(link_segments(carried_.segment + linked_segments_, end.segment + 1,
                             target + linked_segments_));
-    index_.adopt(journal_.index, first, end.segment + 1, {records_, {target, 0}});
+    adopt_marks(first, end.segment + 1, {records_, {target, 0}});
     records_ = *journal_.records - dropped;
     end.segment = end.segment - carried_.segment + target;
     VARVE_ASSIGN(const io::FileIdentity last, new_->identity_of(segment_name(end.segment)));

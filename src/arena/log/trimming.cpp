@@ -32,8 +32,7 @@ class FrozenLog {
     const base::MutexLock held(journal.tail_mutex);
     VARVE_TRY(journal.write_waiting());
     VARVE_TRY(journal.count_records());
-    VARVE_ASSIGN(auto directory, journal.open_generation());
-    return FrozenLog(journal, std::move(directory));
+    return FrozenLog(journal);
   }
 
   const std::string& generation() const { return generation_; }
@@ -125,10 +124,10 @@ class FrozenLog {
   }
 
  private:
-  FrozenLog(const Journal::Impl& journal, std::unique_ptr<io::Directory> directory)
-      VARVE_REQUIRES(journal.tail_mutex)
+  explicit FrozenLog(const Journal::Impl& journal) VARVE_REQUIRES(journal.tail_mutex)
       : journal_(journal),
-        directory_(std::move(directory)),
+        directory_(journal.live->directory),
+        shared_(journal.live),
         generation_(journal.generation),
         start_(journal.start),
         end_{*journal.records, journal.writer->end()},
@@ -138,8 +137,7 @@ class FrozenLog {
     return {*directory_, journal_.map.geometry, end_.place.segment, base_number()};
   }
   RecordIndex index_for(const RecordMark& target) const {
-    const base::MutexLock held(journal_.tail_mutex);
-    return journal_.index.excerpt(target);
+    return shared_->with_index([&](const RecordIndex& index) { return index.excerpt(target); });
   }
   std::uint64_t offset_of(LogPlace place) const {
     return journal_.map.geometry.global_offset(place.segment, place.offset);
@@ -162,7 +160,8 @@ class FrozenLog {
   }
 
   const Journal::Impl& journal_;
-  std::unique_ptr<io::Directory> directory_;
+  std::shared_ptr<const io::Directory> directory_;
+  std::shared_ptr<SharedGeneration> shared_;
   std::string generation_;
   RecordMark start_;
   RecordMark end_;
@@ -225,6 +224,7 @@ Result<void> note_drop(Journal::Impl& journal, const RecordMark& start, Durabili
   return use_reserve(*journal.map.store, 0, [&]() -> Result<void> {
     journal.tail_mutex.assume_held();
     VARVE_ASSIGN(journal.start, journal.note_start(journal.generation, start, durability));
+    journal.publish();
     return {};
   });
 }
@@ -333,28 +333,36 @@ Result<void> Journal::Impl::count_records() {
     return {};
   }
   VARVE_TRY(write_waiting());
-  VARVE_ASSIGN(const auto directory, open_generation());
   const LogPlace end = writer->end();
   VARVE_ASSIGN(const RecordMark mark,
-               index.seek({*directory, map.geometry, end.segment, first_number},
+               live->seek({*live->directory, map.geometry, end.segment, first_number},
                           RecordIndex::at_place(end), start));
   if (mark.place != end) {
     return uncountable(mark);
   }
   records = mark.ordinal;
-  save_counts(index, generation_hash);
+  save_live_counts();
+  publish();
   return {};
 }
 
-void Journal::Impl::save_counts(RecordIndex& counts, std::uint64_t of_generation) const {
-  if (map.store_is_arena) {
-    counts.save(*map.arena, of_generation);
+void Journal::Impl::save_counts(const RecordIndex::Counts& counts) const {
+  if (map.store_is_arena && !counts.bytes.empty()) {
+    write_counts(*map.arena, counts.bytes, counts.offset);
   }
 }
 
+void Journal::Impl::save_live_counts() const {
+  save_counts(live->with_index(
+      [id = generation_hash](RecordIndex& index) { return index.take_unsaved(id); }));
+}
+
 Result<void> Journal::Impl::resume_numbers(LogPlace end, std::uint64_t last_segment_frames) {
-  index.load(*map.arena, generation_hash, map.segments.size());
-  if (const auto last = index.start_of({*map.live, map.geometry, end.segment}, end.segment)) {
+  const auto last = live->with_index([&, id = generation_hash](RecordIndex& index) {
+    index.load(*map.arena, id, map.segments.size());  // nobody else uses it yet
+    return index.start_of({*map.live, map.geometry, end.segment}, end.segment);
+  });
+  if (last) {
     records = last->ordinal + last_segment_frames;
   }
   if (options.lazy_drop) {
@@ -393,8 +401,7 @@ Result<FirstRecord> Journal::Impl::note_start(std::string_view of_generation,
                map.arena->open_file(k_first_record_name,
                                     may_be_new ? io::OpenMode::create : io::OpenMode::read_write));
   if (may_be_new) {
-    VARVE_ASSIGN(const auto live, open_generation());
-    VARVE_TRY(io::take_after(*note, *live, segment_name(0), io::MadeFor::writing));
+    VARVE_TRY(io::take_after(*note, *live->directory, segment_name(0), io::MadeFor::writing));
   }
   if (!is_start_synced && of_generation != generation) {
     // The slot to be overwritten may have the only durable start.

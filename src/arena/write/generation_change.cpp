@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/write/generation_change.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <iterator>
 #include <thread>
@@ -59,7 +57,9 @@ Result<CompactionReport> GenerationChange::run() {
   VARVE_ASSIGN(const model::ChangeOutcome outcome, model::apply_change(change, false));
   remove_late_segments(outcome.removed);
   journal_.map.abandoned.clear();
-  warn_if_failed(arena().sync());
+  if (!is_urgent_) {
+    warn_if_failed(arena().sync());
+  }
   return std::move(report_);
 }
 
@@ -124,12 +124,12 @@ Result<void> GenerationChange::make_generation() {
     name = new_name(journal_.environment.process_id(), nanos);
     nanos = generation_time_ns(name) + 1;
   } while (arena().identity_of(name) || arena().identity_of(staged_pointer_name(name)));
-  VARVE_ASSIGN(auto pointer, stage(arena(), staged_pointer_name(name), name, k_pointer_name));
-  pointer_.emplace(std::move(pointer));
-  VARVE_TRY(arena().sync());
+  VARVE_TRY(stage_pointer(name));
   VARVE_TRY(arena().make_directory(name, 0700));
   name_ = std::move(name);
   report_.new_generation = name_;
+  // One sync serves both names: while the generation is empty, nobody takes it for a lost one.
+  VARVE_TRY(arena().sync());
   VARVE_ASSIGN(new_, arena().open_directory(name_));
   VARVE_TRY(io::take_after(*new_, *old_));
   return write_manifest();
@@ -147,36 +147,37 @@ Result<void> GenerationChange::write_manifest() {
     if (old_sidecar) {
       // The old checksum still applies, and would expose a manifest that decayed since opening.
       VARVE_TRY(
-          publish(*new_, sidecar, directory == old_.get() ? *old_sidecar : sidecar_text(text)));
+          write_small_file(sidecar, directory == old_.get() ? *old_sidecar : sidecar_text(text)));
       break;
     }
   }
-  return publish(*new_, k_manifest_name, text);
+  return write_small_file(k_manifest_name, text);
 }
 
-// Makes a small file that takes after the file `replaced`, or without one after the old log.
-Result<io::StagedFile> GenerationChange::stage(io::Directory& directory, std::string name,
-                                               std::string_view text, std::string_view replaced) {
-  VARVE_ASSIGN(auto staged, io::StagedFile::create(directory, std::move(name)));
-  VARVE_TRY(staged.file().write_at(base::as_bytes(text), 0));
+// The new CURRENT takes after the old one, or without one after the old log.
+Result<void> GenerationChange::stage_pointer(const std::string& name) {
+  VARVE_ASSIGN(auto staged, io::StagedFile::create(arena(), staged_pointer_name(name)));
+  VARVE_TRY(staged.file().write_at(base::as_bytes(name), 0));
   const std::string segment = segment_name(carried_.segment);
-  const std::string_view like = io::replaced_or(directory, replaced, segment);
-  VARVE_TRY(io::take_after(staged.file(), like == replaced ? directory : *old_, like,
+  const std::string_view like = io::replaced_or(arena(), k_pointer_name, segment);
+  VARVE_TRY(io::take_after(staged.file(), like == k_pointer_name ? arena() : *old_, like,
                            io::MadeFor::reading));
-  return staged;
+  pointer_.emplace(std::move(staged));
+  return {};
 }
 
-Result<void> GenerationChange::publish(io::Directory& directory, std::string_view name,
-                                       std::string_view text) {
-  const std::string staging = io::staging_name(journal_.environment, fmt::format(".{}.", name));
-  VARVE_ASSIGN(auto staged, stage(directory, staging, text, name));
-  return staged.publish(name, io::Replace::yes);
+// Nothing reads the new generation yet, so the file needs no staging. take_over() syncs its name.
+Result<void> GenerationChange::write_small_file(std::string_view name, std::string_view text) {
+  VARVE_ASSIGN(const auto file, new_->open_file(name, io::OpenMode::create_exclusive));
+  VARVE_TRY(file->write_at(base::as_bytes(text), 0));
+  VARVE_TRY(io::take_after(*file, *old_, segment_name(carried_.segment), io::MadeFor::reading));
+  return file->sync();
 }
 
 Result<void> GenerationChange::begin_writer(std::uint32_t segment) {
   VARVE_ASSIGN(auto directory, arena().open_directory(name_));
-  VARVE_ASSIGN(writer_, LogWriter::begin(std::move(directory), geometry(), segment,
-                                         journal_.segment_shape()));
+  VARVE_ASSIGN(writer_, LogWriter::begin_unpublished(std::move(directory), geometry(), segment,
+                                                     journal_.segment_shape()));
   verified_ = writer_->end();
   return {};
 }
@@ -185,8 +186,11 @@ Result<void> GenerationChange::add_frame(base::ByteSpan frame, bool seq_jumps) {
   // Between two segments, a jump would be taken for lost records.
   VARVE_ASSIGN(const LogPlace place,
                seq_jumps ? writer_->add_in_same_segment(frame) : writer_->add(frame));
-  index_.note_frame({records_++, place}, decode_header(frame.data()).crc32,
-                    writer_->next_seq() - 1);
+  const RecordMark mark{records_++, place};
+  index_.note_frame(mark, decode_header(frame.data()).crc32, writer_->next_seq() - 1);
+  if (journal_.own_reader) {
+    index_.note(mark, OwnReader::k_mark_distance_bytes);
+  }
   return {};
 }
 
@@ -250,12 +254,11 @@ Result<void> GenerationChange::take_over() {
   VARVE_TRY(journal_.write_waiting());
   VARVE_TRY(finish());
   if (notes_committed_end_) {
-    VARVE_TRY(writer_->create_committed_end());
+    VARVE_TRY(writer_->begin_committed_end(is_urgent_ ? Durability::written : Durability::synced));
   }
   VARVE_TRY(check_old_directory());
   VARVE_TRY(new_->sync());
-  VARVE_TRY(arena().sync());
-  journal_.save_counts(index_, generation_id(name_));
+  journal_.save_counts(index_.take_unsaved(generation_id(name_)));
   return journal_.writer_guard.run([this] {
     journal_.tail_mutex.assume_held();
     return switch_generation();
@@ -274,19 +277,21 @@ Result<void> GenerationChange::switch_generation() {
     // If the rename happened it may or may not last: nobody can say which generation is live.
     const auto pointer = read_small_file(arena(), k_pointer_name);
     published_ = !pointer || (*pointer && **pointer == name_);
-    journal_.dead = published_;
+    if (published_) {
+      journal_.stop();
+    }
     return published;
   }
   report_.bytes_after = writer_->log_bytes();
   writer_->set_zero_ahead(journal_.zero_ahead_bytes());
   old_last_segment_ = journal_.writer->end().segment;
   journal_.writer = std::move(writer_);
-  journal_.set_generation(name_);
+  journal_.set_generation(name_, std::move(new_), std::move(index_));
   journal_.records = records_;
   journal_.start = start_;
   journal_.is_start_synced = true;
-  journal_.index = std::move(index_);
   journal_.space_bytes = 0;
+  journal_.publish();
   report_.written.actions.push_back({in_store(name_), "write generation", 0, report_.bytes_after});
   report_.written.actions.push_back(
       {in_store(std::string(k_pointer_name)), "replace", 0, name_.size()});

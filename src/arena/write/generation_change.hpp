@@ -61,6 +61,8 @@ class GenerationChange {
   FirstRecord start_;
   LogPlace verified_;
   bool notes_committed_end_ = journal_.options.keep_valid_prefix;
+  // Leaves out the syncs on which no record depends: those of committed_end, and of the removals.
+  bool is_urgent_ = false;
 
  private:
   std::uint64_t global(LogPlace place) const {
@@ -73,9 +75,8 @@ class GenerationChange {
   Result<void> freeze();
   Result<void> make_generation();
   Result<void> write_manifest();
-  Result<io::StagedFile> stage(io::Directory& directory, std::string name, std::string_view text,
-                               std::string_view replaced);
-  Result<void> publish(io::Directory& directory, std::string_view name, std::string_view text);
+  Result<void> stage_pointer(const std::string& name);
+  Result<void> write_small_file(std::string_view name, std::string_view text);
   Result<void> save_remains();
   Result<void> take_over();
   Result<void> switch_generation() VARVE_REQUIRES(journal_.tail_mutex);

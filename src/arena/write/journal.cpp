@@ -8,8 +8,29 @@
 #include "arena/log/position.hpp"
 #include "arena/read/engine_calls.hpp"
 #include "arena/write/earlier_remains.hpp"
+#include "io/lacks_descriptors.hpp"
 
 namespace varve::arena {
+
+namespace {
+
+// Gives the error to each caller of a batch of which nothing was written.
+void refuse_batch(std::span<Journal::Impl::Item* const> batch, Error error) {
+  error.message += "; nothing was appended";
+  const auto refusal = std::make_shared<const Error>(std::move(error));
+  for (Journal::Impl::Item* item : batch) {
+    item->refusal = refusal;
+  }
+}
+
+Result<void> outcome_of(const Journal::Impl::Item& item) {
+  if (item.refusal) {
+    return std::unexpected(*item.refusal);
+  }
+  return {};
+}
+
+}  // namespace
 
 Journal::Impl::Impl(io::FileSystem& file_system, std::string store_path,
                     const JournalOptions& journal_options,
@@ -40,10 +61,33 @@ Result<void> Journal::Impl::invalidate_caches() {
   return {};
 }
 
-void Journal::Impl::set_generation(std::string name) {
+void Journal::Impl::set_generation(std::string name, std::shared_ptr<const io::Directory> directory,
+                                   RecordIndex index) {
+  live = std::make_shared<SharedGeneration>(name, std::move(directory), std::move(index));
+  next_mark = {};
   generation = std::move(name);
-  generation_hash = generation_id(generation);
-  first_number = first_record_number(generation);
+  generation_hash = live->id;
+  first_number = live->base_number;
+}
+
+void Journal::Impl::read_own_records() {
+  own_reader = std::make_unique<OwnReader>(files, path, map.geometry);
+  const base::MutexLock held(tail_mutex);
+  publish();
+}
+
+void Journal::Impl::publish() {
+  if (own_reader && records) {
+    own_reader->publish({live, start, {*records, writer->end()}});
+    counted = true;
+  }
+}
+
+void Journal::Impl::stop() {
+  dead = true;
+  if (own_reader) {
+    own_reader->stop(refuse_if_dead().error());
+  }
 }
 
 Result<void> Journal::Impl::refuse_if_dead() const {
@@ -115,14 +159,46 @@ Result<void> Journal::Impl::make_frame(base::ByteSpan payload, base::Bytes& fram
   return {};
 }
 
+// The steps that open files, so that a lack of descriptors is met before any frame is written.
+Result<void> Journal::Impl::prepare_commit(std::span<Item* const> batch) {
+  VARVE_TRY(invalidate_caches());
+  std::uint64_t frame_bytes = 0;
+  for (const Item* item : batch) {
+    frame_bytes += item->frame.size();
+  }
+  return writer->hold_descriptor(frame_bytes);
+}
+
+void Journal::Impl::count_frame(const Item& item, LogPlace place) {
+  const RecordMark mark{(*records)++, place};
+  if (place < next_mark) {
+    return;
+  }
+  const std::uint64_t distance =
+      own_reader ? OwnReader::k_mark_distance_bytes : RecordIndex::k_mark_distance_bytes;
+  next_mark = {place.segment, place.offset + distance};
+  live->with_index([&](RecordIndex& index) {
+    index.note_frame(mark, decode_header(item.frame.data()).crc32, item.seq);
+    index.note(mark, distance);
+  });
+  if (place.offset == 0) {
+    save_live_counts();
+  }
+}
+
 Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
   return writer_guard.run(tail_mutex, [&]() -> Result<void> {
     tail_mutex.assume_held();
     VARVE_TRY(refuse_if_dead());
-    if (!batch.empty()) {
-      VARVE_TRY(invalidate_caches());
+    if (auto prepared = prepare_commit(batch); !prepared) {
+      if (!io::lacks_descriptors(prepared.error())) {
+        return prepared;
+      }
+      refuse_batch(batch, std::move(prepared).error());
+      return {};
     }
     bool durable = false;
+    bool has_added = false;
     for (Item* item : batch) {
       if (item->first != nullptr && records) {
         item->first->actual = item->first->actual.value_or(first_number + *records);
@@ -131,18 +207,29 @@ Result<void> Journal::Impl::commit(std::span<Item* const> batch) {
         }
       }
       item->seq = writer->next_seq();
-      VARVE_ASSIGN(const LogPlace place, writer->add(item->frame));
-      item->position = {generation_hash, map.geometry.global_offset(place.segment, place.offset)};
+      auto place = writer->add(item->frame);
+      if (!place && !has_added && !writer->poisoned()) {
+        refuse_batch(batch, std::move(place).error());
+        return {};
+      }
+      if (!place) {
+        writer->poison();  // the earlier frames of the batch are not acknowledged
+        return std::unexpected(std::move(place).error());
+      }
+      has_added = true;
+      item->position = {generation_hash, map.geometry.global_offset(place->segment, place->offset)};
       durable = durable || item->durable;
       if (records) {
-        index.note_frame({(*records)++, place}, decode_header(item->frame.data()).crc32, item->seq);
+        count_frame(*item, *place);
       }
     }
-    save_counts(index, generation_hash);
     if (durable) {
-      return writer->sync();
+      VARVE_TRY(writer->sync());
+    } else if (writer->waiting_bytes() > options.buffer_bytes) {
+      VARVE_TRY(writer->write());
     }
-    return writer->waiting_bytes() > options.buffer_bytes ? writer->write() : Result<void>();
+    publish();
+    return {};
   });
 }
 
@@ -157,7 +244,11 @@ Result<void> Journal::Impl::submit(std::span<Item> items) {
     }
   }
   VARVE_TRY(make_space(frame_bytes));
-  return queue.submit(items);
+  VARVE_TRY(queue.submit(items));
+  if (items.empty()) {
+    return {};
+  }
+  return outcome_of(items.front());
 }
 
 Result<Appended> Journal::Impl::append(base::ByteSpan payload) {
@@ -171,6 +262,7 @@ Result<Appended> Journal::Impl::append(base::ByteSpan payload) {
     Item* const alone = &item;
     VARVE_TRY(make_space(frame.size()));
     VARVE_TRY(commit({&alone, 1}));
+    VARVE_TRY(outcome_of(item));
   } else {
     VARVE_TRY(submit(std::span(&item, 1)));
   }
@@ -254,9 +346,10 @@ Result<void> Journal::Impl::close() {
   if (!dead) {
     synced = writer_guard.run([&log = *writer] { return log.sync(); });
   }
-  dead = true;
   writer.reset();
   lock.reset();
+  stop();
+  live.reset();
   return synced;
 }
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "arena/log/record_index.hpp"
+#include "arena/log/own_reader.hpp"
 #include "arena/payload/payload.hpp"
 #include "arena/read/store_map.hpp"
 #include "arena/write/log_writer.hpp"
@@ -81,6 +81,8 @@ class Journal::Impl {
     Position position;
     std::uint32_t seq = 0;
     FirstNumber* first = nullptr;  // shared by the items of one call
+    // Why nothing of its batch was written. That leaves the journal usable.
+    std::shared_ptr<const Error> refusal = {};
   };
 
   // `engine_calls` may be null if the caller has checked that the log is bare.
@@ -96,6 +98,9 @@ class Journal::Impl {
   }
 
   Result<void> open();
+  // Sets `own_reader`. Call it after open(), before the journal is shared. Appends must not be
+  // buffered.
+  void read_own_records();
   Result<void> check_payload(base::ByteSpan payload) const;
   // Checks a payload, encrypts it if the store has a master key, and appends its frame to `frame`.
   Result<void> make_frame(base::ByteSpan payload, base::Bytes& frame) const;
@@ -127,10 +132,16 @@ class Journal::Impl {
   JournalEnd end_locked() const VARVE_REQUIRES(tail_mutex);
   // Precedes every change to the records of the log; only the first call does anything.
   Result<void> invalidate_caches() VARVE_REQUIRES(tail_mutex);
-  void set_generation(std::string name) VARVE_REQUIRES(tail_mutex);
+  void set_generation(std::string name, std::shared_ptr<const io::Directory> directory,
+                      RecordIndex index) VARVE_REQUIRES(tail_mutex);
+  // Follows every change of the records: shows them to `own_reader`, once they are counted.
+  void publish() VARVE_REQUIRES(tail_mutex);
+  // Sets `dead`.
+  void stop() VARVE_REQUIRES(tail_mutex);
   Result<std::unique_ptr<io::Directory>> open_generation() const VARVE_REQUIRES(tail_mutex);
   Result<void> count_records() VARVE_REQUIRES(tail_mutex);  // sets `records`
-  void save_counts(RecordIndex& counts, std::uint64_t of_generation) const;
+  void save_counts(const RecordIndex::Counts& counts) const;
+  void save_live_counts() const VARVE_REQUIRES(tail_mutex);
   // Notes where this generation, or the one about to be published, starts. Returns the next value
   // of `start`.
   Result<FirstRecord> note_start(std::string_view of_generation, const RecordMark& mark,
@@ -162,6 +173,7 @@ class Journal::Impl {
   StoreMap map;  // as it was when the store was opened
   PayloadContext payloads;
   OpeningReport opening;
+  std::unique_ptr<OwnReader> own_reader;  // null until read_own_records()
 
   mutable base::Mutex tail_mutex;
   std::unique_ptr<LogWriter> writer VARVE_GUARDED_BY(tail_mutex);
@@ -172,7 +184,8 @@ class Journal::Impl {
   bool is_start_synced VARVE_GUARDED_BY(tail_mutex) = true;
   // In the generation; once set, it stays set.
   std::optional<std::uint64_t> records VARVE_GUARDED_BY(tail_mutex);
-  RecordIndex index VARVE_GUARDED_BY(tail_mutex);
+  std::shared_ptr<SharedGeneration> live VARVE_GUARDED_BY(tail_mutex);
+  LogPlace next_mark VARVE_GUARDED_BY(tail_mutex);  // from here on, a frame's place is remembered
 
   bool caches_invalidated VARVE_GUARDED_BY(tail_mutex) = false;
   std::vector<WriteReport::Action> removed_caches VARVE_GUARDED_BY(tail_mutex);  // since opening
@@ -191,6 +204,8 @@ class Journal::Impl {
 
  private:
   Result<void> commit(std::span<Item* const> batch);
+  Result<void> prepare_commit(std::span<Item* const> batch) VARVE_REQUIRES(tail_mutex);
+  void count_frame(const Item& item, LogPlace place) VARVE_REQUIRES(tail_mutex);
   Result<void> submit(std::span<Item> items);
   // Reserves disk space before frames enter the queue, where a failure would poison the journal.
   Result<void> make_space(std::uint64_t frame_bytes);

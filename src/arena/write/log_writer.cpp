@@ -2,11 +2,13 @@
 #include "arena/write/log_writer.hpp"
 
 #include <algorithm>
+#include <cerrno>
 #include <tuple>
 #include <utility>
 
 #include "arena/codec/manifest.hpp"
 #include "base/endian.hpp"
+#include "io/lacks_descriptors.hpp"
 #include "io/take_after.hpp"
 #include "io/watched_file.hpp"
 
@@ -19,16 +21,21 @@ constexpr std::size_t k_max_pending_bytes = std::size_t{4} << 20;
 constexpr std::uint64_t k_min_limit_bytes = std::uint64_t{4} << 20;
 constexpr std::uint64_t k_max_limit_bytes = std::uint64_t{12} << 20;
 
-Result<std::unique_ptr<io::File>> create_with_length(io::Directory& directory, std::uint32_t number,
-                                                     std::uint64_t length) {
-  VARVE_ASSIGN(auto file,
-               directory.open_file(segment_name(number), io::OpenMode::create_exclusive));
+Result<std::unique_ptr<io::File>> open_new_segment(io::Directory& directory, std::uint32_t number) {
+  return directory.open_file(segment_name(number), io::OpenMode::create_exclusive);
+}
+
+Result<void> shape_new_segment(io::File& file, const io::Directory& directory, std::uint32_t number,
+                               std::uint64_t length) {
   const std::string before = number == 0 ? std::string(k_manifest_name) : segment_name(number - 1);
-  VARVE_TRY(io::take_after(*file, directory, before, io::MadeFor::writing));
-  VARVE_TRY(file->truncate(length));
-  VARVE_TRY(file->sync());
+  VARVE_TRY(io::take_after(file, directory, before, io::MadeFor::writing));
+  return file.truncate(length);
+}
+
+Result<void> sync_with_name(io::File& file, io::Directory& directory) {
+  VARVE_TRY(file.sync());
   VARVE_TRY(directory.sync());
-  return file;
+  return {};
 }
 
 }  // namespace
@@ -51,7 +58,10 @@ Result<std::unique_ptr<io::File>> create_segment_file(io::Directory& directory,
                                                       std::uint32_t number,
                                                       const Geometry& geometry,
                                                       const SegmentShape& shape) {
-  return create_with_length(directory, number, shape.file_bytes(geometry));
+  VARVE_ASSIGN(auto file, open_new_segment(directory, number));
+  VARVE_TRY(shape_new_segment(*file, directory, number, shape.file_bytes(geometry)));
+  VARVE_TRY(sync_with_name(*file, directory));
+  return file;
 }
 
 Result<std::unique_ptr<LogWriter>> LogWriter::resume(std::unique_ptr<io::Directory> directory,
@@ -72,10 +82,19 @@ Result<std::unique_ptr<LogWriter>> LogWriter::resume(std::unique_ptr<io::Directo
 Result<std::unique_ptr<LogWriter>> LogWriter::begin(std::unique_ptr<io::Directory> directory,
                                                     const Geometry& geometry, std::uint32_t segment,
                                                     const SegmentShape& shape) {
+  VARVE_ASSIGN(auto writer, begin_unpublished(std::move(directory), geometry, segment, shape));
+  VARVE_TRY(writer->sync_new_segment());
+  return writer;
+}
+
+Result<std::unique_ptr<LogWriter>> LogWriter::begin_unpublished(
+    std::unique_ptr<io::Directory> directory, const Geometry& geometry, std::uint32_t segment,
+    const SegmentShape& shape) {
   std::unique_ptr<LogWriter> writer(new LogWriter(std::move(directory), geometry, 0));
   writer->segment_ = segment;
   VARVE_TRY(writer->limit_segments(shape));
-  VARVE_TRY(writer->create_segment(segment, 0));
+  VARVE_ASSIGN(auto created, open_new_segment(*writer->directory_, segment));
+  VARVE_TRY(writer->enter_segment(std::move(created), segment, 0));
   return writer;
 }
 
@@ -91,14 +110,21 @@ auto LogWriter::guarded(Step step) -> decltype(step()) {
   return outcome;
 }
 
-Result<void> LogWriter::create_segment(std::uint32_t number, std::uint64_t frame_bytes) {
+Result<void> LogWriter::enter_segment(std::unique_ptr<io::File> created, std::uint32_t number,
+                                      std::uint64_t frame_bytes) {
   const std::uint64_t length = shape_.file_bytes(geometry_, earlier_bytes_, frame_bytes);
-  VARVE_ASSIGN(auto created, create_with_length(*directory_, number, length));
+  VARVE_TRY(shape_new_segment(*created, *directory_, number, length));
   VARVE_ASSIGN(file_, io::watch_for_replacement(std::move(created)));
   segment_ = number;
   file_bytes_ = length;
   base_ = 0;
-  ahead_.reset();
+  dirty_ = is_new_file_ = true;
+  return {};
+}
+
+Result<void> LogWriter::sync_new_segment() {
+  VARVE_TRY(sync_with_name(*file_, *directory_));
+  dirty_ = is_new_file_ = false;
   return {};
 }
 
@@ -131,9 +157,11 @@ Result<void> LogWriter::close_segment(std::uint64_t min_file_bytes) {
   VARVE_TRY(write_pending());
   const std::uint64_t used = base_ + k_header_bytes;
   if (omits_holes()) {  // this also frees what was reserved past the file's end
-    VARVE_TRY(file_->truncate(std::min(std::max(used, min_file_bytes), geometry_.segment_bytes)));
+    file_bytes_ = std::min(std::max(used, min_file_bytes), geometry_.segment_bytes);
+    VARVE_TRY(file_->truncate(file_bytes_));
   } else if (file_bytes_ < geometry_.segment_bytes) {
-    VARVE_TRY(file_->truncate(geometry_.segment_bytes));
+    file_bytes_ = geometry_.segment_bytes;
+    VARVE_TRY(file_->truncate(file_bytes_));
   }
   if (ends_segments_early() && used <= geometry_.segment_bytes) {
     base::Bytes marker;  // shows that the end is planned; a log that was resumed here may lack it
@@ -145,15 +173,28 @@ Result<void> LogWriter::close_segment(std::uint64_t min_file_bytes) {
   }
   VARVE_TRY(file_->sync());
   dirty_ = false;
+  is_new_file_ = false;
   return {};
 }
 
 // Section 6 step 4. The old segment is whole and durable before the new name exists.
 Result<void> LogWriter::roll_over(std::uint64_t frame_bytes) {
-  VARVE_TRY(close_segment(file_bytes_));
+  VARVE_TRY(guarded([&] { return close_segment(file_bytes_); }));
   const std::uint64_t unused = std::max(std::exchange(reserved_end_, 0), base_) - base_;
+  ahead_.reset();
+  spare_.reset();
+  auto created = open_new_segment(*directory_, segment_ + 1);
+  if (!created) {
+    // Unless the name exists, the log still ends in the old segment, as after a crash here.
+    const auto found = directory_->identity_of(segment_name(segment_ + 1));
+    poisoned_ = found || found.error().system_errno != ENOENT;
+    return std::unexpected(std::move(created).error());
+  }
   earlier_bytes_ += base_;
-  VARVE_TRY(create_segment(segment_ + 1, frame_bytes));
+  VARVE_TRY(guarded([&]() -> Result<void> {
+    VARVE_TRY(enter_segment(*std::move(created), segment_ + 1, frame_bytes));
+    return sync_new_segment();
+  }));
   if (unused != 0) {
     std::ignore = reserve(unused);  // the write reports a full disk
   }
@@ -168,7 +209,9 @@ Result<void> LogWriter::grow(std::uint64_t end) {
   }
   const std::uint64_t target = omits_holes() ? wanted : geometry_.logical_bytes(wanted, true);
   VARVE_TRY(file_->truncate(target));
-  VARVE_TRY(file_->sync());
+  if (!is_new_file_) {
+    VARVE_TRY(file_->sync());
+  }
   file_bytes_ = target;
   ahead_.reset();
   return {};
@@ -214,15 +257,15 @@ Result<LogPlace> LogWriter::add(base::ByteSpan frame, bool may_end_early) {
   if (frame.size() > geometry_.segment_bytes) {
     return fail(ErrorCode::invalid_argument, "payload-size", "the frame is larger than a segment");
   }
+  const bool outgrows_file = omits_holes() && end().offset != 0 &&
+                             end().offset + frame.size() + k_header_bytes > file_bytes_;
+  if (may_end_early && (end().offset >= limit_bytes() || outgrows_file)) {
+    VARVE_TRY(roll_over(frame.size()));
+  }
+  if (frame.size() > geometry_.segment_bytes - end().offset) {
+    VARVE_TRY(roll_over(frame.size()));
+  }
   return guarded([&]() -> Result<LogPlace> {
-    const bool outgrows_file = omits_holes() && end().offset != 0 &&
-                               end().offset + frame.size() + k_header_bytes > file_bytes_;
-    if (may_end_early && (end().offset >= limit_bytes() || outgrows_file)) {
-      VARVE_TRY(roll_over(frame.size()));
-    }
-    if (frame.size() > geometry_.segment_bytes - end().offset) {
-      VARVE_TRY(roll_over(frame.size()));
-    }
     const LogPlace place = end();
     const std::size_t at = pending_.size();
     pending_.insert(pending_.end(), frame.begin(), frame.end());
@@ -244,6 +287,20 @@ Result<void> LogWriter::reserve(std::uint64_t frame_bytes) {
   return {};
 }
 
+Result<void> LogWriter::hold_descriptor(std::uint64_t frame_bytes) {
+  const std::uint64_t last_bytes =
+      std::min(limit_bytes(), omits_holes() ? file_bytes_ : geometry_.segment_bytes);
+  if (spare_ || poisoned_ || end().offset + frame_bytes + k_header_bytes <= last_bytes) {
+    return {};
+  }
+  auto spare = directory_->open_file(segment_name(segment_), io::OpenMode::read);
+  if (!spare && io::lacks_descriptors(spare.error())) {
+    return std::unexpected(std::move(spare).error());
+  }
+  spare_ = std::move(spare).value_or(nullptr);  // the write reports any other fault
+  return {};
+}
+
 Result<void> LogWriter::write() {
   return guarded([&] { return write_pending(); });
 }
@@ -252,7 +309,11 @@ Result<void> LogWriter::sync() {
   return guarded([&]() -> Result<void> {
     VARVE_TRY(write_pending());
     if (dirty_) {
-      VARVE_TRY(file_->data_sync());
+      if (std::exchange(is_new_file_, false)) {
+        VARVE_TRY(file_->sync());
+      } else {
+        VARVE_TRY(file_->data_sync());
+      }
       dirty_ = false;
       return committed_end_ ? record_committed_end() : Result<void>();
     }
@@ -275,6 +336,18 @@ Result<void> LogWriter::create_committed_end() {
   VARVE_TRY(maintain_committed_end(false));
   VARVE_TRY(note->sync());
   return directory_->sync();
+}
+
+Result<void> LogWriter::begin_committed_end(Durability durability) {
+  VARVE_ASSIGN(committed_end_,
+               directory_->open_file(k_committed_end_name, io::OpenMode::create_exclusive));
+  VARVE_TRY(
+      io::take_after(*committed_end_, *directory_, segment_name(segment_), io::MadeFor::writing));
+  VARVE_TRY(record_committed_end());
+  if (committed_end_ && durability == Durability::synced) {
+    VARVE_TRY(committed_end_->sync());
+  }
+  return {};
 }
 
 Result<void> LogWriter::maintain_committed_end(bool is_current) {

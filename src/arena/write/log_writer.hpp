@@ -9,7 +9,7 @@
 
 #include "arena/codec/codec.hpp"
 #include "io/zero_ahead.hpp"
-#include "varve/file_system.hpp"
+#include "varve/arena.hpp"
 
 namespace varve::arena {
 
@@ -28,7 +28,7 @@ struct SegmentShape {
 };
 
 // Not thread-safe. After a failure every call returns ErrorCode::poisoned: the state of the tail is
-// unknown (section 6 step 7).
+// unknown (section 6 step 7). The exception is a frame whose new segment could not be created.
 class LogWriter {
  public:
   struct End {
@@ -46,6 +46,11 @@ class LogWriter {
                                                   const Geometry& geometry,
                                                   std::uint32_t segment = 0,
                                                   const SegmentShape& shape = {});
+  // The same in a directory that nothing reads yet. The segment is durable after the first sync(),
+  // and its name once the caller has synced the directory.
+  static Result<std::unique_ptr<LogWriter>> begin_unpublished(
+      std::unique_ptr<io::Directory> directory, const Geometry& geometry, std::uint32_t segment,
+      const SegmentShape& shape);
 
   // From now on ends segments early, as JournalOptions::segment_bytes describes.
   Result<void> limit_segments(const SegmentShape& shape);
@@ -61,6 +66,9 @@ class LogWriter {
   // Reserves disk space for so many more bytes of frames, as far as they fit the last segment. A
   // failure poisons nothing.
   Result<void> reserve(std::uint64_t frame_bytes);
+  // Sets a descriptor aside if so many more bytes of frames may need a new segment, so that a batch
+  // does not fail halfway. It fails only if there is none, and poisons nothing.
+  Result<void> hold_descriptor(std::uint64_t frame_bytes);
   // Writes what was taken and a marker behind it, in one call.
   Result<void> write();
   // Makes durable what was written.
@@ -72,6 +80,8 @@ class LogWriter {
   Result<void> maintain_committed_end(bool is_current);
   // The same, but creates the file if needed, and makes it durable.
   Result<void> create_committed_end();
+  // The same for an unpublished log whose frames are synced. The caller syncs the directory.
+  Result<void> begin_committed_end(Durability durability);
 
   // From the next write on; 0: none. The step starts small, since another drop may soon follow.
   void set_zero_ahead(std::uint64_t step_bytes);
@@ -92,6 +102,7 @@ class LogWriter {
   }
   // Whether a call has failed.
   bool poisoned() const { return poisoned_; }
+  void poison() { poisoned_ = true; }
   // Of frames that were taken and are not in the file yet.
   std::uint64_t waiting_bytes() const { return pending_.size(); }
 
@@ -104,7 +115,9 @@ class LogWriter {
         zero_step_bytes_(zero_ahead_bytes) {}
 
   Result<LogPlace> add(base::ByteSpan frame, bool may_end_early);
-  Result<void> create_segment(std::uint32_t number, std::uint64_t frame_bytes);
+  Result<void> enter_segment(std::unique_ptr<io::File> created, std::uint32_t number,
+                             std::uint64_t frame_bytes);
+  Result<void> sync_new_segment();
   std::uint64_t limit_bytes() const { return shape_.limit_bytes(earlier_bytes_); }
   bool omits_holes() const { return shape_.without_holes && ends_segments_early(); }
   Result<void> close_segment(std::uint64_t min_file_bytes);
@@ -122,6 +135,7 @@ class LogWriter {
   std::uint64_t zero_step_bytes_;  // doubles up to that
   std::unique_ptr<io::File> file_;
   std::unique_ptr<io::File> committed_end_;
+  std::unique_ptr<io::File> spare_;  // see hold_descriptor()
   std::uint32_t segment_ = 0;
   std::uint64_t file_bytes_ = 0;
   std::uint64_t base_ = 0;  // where pending_ begins
@@ -132,7 +146,8 @@ class LogWriter {
   std::uint32_t next_seq_ = 0;
   std::optional<io::ZeroAhead> ahead_;
   bool is_ahead_paused_ = false;
-  bool dirty_ = false;  // written and not synced
+  bool dirty_ = false;        // written and not synced
+  bool is_new_file_ = false;  // its length and owner are not synced either
   bool poisoned_ = false;
 };
 

@@ -247,7 +247,8 @@ Result<void> Journal::Impl::open() {
       VARVE_TRY(writer->create_committed_end());
     }
   }
-  set_generation(map.live_name);
+  const std::shared_ptr<const io::Directory> borrowed(std::shared_ptr<void>(), map.live.get());
+  set_generation(map.live_name, borrowed, {});
   VARVE_TRY(resume_numbers(end, plan.tail.frames));
   payloads = PayloadContext::of(map.schema, map.key);
   if (!recover_only) {

@@ -39,7 +39,9 @@ struct Append {
       }
       const std::vector<base::ByteSpan> payloads = spans_of(texts);
       if (const auto done = (*journal)->append_all(payloads, way != Way::unsynced); !done) {
-        if (done.error().reason != "reserve") {  // which refuses before anything is written
+        // These two refuse before anything is written, unless a segment ends within a batch.
+        const std::string& reason = done.error().reason;
+        if (reason != "reserve" && (reason != "open" || (batch > 1 && (*journal)->poisoned()))) {
           EXPECT_EQ(append(**journal, "late").error().code, ErrorCode::poisoned);
         }
         return;

@@ -71,7 +71,7 @@ void after_every_kill(Process process) {
     });
     process(files);
     if (!killed || testing::Test::HasFailure()) {
-      EXPECT_GT(call, 20U);
+      EXPECT_GT(call, 15U);
       return;
     }
   }

@@ -1,30 +1,12 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // varve::Log and varve::Consumer.
-#include "arena/log/plain_log.hpp"
-
 #include <atomic>
 #include <thread>
 
-#include "tests/arena/outbox_support.hpp"
+#include "tests/arena/plain_log_support.hpp"
 
 namespace varve::arena::test {
 namespace {
-
-using NumberedTexts = std::vector<std::pair<std::uint64_t, std::string>>;
-
-Result<varve::Log> open_plain(io::FileSystem& files) {
-  return varve::Log::Impl::open(files, "/log");
-}
-
-Result<NumberedTexts> replay_from(varve::Log& log, std::uint64_t from) {
-  NumberedTexts records;
-  VARVE_ASSIGN(const std::uint64_t count,
-               log.for_each(from, [&](std::uint64_t number, std::string_view record) {
-                 records.emplace_back(number, record);
-               }));
-  EXPECT_EQ(count, records.size());
-  return records;
-}
 
 class PlainLog : public testing::Test {
  protected:
@@ -52,6 +34,69 @@ TEST_F(PlainLog, IsStandaloneAndSyncsEachAppendOnce) {
   log = open_plain(files_).value();
   EXPECT_EQ(log.warning(), "");
   EXPECT_EQ(replay_from(log, 1).value(), (NumberedTexts{{1, "b"}, {2, "c"}, {3, {'\0', '\xff'}}}));
+}
+
+TEST_F(PlainLog, SyncsUnsyncedAppendsOnlyWhenAskedOrClosed) {
+  std::optional<varve::Log> log = with_records({"a"});
+  const auto syncs = [&](const auto& work) { return calls_of(files_, k_sync_calls, work); };
+  EXPECT_EQ(syncs([&] { return log->append_unsynced("b") == 1U; }), 0U);
+  EXPECT_EQ(log->append_unsynced("x", 1).error().reason, "unexpected-number");
+  EXPECT_EQ(syncs([&] { return log->append_unsynced("c", 2) == 2U; }), 0U);
+  EXPECT_EQ(syncs([&] {
+              return log->numbers() == LogNumbers{0, 3} && log->read(2) == "c" &&
+                     replay_from(*log, 1) == NumberedTexts{{1, "b"}, {2, "c"}};
+            }),
+            0U);
+  EXPECT_EQ(syncs([&] { return log->sync() && log->sync(); }), 1U);
+  ASSERT_TRUE(log->append_unsynced("d"));
+  EXPECT_EQ(syncs([&] { return !(log = std::nullopt); }), 1U);
+}
+
+TEST_F(PlainLog, NeverShowsAnAppendWhoseSyncHasFailed) {
+  varve::Log log = with_records({"a"});
+  files_.set_fault(io::Fault{.calls = k_sync_calls});
+  EXPECT_FALSE(log.append("b"));
+  EXPECT_EQ(log.numbers(), (LogNumbers{0, 1}));
+  EXPECT_EQ(log.read(0), "a");
+  EXPECT_EQ(log.sync().error().code, ErrorCode::poisoned);
+}
+
+TEST_F(PlainLog, ReplacesItsLastRecordWithEightSyncsAtMost) {
+  varve::Log log = open_plain(files_, 4000).value();
+  const std::string record = noise(900);
+  // The last record is in each place of a segment in turn, with and without dropped records.
+  for (std::uint64_t number = 0; number < 30; ++number) {
+    ASSERT_TRUE(log.append(record));
+    if (number % 7 == 1) {
+      ASSERT_TRUE(log.drop_before(number / 2 + 1));
+    }
+    const std::string other = noise(900, number + 2);
+    const auto replace = [&] { return log.truncate_from(number) && log.append(other, number); };
+    EXPECT_LE(calls_of(files_, k_sync_calls, replace), 8U) << number;
+    EXPECT_EQ(log.read(number), other);
+    EXPECT_EQ(open_plain_reader(files_).read(number), other);
+  }
+  EXPECT_EQ(verify(files_, "/log").words(Severity::warning), "");
+}
+
+TEST_F(PlainLog, ContinuesAfterItCouldNotCreateASegment) {
+  varve::Log log = open_plain(files_, 1000).value();
+  const std::string large = noise(700);
+  ASSERT_TRUE(log.append(large));
+  files_.set_fault(io::Fault{.for_good = true, .calls = io::mask_of(io::CallKind::open)});
+  EXPECT_TRUE(log.append(large).error().message.ends_with("nothing was appended"));
+  EXPECT_EQ(log.append("small"), 1U);
+  files_.set_fault(std::nullopt);
+  EXPECT_EQ(log.append(large), 2U);
+  EXPECT_EQ(replay_from(log, 0), (NumberedTexts{{0, large}, {1, "small"}, {2, large}}));
+  EXPECT_EQ(verify(files_, "/log").words(Severity::warning), "");
+
+  // The first record of this batch is written, and nobody is told its number.
+  files_.set_fault(io::Fault{.for_good = true, .calls = io::mask_of(io::CallKind::open)});
+  EXPECT_FALSE(log.append_batch(std::vector<std::string_view>{"small", large}));
+  files_.set_fault(std::nullopt);
+  EXPECT_EQ(log.append("late").error().code, ErrorCode::poisoned);
+  EXPECT_EQ(log.truncate_from(2).error().code, ErrorCode::poisoned);
 }
 
 TEST_F(PlainLog, KeepsTheSettingsOfAnExistingLog) {
@@ -282,6 +327,77 @@ TEST(PlainLogCrashes, EveryCrashLeavesAStandaloneLogWithWhatWasAcknowledged) {
   };
   expect_no_problem("create, append, drop and truncate a varve::Log",
                     io::SimulatedFileSystem().image(), run, check, 50);
+}
+
+// A follower appends without syncs, and twice replaces its last records, the second time from the
+// start of a segment on. The log has these records after each acknowledged step.
+class FollowerSteps {
+ public:
+  static constexpr std::uint64_t k_segment_bytes = 2000;
+  static constexpr std::uint64_t k_first = 1;
+
+  void operator()(io::SimulatedFileSystem& files, Promises& promises) const {
+    auto log = open_plain(files, k_segment_bytes);
+    for (std::size_t step = 1; log && step < k_terms.size() && take(*log, step); ++step) {
+      promises.acknowledge(step);
+    }
+  }
+
+  static io::simulated::Image image() {
+    io::SimulatedFileSystem files;
+    varve::Log log = open_plain(files, k_segment_bytes).value();
+    EXPECT_TRUE(log.append("dropped") && log.append(entry(1, 'a')) && log.drop_before(k_first));
+    EXPECT_TRUE(log.close());
+    files.settle();
+    return files.image();
+  }
+
+  static std::string check(io::SimulatedFileSystem& files, const Claim& claim) {
+    auto log = open_plain(files, k_segment_bytes);
+    const auto records = log ? replay_from(*log, 0) : std::unexpected(log.error());
+    if (!records) {
+      return records.error().text();
+    }
+    std::string terms;
+    for (const auto& [number, record] : *records) {
+      terms +=
+          number == k_first + terms.size() && record == entry(number, record[0]) ? record[0] : '?';
+    }
+    const std::string_view owed = k_terms[claim.owed()];
+    const std::string_view next = k_terms[std::min(claim.owed() + 1, k_terms.size() - 1)];
+    if (terms != owed && terms != next && !(terms.starts_with(owed) && next.starts_with(terms))) {
+      return fmt::format("the terms are {} instead of {}", terms, owed);
+    }
+    if (!log->append("more", k_first + terms.size())) {
+      return "stuck";
+    }
+    return log->warning() + verify(files, "/log").words(Severity::warning);
+  }
+
+ private:
+  static constexpr std::array<std::string_view, 6> k_terms = {"a",      "aaaaa", "aaaa",
+                                                              "aaaabb", "aaa",   "aaacc"};
+
+  // Three of them fill a segment.
+  static std::string entry(std::uint64_t number, char term) { return term + noise(600, number); }
+
+  static bool take(varve::Log& log, std::size_t step) {
+    const std::string_view terms = k_terms[step];
+    std::size_t count = k_terms[step - 1].size();
+    if (terms.size() < count) {
+      return log.truncate_from(k_first + terms.size()).has_value();
+    }
+    while (count < terms.size() &&
+           log.append_unsynced(entry(k_first + count, terms[count]), k_first + count)) {
+      ++count;
+    }
+    return count == terms.size() && log.sync();
+  }
+};
+
+TEST(PlainLogCrashes, EveryCrashKeepsWhatWasSyncedAndNothingThatWasTruncated) {
+  expect_no_problem("append without syncs to a varve::Log, and replace its last records",
+                    FollowerSteps::image(), FollowerSteps(), FollowerSteps::check, 50);
 }
 
 TEST(PlainLogCrashes, ADropThatIsRepeatedAfterAFailedSyncIsDurable) {

@@ -1,0 +1,64 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Builds examples/consensus_log.c against an installation, as C99 and as C++11, and lets the two
+programs take turns on one log.
+
+    consensus_log.py PREFIX"""
+import itertools
+import os
+import pathlib
+import shlex
+import subprocess
+import sys
+import tempfile
+
+SOURCE = pathlib.Path(__file__).resolve().parents[2] / "examples/consensus_log.c"
+STRICT = ["-Wall", "-Wextra", "-Wconversion", "-pedantic-errors", "-Werror"]
+# The arguments, the exit code and the output.
+STEPS = [
+    ("append 0 0 '1 set x' '1 set y' '1 set z'", 0, "matched 3\n"),
+    ("append 0 0 '1 set x'", 0, "matched 1\n"),
+    ("append 4 1 '1 too far'", 2, ""),
+    ("append 3 2 '2 other term'", 2, ""),
+    ("show", 0, "0: 0 snapshot\n1: 1 set x\n2: 1 set y\n3: 1 set z\n"),
+    ("append 1 1 '1 set y' '2 set w' '2 set v'", 0, "matched 4\n"),
+    ("compact 2", 0, ""),
+    ("compact 5", 1, ""),
+    ("append 3 2 '3 set u'", 0, "matched 4\n"),
+    ("show", 0, "2: 1 set y\n3: 2 set w\n4: 3 set u\n"),
+    ("install 90 4", 0, ""),
+    ("append 90 4 '4 set t'", 0, "matched 91\n"),
+    ("show", 0, "90: 4 snapshot\n91: 4 set t\n"),
+]
+
+
+def build(prefix, directory):
+    packages = [str(path.parent) for path in prefix.glob("lib*/**/varve-log.pc")]
+    assert packages, f"{prefix} has no varve-log.pc"
+    search = os.pathsep.join([*packages, os.environ.get("PKG_CONFIG_PATH", "")])
+    flags = subprocess.check_output(["pkg-config", "--cflags", "--libs", "varve-log"], text=True,
+                                    env=os.environ | {"PKG_CONFIG_PATH": search})
+    for variable, default, language, standard in (("CC", "cc", "c", "c99"),
+                                                  ("CXX", "c++", "c++", "c++11")):
+        program = directory / standard
+        subprocess.run([*shlex.split(os.environ.get(variable, default)), f"-std={standard}",
+                        *STRICT, "-x", language, SOURCE, "-x", "none", "-o", program,
+                        *shlex.split(flags)], check=True)
+        yield program
+
+
+def main(prefix):
+    with tempfile.TemporaryDirectory() as scratch:
+        directory = pathlib.Path(scratch)
+        programs = list(build(prefix, directory))
+        for name, order in ("first", programs), ("second", programs[::-1]):
+            for program, (words, code, output) in zip(itertools.cycle(order), STEPS):
+                done = subprocess.run([program, directory / name, *shlex.split(words)],
+                                      capture_output=True, text=True, check=False)
+                assert (done.returncode, done.stdout) == (code, output), done
+                assert bool(done.stderr) == (code == 1), done
+    print("the consensus log works as C99 and as C++11")
+
+
+if __name__ == "__main__":
+    main(pathlib.Path(sys.argv[1]).resolve())

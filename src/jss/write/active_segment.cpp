@@ -53,12 +53,15 @@ Result<io::StagedFile> stage(io::Directory& directory, const std::string& name) 
 Result<std::unique_ptr<ActiveSegment>> ActiveSegment::create(io::Directory& directory,
                                                              std::string name) {
   VARVE_ASSIGN(auto staged, stage(directory, name + std::string(k_temporary_suffix)));
+  // Keeps a descriptor for the second handle, so that a lack of them leaves no segment.
+  VARVE_ASSIGN(auto spare, directory.open_file(staged.name(), io::OpenMode::read));
   if (const std::uint64_t number = segment_number(name).value_or(0); number != 0) {
     VARVE_TRY(
         io::take_after(staged.file(), directory, *segment_name(number - 1), io::MadeFor::writing));
   }
   VARVE_TRY(staged.file().write_at(active_header(), 0));
   VARVE_TRY(staged.publish(name, io::Replace::no_under_lock));
+  spare.reset();
   // The staged handle keeps the lock: whoever got in between would be overwritten. Errors of this
   // one tell the name that the file has now.
   VARVE_ASSIGN(auto file, directory.open_file(name, io::OpenMode::read_write));

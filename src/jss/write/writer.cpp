@@ -10,6 +10,7 @@
 
 #include "base/pipeline.hpp"
 #include "io/create_or_undo.hpp"
+#include "io/lacks_descriptors.hpp"
 #include "io/range_lock.hpp"
 #include "io/sync_ancestors.hpp"
 #include "io/writer_guard.hpp"
@@ -123,6 +124,7 @@ struct Writer::Impl {
   Result<void> begin_segment();
   Result<std::uint64_t> append(Event event);
   void end_block();
+  Result<void> write_if_due();
   Result<void> press_waiting();
   Result<void> commit(const PressedBlock& block);
   bool must_rotate() const;
@@ -131,7 +133,10 @@ struct Writer::Impl {
   Result<void> flush();
   Result<void> sync();
 
-  // Runs a step that changes files; its failure is final.
+  // Whether the next segment could not be begun just now. The rows then keep waiting.
+  bool is_postponed(const Error& error) const { return !active && io::lacks_descriptors(error); }
+
+  // Runs a step that changes files; any other failure of it is final.
   template <class Step>
   auto guarded(Step step) -> decltype(step()) {
     VARVE_TRY(guard.check());
@@ -142,7 +147,7 @@ struct Writer::Impl {
     }
     return guard.run([&] {
       auto result = step();
-      if (!result) {
+      if (!result && !is_postponed(result.error())) {
         poison = result.error();
       }
       return result;
@@ -204,6 +209,7 @@ Result<std::uint64_t> Writer::Impl::append(Event event) {
   if (!active && !place.is_archive()) {
     return refused_row("SegmentSealed", "the segment is sealed");
   }
+  VARVE_TRY(write_if_due());  // what an earlier call had to postpone
   if (event.seq == 0) {
     event.seq = std::max(next_seq, gaps_end);
   }
@@ -225,12 +231,19 @@ Result<std::uint64_t> Writer::Impl::append(Event event) {
   if (filling->rows.rows() >= options.block_rows) {
     end_block();
   }
+  if (auto written = write_if_due(); !written && !is_postponed(written.error())) {
+    return std::unexpected(std::move(written).error());
+  }
+  return event.seq;
+}
+
+Result<void> Writer::Impl::write_if_due() {
   const std::size_t most = k_waiting_blocks_a_thread * encoders.size();
   if (waiting.size() >= most || waiting_bytes >= k_max_waiting_bytes) {
     VARVE_TRY(press_waiting());
     VARVE_TRY(active ? active->write() : Result<void>());
   }
-  return event.seq;
+  return {};
 }
 
 void Writer::Impl::end_block() {
@@ -251,6 +264,7 @@ Result<void> Writer::Impl::press_waiting() {
   std::vector<std::unique_ptr<Slot>> slots = std::exchange(waiting, {});
   waiting_bytes = 0;
   std::size_t next = 0;
+  std::size_t committed = 0;
   Result<void> outcome;
   const auto threads = static_cast<unsigned>(std::min(encoders.size(), slots.size()));
   base::run_ordered_pipeline<Slot*>(
@@ -263,9 +277,14 @@ Result<void> Writer::Impl::press_waiting() {
       },
       [&](Slot* slot) {
         outcome = commit(slot->pressed);
+        committed += outcome ? 1U : 0U;
         return outcome.has_value();
       });
-  for (std::unique_ptr<Slot>& slot : slots) {
+  for (std::unique_ptr<Slot>& slot : std::span(slots).subspan(committed)) {
+    waiting_bytes += slot->rows.body_bytes();
+    waiting.push_back(std::move(slot));
+  }
+  for (std::unique_ptr<Slot>& slot : std::span(slots).first(committed)) {
     slot->rows.clear();
     idle.push_back(std::move(slot));
   }
@@ -365,7 +384,8 @@ Result<std::uint64_t> Writer::append(const Event& event) {
   }
   return impl_->guard.run([&] {
     auto result = impl_->append(event);
-    if (!result && result.error().code != ErrorCode::invalid_argument) {
+    if (!result && result.error().code != ErrorCode::invalid_argument &&
+        !impl_->is_postponed(result.error())) {
       impl_->poison = result.error();
     }
     return result;
@@ -387,10 +407,10 @@ Result<bool> WholeBlocks::append(Writer& writer, const PressedBlock& block) {
     return false;
   }
   return impl.guarded([&]() -> Result<bool> {
-    impl.appended += entry.event_count;
-    impl.next_seq = entry.max_seq + 1;
     VARVE_TRY(impl.press_waiting());
     VARVE_TRY(impl.commit(block));
+    impl.appended += entry.event_count;
+    impl.next_seq = entry.max_seq + 1;
     VARVE_TRY(impl.active ? impl.active->write() : Result<void>());
     return true;
   });
@@ -422,7 +442,7 @@ Result<void> Writer::close() {
     return {};
   }
   auto synced = sync();
-  if (synced) {
+  if (!impl_->poison) {
     impl_->poison = fail(ErrorCode::poisoned, "closed", "the writer is closed").error();
   }
   impl_->active.reset();

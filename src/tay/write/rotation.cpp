@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "io/disk_reserve.hpp"
+#include "io/lacks_descriptors.hpp"
 #include "tay/read/refusal.hpp"
 #include "tay/write/log_writer.hpp"
 #include "tay/write/segment_files.hpp"
@@ -32,22 +33,23 @@ Result<void> LogWriter::check_rotation() const {
 }
 
 Result<std::uint64_t> LogWriter::rotate() {
-  VARVE_TRY(commit());
-  VARVE_TRY(check_rotation());
+  VARVE_TRY(seal());
   const std::uint64_t sealed = header_.segment_id;
-  const auto rotated = guarded([&]() -> Result<void> {
-    VARVE_TRY(seal_active());
-    return begin_next();
-  });
-  VARVE_TRY(rotated);
-  plan_from_here();
+  VARVE_TRY(complete_rotation());
   return sealed;
 }
 
 Result<void> LogWriter::seal() {
   VARVE_TRY(commit());
   VARVE_TRY(check_rotation());
-  return guarded([&] { return seal_active(); });
+  // Only the pass before the footer opens files, and it needs as many as any later step does.
+  auto sealed = seal_active();
+  if (!sealed && io::lacks_descriptors(sealed.error())) {
+    sealed.error().message += "; the next segment was not begun";
+  } else if (!sealed) {
+    poison(sealed.error());
+  }
+  return sealed;
 }
 
 Result<void> LogWriter::complete_rotation() {

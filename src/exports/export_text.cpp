@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The export targets that are text: `jsonl`, the lines of `cat` and `state`, and `csv`.
+#include <algorithm>
 #include <utility>
 
 #include "encoders/text/csv.hpp"
@@ -38,7 +39,11 @@ class Csv final : public StagedExporter, private BatchSink {
         columns_(columns),
         renderer_(schema_, std::move(columns), job.options.spreadsheet),
         out_(*job.out),
-        sink_(renderer_, *job.out) {}
+        sink_(renderer_, *job.out) {
+    if (job.options.payload == "text") {
+      write_payload_as_text();
+    }
+  }
   Result<void> begin(ScanRequest& request) override {
     for (const std::size_t at : columns_) {
       request.columns.push_back(schema_.fields[at].name);
@@ -57,6 +62,16 @@ class Csv final : public StagedExporter, private BatchSink {
   }
 
  private:
+  void write_payload_as_text() {
+    const auto payload = std::ranges::find_if(columns_, [this](std::size_t at) {
+      return schema_.fields[at].name == "payload" && schema_.fields[at].type == ColumnType::bytes;
+    });
+    if (payload == columns_.end()) {
+      observer_.warn("--payload has no effect on this export");
+    } else {
+      renderer_.write_as_text(*payload);
+    }
+  }
   Result<void> write_header() {
     if (std::exchange(lacks_header_, false)) {
       VARVE_TRY(out_.write((has_bom_ ? output::k_csv_bom : "") + renderer_.header()));
@@ -88,7 +103,13 @@ Result<std::unique_ptr<Exporter>> make_json_lines(const ExportJob& job) {
 }
 
 Result<std::unique_ptr<Exporter>> make_csv(const ExportJob& job) {
-  VARVE_TRY(refuse_text_options(job.options, "csv"));
+  if (job.options.int64) {
+    return usage_error("--int64 does not apply to --to csv");
+  }
+  if (const std::string form = job.options.payload.value_or("base64");
+      form != "base64" && form != "text") {
+    return usage_error("--payload " + form + " does not apply to --to csv; pass text or base64");
+  }
   VARVE_ASSIGN(auto columns, export_columns(job.options, job.view.schema(job.face)));
   return std::make_unique<Csv>(job, std::move(columns));
 }

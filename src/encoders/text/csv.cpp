@@ -14,6 +14,7 @@
 
 #include "base/bytes.hpp"
 #include "base/escaped_text.hpp"
+#include "base/json_writer.hpp"
 #include "base/text_coding.hpp"
 #include "model/column_types.hpp"
 
@@ -198,6 +199,20 @@ char* write_csv_value(char* to, ColumnType type, const Column& column, std::size
   return to;
 }
 
+// Only `--payload text` comes here, so the other exports do not pay for it.
+[[gnu::noinline]] char* write_csv_payload(char* to, const Column& column, std::size_t row,
+                                          const FormulaGuard& guard) {
+  if (column.layout == Column::Layout::absent || column.is_null(row)) {
+    return to;
+  }
+  if (base::is_utf8(column.bytes(row))) {
+    return guard.write_text(to, column.bytes(row));
+  }
+  std::string marked;
+  base::append_json_bytes(marked, base::as_bytes(column.bytes(row)));
+  return guard.write_text(to, marked);
+}
+
 // The digits of a number below 100,000,000 as eight bytes, the first in the lowest. Each step
 // halves the lanes, and divides all of them by one multiplication.
 [[gnu::always_inline]] inline std::uint64_t eight_digits(std::uint64_t number) {
@@ -345,6 +360,7 @@ void CsvRenderer::map(Batch& batch) const {
     tile.emplace_back(schema_.fields[at].type, batch.columns[at], batch.rows);
     most += max_column_bytes(batch.columns[at], batch.rows);
   }
+  const Column* const as_text = text_column_ ? &batch.columns[*text_column_] : nullptr;
   batch.mapped.clear();
   append_written(batch.mapped, most, [&](char* to) {
     for (std::size_t row = 0; row < batch.rows; ++row) {
@@ -360,6 +376,8 @@ void CsvRenderer::map(Batch& batch) const {
             std::memcpy(to + k_half, field.data() + k_half, k_half);
           }
           to += field.size();
+        } else if (&fields.column() == as_text) {
+          to = write_csv_payload(to, fields.column(), row, guard_);
         } else {
           to = write_csv_value(to, fields.type(), fields.column(), row, guard_);
         }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -52,6 +53,8 @@ class CsvRenderer final : public BatchMapper {
   // `columns` are indexes into the schema's fields; the schema outlives this.
   CsvRenderer(const Schema& schema, std::vector<std::size_t> columns, bool spreadsheet = false)
       : schema_(schema), columns_(std::move(columns)), guard_(spreadsheet) {}
+  // Writes this column of bytes as text. A value that is not UTF-8 becomes {"$bytes":"<base64>"}.
+  void write_as_text(std::size_t column) { text_column_ = column; }
   void map(Batch& batch) const override;
   // The line of column names.
   std::string header() const;
@@ -60,6 +63,7 @@ class CsvRenderer final : public BatchMapper {
  private:
   const Schema& schema_;
   std::vector<std::size_t> columns_;
+  std::optional<std::size_t> text_column_;
   FormulaGuard guard_;
 };
 

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """varve.open_log, and a log's records as text in the shell."""
 
+import csv
 import glob
 import gzip
+import itertools
 import json
 import os
 import pty
@@ -81,6 +83,42 @@ class OpenLog(WithLog):
             self.assertEqual(log.append(b"d"), 7)
         self.assert_reason("poisoned", log.append, b"late")
 
+    def test_unsynced_appends_are_read_at_once(self):
+        with varve.open_log(self.path) as log:
+            self.assertEqual(log.append_unsynced(bytearray(b"a")), 0)
+            self.assert_reason("unexpected-number", log.append_unsynced, b"x", expected=0)
+            self.assertRaises(TypeError, log.append_unsynced, "text")
+            self.assertEqual((log.numbers(), log.read(0)), (range(1), b"a"))
+            log.sync()
+            log.append_unsynced(b"b", expected=1)
+        self.assert_reason("poisoned", log.sync)
+        self.assertEqual(self.stored(), [b"a", b"b"])
+
+    @unittest.skipUnless(os.path.exists("/proc/self/io"), "the system does not count reads")
+    def test_a_loop_that_ends_early_reads_about_its_own_records(self):
+        def bytes_read():
+            with open("/proc/self/io", encoding="ascii") as counts:
+                return int(counts.readline().split()[1])
+
+        with varve.open_log(self.path) as log:
+            for end in 1000, 10_000:
+                log.append_batch(os.urandom(256) for _ in range(log.numbers().stop, end))
+                for start in range(0, end, end // 7 + 1):
+                    before = bytes_read()
+                    page = [one.number for one in itertools.islice(log.records(start), 20)]
+                    self.assertLess(bytes_read() - before, 64_000)
+                    self.assertEqual(page, list(range(start, start + 20)))
+
+    def test_a_replay_yields_every_record_before_a_damaged_one(self):
+        with varve.open_log(self.path) as log:
+            log.append_batch([b"first", b"second", b"third"])
+            with open(self.path / "seg_0.bin", "r+b") as segment:
+                segment.seek(segment.read(100).index(b"second"))
+                segment.write(b"rot")
+            seen = []
+            self.assertRaises(varve.Error, seen.extend, log.records())
+        self.assertEqual(seen, [(0, b"first")])
+
     def test_a_long_replay_ends_where_the_log_ended(self):
         records = [b"%d" % number * 50_000 for number in range(30)]
         with varve.open_log(self.path) as log:
@@ -113,6 +151,11 @@ class Shell(WithLog):
         program("append", "--lines", self.path, given=b"")
         self.assertEqual(self.stored(), [*lines, b"\xff\xfea"])
 
+    def test_carriage_returns_get_one_warning(self):
+        done = program("append", "--lines", self.path, given=b"a\nb\r\nc\r\n")
+        self.assertEqual(done.stderr.count(b"carriage return"), 1, done.stderr)
+        self.assertIn(b"line 2", done.stderr)
+
     def test_lines_stop_at_an_empty_one(self):
         for given, line in ((b"\na\n", 1), (b"a\nb\n\nc\n", 3), (b"c\n\n", 2)):
             done = program("append", "--lines", "--json", self.path, given=given, code=64)
@@ -122,6 +165,25 @@ class Shell(WithLog):
             self.assertEqual((detail["durable"], detail["first_not_kept"]["line"]),
                              (line - 1, line))
         self.assertEqual(self.stored(), [b"a", b"b", b"c"])
+
+    def test_a_csv_has_the_payloads_as_text_on_request(self):
+        texts = ["debit 5", 'a, "b"\nc', "für Zoë" * 20, "=1+1"]
+        with varve.open_log(self.path) as log:
+            log.append_batch([*(text.encode() for text in texts), b"\xff"])
+
+        def payloads(*words):
+            done = program("export", self.path, "--to", "csv", *words)
+            rows = csv.DictReader(done.stdout.decode().splitlines(keepends=True))
+            return [row.get("payload") for row in rows], done.stderr
+
+        found, said = payloads("--payload", "text")
+        self.assertEqual(found, [*texts, '{"$bytes":"/w"}'])
+        self.assertIn(b"formula", said)
+        self.assertEqual(payloads("--payload", "text", "--spreadsheet")[0][3], "'=1+1")
+        self.assertEqual(payloads("--payload", "base64"), payloads())
+        self.assertEqual(payloads()[0][0], "ZGViaXQgNQ")
+        self.assertIn(b"no effect", payloads("--payload", "text", "--columns", "seq")[1])
+        program("export", self.path, "--to", "csv", "--payload", "hex", code=64)
 
     def test_a_json_payload_is_stored_as_written(self):
         payloads = [b'{"event": "paid", "txn":5.0}', b'["paid",5]', b"1e3", b"true", b"{}"]

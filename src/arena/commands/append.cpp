@@ -90,6 +90,7 @@ class LineAppender final : public Appender {
   LineAppender(std::unique_ptr<Journal::Impl> journal, LineForm form, bool sets_passphrase)
       : journal_(std::move(journal)),
         sets_passphrase_(sets_passphrase),
+        takes_lines_(form == LineForm::plain),
         parser_(journal_->payloads.binary, form),
         actions_(journal_->opening.written.actions) {}
 
@@ -109,6 +110,9 @@ class LineAppender final : public Appender {
     waiting_.push_back(std::move(frame));
     waiting_bytes_ += waiting_.back().size();
     ++taken_;
+    if (takes_lines_ && !first_with_return_ && json.ends_with('\r')) {
+      first_with_return_ = taken_;
+    }
     return waiting_bytes_ > k_waiting_bytes ? commit(false) : Result<void>();
   }
   Result<std::uint64_t> sync() override {
@@ -126,6 +130,9 @@ class LineAppender final : public Appender {
   }
   std::span<const WriteReport::Action> opening() const override { return actions_; }
   const char* last_warning() const override {
+    if (first_with_return_ == taken_) {
+      return "the line ends with a carriage return, which is kept in this record and in later ones";
+    }
     return sets_passphrase_ && taken_ == 1
                ? "the store had no record to test the passphrase on, and now opens only with this "
                  "passphrase"
@@ -145,6 +152,8 @@ class LineAppender final : public Appender {
 
   std::unique_ptr<Journal::Impl> journal_;
   bool sets_passphrase_;
+  bool takes_lines_;
+  std::optional<std::uint64_t> first_with_return_;  // the value of `taken_` after that line
   PayloadLineParser parser_;
   std::vector<WriteReport::Action> actions_;  // of opening, and the caches removed since
   std::vector<base::Bytes> waiting_;

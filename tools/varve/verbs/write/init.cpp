@@ -49,7 +49,7 @@ std::string socket_option(io::FileSystem& files, const std::string& path) {
 constexpr std::array k_store_uses = {
     StoreUse{"log",
              {{{"format", "arena"}, {"bare", "1"}, {"standalone", "1"}}},
-             R"(echo '{{"payload":"hello"}}' | varve append {})"},
+             "echo hello | varve append --lines {}"},
     StoreUse{"queue",
              {{{"format", "tay"}, {"format-version", "2"}, {"retention", "7d", true}}},
              "varve job serve {} --fair-queues --isolate-crashes",

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "bench/arena_consensus.hpp"
 #include "bench/arena_consumer.hpp"
 #include "bench/arena_logs.hpp"
 #include "bench/arena_outbox.hpp"
@@ -203,6 +204,7 @@ int main(int argc, char** argv) {
   bench::outbox_with_consumer(runner, directory, 1);
   bench::outbox_with_consumer(runner, directory, 100);
   bench::outbox_with_consumer(runner, directory, 100, 20'000);
+  bench::consensus_log(runner, directory);
   bench::long_log(runner, directory, "100 MB", 100'000'000);
   if (!runner.quick()) {
     bench::long_log(runner, directory, "2 GB", 2'000'000'000);

@@ -75,6 +75,9 @@ class PlainLogOutbox {
     must(log.for_each(first, visit) == end - first, "read");
   }
   void drop(std::uint64_t, std::uint64_t end) { must(log.drop_before(end).has_value(), "drop"); }
+  void truncate(std::uint64_t first, std::uint64_t) {
+    must(log.truncate_from(first).has_value(), "truncate");
+  }
 
   Log log;
 
@@ -128,6 +131,7 @@ class LmdbOutbox {
       return mdb_del(transaction, table_, key, nullptr);
     });
   }
+  void truncate(std::uint64_t first, std::uint64_t end) { drop(first, end); }
 
  private:
   MDB_txn* begin(unsigned flags) {
@@ -165,8 +169,13 @@ class SqliteOutbox {
                           "EXISTS v(id INTEGER PRIMARY KEY, bytes BLOB)",
                           nullptr, nullptr, nullptr) == SQLITE_OK,
          "sqlite3_open");
-    constexpr std::array k_texts{"BEGIN IMMEDIATE", "INSERT INTO v VALUES(?, ?)", "COMMIT",
-                                 "SELECT bytes FROM v WHERE id < ?", "DELETE FROM v WHERE id < ?"};
+    constexpr std::array k_texts{"BEGIN IMMEDIATE",
+                                 "INSERT INTO v VALUES(?, ?)",
+                                 "COMMIT",
+                                 "SELECT bytes FROM v WHERE id < ?",
+                                 "DELETE FROM v WHERE id < ?",
+                                 "SELECT bytes FROM v WHERE id >= ? AND id < ?",
+                                 "DELETE FROM v WHERE id >= ?"};
     for (const char* const text : k_texts) {
       must(sqlite3_prepare_v2(db_, text, -1, &statements_.emplace_back(), nullptr) == SQLITE_OK,
            text);
@@ -193,9 +202,23 @@ class SqliteOutbox {
   }
   void read(std::uint64_t first, std::uint64_t end) { must(read_if_present(first, end), "read"); }
   void drop(std::uint64_t, std::uint64_t end) { run(k_delete, end); }
+  void read_range(std::uint64_t first, std::uint64_t end) {
+    sqlite3_bind_int64(statements_[k_select_range], 2, static_cast<sqlite3_int64>(end));
+    must(run(k_select_range, first) == end - first, "read");
+  }
+  void truncate(std::uint64_t first, std::uint64_t) { run(k_truncate, first); }
+  std::string path() const { return sqlite3_db_filename(db_, "main"); }
 
  private:
-  enum Statement : std::uint8_t { k_begin, k_insert, k_commit, k_select, k_delete };
+  enum Statement : std::uint8_t {
+    k_begin,
+    k_insert,
+    k_commit,
+    k_select,
+    k_delete,
+    k_select_range,
+    k_truncate
+  };
 
   // Returns the number of rows.
   std::uint64_t run(Statement which, std::optional<std::uint64_t> id = {}) {

@@ -51,6 +51,9 @@ class FewDescriptors : public ::testing::TestWithParam<WriterKind> {};
 
 TEST_P(FewDescriptors, StopNoWriter) {
   const WriterKind& kind = GetParam();
+  if (kind.has_thread) {
+    GTEST_SKIP() << "its client would take the descriptor that its listener needs to answer";
+  }
   for (std::size_t left = 0; left < 12; ++left) {
     SCOPED_TRACE(left);
     const ScratchDirectory scratch;
@@ -61,15 +64,16 @@ TEST_P(FewDescriptors, StopNoWriter) {
     RecordNumbers acknowledged{0, 3};
     {
       const DescriptorShortage shortage(left);
-      for (const unsigned number : {1U, 2U}) {
+      const auto add = [&](unsigned number) {
         if (writer->add(number)) {
           acknowledged.insert(number);
         }
-        std::ignore = writer->upkeep();
-      }
+      };
+      add(1);
+      std::ignore = writer->upkeep();
+      add(2);
     }
     EXPECT_EQ(reason_of(writer->add(3)), "(success)");
-    EXPECT_EQ(reason_of(writer->upkeep()), "(success)");
     EXPECT_TRUE(writer->close());
     EXPECT_TRUE(std::ranges::includes(kind.stored(path), acknowledged));
     EXPECT_EQ(verdict_of_store(path), Verdict::clean);

@@ -57,7 +57,9 @@ Result<CompactionReport> GenerationChange::run() {
   VARVE_ASSIGN(const model::ChangeOutcome outcome, model::apply_change(change, false));
   remove_late_segments(outcome.removed);
   journal_.map.abandoned.clear();
-  if (!is_urgent_) {
+  // What is left of a first generation would pass for the log if CURRENT were lost. So its removal
+  // gets the sync that a truncation otherwise spends on first_record.
+  if (!is_urgent_ || (report_.old_generation == k_arena_directory && start_.ordinal == 0)) {
     warn_if_failed(arena().sync());
   }
   return std::move(report_);

@@ -6,6 +6,6 @@ operator repair
 83 backup: copy
 86 truncate
 87 append
-88 harm: missing file in seg_0.bin
+107 harm: missing file in seg_0.bin
 92 repair: repair by fill; harmless repair; records filled; salvage that keeps the numbers
 finish

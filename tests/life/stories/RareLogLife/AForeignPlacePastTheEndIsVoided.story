@@ -14,7 +14,7 @@ shows limit: dropped records return
 8 read
 9 crash: power failure
 10 consume
-11 harm: zeroed sector in seg_1.bin
+11 harm
 12 append
 13 append
 14 drop

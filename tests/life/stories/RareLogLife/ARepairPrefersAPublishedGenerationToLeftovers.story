@@ -5,6 +5,20 @@ shows limit: replaced generation without CURRENT
 0 append
 1 append
 2 append
+868 crash: power failure
+15 close
+25 harm: missing file in CURRENT
+20 read
+21 read
+33 repair: consent to discard; repair by salvage; harmful repair; salvage with new numbers
+finish
+
+life log
+seed 60000022
+operator repair
+0 append
+1 append
+2 append
 4 append
 5 drop
 6 read

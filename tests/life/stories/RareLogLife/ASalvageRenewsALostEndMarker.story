@@ -49,7 +49,7 @@ shows shortened file
 51 trouble the consumer
 53 append
 54 backup: copy
-55 refuse a sync: sync refused; power failure
+55 refuse a sync
 58 consume
 59 append
 60 append

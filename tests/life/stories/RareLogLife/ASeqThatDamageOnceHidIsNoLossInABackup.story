@@ -86,5 +86,5 @@ shows copy of damage
 96 fill or free
 97 fill or free
 98 append
-99 harm: zeroed sector in seg_0.bin
+99 harm
 finish

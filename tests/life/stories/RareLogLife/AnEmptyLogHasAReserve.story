@@ -42,15 +42,15 @@ shows truncate during full disk
 50 consume
 52 close
 53 append
-54 harm: flipped bit in seg_0.bin
+54 harm: flipped bit in seg_1.bin
 55 append
 56 append
 57 append
-58 harm: missing file in seg_0.bin
+58 harm: missing file in seg_1.bin
 59 harm
 60 append
 61 append
-62 harm
+62 harm: emptied file in seg_4.bin
 63 repair: salvage with new numbers
 64 read
 65 append

@@ -17,7 +17,7 @@ operator verify
 28 append
 29 harm: flipped bit in seg_0.bin
 33 follow
-34 repair: salvage that keeps the numbers
+34 repair: salvage with new numbers
 35 append
 36 crash: kill
 37 close

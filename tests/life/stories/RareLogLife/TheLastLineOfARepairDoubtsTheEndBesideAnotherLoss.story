@@ -70,7 +70,7 @@ shows repair by fill
 73 harm: unreadable sector in seg_1.bin
 74 harm: missing file in seg_0.bin
 76 append
-77 repair: consent to unproven data; repair by fill; harmful repair; records filled; salvage with new numbers
+77 repair: repair by fill; harmless repair; records filled; salvage that keeps the numbers
 78 close
 80 append
 81 close
@@ -83,7 +83,7 @@ shows repair by fill
 88 append
 89 read
 90 close
-91 harm: unreadable sector in seg_3.bin
+91 harm: unreadable sector in seg_2.bin
 92 append
 93 truncate
 94 append

@@ -33,12 +33,12 @@ TEST(PlainLogLive, ReadsWaitForNoSyncAndSeeNothingBeforeIt) {
     EXPECT_TRUE(change());
     files.set_hook(nullptr);
     ASSERT_FALSE(reads.empty());
-    // Only a drop syncs once more, after it has taken effect.
+    // Only the removal of old files is synced after the change has taken effect.
     const NumberedTexts after = replay_from(log, 0).value();
     for (auto& read : reads) {
       const NumberedTexts seen = read.get();
-      const bool is_dropped = &read == &reads.back() && after.front() != before.front();
-      EXPECT_TRUE(seen == before || (is_dropped && seen == after));
+      const bool is_removal = &read == &reads.back() && after.size() < before.size();
+      EXPECT_TRUE(seen == before || (is_removal && seen == after));
     }
   };
   expect_reads_during([&] { return log.append(record); });

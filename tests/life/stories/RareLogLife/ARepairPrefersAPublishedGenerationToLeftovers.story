@@ -30,7 +30,7 @@ operator repair
 12 read
 13 crash: kill
 15 close
-16 harm: missing file in seg_2.bin
+16 harm
 17 append
 19 append
 20 read
@@ -46,7 +46,7 @@ operator repair
 30 append
 31 harm: overwritten sector in format.json
 32 drop
-33 repair: consent to discard; repair by salvage; harmful repair; salvage with new numbers
+33 repair: repair by salvage; harmful repair; salvage with new numbers
 34 drop
 35 drop
 36 backup: copy
@@ -77,7 +77,7 @@ operator repair
 62 append
 63 harm: unreadable sector in format.json
 64 append
-66 harm: missing file in seg_2.bin
+66 harm: missing file in seg_1.bin
 68 drop
 69 backup
 70 drop

@@ -24,15 +24,25 @@ bool asks_directory(const serve::Inquiry& inquiry) {
   return document != nullptr && document->uses_directory();
 }
 
+// An unsupported request was never sent: its DID cannot be resolved, or its host is not trusted.
+bool is_failure(const serve::Inquiry& inquiry) {
+  return !inquiry.outcome && !inquiry.is_dropped &&
+         inquiry.outcome.error().code != ErrorCode::unsupported;
+}
+
 }  // namespace
 
 AuthorLookup::AuthorLookup(serve::RecordWorld& world, serve::AccountOptions options,
                            const serve::RemoteOptions& remote,
-                           std::function<void(const std::string&)> notify)
+                           std::function<void(const std::string&)> notify,
+                           std::atomic<std::uint64_t>& failed)
     : world_(world),
       options_(std::move(options)),
       notify_(std::move(notify)),
-      hosts_(world, options_, remote, serve::HostQueue::Patience::brief) {}
+      failed_count_(failed),
+      hosts_(world, options_, remote, serve::HostQueue::Patience::bounded) {
+  failed_count_ = 0;  // each round tries the unfinished lookups again
+}
 
 std::size_t AuthorLookup::capacity() {
   const base::MutexLock lock(mutex_);
@@ -52,14 +62,14 @@ void AuthorLookup::ask(const std::string& did, std::int64_t asked_us, bool is_ou
   }
   Lookup& lookup = lookups_[did];
   lookup.asked_us = asked_us;
-  if (!lookup.running.empty() && !is_outdated && !lookup.has_failed) {
+  if (!lookup.running.empty() && !is_outdated && lookup.outcome == Outcome::complete) {
     return;
   }
   // Otherwise a host that hangs on the profile would also put off the handle's next attempt.
   for (const auto& inquiry : std::exchange(lookup.running, {})) {
     inquiry->is_dropped = true;
   }
-  lookup.has_failed = false;
+  lookup.outcome = Outcome::complete;
   begin(lookup, std::make_shared<serve::DocumentInquiry>(options_, resolved_, did));
 }
 
@@ -105,14 +115,13 @@ Result<void> AuthorLookup::advance() {
 // Some accounts' servers are always down, but the user has chosen these two.
 void AuthorLookup::warn_of_service(const serve::Inquiry& inquiry) {
   const bool asks_resolver = dynamic_cast<const serve::HandleInquiry*>(&inquiry) != nullptr;
-  if (inquiry.outcome || inquiry.is_dropped || !(asks_resolver || asks_directory(inquiry)) ||
-      inquiry.outcome.error().code == ErrorCode::unsupported ||
+  if (!is_failure(inquiry) || !(asks_resolver || asks_directory(inquiry)) ||
       world_.steady_us() < next_warning_us_) {
     return;
   }
   next_warning_us_ = world_.steady_us() + k_lookup_warning_interval_us;
   notify_("warning: a handle cannot be checked, so the table authors keeps its old one: " +
-          serve::reason_text(inquiry.outcome.error()) + "; retrying");
+          serve::reason_text(inquiry.outcome.error()) + "; it is tried again later");
 }
 
 void AuthorLookup::take(const std::shared_ptr<serve::Inquiry>& ended) {
@@ -124,11 +133,12 @@ void AuthorLookup::take(const std::shared_ptr<serve::Inquiry>& ended) {
   Lookup& lookup = lookups_.at(did);
   std::erase(lookup.running, ended);
   if (!ended->outcome) {
-    lookup.has_failed = true;
+    lookup.note(is_failure(*ended) ? Outcome::failed : Outcome::unconfirmed);
   } else if (const auto* const document = dynamic_cast<serve::DocumentInquiry*>(ended.get())) {
     take_document(lookup, *document);
   } else if (const auto* const check = dynamic_cast<serve::HandleInquiry*>(ended.get())) {
-    lookup.has_failed |= !check->is_confirmed;  // the resolver may lag behind the document
+    // The resolver may lag behind the document.
+    lookup.note(check->is_confirmed ? Outcome::complete : Outcome::unconfirmed);
     answers_.push_back({.kind = AnswerKind::handle,
                         .did = did,
                         .handle = check->is_confirmed ? check->handle : ""});
@@ -141,9 +151,15 @@ void AuthorLookup::take(const std::shared_ptr<serve::Inquiry>& ended) {
                         .avatar_cid = profile.avatar_cid});
   }
   if (lookup.running.empty()) {
-    if (!lookup.has_failed) {
+    if (lookup.outcome == Outcome::complete) {
       answers_.push_back({AnswerKind::complete, did, lookup.asked_us});
     }
+    if (lookup.outcome == Outcome::failed) {
+      failed_.insert(did);
+    } else {
+      failed_.erase(did);
+    }
+    failed_count_ = failed_.size();
     lookups_.erase(did);
   }
 }
@@ -154,8 +170,9 @@ void AuthorLookup::take_document(Lookup& lookup, const serve::DocumentInquiry& d
                       .handle = document.claimed_handle,
                       .pds = document.server ? document.server->origin : ""});
   // The directory may lag behind the stream, and a later run may have a resolver.
-  lookup.has_failed |=
-      !document.server || (!document.claimed_handle.empty() && options_.handle_resolver.empty());
+  if (!document.server || (!document.claimed_handle.empty() && options_.handle_resolver.empty())) {
+    lookup.note(Outcome::unconfirmed);
+  }
   if (!document.claimed_handle.empty() && !options_.handle_resolver.empty()) {
     begin(lookup, std::make_shared<serve::HandleInquiry>(options_.handle_resolver, document.did,
                                                          document.claimed_handle));

@@ -8,10 +8,13 @@
 // is complete only if it has found a server, and has confirmed any claim.
 #pragma once
 
+#include <algorithm>
+#include <atomic>
 #include <deque>
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -24,9 +27,11 @@ namespace varve::feed {
 // Thread-safe.
 class AuthorLookup final : public exports::AuthorSource {
  public:
-  // `world` outlives the object. `options` has its defaults.
+  // The references `world` and `failed` outlive the object. `options` has its defaults. `failed`
+  // counts the authors whose last lookup a service has failed or refused.
   AuthorLookup(serve::RecordWorld& world, serve::AccountOptions options,
-               const serve::RemoteOptions& remote, std::function<void(const std::string&)> notify);
+               const serve::RemoteOptions& remote, std::function<void(const std::string&)> notify,
+               std::atomic<std::uint64_t>& failed);
 
   // Call it often, on one thread. It never waits.
   Result<void> advance();
@@ -40,10 +45,18 @@ class AuthorLookup final : public exports::AuthorSource {
 
  private:
   using Inquiries = std::vector<std::shared_ptr<serve::AuthorInquiry>>;
+  // In ascending order, and a lookup has the worst of its parts.
+  enum class Outcome : std::uint8_t {
+    complete,
+    unconfirmed,  // every service has answered, but a later lookup may learn more
+    failed,       // a service has failed or refused
+  };
   struct Lookup {
     std::int64_t asked_us = 0;
     Inquiries running;
-    bool has_failed = false;
+    Outcome outcome = Outcome::complete;
+
+    void note(Outcome part) { outcome = std::max(outcome, part); }
   };
 
   void begin(Lookup& lookup, std::shared_ptr<serve::AuthorInquiry> inquiry) VARVE_REQUIRES(mutex_);
@@ -54,11 +67,13 @@ class AuthorLookup final : public exports::AuthorSource {
   serve::RecordWorld& world_;
   const serve::AccountOptions options_;
   const std::function<void(const std::string&)> notify_;
+  std::atomic<std::uint64_t>& failed_count_;
   serve::ResolvedDids resolved_;
   std::int64_t next_warning_us_ = 0;  // a steady time; only for advance()
 
   base::Mutex mutex_;
   std::map<std::string, Lookup> lookups_ VARVE_GUARDED_BY(mutex_);  // by DID
+  std::set<std::string> failed_ VARVE_GUARDED_BY(mutex_);
   Inquiries unsent_ VARVE_GUARDED_BY(mutex_);
   std::size_t open_documents_ VARVE_GUARDED_BY(mutex_) = 0;  // that the directory is asked for
   std::deque<exports::AuthorAnswer> answers_ VARVE_GUARDED_BY(mutex_);

@@ -45,10 +45,11 @@ struct FeedCounters {
   using Count = std::atomic<std::uint64_t>;
   serve::RecordCounters record;
   exports::DatabaseCounters database;
-  Count open_gaps = 0;  // times that the database or the archive lacks
-  Count repairs = 0;    // including the times that the archive was lost
-  Count repairing = 0;  // 1 while the condition lasts
-  Count heartbeat = 0;  // rises unless the recorder or the exporter hangs
+  Count open_gaps = 0;       // times that the database or the archive lacks
+  Count repairs = 0;         // including the times that the archive was lost
+  Count repairing = 0;       // 1 while the condition lasts
+  Count heartbeat = 0;       // rises unless the recorder or the exporter hangs
+  Count failed_authors = 0;  // a service has failed or refused their last lookup
 };
 
 // Runs until `remote.interrupted` returns true, or until the recorder ends by itself and the

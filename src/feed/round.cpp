@@ -83,8 +83,8 @@ Round::Round(const Parts& parts)
   database_.report_tables = std::bind_front(&Round::report_tables, this);
   if (options_.wants_authors && record_.accounts) {
     record_.accounts->share = std::make_shared<serve::HostShare>();
-    database_.authors =
-        &authors_.emplace(world_, *record_.accounts, options_.remote, record_.notify);
+    database_.authors = &authors_.emplace(world_, *record_.accounts, options_.remote,
+                                          record_.notify, counters_.failed_authors);
   }
   counters_.record.last_time_us = 0;  // it may be that of a lost archive
 }

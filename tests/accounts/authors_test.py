@@ -164,11 +164,22 @@ class Authors(ApplicationTest):
 
     def test_an_endless_rate_limit_fails_the_lookups(self):
         ada, *_ = [self.author(f"user{number}") for number in range(30)]
-        limit = refusal("RateLimitExceeded", 429, {"Retry-After": 1})
+        limit = refusal("RateLimitExceeded", 429, {"Retry-After": 3600})
         self.network.resolver.hook = lambda _: limit
         self.server.hook = lambda one: limit if PROFILE in one.query.values() else None
-        self.assertIn("a handle cannot be checked", self.feed())
+        said = self.feed()
+        self.assertIn("a handle cannot be checked", said)
+        self.assertIn("could not look up 30 authors", said)
         self.assertEqual(self.names(ada), (None, None))
+
+    def test_a_rate_limit_is_waited_out(self):
+        for number in range(20):
+            self.author(f"user{number}")
+        resolver = self.network.resolver
+        limit = refusal("RateLimitExceeded", 429, {"Retry-After": 0})
+        resolver.hook = lambda _: limit if 2 < len(resolver.requests) < 22 else None
+        self.assertNotIn("could not look up", self.feed())
+        self.assertEqual(self.sql("select count(handle) from authors"), [20])
 
     def test_a_gap_makes_all_authors_due(self):
         ada, bob = map(self.author, ("ada", "bob"))
@@ -183,7 +194,7 @@ class Authors(ApplicationTest):
     def test_an_unconfirmed_claim_is_checked_again(self):
         ada = self.author("ada")
         self.network.handles.clear()
-        self.feed()
+        self.assertNotIn("could not look up", self.feed())
         self.assertEqual(self.names(ada), (None, "Ada"))
         self.network.handles[ada.handle] = ada.did
         self.feed()

@@ -38,10 +38,10 @@ class Guest : public testing::Test, protected SimulatedNetwork {
   }
 
   // Asks the odd host so often, and then a good one. Returns the number of failures.
-  int visit(int inquiries) {
+  int visit(int inquiries, HostQueue::Patience patience = HostQueue::Patience::full) {
     RemoteOptions remote;
     remote.api_key = "secret";
-    HostQueue queue(*this, {"", "", {"odd.invalid", "good.invalid"}, true}, remote);
+    HostQueue queue(*this, {"", "", {"odd.invalid", "good.invalid"}, true}, remote, patience);
     for (int n = 0; n < inquiries; ++n) {
       queue.add(std::make_shared<OneQuestion>(n % 2 == 0 ? "https://odd.invalid"
                                                          : "https://ODD.invalid."));
@@ -82,6 +82,43 @@ TEST_F(Guest, EndlessRefusalsEndTheAttempt) {
   odd_ = [] { return reply(429, {}); };
   EXPECT_EQ(visit(100), 100);
   EXPECT_LT(asked_s_["odd.invalid"].size(), 40U);
+}
+
+TEST_F(Guest, BoundedPatienceWaitsOutALimitToo) {
+  odd_ = [&] { return reply(now_s_ < 600 ? 429 : 200, {}); };
+  EXPECT_EQ(visit(100, HostQueue::Patience::bounded), 0);
+}
+
+TEST_F(Guest, BoundedPatienceEndsAfterAMinuteOfShortPauses) {
+  odd_ = [] { return reply(429, {{"Retry-After", "1"}}); };
+  EXPECT_EQ(visit(100, HostQueue::Patience::bounded), 100);
+  EXPECT_EQ(asked_s_["odd.invalid"].size(), 60U);
+}
+
+TEST(HostShare, TwoQueuesKeepOnePace) {
+  constexpr std::int64_t k_pause_us = 5 * k_minute;
+  const int history = 0;
+  const int authors = 0;
+  HostShare share;
+  for (int n = 0; n < 12; ++n) {
+    ASSERT_TRUE(share.try_begin("plc", &history, 12, 0));
+  }
+  EXPECT_FALSE(share.try_begin("plc", &authors, 12, 0));
+  share.end("plc", &history, 0, {});
+  EXPECT_FALSE(share.try_begin("plc", &history, 12, 0));  // the other queue has waited
+  ASSERT_TRUE(share.try_begin("plc", &authors, 12, 0));
+
+  share.end("plc", &authors, 0, {.not_before_us = k_pause_us, .is_limited = true});
+  for (int n = 0; n < 11; ++n) {
+    share.end("plc", &history, 1, {});
+  }
+  EXPECT_FALSE(share.try_begin("plc", &history, 12, k_pause_us - 1));
+  EXPECT_FALSE(share.try_begin("plc", &authors, 12, k_pause_us));  // they take turns
+  ASSERT_TRUE(share.try_begin("plc", &history, 12, k_pause_us));
+  EXPECT_FALSE(share.try_begin("plc", &history, 12, k_pause_us));  // one request until an answer
+  share.end("plc", &history, k_pause_us, {});
+  EXPECT_TRUE(share.try_begin("plc", &authors, 12, k_pause_us));
+  EXPECT_TRUE(share.try_begin("plc", &history, 12, k_pause_us));
 }
 
 TEST_F(Guest, ADeadHostIsNotAskedForEachAccount) {

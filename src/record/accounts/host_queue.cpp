@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <climits>
 #include <new>
 #include <utility>
 
@@ -33,7 +32,8 @@ constexpr std::int64_t k_host_idle_us = 5'000'000;
 
 constexpr unsigned k_attempts_per_question = 3;
 constexpr unsigned k_max_host_silences = 3;
-constexpr unsigned k_max_brief_refusals = 3;
+// A minute, even if each asks for only a second.
+constexpr unsigned k_max_bounded_refusals = 60;
 constexpr unsigned k_max_limit_doublings = 6;
 constexpr std::chrono::milliseconds k_max_host_pause = std::chrono::hours(24);
 // After decompression.
@@ -226,10 +226,10 @@ HostQueue::Host* HostQueue::next_host() {
   for (std::size_t left = hosts_.size(); left != 0; --left, ++at) {
     at = at == hosts_.end() ? hosts_.begin() : at;
     Host& host = at->second;
-    // Each queue has its own requests to a service, or a history would starve all others.
-    const unsigned shared_slots = host.is_service ? UINT_MAX : k_requests_per_host;
+    const unsigned shared_slots = host.is_service ? k_requests_per_service : k_requests_per_host;
     if (!host.waiting.empty() && host.active < host.slots && now_us >= host.not_before_us &&
-        (admits_slow || !host.is_slow) && share_->try_begin(at->first, shared_slots, now_us)) {
+        (admits_slow || !host.is_slow) &&
+        share_->try_begin(at->first, this, shared_slots, now_us)) {
       last_host_ = at->first;
       return &host;
     }
@@ -263,7 +263,7 @@ bool HostQueue::send_next() {
   const Inquiry::Question question = entry.inquiry->question().value();  // as in enqueue()
   const Result<HttpCall> call = host->call ? host->call : connect(question);
   if (!call) {
-    share_->end(host_key(question), world_.steady_us(), 0);
+    share_->end(host_key(question), this, world_.steady_us(), {});
     end(std::move(entry), std::unexpected(call.error()));
     return true;
   }
@@ -294,7 +294,9 @@ bool HostQueue::send_next() {
   } else {
     take_reply(*host, std::move(entry), std::move(reply), question.is_service);
   }
-  share_->end(host_key(question), host->used_us, host->not_before_us);
+  // Each queue must learn of a pause that is too long from the host itself, and then gives up.
+  share_->end(host_key(question), this, host->used_us,
+              {host->long_limit ? 0 : host->not_before_us, host->refusals != 0});
   if (host->active == 0 && hosts_.size() > k_max_connected_hosts &&
       (host->waiting.empty() || hosts_.size() > 2 * k_max_open_requests)) {
     host->call = nullptr;
@@ -383,17 +385,15 @@ void HostQueue::take_rate_limit(Host& host, Entry entry, const RemoteAnswer& ans
       std::clamp(asked_wait(answer).value_or(doubled), remote_.first_pause, k_max_host_pause);
   host.slots = 1;
   host.pause_for(entry, in_us(pause));
-  const bool is_brief = patience_ == Patience::brief;
-  if (!is_brief) {
-    host.waiting.push_front(std::move(entry));
-  } else if (++entry.failures < k_attempts_per_question) {
+  const bool is_bounded = patience_ == Patience::bounded;
+  if (is_bounded) {
     host.waiting.push_back(std::move(entry));  // the limit may concern only its account
   } else {
-    end(std::move(entry), std::unexpected(error));
+    host.waiting.push_front(std::move(entry));
   }
   const std::int64_t since_us = host.refusals == 0 ? host.used_us : host.limited_since_us;
   if (host.not_before_us - since_us > in_us(remote_.max_wait) ||
-      (is_brief && host.refusals >= k_max_brief_refusals)) {
+      (is_bounded && host.refusals >= k_max_bounded_refusals)) {
     host.long_limit = error;
     give_up(host, error);
   }

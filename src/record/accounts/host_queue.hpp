@@ -56,8 +56,9 @@ Result<void> check_status(const RemoteAnswer& answer);
 // For one thread, which no call makes wait for the network.
 class HostQueue {
  public:
-  // With a rate limit. `brief` is for inquiries that lose little by failing, and are repeated.
-  enum class Patience : std::uint8_t { full, brief };
+  // Both wait out a rate limit. `bounded` is for inquiries that are repeated anyway, and also gives
+  // up a host that keeps refusing after each of its own short pauses.
+  enum class Patience : std::uint8_t { full, bounded };
 
   // The references outlive the object. Of `remote`, only the pauses, the time limits, and for
   // trusted hosts the certificates are used. No credential is.

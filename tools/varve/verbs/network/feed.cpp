@@ -175,7 +175,8 @@ Json feed_report(const FeedCounters& counters, const std::string& url, const std
       .set("rejected", database.still_rejected())
       .set("database_seq", database.last_seq.load())
       .set("repairs", counters.repairs.load())
-      .set("open_gaps", counters.open_gaps.load());
+      .set("open_gaps", counters.open_gaps.load())
+      .set("failed_authors", counters.failed_authors.load());
   return report;
 }
 
@@ -213,6 +214,12 @@ Result<int> keep_feed(Session& session) {
   service.stopping();
   status.clear_line();
   VARVE_TRY(Result<void>(outcome));
+  if (counters.failed_authors != 0) {
+    status.say(fmt::format(
+        "warning: could not look up {}, because a service failed or refused; the next run tries "
+        "again",
+        terminal::counted(counters.failed_authors, "author")));
+  }
   if (session.json()) {
     session.print_json(feed_report(counters, url, archive));
   } else {

@@ -98,7 +98,7 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
       if (note.settings.has_listings) {  // a listing needs no time of the stream
         open.push_back({start_key, {first_us, first_us}, true});
       } else if (since_us < first_us) {
-        open.push_back({start_key, {since_us, first_us}, false});
+        open.push_back({start_key, {since_us, first_us, 0, true}, false});
       }
       if (!open.empty() && !std::exchange(has_reported_lost_start_, true)) {
         notify_("warning: the archive's first segments are missing; their time counts as a gap");
@@ -118,13 +118,14 @@ Result<std::vector<GapKeeper::OpenGap>> GapKeeper::find_open_gaps() {
       continue;
     }
     serve::TimeSpan span{place.since_us.value_or(start_us), place.until_us.value_or(INT64_MAX)};
+    span.is_at_start = !place.since_us;
     const bool needs_listing = note.settings.has_listings && may_take_listed_rows(gap, recorded);
     if (!gap.first && !gap.since_us && !gap.until_us) {
-      span = {start_us, INT64_MAX};  // its line is damaged
+      span = {start_us, INT64_MAX, 0, true};  // its line is damaged
     } else if (!needs_listing && takes_fetched_rows(gap, recorded) &&
                gap.first <= std::max(recorded.history_seq, inherited_seq_)) {
       // The rows of a history can be of any time, and those of a refetch of any recorded one.
-      span = {note.settings.has_history ? INT64_MIN : start_us, INT64_MAX};
+      span = {note.settings.has_history ? INT64_MIN : start_us, INT64_MAX, 0, true};
     }
     open.push_back({gap.id(), span, needs_listing});
   }

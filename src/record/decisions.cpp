@@ -14,6 +14,10 @@ bool is_mute(const SilenceFacts& f) {
   return f.is_seeking && !f.has_answered && !f.has_event && !f.is_filtered;
 }
 
+bool is_contradicted(const SourceFacts& f) {
+  return f.history == History::another_store && !f.may_switch && !f.has_rewound;
+}
+
 constexpr std::array k_silence_cases = std::to_array<DecisionCase<SilenceFacts, SilenceRuling>>({
     // The replay has ended without a recorded event.
     {[](const SilenceFacts& f) {
@@ -47,9 +51,12 @@ constexpr std::array k_source_cases = std::to_array<DecisionCase<SourceFacts, So
     // Nothing is left to compare, so only the user can know that the source has changed.
     {[](const SourceFacts& f) { return f.history == History::unchecked && !f.may_switch; },
      SourceRuling::resume},
+    // A young recording has no row from before the block that a crash can lose.
     {[](const SourceFacts& f) {
-       return f.history == History::another_store && !f.may_switch && !f.has_rewound;
+       return is_contradicted(f) && f.may_have_crashed && !f.has_moved_events.has_value();
      },
+     SourceRuling::probe_moved},
+    {[](const SourceFacts& f) { return is_contradicted(f) && f.has_moved_events != true; },
      SourceRuling::refuse},
     // Such a host has never claimed to have the last row.
     {[](const SourceFacts& f) { return f.history == History::unchecked || f.is_foreign; },
@@ -66,6 +73,17 @@ constexpr std::array k_rewind_cases = std::to_array<DecisionCase<RewindFacts, Re
      RewindRuling::start_over},
     // A download has the effect of earlier events, but no row for a deletion.
     {[](const RewindFacts& f) { return f.precedes_download; }, RewindRuling::gap},
+    // A host that lags gives the recorded events later times, so only a rewind can show it.
+    {[](const RewindFacts& f) { return f.precedes_log && !f.awaits_proof; }, RewindRuling::gap},
+});
+
+constexpr std::array k_gap_cases = std::to_array<DecisionCase<GapFacts, GapRuling>>({
+    {[](const GapFacts& f) { return f.begins_after_start; }, GapRuling::witnessed},
+    {[](const GapFacts& f) { return f.has_row_before; }, GapRuling::recorded_here},
+    // That server was set up after the recording had begun.
+    {[](const GapFacts& f) { return f.has_bootstrap && f.began_live; }, GapRuling::unwitnessed},
+    // A recording may ask for an earlier start than its server has.
+    {[](const GapFacts& f) { return f.is_at_start && f.ends_in_log; }, GapRuling::recorded_here},
 });
 
 }  // namespace
@@ -80,6 +98,10 @@ SourceRuling judge_source(const SourceFacts& facts) {
 
 RewindRuling judge_rewind(const RewindFacts& facts) {
   return decide(k_rewind_cases, facts, RewindRuling::rewind);
+}
+
+GapRuling judge_gap(const GapFacts& facts) {
+  return decide(k_gap_cases, facts, GapRuling::unwitnessed);
 }
 
 }  // namespace varve::serve

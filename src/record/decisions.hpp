@@ -62,9 +62,19 @@ struct SourceFacts {
   bool is_foreign = false;   // it is not the archive's source, and has not shown the same rows
   bool may_switch = false;   // --switch-source
   bool has_rewound = false;  // recently, so that only close rows could be compared
+  // It has the source's address, and a crash can have undone every row that was compared.
+  bool may_have_crashed = false;
+  std::optional<bool> has_moved_events =
+      {};  // the recorded ones, to close seqs; absent until probed
 };
 
-enum class SourceRuling : std::uint8_t { resume, rewind, warn_and_rewind, refuse };
+enum class SourceRuling : std::uint8_t {
+  resume,
+  rewind,
+  warn_and_rewind,
+  refuse,
+  probe_moved,  // find out `has_moved_events`
+};
 SourceRuling judge_source(const SourceFacts& facts);
 
 // The recording is to continue by time. A log begins with its server's download of all accounts,
@@ -74,10 +84,29 @@ struct RewindFacts {
   bool ends_in_download = false;   // the archive may, in that of its source
   bool precedes_download = false;  // the last row does, or lies within that of this host
   bool may_switch = false;
-  bool wants_all = false;  // the user asked for all earlier records, not only for new events
+  bool wants_all = false;     // the user asked for all earlier records, not only for new events
+  bool precedes_log = false;  // the last row is older than the first that this host has ever had
+  bool awaits_proof = false;  // the rewind fails unless it meets a recorded event
 };
 
 enum class RewindRuling : std::uint8_t { rewind, refuse, start_over, gap };
 RewindRuling judge_rewind(const RewindFacts& facts);
+
+// A gap is to be fetched from a server (history/server_log.hpp).
+struct GapFacts {
+  bool begins_after_start = false;  // of the server's log, and after its bootstrap
+  bool has_row_before = false;      // the log has the archive's last row before the gap
+  bool is_at_start = false;         // of the recording, so no row precedes the gap
+  bool ends_in_log = false;
+  bool has_bootstrap = false;
+  bool began_live = false;  // the recording did, so it has no row of a bootstrap
+};
+
+enum class GapRuling : std::uint8_t {
+  witnessed,
+  recorded_here,  // the lost rows are this log's first ones, so even its bootstrap replaces them
+  unwitnessed,
+};
+GapRuling judge_gap(const GapFacts& facts);
 
 }  // namespace varve::serve

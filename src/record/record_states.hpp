@@ -35,6 +35,7 @@ enum class Cause : std::uint8_t {
   seqs_unusable,     // another host, one without seqs, or one whose last rows changed
   no_overlap,        // a rewind did not reach an event that the archive has
   no_common_place,   // neither a seq nor a time relates the host to the archive
+  bootstrap,         // the position has moved past the host's download of all accounts
   renewal,           // the connection is replaced although nothing is wrong
   stalled,           // it answers pings, but delivers no events
   behind,            // its events are old and do not catch up
@@ -63,6 +64,7 @@ inline constexpr std::array k_record_transitions = std::to_array<Transition>({
     {RecordStep::stream,      Cause::too_old,          RecordStep::backfill},
     {RecordStep::stream,      Cause::seqs_unusable,    RecordStep::rewind},
     {RecordStep::stream,      Cause::no_overlap,       RecordStep::widen},
+    {RecordStep::stream,      Cause::bootstrap,        RecordStep::stream},
     {RecordStep::stream,      Cause::renewal,          RecordStep::choose_host},
     {RecordStep::stream,      Cause::stalled,          RecordStep::wait},
     {RecordStep::stream,      Cause::behind,           RecordStep::wait},

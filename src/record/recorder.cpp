@@ -48,6 +48,13 @@ Result<void> Recorder::check_invariants() const {
   VARVE_ENSURE(!attempt_.foreign || (!options_.switch_source && position_.has_rows()));
   VARVE_ENSURE(!attempt_.skips_damage || attempt_.listed_archive);
   VARVE_ENSURE(attempt_.plans.empty() || position_.has_rows());
+  if (const std::optional<Place>& place = attempt_.place) {
+    VARVE_ENSURE(place->stage != Place::Stage::assumed || place->start.first_seq == 0);
+    VARVE_ENSURE(place->stage != Place::Stage::given_up || (last_gap_ && attempt_.plans.empty()));
+    // Nothing after the last row is skipped unless a gap says so.
+    VARVE_ENSURE(unwanted_seq() == 0 || place->stage == Place::Stage::given_up ||
+                 place->start.witnessed_since_us() < place->time_us);
+  }
   VARVE_ENSURE(!connection_.vouched || connection_.checked);
   VARVE_ENSURE(!connection_.caught_up || connection_.checked);
   VARVE_ENSURE(!connection_.ends_earlier.has_value() || connection_.cursor);
@@ -147,6 +154,11 @@ bool Recorder::was_quiet() const {
   return !filter_.empty() && position_.note().quiet_until_us > counters_.last_time_us;
 }
 
+// Any other start is the user's, and may precede the host's log.
+bool Recorder::awaits_first_live_row() const {
+  return !position_.has_rows() && began_live(position_.note()) && options_.from.empty();
+}
+
 Flow<> Recorder::choose_host() {
   const jss::RecordNote& note = position_.note();
   if (!position_.has_rows() && note.from_seq > 1U) {
@@ -162,9 +174,10 @@ Flow<> Recorder::choose_host() {
   }
   attempt_.is_other_log = host().name != note.source;
   if (!position_.has_rows()) {
-    if (counters_.last_seq != 0) {  // a history, from any host
-      attempt_.is_other_log = true;
-      attempt_.unchecked_stream_us = attempt_.unchecked_archive_us = position_.time();
+    const bool has_history = counters_.last_seq != 0;  // from any host
+    attempt_.is_other_log |= has_history;
+    if (const auto time = position_.time(); time && (has_history || awaits_first_live_row())) {
+      attempt_.place = Place{*time};
     }
     return position_.seq() || position_.time() ? turn(Cause::history_needed) : Flow<>();
   }
@@ -180,14 +193,19 @@ Flow<> Recorder::choose_host() {
 
 Flow<> Recorder::rewind() {
   const std::int64_t margin_us = options_.rewind.count();
-  const std::int64_t last_us = position_.complete_us();
+  const std::int64_t last_us =
+      position_.has_rows() ? position_.complete_us()
+                           : position_.note().from_time_us.value_or(position_.complete_us());
   const std::int64_t quiet_us = position_.note().quiet_until_us;
   const bool quiet = was_quiet() && !attempt_.foreign;
   const bool can_prove = position_.expects_anchor(false) || attempt_.foreign;
-  if (attempt_.is_other_log) {
-    VARVE_ASSIGN(const bool in_download, ends_in_download());
-    VARVE_TRY(obey(RewindFacts{.ends_in_download = in_download}, last_us));
-    attempt_.unchecked_stream_us = attempt_.unchecked_archive_us = quiet ? quiet_us : last_us;
+  attempt_.place.reset();
+  VARVE_ASSIGN(const bool in_download, ends_in_download());
+  VARVE_TRY(
+      obey(RewindFacts{.is_same_log = !attempt_.is_other_log, .ends_in_download = in_download}));
+  // The source's own address may have been rebuilt too, and no seq was compared.
+  if (!in_download && (position_.has_rows() || awaits_first_live_row())) {
+    attempt_.place = Place{quiet ? quiet_us : last_us};
   }
   attempt_.plans.clear();
   if (quiet && quiet_us - last_us > k_single_rewind_factor * margin_us) {
@@ -278,6 +296,10 @@ Flow<> Recorder::widen() {
   VARVE_TRY(cross({.cause = "the source does not reach back to the last recorded event",
                    .next_us = next ? std::optional(next->time_us) : std::nullopt,
                    .doubtful = !attempt_.listed_archive}));
+  if (attempt_.place) {
+    VARVE_TRY(examine_log(nullptr));
+    attempt_.place->stage = Place::Stage::given_up;
+  }
   position_.begin_overlap({last_us - margin_us, false});
   return turn(Cause::history_needed);
 }

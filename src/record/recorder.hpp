@@ -5,17 +5,20 @@
 //   recorder_stream.cpp    the step `stream`
 //   recorder_live_end.cpp  whether a stream has caught up
 //   recorder_history.cpp   `backfill` and `bridge`, and gaps
-//   recorder_source.cpp    whether a host continues the archive, and `start_over`
+//   recorder_source.cpp    whether a host continues the archive by its seqs
+//   recorder_place.cpp     whether it has witnessed the time of the last row, and `start_over`
 //
 // They collect facts and act; the hard choices are the tables of decisions.hpp.
 #pragma once
 
 #include <deque>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "model/continuity.hpp"
 #include "record/decisions.hpp"
+#include "record/history/download_signs.hpp"
 #include "record/history/history_keeper.hpp"
 #include "record/history/source_archive.hpp"
 #include "record/stream/feed_position.hpp"
@@ -40,15 +43,29 @@ class Recorder {
   Result<void> run();
 
  private:
+  enum class Replay : std::uint8_t { stream, archive };
+
+  // The time at which an attempt resumes. The host must have witnessed every change since then.
+  struct Place {
+    enum class Stage : std::uint8_t {
+      assumed,   // nothing has given a reason to read the start of the host's log
+      examined,  // `start` is known
+      given_up,  // a gap is listed from here on, and `start` is known
+    };
+    std::int64_t time_us = 0;
+    Stage stage = Stage::assumed;
+    std::set<Replay> probed = {};  // those whose rows at that time were sampled
+    LogStart start = {};
+  };
+
   // What is known about the current host since `choose_host`.
   struct Attempt {
     // It is not the archive's source, and may not replace it: it must show that it has moved here.
     bool foreign = false;
     bool verified = false;      // its seqs are those of the archive's source
     bool is_other_log = false;  // than the one that the last row came from
-    // The time that must lie after the host's download, until each kind of replay has checked it.
-    std::optional<std::int64_t> unchecked_stream_us;
-    std::optional<std::int64_t> unchecked_archive_us;
+    // Absent if it resumes by seq, or within the download of the archive's own source.
+    std::optional<Place> place;
     bool needs_key = false;  // to read its archive
     std::uint64_t sealed_seq = 0;
     bool tried_archive = false;
@@ -87,6 +104,7 @@ class Recorder {
     std::optional<bool> ends_earlier;  // than its cursor; absent until the host was probed
     std::int64_t lag_checked_us = 0;
     std::optional<std::int64_t> lag_us;  // at that check
+    DownloadSigns first_events;          // those that a replay by time might store
   };
 
   // Events that the current host cannot supply. The seqs are the host's.
@@ -97,6 +115,7 @@ class Recorder {
     bool doubtful = false;
     bool is_listed = false;        // the host records it as a loss
     const char* remedy = nullptr;  // that loses nothing
+    bool is_unwitnessed = false;   // the host was set up later
   };
 
   Result<void> check_invariants() const;
@@ -149,14 +168,27 @@ class Recorder {
   Flow<std::optional<RowMark>> row_of_host(SourceArchive* source, std::uint64_t seq);
   Flow<> accept(model::History history);
   // Both succeed only if the recording continues as the caller intends.
-  Flow<> obey(const SourceFacts& facts, const std::string& contradiction);
-  Flow<> obey(RewindFacts facts, std::int64_t time_us);
+  Flow<> obey(SourceFacts facts, const std::string& contradiction);
+  Flow<> obey(RewindFacts facts);
+  Result<bool> has_moved_events();
   Result<bool> ends_in_download();
-  // Checks a place by the host's sealed segments or, without `source`, by its stream.
-  Flow<> check_place(SourceArchive* source);
   Flow<> probe_live_end();
   // `first`: the connection's first event; absent if it is silent.
   Flow<> check_start(const std::optional<RowMark>& first);
+
+  // `first`: likewise, but null.
+  Flow<> check_place_by_stream(const jss::Event* first);
+  Flow<> check_place_by_archive(SourceArchive& source);
+  // Before each event of a stream is offered.
+  Flow<> watch_for_bootstrap(const jss::Event& event);
+  // Both read the host's sealed segments or, without `source`, its stream.
+  Flow<> probe_place(SourceArchive* source);
+  Result<void> examine_log(SourceArchive* source);
+  Flow<> judge_place(bool is_in_download = false);
+  Hole unwitnessed_time() const;
+  Flow<> give_up_place();
+  // The last seq of the host's bootstrap if the recording must not take it, and otherwise 0.
+  std::uint64_t unwanted_seq() const;
   Flow<> start_over();
   Flow<> cross(const Hole& hole);
   model::Gap gap_of(const Hole& hole) const;
@@ -171,6 +203,7 @@ class Recorder {
   bool finished() const;
   // Whether a filter explains that no row was recorded for a while.
   bool was_quiet() const;
+  bool awaits_first_live_row() const;
   std::int64_t stall_us() const;
 
   RecordWorld& world_;

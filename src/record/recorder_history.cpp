@@ -74,8 +74,11 @@ Flow<> Recorder::backfill() {
   if (history == History::unchecked) {
     VARVE_ASSIGN(source, list_source());  // the compared rows may have expired meanwhile
   }
-  VARVE_TRY(check_place(&*source));
+  VARVE_TRY(check_place_by_archive(*source));
   VARVE_TRY(find_start(*source));
+  if (position_.overlap() != nullptr && position_.seq()) {
+    position_.advance_to(unwanted_seq());
+  }
   VARVE_TRY(accept(history));
   position_.begin_backfill(source->last_seq());
   while (position_.seq() && *position_.seq() < source->last_seq()) {
@@ -410,14 +413,23 @@ Result<void> Recorder::record_gap(const Hole& hole) {
   if (std::exchange(last_gap_, gap) == gap) {
     return {};
   }
+  std::string remedy;
+  if (options_.orders != nullptr) {
+    remedy = "";  // the order for this gap reports what is left to do
+  } else if (!options_.accounts) {
+    remedy = hole.is_unwitnessed
+                 ? "; " + unwitnessed_advice(options_)
+                 : "; `record --refetch gaps` repairs the records from a server that has them";
+  } else if (hole.is_unwitnessed) {
+    VARVE_TRY(history_.refetch_all());
+    remedy = "; the accounts' servers are asked instead";
+  } else {
+    remedy = "; `--refetch all` repairs the records from the accounts' servers";
+  }
   VARVE_TRY(archive_.record_gap(gap));
   ++counters_.gaps;
-  const char* const remedy =
-      options_.accounts
-          ? "; `--refetch all` repairs the records from the accounts' servers"
-          : "; `record --refetch gaps` repairs the records from a server that has them";
   options_.notify("warning: " + host().name + ": " + gap.text() + "; continuing without them" +
-                  (options_.orders != nullptr ? "" : remedy));
+                  remedy);
   return {};
 }
 

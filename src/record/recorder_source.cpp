@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Whether a host continues the archive: by its seqs, by time, or not at all.
+// Whether a host continues the archive by its seqs, and whether the archive ends in a download.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
+#include <map>
 #include <utility>
 
 #include "record/history/download_signs.hpp"
@@ -20,36 +20,8 @@ using model::Witness;
 // How far before the last row a host is compared. The first is more than a server loses in a crash;
 // the others serve where that row is too old or compacted.
 constexpr std::array<std::uint64_t, 4> k_compared_distances{16'384, 8'192, 512, 0};
-// A download is followed by the events that arrived during it, under later times. Both have ended
-// this long after any downloaded row.
-constexpr std::int64_t k_max_download_us = in_us(std::chrono::days(7));
-
-// Whether a log's download had not ended at this time. `sample` visits its rows from a time on.
-Result<bool> precedes_download(
-    std::int64_t place_us, std::int64_t margin_us,
-    const std::function<Result<void>(std::int64_t, const Subscriber::Visitor&)>& sample) {
-  constexpr unsigned k_max_earlier_rows = 4096;
-  bool is_download = false;
-  // The last account of a download is no evidence alone, and live commits with several records
-  // can come in a row. Earlier rows settle both: any that is not a create shows the live part.
-  for (const std::int64_t back_us : {std::int64_t{0}, margin_us / 32, margin_us, 32 * margin_us}) {
-    DownloadSigns signs;
-    bool is_live = false;
-    unsigned rows = 0;
-    VARVE_TRY(sample(place_us - back_us, [&](const jss::Event& row) {
-      const bool is_earlier = row.witnessed_at <= place_us;
-      is_live = is_earlier && (is_replacement(row.kind) || is_kind(row.kind, jss::Kind::identity));
-      // A server may start a time cursor earlier (section 19.2).
-      return !is_live && (row.witnessed_at < place_us - back_us || signs.add(row) ||
-                          (is_earlier && ++rows < k_max_earlier_rows));
-    }));
-    if (is_live || (back_us == 0 && !signs.may_be_download())) {
-      return false;
-    }
-    is_download = is_download || (back_us <= margin_us && signs.is_download());
-  }
-  return is_download;
-}
+// A server streams the rows of a block before it writes them, and a block has at most so many.
+constexpr std::uint64_t k_max_crashed_rows = 4096;
 
 }  // namespace
 
@@ -158,16 +130,72 @@ Flow<History> Recorder::identify(SourceArchive* source, const std::optional<RowM
   const bool has_rewound =
       exact_from != 0 && counters_.last_seq < exact_from + k_compared_distances.front();
   attempt_.is_other_log = history != History::same && found.distant != Witness::same;
+  const bool may_have_crashed = host().name == position_.note().source && compared &&
+                                *compared + k_max_crashed_rows > anchor.seq;
   VARVE_TRY(obey(SourceFacts{.history = history,
                              .is_foreign = attempt_.foreign && found.distant != Witness::same,
                              .may_switch = options_.switch_source,
-                             .has_rewound = has_rewound},
+                             .has_rewound = has_rewound,
+                             .may_have_crashed = may_have_crashed},
                  contradiction));
   return history;
 }
 
-Flow<> Recorder::obey(const SourceFacts& facts, const std::string& contradiction) {
+// Whether the host has every recorded event that a crash can have undone, close to its old seq.
+Result<bool> Recorder::has_moved_events() {
+  const jss::RecordNote& note = position_.note();
+  const std::uint64_t last_seq = position_.anchor().value_or(RowMark()).seq;
+  const auto earliest = [](std::uint64_t seq) { return seq - std::min(seq, k_max_crashed_rows); };
+  std::multimap<std::uint64_t, std::uint64_t> awaited;  // the old seqs, by content
+  std::uint64_t first_seq = last_seq;
+  Predicate recent;
+  recent.seq_first =
+      std::max(earliest(position_.row_seq(last_seq)) + 1, note.exact_from_seq.value_or(0));
+  VARVE_TRY(archive_.scan(recent, k_max_crashed_rows, false, [&](const jss::Event& row) {
+    // A resync is the server's own work, which it need not repeat.
+    if (!note.is_unplaced(row.seq) && !is_sync(row.kind) &&
+        !is_kind(row.kind, jss::Kind::create_resync)) {
+      const std::uint64_t seq = row.seq - static_cast<std::uint64_t>(note.seq_offset);
+      awaited.emplace(RowMark::of(row).content, seq);
+      first_seq = std::min(first_seq, seq);
+    }
+  }));
+  if (awaited.empty()) {
+    return false;
+  }
+  // A slow stream would take hours to pass all those seqs. Its new events end the search, once the
+  // server has stopped repeating recorded ones.
+  const std::int64_t now_us = world_.environment.now_us();
+  std::int64_t found_us = world_.steady_us();
+  const auto search = [&](const jss::Event& event) {
+    const auto [from, to] = awaited.equal_range(RowMark::of(event).content);
+    const auto old = std::find_if(from, to, [&](const auto& one) {
+      return std::max(one.second, event.seq) - std::min(one.second, event.seq) <=
+             k_max_crashed_rows;
+    });
+    if (old != to) {
+      awaited.erase(old);
+      found_us = world_.steady_us();
+    }
+    const std::int64_t patience_us =
+        event.witnessed_at > now_us ? k_anchor_wait_us : in_us(options_.silence);
+    return !awaited.empty() && event.seq < last_seq + k_max_crashed_rows &&
+           world_.steady_us() - found_us < patience_us;
+  };
+  // The stream may no longer reach back so far, but it has just supplied the compared row.
+  const Subscriber& stream = host().subscriber;
+  const std::uint64_t from_seq = std::max<std::uint64_t>(earliest(first_seq), 1);
+  VARVE_ASSIGN(const auto oldest, stream.first_event(from_seq, k_anchor_wait_us));
+  VARVE_TRY(stream.sample(oldest ? from_seq : k_min_time_cursor, k_anchor_wait_us, search));
+  return awaited.empty();
+}
+
+Flow<> Recorder::obey(SourceFacts facts, const std::string& contradiction) {
   switch (judge_source(facts)) {
+    case SourceRuling::probe_moved: {
+      VARVE_ASSIGN(facts.has_moved_events, has_moved_events());
+      return obey(facts, contradiction);
+    }
     case SourceRuling::resume:
       return {};
     case SourceRuling::refuse:
@@ -249,85 +277,6 @@ Flow<> Recorder::probe_live_end() {
     position_.reach_live();
     VARVE_TRY(position_.save_note());
   }
-  return {};
-}
-
-Flow<> Recorder::check_place(SourceArchive* source) {
-  const std::optional<std::int64_t> place_us = std::exchange(
-      source != nullptr ? attempt_.unchecked_archive_us : attempt_.unchecked_stream_us,
-      std::nullopt);
-  if (!place_us) {
-    return {};
-  }
-  VARVE_ASSIGN(
-      const bool precedes,
-      precedes_download(
-          *place_us, options_.rewind.count(),
-          [&](std::int64_t time_us, const Subscriber::Visitor& visit) -> Result<void> {
-            if (source == nullptr) {
-              VARVE_TRY(host().subscriber.sample(time_cursor(time_us), k_anchor_wait_us, visit));
-              return {};
-            }
-            VARVE_ASSIGN(const auto seq, source->seq_at(time_us));
-            return seq ? source->sample(*seq, visit) : Result<void>();
-          }));
-  return obey(RewindFacts{.precedes_download = precedes}, *place_us);
-}
-
-Flow<> Recorder::obey(RewindFacts facts, std::int64_t time_us) {
-  const jss::RecordNote& note = position_.note();
-  facts.is_same_log = !attempt_.is_other_log;
-  facts.may_switch = options_.switch_source || !position_.has_rows();
-  facts.wants_all =
-      note.from_seq.value_or(UINT64_MAX) <= 1 || note.is_unplaced(1) || note.refetches_all();
-  switch (judge_rewind(facts)) {
-    case RewindRuling::rewind:
-      return {};
-    case RewindRuling::start_over:
-      return turn(Cause::no_common_place);
-    case RewindRuling::refuse:
-      return turn(
-          Cause::different_source,
-          source_error(EEXIST, model::k_another_store_reason,
-                       fmt::format("only {} can continue the backfill, because each server has the "
-                                   "accounts in its own order; wait for it, or pass "
-                                   "--switch-source to fetch all records again from this one",
-                                   note.source.empty() ? "the archive's source" : note.source),
-                       host().name));
-    case RewindRuling::gap:
-      break;
-  }
-  if (attempt_.foreign) {
-    return refuse("it downloaded the accounts after the last recorded event");
-  }
-  attempt_.unchecked_stream_us = attempt_.unchecked_archive_us = std::nullopt;
-  VARVE_TRY(cross({.cause = "the source downloaded the accounts only later",
-                   .remedy = "pass --switch-source --refetch all to fetch all records again"}));
-  attempt_.plans.clear();
-  position_.begin_overlap({time_us - options_.rewind.count(), false});
-  return turn(Cause::history_needed);
-}
-
-Flow<> Recorder::start_over() {
-  // The position is given up only for a host that can supply everything.
-  if (auto source = list_source(); !source) {
-    VARVE_ASSIGN(const auto first, host().subscriber.first_event(1, k_anchor_wait_us));
-    if (!first || first->seq != 1) {
-      Error& error = source.error();
-      error.message =
-          fmt::format("starting over needs this server's archive: {}{}{}", error.message,
-                      attempt_.needs_key ? "; " : "", attempt_.needs_key ? k_key_remedy : "");
-      return turn(may_list_later(error) ? Cause::lost : Cause::different_source, std::move(error));
-    }
-  }
-  options_.notify("warning: " + host().name +
-                  " cannot continue at the last row; starting over: recording its live stream, and "
-                  "fetching all earlier records again");
-  attempt_.plans.clear();
-  attempt_.too_old_at.reset();
-  attempt_.unchecked_stream_us = attempt_.unchecked_archive_us = std::nullopt;
-  VARVE_TRY(position_.start_over());
-  history_.cancel();
   return {};
 }
 

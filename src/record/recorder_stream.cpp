@@ -7,7 +7,6 @@
 
 #include "base/json_writer.hpp"
 #include "jss/commands/set_aside.hpp"
-#include "record/history/download_signs.hpp"
 #include "record/recorder.hpp"
 
 namespace varve::serve {
@@ -163,6 +162,7 @@ Flow<> Recorder::take_rows(StreamChunk& chunk) {
       VARVE_TRY(take_first(event));
       connection_.checked = true;
     }
+    VARVE_TRY(watch_for_bootstrap(event));
     if (Flow<> offered = position_.offer(event); !offered) {
       if (offered.error().cause == Cause::seqs_unusable && event.seq != 0) {
         VARVE_TRY(position_.commit());
@@ -182,9 +182,7 @@ Flow<> Recorder::take_rows(StreamChunk& chunk) {
 Flow<> Recorder::take_first(const jss::Event& event) {
   const RowMark first = RowMark::of(event);
   VARVE_TRY(check_start(first));
-  if (may_be_downloaded(event)) {
-    VARVE_TRY(check_place(nullptr));
-  }
+  VARVE_TRY(check_place_by_stream(&event));
   const std::optional<std::uint64_t> seq = position_.seq();
   if (attempt_.skips_gap && last_gap_ && last_gap_->last && filter_.empty() && seq &&
       event.seq > *seq + 1) {
@@ -314,6 +312,7 @@ Flow<> Recorder::take_silence() {
     }
     case SilenceRuling::check_source:
       VARVE_TRY(check_start(std::nullopt));
+      VARVE_TRY(check_place_by_stream(nullptr));
       if (!attempt_.skips_gap && connection_.cursor) {
         VARVE_TRY(check_stream(std::nullopt));
       }

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 if(VARVE_PYTHON AND TARGET varve_tool)
-  foreach(name endurance import index salvaged)
+  foreach(name endurance import index rebuilt salvaged)
     varve_python_cases(record.${name} record/${name}_test.py)
   endforeach()
   foreach(name failover history record refetch unattended)

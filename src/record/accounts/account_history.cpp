@@ -150,7 +150,7 @@ void AccountHistory::add_accounts(const AccountSet& accounts, const NameSet& col
 }
 
 Result<void> AccountHistory::add(const AccountSet& accounts, const NameSet& collections,
-                                 const RepairOrder* order) {
+                                 const RepairOrder* order, bool repairs_gap) {
   if (order != nullptr) {
     VARVE_ASSIGN(missing_.order, keys_of(*order));
     for (const TimeSpan& span : order->unread) {
@@ -159,7 +159,7 @@ Result<void> AccountHistory::add(const AccountSet& accounts, const NameSet& coll
       }
     }
   }
-  add_accounts(accounts, collections, order != nullptr);
+  add_accounts(accounts, collections, order != nullptr || repairs_gap);
   options_.notify(fmt::format("asking the servers of {} for the history of {}",
                               counted_accounts(accounts.size()),
                               names_text(collections, "collections")));
@@ -197,9 +197,13 @@ Result<bool> AccountHistory::has_taken(const RepairOrder& order) const {
   return !keys.empty() && std::ranges::includes(missing_.order, keys);
 }
 
+bool AccountHistory::keeps_gap_open() const {
+  return std::ranges::any_of(missing_.accounts,
+                             [](const auto& one) { return one.second.keeps_gap_open; });
+}
+
 Result<bool> AccountHistory::close_order(const RepairOrder& order, bool fills_gap) {
-  if (std::ranges::any_of(missing_.accounts,
-                          [](const auto& one) { return one.second.keeps_gap_open; })) {
+  if (keeps_gap_open()) {
     return false;
   }
   VARVE_ASSIGN(const auto keys, keys_of(order));

@@ -50,8 +50,9 @@ class AccountHistory {
   // After each change of `wanted`.
   Result<void> follow_filter();
   // Durably adds accounts, for an order if that is not null. Their running attempts begin again.
-  Result<void> add(const AccountSet& accounts, const NameSet& collections,
-                   const RepairOrder* order);
+  // Those of an order, and with `repairs_gap` any, count for keeps_gap_open().
+  Result<void> add(const AccountSet& accounts, const NameSet& collections, const RepairOrder* order,
+                   bool repairs_gap = false);
   // Whether add() has had this order, also in an earlier run, and nothing was lost since.
   Result<bool> has_taken(const RepairOrder& order) const;
   // Returns whether the order needs no more accounts, and then forgets it if that `fills_gap`.
@@ -74,6 +75,8 @@ class AccountHistory {
   // Whether each missing account is inactive, or has failed a few times in this run.
   bool is_settled() const { return unsettled_ == 0; }
   bool is_pending() const { return !is_settled() || has_writers(); }
+  // Whether an account that was asked for a gap is still missing.
+  bool keeps_gap_open() const;
   bool is_appending() const { return is_appending_; }
 
  private:

@@ -13,14 +13,19 @@
 
 namespace varve::serve {
 
-// Whether the row's revision or key is more than a minute older than the row.
-inline bool is_old_record(const jss::Event& row) {
+// A download is followed by the events that arrived during it, under later times. Both have ended
+// a week after any downloaded row.
+inline constexpr std::int64_t k_max_download_us = std::int64_t{7} * 86'400'000'000;
+
+// Whether the row's revision or key is more than a minute older than this time.
+inline bool is_old_record(const jss::Event& row, std::int64_t time_us) {
   constexpr std::int64_t k_max_live_delay_us = 60'000'000;
   return std::ranges::any_of(std::array{row.rev, row.rkey}, [&](std::string_view tid) {
     const std::int64_t written_us = jss::tid_time_us(tid);
-    return written_us != 0 && written_us + k_max_live_delay_us < row.witnessed_at;
+    return written_us != 0 && written_us + k_max_live_delay_us < time_us;
   });
 }
+inline bool is_old_record(const jss::Event& row) { return is_old_record(row, row.witnessed_at); }
 
 inline bool may_be_downloaded(const jss::Event& row) {
   return is_kind(row.kind, jss::Kind::create) && jss::tid_time_us(row.rev) != 0;

@@ -4,11 +4,14 @@
 #include <fmt/format.h>
 
 #include <cerrno>
+#include <set>
 #include <utility>
 
 #include "jss/payload/identifiers.hpp"
 #include "model/continuity.hpp"
+#include "record/decisions.hpp"
 #include "record/history/download_signs.hpp"
+#include "record/recorder.hpp"
 #include "remote/remote_scan.hpp"
 
 namespace varve::serve {
@@ -249,17 +252,68 @@ Result<void> HistoryFetch::examine_start(Source& source) {
   if (first_seq != 1U) {
     log_.lacks_before(first_us);
   }
-  log_.has_download = log_.is_complete && span().is_everything() && signs.is_download();
+  log_.has_download =
+      log_.is_complete && span().is_everything() && signs.is_download() && read_seq_ == 0;
   return {};
 }
 
+Result<HistoryFetch::Coverage> HistoryFetch::judge_gaps(Source& source) {
+  if (coverage_ || terms_.gaps.empty()) {
+    return coverage_.value_or(Coverage());
+  }
+  ServerLog log(server_, source ? &*source : nullptr);
+  VARVE_ASSIGN(const LogStart found, log.find_start(terms_.spans.front().since_us));
+  const LogStart start =
+      found.judged_for(std::ranges::min(terms_.gaps, {}, &TimeSpan::since_us).since_us);
+  std::set<GapRuling> rulings;
+  for (const TimeSpan& gap : terms_.gaps) {
+    const bool is_at_start = gap.is_at_start || gap.since_us == INT64_MIN;
+    const std::int64_t since_us =
+        std::max(gap.since_us, is_at_start ? terms_.live_since_us.value_or(INT64_MIN) : INT64_MIN);
+    GapFacts facts{.begins_after_start = since_us >= start.witnessed_since_us(),
+                   .is_at_start = is_at_start,
+                   .ends_in_log = gap.until_us >= start.first_us,
+                   .has_bootstrap = start.bootstrap.has_value(),
+                   .began_live = terms_.live_since_us.has_value()};
+    if (!facts.begins_after_start && since_us >= start.first_us) {
+      VARVE_ASSIGN(facts.has_row_before, log.has_row_at(since_us));
+    }
+    rulings.insert(judge_gap(facts));
+  }
+  // One time must separate the closed gaps from the open ones, so a doubt concerns all before it.
+  const bool is_late = rulings.contains(GapRuling::unwitnessed);
+  const bool needs_bootstrap =
+      terms_.takes_bootstrap || (!is_late && rulings.contains(GapRuling::recorded_here));
+  return coverage_.emplace(
+      Coverage{is_late ? start.witnessed_since_us() : INT64_MIN,
+               start.bootstrap && !needs_bootstrap ? start.bootstrap->last_seq : 0});
+}
+
+// Not an I/O error, which would count as transient.
+Error HistoryFetch::unwitnessed(std::int64_t since_us) const {
+  return fail(ErrorCode::unsupported, model::k_gap_reason,
+              fmt::format("the server has witnessed only the events since {}, and knows no earlier "
+                          "deletion or takedown{}",
+                          time_in_words(since_us),
+                          options_.accounts ? "" : "; " + unwitnessed_advice(options_)),
+              server_.address().server.archive_url())
+      .error();
+}
+
 Result<void> HistoryFetch::start(Source& source) {
+  VARVE_ASSIGN(const Coverage coverage, judge_gaps(source));
+  read_seq_ = std::max(read_seq_, coverage.skipped_seq);
   std::uint64_t bytes = 0;
   for (const TimeSpan& one : terms_.spans) {
-    bytes += source ? source->size_between(one.first_seq, one.since_us, one.until_us) : 0;
+    bytes += source ? source->size_between(std::max(one.first_seq, coverage.skipped_seq + 1),
+                                           one.since_us, one.until_us)
+                    : 0;
   }
   terms_.announce(bytes);
-  log_ = {.is_complete = true};
+  log_ = {.is_complete = true, .witnessed_since_us = coverage.since_us};
+  if (coverage.since_us != INT64_MIN) {
+    log_.unwitnessed = unwitnessed(coverage.since_us);
+  }
   if (!span().has_start()) {
     VARVE_TRY(examine_start(source));
   }
@@ -281,7 +335,7 @@ Result<void> HistoryFetch::check_resumable(const Source& source) {
 }
 
 Result<void> HistoryFetch::check_reach(std::int64_t until_us) {
-  const Source source = SourceArchive::open(world_, server_.address().server, server_.remote());
+  Source source = SourceArchive::open(world_, server_.address().server, server_.remote());
   std::optional<RowMark> oldest;
   if (source && !source->empty()) {
     oldest = RowMark{source->first_seq(), source->first_time_us()};
@@ -289,6 +343,10 @@ Result<void> HistoryFetch::check_reach(std::int64_t until_us) {
     oldest = server_.first_event(k_min_time_cursor, k_anchor_wait_us).value_or(std::nullopt);
   }
   if (!oldest || oldest->seq <= 1 || oldest->time_us < until_us) {
+    VARVE_ASSIGN(const Coverage coverage, judge_gaps(source));
+    if (until_us <= coverage.since_us) {
+      return std::unexpected(unwitnessed(coverage.since_us));
+    }
     return {};
   }
   if (!source) {

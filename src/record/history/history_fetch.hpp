@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // Reads the rows of some accounts and collections from one server, in some spans of time.
 //
-// 1. Find the server's newest event, the tip.
+// 1. Find the server's newest event, the tip, and for gaps whether the server has witnessed them.
 // 2. Find the seqs of a span, and read its sealed segments by the server's plan.
 // 3. Read its rest from the stream. Nothing marks the end of a replay, so the request also admits
 //    the tip, whose arrival shows that no row is missing.
@@ -12,7 +12,7 @@
 
 #include "record/history/history_scope.hpp"
 #include "record/history/history_spans.hpp"
-#include "record/history/source_archive.hpp"
+#include "record/history/server_log.hpp"
 #include "record/stream/subscriber.hpp"
 
 namespace varve::serve {
@@ -22,6 +22,10 @@ struct FetchedLog {
   bool has_download = false;  // and they include its entire download of all accounts
   std::int64_t complete_since_us = INT64_MIN;  // it has all rows of the spans from this time on
   std::optional<Error> refusal = {};           // why a part of a span was left out
+  // Of Terms::gaps, it closes none that begins earlier, whatever rows it has. `unwitnessed` says
+  // so.
+  std::int64_t witnessed_since_us = INT64_MIN;
+  std::optional<Error> unwitnessed = {};
 
   // The server lacks rows before this time.
   void lacks_before(std::int64_t time_us) {
@@ -42,13 +46,17 @@ class HistoryFetch {
     std::function<Result<void>(const jss::Event&)> visit;  // gets each row once, in order
     // If the server's archive is closed, leave out what its stream does not reach.
     bool takes_reachable_part = false;
+    std::vector<TimeSpan> gaps = {};  // that the fetch is to close, without margins
+    // Otherwise it is read only to replace rows that came from it.
+    bool takes_bootstrap = true;
+    std::optional<std::int64_t> live_since_us = {};  // if the recording began with the next event
   };
 
   // The references outlive the object.
   HistoryFetch(RecordWorld& world, Subscriber& server, const RecordOptions& options, Terms terms)
       : world_(world), server_(server), options_(options), terms_(std::move(terms)) {}
 
-  // Fails if the server has no event before this time. It costs only a listing and a probe.
+  // Fails if the server has witnessed no event before this time. It costs only a few probes.
   Result<void> check_reach(std::int64_t until_us);
   // A download may take days. After a failure, another call continues it if can_resume().
   Result<FetchedLog> run();
@@ -62,7 +70,14 @@ class HistoryFetch {
 
  private:
   using Source = Result<SourceArchive>;
+  // What the start of the server's log means for the gaps.
+  struct Coverage {
+    std::int64_t since_us = INT64_MIN;  // as FetchedLog::witnessed_since_us
+    std::uint64_t skipped_seq = 0;      // the end of a bootstrap that is not read
+  };
 
+  Result<Coverage> judge_gaps(Source& source);
+  Error unwitnessed(std::int64_t since_us) const;
   std::unexpected<Error> fault(const char* message) const;
   Result<void> start(Source& source);
   Result<void> check_resumable(const Source& source);
@@ -83,6 +98,7 @@ class HistoryFetch {
   const RecordOptions& options_;
   const Terms terms_;
   FetchedLog log_;
+  std::optional<Coverage> coverage_;
   RowMark tip_;
   std::string tip_did_;
   std::string tip_collection_;

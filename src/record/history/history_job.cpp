@@ -103,12 +103,21 @@ Result<void> HistoryKeeper::start_download(const RecordHost& host) {
   remote.attempts = RemoteOptions().attempts;
   remote.max_wait = RemoteOptions().max_wait;
   job.server.emplace(world_, std::move(address), std::move(remote), options_);
-  job.download.emplace(
-      world_, *job.server, options_,
-      HistoryFetch::Terms{job.scope, job.spans, position_.seq().value_or(0),
-                          [this, &job](std::uint64_t bytes) { announce(job, bytes); },
-                          [&job](const jss::Event& row) { return job.diff.add_fetched(row); },
-                          job.only_gaps || job.ordered_until_us.has_value()});
+  HistoryFetch::Terms terms{job.scope,
+                            job.spans,
+                            position_.seq().value_or(0),
+                            [this, &job](std::uint64_t bytes) { announce(job, bytes); },
+                            [&job](const jss::Event& row) { return job.diff.add_fetched(row); },
+                            job.only_gaps || job.ordered_until_us.has_value()};
+  for (const SpannedGap& gap : job.gaps) {
+    terms.gaps.push_back(gap.span);
+  }
+  const jss::RecordNote& note = position_.note();
+  const bool has_past = wants_all_records(note, options_) || (note.has_history && !accounts_);
+  // An order for an open gap is repeated, and a snapshot would never close it.
+  terms.takes_bootstrap = !job.ordered_until_us && (!job.only_gaps || has_past);
+  terms.live_since_us = began_live(note) && !has_past ? note.from_time_us : std::nullopt;
+  job.download.emplace(world_, *job.server, options_, std::move(terms));
   VARVE_ASSIGN(job.task, world_.repeat([&job] { job.fetch(); }));
   return {};
 }
@@ -126,11 +135,12 @@ Result<void> HistoryKeeper::append_block() {
                                 job.diff.terms.scope.text(), job.records,
                                 job.records == 1 ? "" : "s", job.deletes));
     if (job.ordered_until_us) {
-      if (job.outcome->refusal && !accounts_) {
-        options_.notify("warning: a part of the missing time cannot be fetched: " +
-                        job.outcome->refusal->text());
+      const auto& lack = job.outcome->refusal ? job.outcome->refusal : job.outcome->unwitnessed;
+      if (lack && !accounts_) {
+        options_.notify("warning: a part of the missing time cannot be fetched: " + lack->text());
       }
-      return finish_order({.complete_since_us = job.outcome->complete_since_us});
+      return finish_order({.complete_since_us = std::max(job.outcome->complete_since_us,
+                                                         job.outcome->witnessed_since_us)});
     }
     if (job.diff.fetched == 0 && !job.diff.terms.is_partial) {
       options_.notify("warning: the server has no event of " + job.diff.terms.scope.text());

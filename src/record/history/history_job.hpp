@@ -24,7 +24,8 @@ struct HistoryKeeper::Job : Work {
   std::vector<TimeSpan> spans;
   bool has_all_collections = true;
   bool only_gaps = false;
-  std::vector<std::string> gap_ids;  // of the gaps that it repairs if the server has all spans
+  std::vector<SpannedGap>
+      gaps;  // that it repairs if the server has witnessed them and has all spans
   std::optional<std::int64_t> ordered_until_us;  // set for an order
   jss::MaxTable changed;  // the subjects, ended accounts and survivors of the stream's rows
   Result<void> watched;

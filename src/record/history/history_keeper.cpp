@@ -177,6 +177,11 @@ void HistoryKeeper::request_refetch(jss::RecordNote& note) const {
   }
 }
 
+Result<void> HistoryKeeper::refetch_all() {
+  return position_.change_note(
+      [](jss::RecordNote& note) { set_refetch(note, jss::k_all_accounts, {}); });
+}
+
 Result<void> HistoryKeeper::set_covered(HistoryScope scope) {
   scope.narrow(recorded_);
   if (scope != covered_) {
@@ -271,9 +276,9 @@ Result<void> HistoryKeeper::begin(const RecordHost& host) {
   job.has_all_collections = job.scope.collections == wanted_.collections;
   job.only_gaps = request.only_gaps;
   if (has_lost && (job.only_gaps || position_.note().refetches_all())) {
-    VARVE_ASSIGN(job.gap_ids, gaps_within(archive_, position_.note(), request, job.spans));
+    VARVE_ASSIGN(job.gaps, gaps_within(archive_, position_.note(), request, job.spans));
   }
-  if (has_narrowed_filter_ && !std::exchange(job.gap_ids, {}).empty()) {
+  if (has_narrowed_filter_ && !job.gaps.empty()) {
     options_.notify(
         "warning: the gaps stay open, because this filter leaves out some of what was recorded; "
         "refetch them with the earlier filter, or accept them with `varve gaps`");
@@ -309,6 +314,25 @@ void HistoryKeeper::forget_refetches(jss::RecordNote& note,
                 [&](const auto& one) { return !note.refetch.contains(one.first); });
 }
 
+Result<void> HistoryKeeper::close_gaps(const std::vector<SpannedGap>& gaps, const FetchedLog& log) {
+  std::vector<std::string> ids;
+  bool leaves_open = false;
+  for (const SpannedGap& gap : gaps) {
+    if (gap.span.since_us >= log.witnessed_since_us) {
+      ids.push_back(gap.id);
+    } else {
+      leaves_open |= gap.is_open;
+    }
+  }
+  if (leaves_open && log.unwitnessed) {
+    options_.notify("warning: a gap stays open: " + log.unwitnessed->text());
+  }
+  if (ids.empty()) {
+    return {};
+  }
+  return archive_.mark_refetched(ids);
+}
+
 Result<void> HistoryKeeper::finish() {
   const Job& job = *job_;
   if (job.widens_coverage) {
@@ -317,8 +341,8 @@ Result<void> HistoryKeeper::finish() {
     repaired_seq_ = job.diff.terms.last_seq;
   }
   const bool is_done = !job.only_gaps || !gap_refusal_;
-  if (is_done && !job.gap_ids.empty() && job.outcome && job.outcome->is_complete) {
-    VARVE_TRY(archive_.mark_refetched(job.gap_ids));
+  if (is_done && !has_narrowed_filter_ && job.outcome && job.outcome->is_complete) {
+    VARVE_TRY(close_gaps(job.gaps, *job.outcome));
   }
   if (job.only_gaps) {
     failed_spans_.clear();

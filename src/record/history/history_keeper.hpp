@@ -29,6 +29,7 @@ namespace varve::serve {
 
 class AccountHistory;
 class AccountSearch;
+struct FetchedLog;
 
 // A usage error unless each value of RecordOptions::refetch is a word, or a DID within the filter,
 // and the limits of time apply to something.
@@ -46,6 +47,8 @@ class HistoryKeeper {
   Result<void> load(const RemoteOptions& remote);
   // After each change of the filter, before any later row.
   Result<void> follow_filter();
+  // Notes the request of `--refetch all`.
+  Result<void> refetch_all();
   // Drops a running fetch, whose work stays pending.
   void cancel();
   bool is_pending() const;
@@ -78,6 +81,7 @@ class HistoryKeeper {
   Work choose_work() const;
   std::optional<std::uint64_t> covered_after(const HistoryScope& scope) const;
   Result<void> begin(const RecordHost& host);
+  Result<void> close_gaps(const std::vector<SpannedGap>& gaps, const FetchedLog& log);
   Result<void> finish();
   bool wants_gaps() const;
   bool has_due_work() const;
@@ -109,6 +113,7 @@ class HistoryKeeper {
   Result<void> continue_search();
   Flow<> retry_search(const RecordHost& host, Error error);
   Result<void> finish_listed_order();
+  Result<std::vector<std::string>> gaps_repaired_by(const Work& work);
 
   RecordWorld& world_;
   RecordedArchive& archive_;
@@ -141,6 +146,7 @@ class HistoryKeeper {
   Work searched_;
   unsigned search_failures_ = 0;  // in a row
   std::int64_t search_not_before_us_ = 0;
+  std::vector<std::string> listed_gaps_;  // the ids of those that the missing accounts keep open
   RepairOrder order_;                     // the last one that was taken
   std::optional<RepairResult> unfilled_;  // the server's answer to it, while the accounts are asked
   bool is_order_listed_ = false;          // its accounts were added

@@ -40,13 +40,33 @@ Result<void> HistoryKeeper::begin_search(const RecordHost& host, Work work) {
   return {};
 }
 
+// The gaps that a server has left. A feed closes its gaps through orders instead.
+Result<std::vector<std::string>> HistoryKeeper::gaps_repaired_by(const Work& work) {
+  std::vector<std::string> ids;
+  if (options_.orders != nullptr || has_narrowed_filter_ ||
+      !work.refetched.contains(jss::k_all_accounts) || !work.scope.covers(recorded_)) {
+    return ids;
+  }
+  VARVE_ASSIGN(const auto gaps, archive_.gaps());
+  for (const model::Gap& gap : gaps) {
+    if (!gap.source.empty() && gap.state == model::Gap::State::open) {
+      ids.push_back(gap.id());
+    }
+  }
+  return ids;
+}
+
 Result<void> HistoryKeeper::continue_search() {
   VARVE_ASSIGN(const auto found, search_->poll());
   if (!found) {
     return {};
   }
-  VARVE_TRY(
-      accounts_->add(*found, searched_.scope.collections, searched_.is_order ? &order_ : nullptr));
+  VARVE_ASSIGN(auto gaps, gaps_repaired_by(searched_));
+  VARVE_TRY(accounts_->add(*found, searched_.scope.collections,
+                           searched_.is_order ? &order_ : nullptr, !gaps.empty()));
+  if (!gaps.empty()) {
+    listed_gaps_ = std::move(gaps);
+  }
   search_.reset();
   search_failures_ = 0;
   if (searched_.is_order) {
@@ -148,6 +168,9 @@ Flow<> HistoryKeeper::advance_accounts(const RecordHost& host) {
   }
   if (unfilled_ && is_order_listed_ && accounts_->is_settled()) {
     VARVE_TRY(finish_listed_order());
+  }
+  if (!listed_gaps_.empty() && accounts_->is_settled() && !accounts_->keeps_gap_open()) {
+    VARVE_TRY(archive_.mark_refetched(std::exchange(listed_gaps_, {})));
   }
   counters_.history_pending = is_pending() ? 1 : 0;
   return {};

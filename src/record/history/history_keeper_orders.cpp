@@ -57,6 +57,9 @@ Result<void> HistoryKeeper::begin_order(const RecordHost& host) {
   job_->host = host.name;
   job_->spans = std::move(spans);
   job_->ordered_until_us = until_us;
+  for (const TimeSpan& span : request.ordered) {
+    job_->gaps.push_back({"", span});  // whoever gives orders marks them
+  }
   return start_download(host);
 }
 

@@ -129,12 +129,12 @@ Result<std::vector<TimeSpan>> plan_spans(RecordedArchive& archive, const jss::Re
   return join_spans(std::move(spans), 2 * margin_us);
 }
 
-Result<std::vector<std::string>> gaps_within(RecordedArchive& archive, const jss::RecordNote& note,
-                                             const SpanRequest& request,
-                                             const std::vector<TimeSpan>& spans) {
+Result<std::vector<SpannedGap>> gaps_within(RecordedArchive& archive, const jss::RecordNote& note,
+                                            const SpanRequest& request,
+                                            const std::vector<TimeSpan>& spans) {
   VARVE_ASSIGN(const auto view, archive.open_view());
   VARVE_ASSIGN(const auto gaps, model::list_gaps(*view));
-  std::vector<std::string> ids;
+  std::vector<SpannedGap> found;
   for (const model::LogGap& gap : gaps) {
     VARVE_ASSIGN(const TimeSpan own, span_of_gap(*view, note, gap, request));
     if (std::ranges::any_of(spans, [&own](const TimeSpan& span) {
@@ -142,10 +142,43 @@ Result<std::vector<std::string>> gaps_within(RecordedArchive& archive, const jss
                  span.first_seq <= (own.since_us == INT64_MIN ? own.first_seq : UINT64_MAX) &&
                  own.until_us <= span.until_us;
         })) {
-      ids.push_back(gap.id());
+      found.push_back({gap.id(), own, gap.state == model::Gap::State::open});
     }
   }
-  return ids;
+  return found;
+}
+
+bool began_live(const jss::RecordNote& note) {
+  return note.from_time_us && note.live_after_seq == 0U;
+}
+
+bool wants_all_records(const jss::RecordNote& note, const RecordOptions& options) {
+  const bool is_feed = options.orders != nullptr;
+  if (is_feed && options.accounts) {
+    return false;  // an order asks the accounts' servers
+  }
+  // The first rows of a feed's archive may also be those of a gap.
+  const bool begins_with_history = note.is_unplaced(1) && (!is_feed || note.has_history);
+  return note.from_seq.value_or(UINT64_MAX) <= 1 || begins_with_history || note.refetches_all();
+}
+
+std::string unwitnessed_advice(const RecordOptions& options) {
+  const auto has_term = [&](std::string_view name, std::string_view end) {
+    return std::ranges::any_of(options.filters, [&](const FilterTerm& term) {
+      return term.name == name && term.value.ends_with(end);
+    });
+  };
+  // No relay lists the accounts of a prefix, or of all collections.
+  const bool can_list = !options.did_file.empty() || has_term("did", "") ||
+                        (has_term("collection", "") && !has_term("collection", "*"));
+  if (options.orders != nullptr) {
+    return std::string(can_list ? "pass --history to ask the accounts' servers, or " : "") +
+           "run the command once with --accept-gaps --catch-up to give up";
+  }
+  return std::string(can_list ? "pass --history-from accounts --refetch all to ask the accounts' "
+                                "servers, or "
+                              : "") +
+         "pass --refetch gaps with an older server, or accept the loss with `varve gaps`";
 }
 
 Result<bool> has_lost_rows(RecordedArchive& archive) {

@@ -18,6 +18,7 @@ struct TimeSpan {
   std::int64_t since_us = INT64_MIN;  // both inclusive
   std::int64_t until_us = INT64_MAX;
   std::uint64_t first_seq = 0;  // the server's; for a start whose time is unknown
+  bool is_at_start = false;     // `since_us` is that of the recording, and not the time of a row
 
   bool has_start() const { return since_us != INT64_MIN || first_seq != 0; }
   bool is_everything() const { return !has_start() && until_us == INT64_MAX; }
@@ -43,10 +44,22 @@ bool has_expired(const model::Gap& gap, std::int64_t until_us, const model::LogE
 Result<std::vector<TimeSpan>> plan_spans(RecordedArchive& archive, const jss::RecordNote& note,
                                          const RecordOptions& options, const SpanRequest& request);
 
-// The ids of the listed gaps whose time lies within one of the planned `spans`.
-Result<std::vector<std::string>> gaps_within(RecordedArchive& archive, const jss::RecordNote& note,
-                                             const SpanRequest& request,
-                                             const std::vector<TimeSpan>& spans);
+struct SpannedGap {
+  std::string id;
+  TimeSpan span;
+  bool is_open = true;
+};
+// The listed gaps whose time lies within one of the planned `spans`.
+Result<std::vector<SpannedGap>> gaps_within(RecordedArchive& archive, const jss::RecordNote& note,
+                                            const SpanRequest& request,
+                                            const std::vector<TimeSpan>& spans);
+
+// Whether the recording began with the next event of its stream.
+bool began_live(const jss::RecordNote& note);
+// Whether the user has asked for all earlier records, in a way that needs a server's bootstrap.
+bool wants_all_records(const jss::RecordNote& note, const RecordOptions& options);
+// What the user of this command can do about a gap that the server has not witnessed.
+std::string unwitnessed_advice(const RecordOptions& options);
 
 // Whether the archive has a gap, or has lost its first segments. A reader may then have records of
 // which no row is left.

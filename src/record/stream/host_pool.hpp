@@ -7,6 +7,7 @@
 #include <string>
 #include <tuple>
 
+#include "record/history/server_log.hpp"
 #include "record/stream/subscriber.hpp"
 
 namespace varve::serve {
@@ -31,6 +32,7 @@ struct RecordHost {
   // How far its rewinds have come since the last row: the negated cursor, so that a longer rewind
   // counts more, and the time and seq of the furthest event.
   std::optional<std::tuple<std::int64_t, std::int64_t, std::uint64_t>> replayed = {};
+  LogStart log_start = {};  // as it was last found; the server may have been rebuilt since
 };
 
 // Not thread-safe.

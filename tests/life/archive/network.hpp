@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <list>
+#include <span>
 
 #include "base/json_writer.hpp"
 #include "jss/format.hpp"
@@ -63,10 +64,45 @@ class Repositories {
   }
 
   void activate_all() {
-    for (std::uint64_t number = 0; number < k_accounts; ++number) {
+    for (std::uint64_t number = stays_hidden; number < k_accounts; ++number) {
       now_us_ = life_.environment.now_us();
       set_status(did_at(number), "active");
     }
+  }
+
+  // Creates or deletes one post of the account, with a key that change() does not use.
+  void set_post(std::uint64_t number, bool exists) {
+    tick();
+    const std::string uri = fmt::format("at://{}/{}/own", did_at(number), k_life_posts);
+    if (latest(uri).empty() == exists) {
+      commit(uri, exists ? "create" : "delete", exists ? fmt::format("<{}>", events.size()) : "");
+    }
+  }
+  void take_down(std::uint64_t number) {
+    tick();
+    set_status(did_at(number), "takendown");
+  }
+
+  // The bootstrap of a new server: the records of each active account, under its last revision.
+  std::vector<Event> download() {
+    std::vector<Event> rows;
+    for (std::uint64_t number = k_accounts; number-- != 0;) {
+      tick();
+      const std::string did = did_at(number);
+      const std::vector<std::string> uris = records_of(did);
+      std::int64_t written_us = 0;
+      for (const std::string& uri : uris) {
+        written_us = std::max(written_us, versions.at(uri).back().time_us);
+      }
+      const bool is_active = status_of(did).empty() || status_of(did) == "active";
+      for (const std::string& uri : uris) {
+        if (is_active && !latest(uri).empty()) {
+          rows.push_back(event_of("commit", did, rows.size() + 1,
+                                  commit_members(uri, "create", latest(uri), tid_at(written_us))));
+        }
+      }
+    }
+    return rows;
   }
 
   static std::string did_at(std::uint64_t number) {
@@ -97,8 +133,9 @@ class Repositories {
   std::vector<Event> events;                             // the server's seq is the index plus 1
   std::map<std::string, std::vector<Version>> versions;  // each begins with the empty value
   bool has_tids_and_replies = false;
-  std::uint64_t dormant = 0;  // change() leaves out so many accounts
-  bool stays_active = false;  // change() ends or hides no account
+  std::uint64_t dormant = 0;       // change() leaves out so many accounts
+  std::uint64_t stays_hidden = 0;  // activate_all() leaves out so many accounts
+  bool stays_active = false;       // change() ends or hides no account
   // By DID, the time of the last event when the recorder called the account incomplete.
   std::map<std::string, std::int64_t> incomplete_until_us;
   std::map<std::uint64_t, std::int64_t> time_of_seq;  // of the latest row that has had it
@@ -121,15 +158,27 @@ class Repositories {
     std::vector<Version>& own = versions.try_emplace(subject, 1).first->second;
     own.push_back({now_us_, value, events.size()});
   }
-  void send(const char* type, const std::string& did, const std::string& rest) {
+  void tick() {
+    life_.environment.advance_ns(1'000'000'000);
+    now_us_ = life_.environment.now_us();
+  }
+  Event event_of(const char* type, const std::string& did, std::size_t seq,
+                 const std::string& rest) const {
     std::string time;
     base::append_rfc3339(time, now_us_);
     std::erase(time, '"');
-    events.push_back({now_us_, fmt::format(R"({}","did":"{}","seq":{},"time":"{}",{})", type, did,
-                                           events.size() + 1, time, rest)});
+    return {now_us_,
+            fmt::format(R"({}","did":"{}","seq":{},"time":"{}",{})", type, did, seq, time, rest)};
+  }
+  void send(const char* type, const std::string& did, const std::string& rest) {
+    events.push_back(event_of(type, did, events.size() + 1, rest));
   }
   void commit(const std::string& uri, const char* operation, const std::string& value) {
     set(uri, value);
+    send("commit", did_of(uri), commit_members(uri, operation, value, revision()));
+  }
+  std::string commit_members(const std::string& uri, const char* operation,
+                             const std::string& value, const std::string& rev) const {
     std::string record;
     if (!value.empty()) {
       const std::string reply = fmt::format(R"(,"reply":{{"root":{{"uri":"at://root/{}"}}}})",
@@ -137,10 +186,9 @@ class Repositories {
       record = fmt::format(R"(,"record":{{"text":"{0}","displayName":"{0}"{1}}})", value,
                            has_tids_and_replies ? reply : "");
     }
-    send("commit", did_of(uri),
-         fmt::format(R"("operation":"{}","collection":"{}","rkey":"{}","rev":"{}"{})", operation,
-                     uri.contains(k_life_posts) ? k_life_posts : k_life_profiles,
-                     uri.substr(uri.rfind('/') + 1), revision(), record));
+    return fmt::format(R"("operation":"{}","collection":"{}","rkey":"{}","rev":"{}"{})", operation,
+                       uri.contains(k_life_posts) ? k_life_posts : k_life_profiles,
+                       uri.substr(uri.rfind('/') + 1), rev, record);
   }
   std::map<std::string, std::string> end_records(const std::string& did) {
     std::map<std::string, std::string> ended;
@@ -179,7 +227,7 @@ class Repositories {
 };
 
 // Its stream replays the events from `window` on. Its archive has those from `kept` on, and needs a
-// key.
+// key. Both count the true events, also once the server is rebuilt and has its own seqs.
 class LifeNetwork : public serve::RecordWorld {
  public:
   LifeNetwork(ProductLife& life, const Repositories& truth)
@@ -187,14 +235,27 @@ class LifeNetwork : public serve::RecordWorld {
 
   // The archive loses all that the stream no longer replays.
   void forget() {
-    seal(window);
+    seal(place_of(window));
     for (const serve::RemoteSegment& segment : segments_) {
-      if (segment.bounds.max_seq <= window) {
+      if (segment.bounds.max_seq <= place_of(window)) {
         must(disk_.erase("/archive/" + segment.name));
-        kept = segment.bounds.max_seq;
+        kept = segment.bounds.max_seq - bootstrap_.size() + first_witnessed_;
       }
     }
-    std::erase_if(segments_, [&](const auto& segment) { return segment.bounds.max_seq <= kept; });
+    std::erase_if(segments_,
+                  [&](const auto& segment) { return segment.bounds.max_seq <= place_of(window); });
+  }
+
+  // It begins a new log with these rows, and has none of the events so far.
+  void rebuild(std::vector<Repositories::Event> bootstrap) {
+    if (disk_.identity_of("/archive")) {
+      must(disk_.erase("/archive"));
+    }
+    segments_.clear();
+    segment_count_ = sealed_ = 0;
+    bootstrap_ = std::move(bootstrap);
+    window = kept = first_witnessed_ = events_.size();
+    seal(bootstrap_.size());
   }
 
   void nap(std::chrono::microseconds time) override {
@@ -216,27 +277,26 @@ class LifeNetwork : public serve::RecordWorld {
       const serve::RemoteAddress&, const serve::WebSocketClient::Request& request,
       const serve::RemoteOptions& remote) override {
     const std::size_t given = request.target.find("cursor=");
-    std::size_t from = events_.size();
+    std::size_t from = size();
     bool by_time = false;
     if (given != std::string::npos) {
       const std::uint64_t cursor = std::stoull(request.target.substr(given + 7));
       by_time = cursor >= serve::k_min_time_cursor;
-      const auto later = std::ranges::lower_bound(events_, static_cast<std::int64_t>(cursor), {},
-                                                  &Repositories::Event::time_us);
-      from = by_time ? static_cast<std::size_t>(later - events_.begin())
+      from = by_time ? first_since(static_cast<std::int64_t>(cursor))
                      : std::min<std::size_t>(std::max<std::uint64_t>(cursor, 1) - 1, from);
     }
-    if (from < window && !by_time) {
+    const std::size_t floor = place_of(window);
+    if (from < floor && !by_time) {
       return std::unexpected(refusal(400, "CursorTooOld", remote));
     }
-    return std::make_unique<Stream>(*this, std::max(from, window), from < window);
+    return std::make_unique<Stream>(*this, std::max(from, floor), from < floor);
   }
   Result<std::vector<serve::RemoteSegment>> list_segments(
       const serve::RemoteAddress&, const serve::RemoteOptions& remote) override {
     if (!has_key) {
       return std::unexpected(refusal(401, "", remote).error);
     }
-    seal(window + 1);
+    seal(place_of(window) + 1);
     return segments_;
   }
   Result<std::unique_ptr<StoreView>> open_archive(const serve::RemoteAddress&,
@@ -263,8 +323,8 @@ class LifeNetwork : public serve::RecordWorld {
       if (std::exchange(is_outdated_, false)) {
         send(message(R"(info","name":"OutdatedCursor")"));
       }
-      while (at_ < network_.events_.size() && out.entries.size() < 4) {
-        send(message(network_.events_[at_++].members));
+      while (at_ < network_.size() && out.entries.size() < 4) {
+        send(message(network_.row(at_++).members));
       }
       if (out.entries.empty()) {
         network_.nap(wait);
@@ -289,6 +349,32 @@ class LifeNetwork : public serve::RecordWorld {
     return {serve::refusal_of(answer, remote).error, status, body};
   }
 
+  // A place in the log is a seq minus 1.
+  std::size_t size() const { return bootstrap_.size() + events_.size() - first_witnessed_; }
+  // The first witnessed event stands for the bootstrap too.
+  std::size_t place_of(std::size_t event) const {
+    return event <= first_witnessed_ ? 0 : bootstrap_.size() + event - first_witnessed_;
+  }
+  std::size_t first_since(std::int64_t time_us) const {
+    const auto count_earlier = [&](std::span<const Repositories::Event> rows) {
+      return static_cast<std::size_t>(
+          std::ranges::lower_bound(rows, time_us, {}, &Repositories::Event::time_us) -
+          rows.begin());
+    };
+    return count_earlier(bootstrap_) + count_earlier(std::span(events_).subspan(first_witnessed_));
+  }
+  Repositories::Event row(std::size_t place) const {
+    if (place < bootstrap_.size()) {
+      return bootstrap_[place];
+    }
+    const std::size_t index = place - bootstrap_.size() + first_witnessed_;
+    Repositories::Event event = events_[index];
+    const std::string seq = fmt::format(R"("seq":{})", index + 1);
+    event.members.replace(event.members.find(seq), seq.size(),
+                          fmt::format(R"("seq":{})", place + 1));
+    return event;
+  }
+
   void seal(std::size_t end) {
     if (!disk_.identity_of("/archive")) {
       must(jss::Writer::create(disk_, "/archive"));
@@ -299,10 +385,10 @@ class LifeNetwork : public serve::RecordWorld {
     const auto writer = must(jss::Writer::open(disk_, "/archive", {.threads = 1}));
     serve::RemoteSegment segment;
     segment.index = segment_count_++;
-    segment.bounds = {sealed_ + 1, end, events_[sealed_].time_us, events_[end - 1].time_us};
+    segment.bounds = {sealed_ + 1, end, row(sealed_).time_us, row(end - 1).time_us};
     jss::StreamLineParser parser(jss::StreamLineParser::UnknownKeys::refuse, jss::OddValues::store);
     for (; sealed_ < end; ++sealed_) {
-      parser.recognizes(message(events_[sealed_].members));
+      parser.recognizes(message(row(sealed_).members));
       must(writer->append(*must(parser.take())));
     }
     segment.name = must(writer->seal()).value();
@@ -311,6 +397,8 @@ class LifeNetwork : public serve::RecordWorld {
 
   ProductLife& life_;
   const std::vector<Repositories::Event>& events_;
+  std::vector<Repositories::Event> bootstrap_;
+  std::size_t first_witnessed_ = 0;
   io::SimulatedFileSystem disk_{{.record = false}};
   std::vector<serve::RemoteSegment> segments_;
   std::uint64_t segment_count_ = 0;

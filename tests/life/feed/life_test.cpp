@@ -10,6 +10,9 @@
 //
 // With --history, the accounts have earlier records, and the stream's server often lacks events. No
 // gap may then stay open once the servers answer, although one listed account is gone for ever.
+//
+// A rebuilt server has a bootstrap, and no event of the time before. The command then gains
+// --switch-source. Without a history, that time must stay an open gap.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
@@ -38,8 +41,9 @@ enum class FeedKind : std::uint8_t { busy, quiet, with_history };
 
 class FeedLife final : public ProductLife, private exports::DatabaseObserver {
  public:
-  FeedLife(std::uint64_t seed, const std::string& url, FeedKind kind = FeedKind::busy)
-      : ProductLife(seed), app_(*this, truth_, url) {
+  FeedLife(std::uint64_t seed, const std::string& url, FeedKind kind = FeedKind::busy,
+           bool is_rebuilt = false)
+      : ProductLife(seed), app_(*this, truth_, url), is_rebuilt_(is_rebuilt) {
     const bool has_history = kind == FeedKind::with_history;
     options_.syncs_early = kind != FeedKind::busy;
     options_.urls = {"http://host"};
@@ -79,6 +83,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
         {"backup", 5, [this] { app_.back_up(); }},
         {"restore", 5, [this] { app_.restore(); }},
         {"flip a bit in a note", 4, step(&FeedLife::flip_bit_in_note)},
+        {"rebuild server", is_rebuilt_ ? 6U : 0U, step(&FeedLife::rebuild_server)},
         {"lose listed rows", 0, step(&FeedLife::lose_listed_rows)},
     };
   }
@@ -167,11 +172,12 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
       if (counters_->record.caught_up != 0 && !std::exchange(has_statuses, true)) {
         truth_.activate_all();
       }
-      const bool is_calm = has_statuses && counters_->database.last_time_us > start_us &&
-                           counters_->record.history_pending == 0 &&
-                           counters_->record.missing_accounts <= 1 &&  // the one that is gone
-                           counters_->record.failed_accounts == 0 &&
-                           (counters_->open_gaps == 0 || (network_.reach() != 0 && !lists));
+      const bool is_calm =
+          has_statuses && counters_->database.last_time_us > start_us &&
+          counters_->record.history_pending == 0 &&
+          counters_->record.missing_accounts <= 1 + truth_.stays_hidden &&  // one is gone
+          counters_->record.failed_accounts == 0 &&
+          (counters_->open_gaps == 0 || (network_.reach() != 0 && !lists));
       calm = is_calm ? calm + 1 : 0;
       return calm >= (counters_->open_gaps == 0 ? k_calm_naps : 4 * k_calm_naps);
     };
@@ -387,6 +393,30 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
     }
   }
 
+  // The new server has seen neither the takedown of one account, nor a deletion by another.
+  void rebuild_server() {
+    const std::uint64_t dormant = std::exchange(truth_.dormant, 2);
+    truth_.activate_all();
+    truth_.set_post(0, true);
+    truth_.set_post(1, true);
+    settle();
+    pass(1 + below(4), 30 * k_minute_ns);
+    truth_.take_down(0);
+    truth_.set_post(1, false);
+    pass(below(4), 30 * k_minute_ns);
+    environment.advance_ns(60 * k_minute_ns);
+    network_.server.rebuild(truth_.download());
+    pass(1 + below(4), one_in(2) ? k_minute_ns / 10 : 30 * k_minute_ns);
+    options_.record.switch_source = true;
+    truth_.stays_hidden = 1;
+    settle();
+    VARVE_RULE(loss_is_told, options_.record.history || app_.listed_gaps() != 0,
+               "a server has closed a gap that it has not witnessed");
+    note_outcome("rebuilt server");
+    truth_.stays_hidden = 0;
+    truth_.dormant = dormant;
+  }
+
   // The archive must serve a new table too.
   void judge_archive() {
     if (network_.reach() != 0 && !options_.record.history) {
@@ -420,6 +450,7 @@ class FeedLife final : public ProductLife, private exports::DatabaseObserver {
   Repositories truth_{*this};
   BusyNetwork network_{*this, truth_};
   FeedApplication app_;
+  const bool is_rebuilt_;  // its server, from time to time
   feed::FeedOptions options_;
   std::optional<feed::FeedCounters> counters_;  // of the last process
   bool may_lose_events_ = one_in(3);            // the server forgets some, or lacks the key
@@ -440,6 +471,14 @@ LifePlan feed_plan(const std::string& url, FeedKind kind = FeedKind::busy) {
                    "bounded disk"},
           .depends_on_zstd = true};
 }
+LifePlan rebuilt_feed_plan(FeedKind kind) {
+  LifePlan plan = feed_plan("", kind);
+  plan.name = kind == FeedKind::with_history ? "rebuilt feed with a history" : "rebuilt feed";
+  plan.make = [=](std::uint64_t seed) { return std::make_unique<FeedLife>(seed, "", kind, true); };
+  plan.seeds = 4;
+  plan.also = {"rebuilt server", kind == FeedKind::with_history ? "true tables" : "listed gap"};
+  return plan;
+}
 const LifeRegistration k_feed_life(feed_plan(""));
 const LifeRegistration k_quiet_feed_life(feed_plan("", FeedKind::quiet));
 const LifeRegistration k_feed_history_life(feed_plan("", FeedKind::with_history));
@@ -458,6 +497,14 @@ TEST(FeedLife, KeepsAHistoryTrueWithSqlite) {
   plan.seeds = 6;
   plan.also.insert(plan.also.end(), {"listed account", "gone account"});
   run_lives(plan);
+}
+
+TEST(FeedLife, KeepsAGapOpenThatARebuiltServerHasNotWitnessed) {
+  run_lives(rebuilt_feed_plan(FeedKind::busy));
+}
+
+TEST(FeedLife, KeepsAHistoryTrueWhenItsServerIsRebuilt) {
+  run_lives(rebuilt_feed_plan(FeedKind::with_history));
 }
 
 TEST(FeedLife, ListsAgainWhatDamageHasTakenOfAHistory) {

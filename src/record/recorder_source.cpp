@@ -142,6 +142,7 @@ Flow<History> Recorder::identify(SourceArchive* source, const std::optional<RowM
 }
 
 // Whether the host has every recorded event that a crash can have undone, close to its old seq.
+// A crash changes the order of the accounts, but not that of one account's events.
 Result<bool> Recorder::has_moved_events() {
   const jss::RecordNote& note = position_.note();
   const std::uint64_t last_seq = position_.anchor().value_or(RowMark()).seq;
@@ -167,6 +168,7 @@ Result<bool> Recorder::has_moved_events() {
   // server has stopped repeating recorded ones.
   const std::int64_t now_us = world_.environment.now_us();
   std::int64_t found_us = world_.steady_us();
+  std::map<std::uint64_t, std::uint64_t> reached;  // the last old seq that was found, by account
   const auto search = [&](const jss::Event& event) {
     const auto [from, to] = awaited.equal_range(RowMark::of(event).content);
     const auto old = std::find_if(from, to, [&](const auto& one) {
@@ -174,6 +176,9 @@ Result<bool> Recorder::has_moved_events() {
              k_max_crashed_rows;
     });
     if (old != to) {
+      if (std::exchange(reached[account_hash(event)], old->second) > old->second) {
+        return false;
+      }
       awaited.erase(old);
       found_us = world_.steady_us();
     }

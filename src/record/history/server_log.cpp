@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <span>
+#include <string>
 #include <unordered_map>
 #include <utility>
 
@@ -64,24 +65,24 @@ class ServerLog::Scan {
   // The strongest sign that any account has shown. An old repository has several records.
   enum class Age : std::uint8_t { fresh, old_record, old_repository };
   struct Account {
-    std::int64_t rev_us = 0;
+    std::string rev;
     bool is_resynced = false;
     bool is_suspect = false;
   };
 
   // A bootstrap retries an account with a resync, but a resync can also be live, so it is no sign.
   bool may_belong(const jss::Event& row) {
-    const std::int64_t rev_us = jss::tid_time_us(row.rev);
     if (is_sync(row.kind) || is_kind(row.kind, jss::Kind::create_resync)) {
-      seen_[account_hash(row)] = {.rev_us = rev_us, .is_resynced = true};
+      seen_[account_hash(row)] = {.rev = std::string(row.rev), .is_resynced = true};
       return true;
     }
     if (!may_be_downloaded(row)) {
       return false;
     }
-    const auto [place, is_first] = seen_.try_emplace(account_hash(row), Account{rev_us});
+    const auto [place, is_first] =
+        seen_.try_emplace(account_hash(row), Account{std::string(row.rev)});
     Account& account = place->second;
-    if (account.rev_us != rev_us) {
+    if (account.rev != row.rev) {
       return false;  // a bootstrap has each account at one revision
     }
     if (!account.is_resynced) {
@@ -91,10 +92,11 @@ class ServerLog::Scan {
   }
 
   void note_signs(const jss::Event& row, Account& account, bool is_first) {
-    const bool is_early = account.rev_us < first_us_;
+    const std::int64_t rev_us = jss::tid_time_us(row.rev);
+    const bool is_early = rev_us < first_us_;
     const bool is_old = is_old_record(row, first_us_);
     // A lagging commit is about as old as the one before it, and so is its key.
-    latest_rev_us_ = std::max(latest_rev_us_, account.rev_us);
+    latest_rev_us_ = std::max(latest_rev_us_, rev_us);
     may_be_lag_ &= is_first && !is_old_record(row, latest_rev_us_);
     accounts_ += is_first ? 1U : 0U;
     early_accounts_ += is_first && is_early ? 1U : 0U;

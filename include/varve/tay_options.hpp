@@ -56,6 +56,8 @@ struct InsertionLimits {
   // Optional caps on the history; each executing job reserves 1132 bytes of the first.
   std::uint64_t history_bytes = k_no_limit;
   std::uint64_t history_segments = k_no_limit;
+  // Of the arguments as JSON text. It applies only to those above Tay's 256 KiB of encoded bytes.
+  std::uint64_t args_json_bytes = k_no_limit;
 };
 
 }  // namespace varve::tay

@@ -106,6 +106,11 @@ serve::HttpResponse JobRoutes::answer(const serve::HttpRequest& request) {
       Route{"/jobs/*/result", "GET", &JobRoutes::result},
       Route{"/jobs/*", "GET", &JobRoutes::status},
       Route{"/jobs/*", "DELETE", &JobRoutes::cancel},
+      Route{"/schedules", "POST", &JobRoutes::schedule},
+      Route{"/schedules", "GET", &JobRoutes::schedules},
+      Route{"/schedules/*", "GET", &JobRoutes::schedule_status},
+      Route{"/schedules/*", "DELETE", &JobRoutes::cancel_schedule},
+      Route{"/health", "GET", &JobRoutes::health},
       Route{"/workers", "POST", &JobRoutes::register_worker},
       Route{"/workers", "DELETE", &JobRoutes::close_worker},
       Route{"/workers/started", "POST", &JobRoutes::started},
@@ -149,15 +154,53 @@ JobRoutes::Answer JobRoutes::enqueue(const Call& call) {
   if (in.has_unread()) {
     return refuse("invalid_definition", "a job has only the members `task`, `args` and `options`");
   }
-  VARVE_ASSIGN(std::string reply, client_.ask("enqueue", std::move(fields)));
-  return json_text_answer(std::move(reply), 201);
+  return ask("enqueue", std::move(fields), 201);
+}
+
+JobRoutes::Answer JobRoutes::ask(std::string_view type, Json fields, int status) const {
+  VARVE_ASSIGN(std::string reply, client_.ask(type, std::move(fields)));
+  return json_text_answer(std::move(reply), status);
+}
+
+JobRoutes::Answer JobRoutes::schedule(const Call& call) {
+  VARVE_ASSIGN(const tay::WireMessage body, body_of(call.request));
+  if (body.has_huge_integer) {
+    return refuse("invalid_definition", "an integer must be from -2^63 to 2^64-1");
+  }
+  tay::MapFields in(body.value);
+  Json fields = members_of(in, {"task", "args", "options", "cron", "timezone", "every", "catch_up",
+                                "overlap", "declaration_id", "delay", "start_at"});
+  if (in.has_unread()) {
+    base::Bytes unknown;
+    in.encode_unread(unknown);
+    return refuse("invalid_schedule", "unsupported members: " + tay::value_json(unknown));
+  }
+  return ask("schedule", std::move(fields), 201);
+}
+
+// All in one page, so no client gets a `cursor` to send.
+JobRoutes::Answer JobRoutes::schedules(const Call& /*call*/) {
+  return ask("schedules", Json::object());
+}
+
+JobRoutes::Answer JobRoutes::schedule_status(const Call& call) {
+  return ask("schedule_status", Json::object().set("schedule_id", call.name));
+}
+
+JobRoutes::Answer JobRoutes::cancel_schedule(const Call& call) {
+  return ask("cancel_schedule", Json::object().set("schedule_id", call.name));
+}
+
+// A compaction does not keep the server from answering, so the state is never "compacting".
+JobRoutes::Answer JobRoutes::health(const Call& /*call*/) {
+  VARVE_TRY(client_.connect_producer());
+  return serve::json_answer(Json::object().set("type", "health").set("state", "ready"));
 }
 
 JobRoutes::Answer JobRoutes::ask_about_job(std::string_view type, const Call& call,
                                            Json fields) const {
   fields.set("job_id", call.name);
-  VARVE_ASSIGN(std::string reply, client_.ask(type, std::move(fields)));
-  return json_text_answer(std::move(reply));
+  return ask(type, std::move(fields));
 }
 
 JobRoutes::Answer JobRoutes::status(const Call& call) {

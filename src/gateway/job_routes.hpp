@@ -33,19 +33,25 @@ class JobRoutes {
   using Session = std::shared_ptr<WorkerSession>;
   struct Call {
     const serve::HttpRequest& request;
-    std::string_view name;  // the job or queue in the path
+    std::string_view name;  // the job, schedule or queue in the path
   };
 
   Answer enqueue(const Call& call);
   Answer status(const Call& call);
   Answer cancel(const Call& call);
   Answer result(const Call& call);
+  Answer schedule(const Call& call);
+  Answer schedules(const Call& call);
+  Answer schedule_status(const Call& call);
+  Answer cancel_schedule(const Call& call);
+  Answer health(const Call& call);
   Answer register_worker(const Call& call);
   Answer close_worker(const Call& call);
   Answer claim(const Call& call);
   Answer started(const Call& call);
   Answer complete(const Call& call);
 
+  Answer ask(std::string_view type, Json fields, int status = 200) const;
   Answer ask_about_job(std::string_view type, const Call& call, Json fields) const;
   Result<Session> session_of(const Call& call) const;
 

@@ -62,6 +62,7 @@ Result<JobSocketClient::Connection> JobSocketClient::connect_worker(std::string_
   hello.set("mode", "worker").set("runtime_id", runtime_id).set("max_concurrency", capacity);
   // Otherwise a job would time out, and lose an attempt, in the session of a worker that is dead.
   hello.set("acknowledges", true);
+  hello.set("long_lists", true);  // only the SDK's client of the socket refuses them
   return connect(std::move(hello), k_worker_lifetime);
 }
 

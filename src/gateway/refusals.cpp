@@ -30,7 +30,7 @@ constexpr std::array k_reason_statuses = {
     ReasonStatus{"task_cancelled", 409},     ReasonStatus{"task_failed", 409},
     ReasonStatus{"result_missing", 410},     ReasonStatus{k_unsupported_media_type, 415},
     ReasonStatus{k_invalid_host, 421},       ReasonStatus{k_too_many_workers, 429},
-    ReasonStatus{"backlog_bytes", 429},
+    ReasonStatus{"backlog_bytes", 429},      ReasonStatus{reasons::k_unknown_schedule, 404},
 };
 
 // A page can neither set nor remove `Origin` and `Sec-Fetch-Site`. Node's fetch() sends only

@@ -38,12 +38,33 @@ inline bool error_mentions(std::string_view message, std::string_view text) {
   return text.empty() || !std::ranges::search(message, text, {}, lower, lower).empty();
 }
 
+// One recent run of a job.
+struct JobAttempt {
+  std::uint64_t attempt = 0;
+  std::string worker;
+  std::uint64_t started_at = 0;
+  bool has_ended = false;
+  std::string error;  // empty unless it has failed
+  std::string traceback;
+};
+
+// What a store keeps next to a job. `json` has the same as members of an object, each after a
+// comma.
+struct JobNotes {
+  std::vector<JobAttempt> attempts;  // the oldest first
+  std::string lock;
+  std::string lock_holder;  // only the store's owner knows it
+  std::optional<std::uint64_t> expires_at;
+  std::string json;
+};
+
 // Why a job last failed; `message` is empty if it has not.
 struct JobFailure {
   std::string message;
   std::string traceback;
   std::optional<std::uint64_t> retry_at = std::nullopt;  // replaces a retryable job's `eligible_at`
   bool held = false;                                     // by a salvage
+  JobNotes notes = {};
 };
 
 // What a running job last reported. Only the store's owner knows it.
@@ -61,6 +82,7 @@ struct ListedJob {
   std::string args_json;
   std::uint64_t attempt = 0;
   std::uint32_t next_attempt = 0;  // only in the rows of a scan
+  std::uint64_t cycle = 0;         // likewise
   std::uint64_t max_attempts = 0;
   std::uint64_t inserted_at = 0;
   std::optional<std::uint64_t> eligible_at;
@@ -126,7 +148,8 @@ struct JobChange {
     release_matching
   };
   Action action = Action::add;
-  std::string id;  // add: empty for a random one; policy: the queue
+  std::string id;      // add: empty for a random one; policy: the queue
+  bool stops = false;  // cancel, cancel_matching: also end the running functions
   // The rest is for `add`.
   std::string worker;
   std::optional<std::string> queue;
@@ -135,6 +158,9 @@ struct JobChange {
   std::optional<std::uint64_t> timeout_ms;
   std::optional<std::uint64_t> scheduled_at_ms;
   bool is_time_relative = false;  // to now; a repetition then keeps the time of the existing job
+  std::optional<std::string> lock;
+  std::optional<std::uint64_t> expires_at_ms;
+  std::optional<std::uint64_t> expires_after_ms;  // from the due time
   // For the actions on matching jobs.
   JobFilter filter;
   bool only_count = false;
@@ -181,7 +207,7 @@ class JobQueueFormat {
                                   const JobService& service, const WriteRequest& request) const = 0;
   // Makes the change durable, through the store's owner if one listens. The report's detail has the
   // text members `job_id` and `state`, the number `retried`, `cancelled` or `released`, the text
-  // `schedule_id`, or the array `policies`.
+  // `schedule_id`, or the array `policies`. A function that cannot be stopped gives a `warning`.
   virtual Result<WriteReport> change_job(io::FileSystem& files, const std::string& path,
                                          const JobChange& change,
                                          const WriteRequest& request) const = 0;

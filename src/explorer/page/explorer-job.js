@@ -37,22 +37,35 @@ export function jobAsker({ api, signal }) {
 
 const shellWord = (text) => (/^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
+const tracebackOf = (error) => (error?.traceback
+  ? el("pre", { class: "json traceback", tabindex: 0 }, error.traceback.replaceAll("\t", "    ")) : null);
+
+// The attempts that the store keeps next to the log, the newest first.
+function recentAttempts({ attempts }) {
+  return [...attempts].reverse().map((run) => {
+    const outcome = run.ended_at === null ? "running" : run.error.split("\n")[0] || "succeeded";
+    const title = `Attempt ${run.attempt} on ${run.worker}, ${clockText(run.started_at)} UTC: ${outcome}`;
+    return run.traceback ? el("details", {}, el("summary", { class: "wrap" }, title), tracebackOf(run)) : el("p", { class: "wrap" }, title);
+  });
+}
+
 export function jobDetails(context, one, attempts) {
   const link = (name) => el("a", { href: context.address("content", { [name]: one[name] }) }, one[name]);
   const time = (ms) => clockText(ms) && [`${clockText(ms)} UTC, `, relative(ms)];
   const facts = [["id", el("code", {}, one.id)], ["task", link("task")], ["queue", link("queue")],
     ["attempt", `${one.attempt} of ${one.max_attempts}`], ["progress", progressOf(one)], ["timeout", `${one.timeout_ms / 1000} s`],
     ["added", time(one.inserted_at)], ["started", time(one.attempted_at)], ["ended", time(one.ended_at)],
-    ["due", time(one.eligible_at)]].filter(([, value]) => value);
+    ["due", time(one.eligible_at)], ["expires", time(one.expires_at ?? null)], ["lock", one.lock],
+    ["lock held by", one.lock_holder && el("a", { href: context.address("job", { id: one.lock_holder }) }, one.lock_holder)],
+  ].filter(([, value]) => value);
   const command = `varve job retry ${shellWord(context.store.path.replace(/^-/, "./-"))} ${one.id}`;
-  const traceback = one.last_error?.traceback;
   return [el("div", { class: "columns" },
     el("div", {},
       "result" in one ? card("Result", jsonView(one.result)) : null,
       errorOf(one) ? card(hasFailed(one) || one.state === "cancelled" ? "Error" : "Error of an earlier attempt",
         el("p", { class: "failure" }, errorOf(one)),
-        traceback ? el("pre", { class: "json traceback", tabindex: 0 }, traceback.replaceAll("\t", "    ")) : null) : null,
-      card("Arguments", jsonView(one.args)), attempts),
+        tracebackOf(one.last_error)) : null,
+      card("Arguments", jsonView(one.args)), attempts, one.attempts ? card("Workers and errors", ...recentAttempts(one)) : null),
     el("div", {},
       card("Job", el("dl", { class: "facts" }, facts.flatMap(([name, value]) => [el("dt", {}, name), el("dd", {}, value)]))),
       hasFailed(one) ? card("Retry it", el("pre", { class: "json command" }, command),

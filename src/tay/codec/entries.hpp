@@ -37,6 +37,11 @@ inline constexpr model::EntryRule k_entries[] = {
                      model::SideLifetime::removable),
     model::side_file(".varve-held.tmp", model::SideRole::disposable, model::SideLifetime::removable,
                      model::EntryKind::temporary),
+    model::side_file(".varve-terms", model::SideRole::intent, model::SideLifetime::removable),
+    model::side_file(".varve-terms.copy", model::SideRole::disposable,
+                     model::SideLifetime::removable),
+    model::side_file(".varve-terms.tmp", model::SideRole::disposable,
+                     model::SideLifetime::removable, model::EntryKind::temporary),
 };
 
 }  // namespace varve::tay

@@ -21,9 +21,13 @@ inline constexpr std::string_view k_policies_name = ".varve-policies";  // see q
 inline constexpr std::string_view k_policies_stage_name = ".varve-policies.tmp";
 inline constexpr std::string_view k_holds_name = ".varve-held";  // see queue/hold_file.hpp
 inline constexpr std::string_view k_holds_stage_name = ".varve-held.tmp";
-// What a crash leaves of the replacement of one of these three, and the next one removes.
+inline constexpr std::string_view k_terms_name = ".varve-terms";  // see queue/terms_file.hpp
+inline constexpr std::string_view k_terms_copy_name = ".varve-terms.copy";
+inline constexpr std::string_view k_terms_stage_name = ".varve-terms.tmp";
+// What a crash leaves of the replacement of one of these files, and the next one removes.
 constexpr bool is_side_stage(std::string_view name) {
-  return name == k_errors_stage_name || name == k_policies_stage_name || name == k_holds_stage_name;
+  return name == k_errors_stage_name || name == k_policies_stage_name ||
+         name == k_holds_stage_name || name == k_terms_stage_name;
 }
 inline constexpr std::string_view k_lock_name = ".tay-owner.lock";
 inline constexpr std::string_view k_store_name = "STORE";

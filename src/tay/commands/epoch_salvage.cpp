@@ -15,6 +15,7 @@
 #include "tay/commands/salvage_retention.hpp"
 #include "tay/commands/shared_segments.hpp"
 #include "tay/payload/v2_records.hpp"
+#include "tay/queue/terms_file.hpp"
 #include "tay/read/log_collector.hpp"
 #include "tay/state/replay.hpp"
 #include "tay/write/epoch_writer.hpp"
@@ -399,6 +400,9 @@ class EpochSalvage {
       VARVE_TRY(tree_->write(path, base::as_text(bytes)));
     }
     VARVE_TRY(tree_->sync());
+    if (TermsFile terms(*snapshot_.root); terms.load() && !terms.check()) {
+      VARVE_TRY(terms.copy_to(*root_));
+    }
     VARVE_TRY(holds.empty() ? root_->sync() : write_holds(*root_, holds));
     return check_new_store(files);
   }
@@ -457,7 +461,10 @@ model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEn
   if (is_own) {
     return {Treatment::handled};
   }
-  // A salvage writes the holds again, for the jobs that it keeps.
+  // A salvage writes the holds again, for the jobs that it keeps, and the rest of damaged terms.
+  if (entry.path.starts_with(k_terms_name) && has_lost_terms(*snapshot.root)) {
+    return {Treatment::aside};
+  }
   const model::EntryRule* const rule = model::rule_for(k_entries, entry.path);
   const bool is_side_file = rule != nullptr && rule->role != model::SideRole::none &&
                             entry.parent.empty() && !entry.path.starts_with(k_holds_name);

@@ -8,6 +8,7 @@
 
 #include "base/reasons.hpp"
 #include "base/text_coding.hpp"
+#include "model/consequences.hpp"
 #include "tay/commands/append.hpp"
 #include "tay/commands/job_list.hpp"
 #include "tay/commands/job_lock_wait.hpp"
@@ -25,6 +26,10 @@ using JobAction = model::JobChange::Action;
 
 // Long enough for an owner that is opening or compacting a large store.
 constexpr std::chrono::seconds k_owner_reply_timeout(60);
+
+constexpr const char* k_stop_advice =
+    "only a worker of varve.tasks with --processes can stop a plain function, and a task in a "
+    "thread must check current_job().cancelled";
 
 bool is_on_one_job(const model::JobChange& change) {
   return change.action == JobAction::add || change.action == JobAction::retry ||
@@ -62,11 +67,13 @@ Result<WriteReport> change_by_requests(
   const bool releases = change.action == JobAction::release_matching;
   const std::string done = cancels ? "cancelled" : releases ? "released" : "retried";
   std::uint64_t count = 0;
+  std::uint64_t continuing = 0;
   std::string after;
   do {
-    auto reply = ask(cancels    ? "cancel_jobs"
-                     : releases ? "release_jobs"
-                                : "retry_jobs",
+    auto reply = ask(change.stops ? "stop_jobs"
+                     : cancels    ? "cancel_jobs"
+                     : releases   ? "release_jobs"
+                                  : "retry_jobs",
                      page_request(change.filter, after).set("dry_run", change.only_count));
     if (!reply && count != 0 && !change.only_count) {
       // Beginning again could retry a job that has failed once more meanwhile.
@@ -76,15 +83,20 @@ Result<WriteReport> change_by_requests(
     VARVE_TRY(reply);
     MapFields in(*reply);
     count += in.integer(done);
+    continuing += change.stops ? in.integer("continuing") : 0;
     after = is_given(in, "next") ? in.text("next") : "";
   } while (!after.empty());
   report.dry_run = change.only_count;
   report.detail.set(done, count);
+  if (continuing != 0) {
+    report.detail.set("warning", "the function of " + model::count_of(continuing, "job") +
+                                     " continues; " + k_stop_advice);
+  }
   return report;
 }
 
 Result<WriteReport> change_by_own_requests(JobEngine& engine, const model::JobChange& change) {
-  if (!change.filter.error.empty()) {
+  if (!change.filter.error.empty() || change.action == JobAction::unschedule) {
     VARVE_TRY(engine.errors().load(&engine.jobs()));
   }
   if (change.action == JobAction::policy || change.filter.held) {
@@ -140,6 +152,19 @@ JobDefinition definition_for(const model::JobChange& change) {
   return out;
 }
 
+JobTerms terms_for(const model::JobChange& change) {
+  return {change.lock.value_or(""), change.expires_at_ms.value_or(k_nil),
+          change.expires_after_ms.value_or(k_nil)};
+}
+
+// Adds the remedy if the owner does not know what was asked for.
+void explain_old_owner(Error& error, const model::JobChange& change) {
+  if ((change.stops && error.reason == reasons::k_unknown_type) ||
+      (!terms_for(change).empty() && error.reason == "invalid_options")) {
+    error.message += "; the store's server is from Varve 0.7 or earlier, so restart it";
+  }
+}
+
 Result<WriteReport> change_through_owner(io::FileSystem& files, const std::string& path,
                                          const model::JobChange& change, const Id& id) {
   if (!is_on_one_job(change)) {
@@ -161,10 +186,11 @@ Result<WriteReport> change_through_owner(io::FileSystem& files, const std::strin
     }
   }
   if (adds) {
-    fields = job_request_json(definition, id).set("full", true);
+    fields = job_request_json(definition, id, terms_for(change)).set("full", true);
   }
   const char* const type = adds                                ? "enqueue"
                            : change.action == JobAction::retry ? "retry"
+                           : change.stops                      ? "stop"
                                                                : "cancel";
   auto reply = ask_owner(files, path, type, std::move(fields), k_owner_reply_timeout);
   if (!reply && reply.error().reason == reasons::k_unknown_outcome) {
@@ -180,6 +206,12 @@ Result<WriteReport> change_through_owner(io::FileSystem& files, const std::strin
   report.detail.set("job_id", base::to_hex(id))
       .set("state", job.text("state"))
       .set("revision", job.integer("revision"));
+  if (change.stops) {
+    report.detail.set("function", in.text("function"));
+    if (in.text("function") == "continues") {
+      report.detail.set("warning", std::string("the job's function continues; ") + k_stop_advice);
+    }
+  }
   return report;
 }
 
@@ -194,7 +226,7 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
   if (adds && change.id.empty() && candidate->jobs.find(id) != nullptr) {
     return fail(ErrorCode::invalid_argument, "conflict", "the random job id is taken; try again");
   }
-  VARVE_ASSIGN(JobEngine engine, activated_engine(*candidate, options));
+  VARVE_ASSIGN(JobEngine engine, activated_engine(*candidate, options, k_served_limits));
   if (!is_on_one_job(change)) {
     return change_by_own_requests(engine, change);
   }
@@ -205,10 +237,15 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
       wanted.scheduled_at_ms = kept;
     }
     VARVE_ASSIGN(const Bytes definition, encode_job_definition(wanted));
-    VARVE_ASSIGN(job, engine.insert(engine.prepare(id, definition)));
+    NewJob prepared = engine.prepare(id, definition);
+    prepared.terms = terms_for(change);
+    VARVE_ASSIGN(job, engine.insert(prepared));
   } else {
     VARVE_ASSIGN(job.job, engine.require(id));
-    VARVE_TRY(change.action == JobAction::retry ? engine.retry(job.job) : engine.cancel(job.job));
+    job.existed = change.stops && engine.job(job.job).state == JobState::cancelled;
+    if (!job.existed) {
+      VARVE_TRY(change.action == JobAction::retry ? engine.retry(job.job) : engine.cancel(job.job));
+    }
   }
   LogWriter& writer = engine.writer();
   const std::uint64_t length = writer.waiting_bytes();
@@ -221,6 +258,12 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
   report.detail.set("job_id", base::to_hex(id))
       .set("state", to_text(engine.job(job.job).state))
       .set("revision", engine.job(job.job).revision);
+  if (change.stops && engine.job(job.job).attempted_at != k_nil) {
+    report.detail.set(
+        "warning",
+        "no server runs, so no worker was told to stop the job; if its function still "
+        "runs, repeat the command when the server has started");
+  }
   return report;
 }
 
@@ -233,6 +276,10 @@ Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& p
   VARVE_ASSIGN(const Id id, job_id_for(change, *options.environment));
   if (change.action == JobAction::add) {
     VARVE_TRY(encode_job_definition(definition_for(change)));  // before the store is opened
+    if (change.lock && !is_key(*change.lock)) {
+      return fail(ErrorCode::invalid_argument, "invalid_options",
+                  "a lock must be 1 to 255 bytes of UTF-8 without U+0000");
+    }
   }
   LockWait wait(files, path, k_serving_signal, k_owner_reply_timeout);
   for (;;) {
@@ -245,6 +292,9 @@ Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& p
       return direct;
     }
     auto asked = change_through_owner(files, path, change, id);
+    if (!asked) {
+      explain_old_owner(asked.error(), change);
+    }
     if (asked || asked.error().reason != reasons::k_no_listener) {
       return asked;
     }

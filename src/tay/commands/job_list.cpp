@@ -37,6 +37,39 @@ model::JobProgress listed_progress(ByteSpan report) {
   return {std::move(text), value_json(report)};
 }
 
+// From the members that add_job_notes() and the store's owner give a job.
+model::JobNotes listed_notes(MapFields& in) {
+  model::JobNotes out;
+  for (const ByteSpan item : given_list(in, "attempts")) {
+    MapFields one(item);
+    out.attempts.push_back({one.integer("attempt"), std::string(one.text("worker")),
+                            one.time("started_at"), is_given(one, "ended_at"),
+                            std::string(one.text("error")), std::string(one.text("traceback"))});
+  }
+  out.lock = in.has("lock") ? in.text("lock") : "";
+  out.lock_holder = in.has("lock_holder") ? in.text("lock_holder") : "";
+  if (in.has("expires_at")) {
+    out.expires_at = in.time("expires_at");
+  }
+  for (const char* const key : {"attempts", "lock", "lock_holder", "expires_at"}) {
+    if (in.has(key)) {
+      out.json += fmt::format(",\"{}\":{}", key, value_json(in.value(key)));
+    }
+  }
+  return out;
+}
+
+model::JobNotes stored_notes(const Job& job, const ErrorLog& errors, const TermsFile& terms) {
+  Json members = Json::object();
+  add_job_notes(members, job, errors, terms);
+  Bytes encoded;
+  if (members.as_object()->empty() || !encode_json(members.text(), false, encoded)) {
+    return {};
+  }
+  MapFields in(encoded);
+  return listed_notes(in);
+}
+
 model::ListedJob listed_job(MapFields in) {
   const auto time = [&in](const char* key) {
     return is_given(in, key) ? std::optional(in.time(key)) : std::nullopt;
@@ -60,6 +93,7 @@ model::ListedJob listed_job(MapFields in) {
     out.failure = {std::string(error.text("message")), std::string(error.text("traceback"))};
   }
   out.failure.held = in.has("held");
+  out.failure.notes = listed_notes(in);
   if (in.has("progress")) {
     out.progress = listed_progress(in.map("progress"));
   }
@@ -120,7 +154,11 @@ Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, con
                examine(snapshot, {.threads = browsing.open.threads, .budgets = options.budgets}));
   Json out = Json::object().set("served", false);
   ErrorLog errors(*snapshot.root);
-  const auto loaded = errors.load(&found.jobs);
+  TermsFile terms(*snapshot.root);
+  auto loaded = errors.load(&found.jobs);
+  if (loaded) {
+    loaded = terms.load();
+  }
   if (found.first && found.first->verdict != Verdict::torn) {
     out.set("problem", to_error(*found.first).text());
   } else if (!loaded) {
@@ -154,6 +192,7 @@ Result<Json> browse_replayed(io::FileSystem& files, const std::string& path, con
           retry_due_ms(copy.job, policy != policies.end() ? &policy->second : nullptr, errors);
     }
     Json job = job_members(copy, error, true);
+    add_job_notes(job, stored, errors, terms);
     if (!browsing.filter.id.empty() && !values.result.empty()) {
       job.set("result", Json::raw(value_json(values.result)));
     }
@@ -240,7 +279,9 @@ Result<model::FindJobFailure> job_failures(io::FileSystem& files, const std::str
   // Errors are worth showing even if the policies are damaged.
   const QueuePolicies policies = read_policies(*root).value_or(QueuePolicies());
   VARVE_ASSIGN(const Holds holds, read_holds(*root));
-  return [root, notes, policies, holds](const model::ListedJob& listed) {
+  const auto terms = std::make_shared<TermsFile>(*root);
+  VARVE_TRY(terms->load());
+  return [root, notes, terms, policies, holds](const model::ListedJob& listed) {
     model::JobFailure out;
     Job job;
     job.id = job_id_of(listed.id).value_or(JobId{});
@@ -250,6 +291,9 @@ Result<model::FindJobFailure> job_failures(io::FileSystem& files, const std::str
     job.inserted_at = listed.inserted_at;
     job.state = job_state_of(listed.state).value_or(JobState::completed);
     out.held = is_on_hold(holds, job);
+    job.cycle = listed.cycle;
+    job.attempted_at = listed.attempted_at.value_or(k_nil);
+    out.notes = stored_notes(job, *notes, *terms);
     if (listed.state == to_text(JobState::retryable)) {
       job.eligible_at = listed.eligible_at.value_or(0);
       job.attempt = static_cast<std::uint32_t>(listed.attempt);

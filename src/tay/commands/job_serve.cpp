@@ -190,6 +190,7 @@ Result<void> serve_jobs(io::FileSystem& files, const std::string& path,
   VARVE_ASSIGN(const LogWriterOptions writing, requested_options(request));
   JobStoreOptions options;
   options.budgets = writing.budgets;
+  options.insertion = k_served_limits;
   options.threads = writing.threads;
   options.environment = request.environment;
   options.crash_counts_as_attempt = service.crash_counts_as_attempt;

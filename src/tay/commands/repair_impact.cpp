@@ -13,6 +13,7 @@
 #include "tay/payload/v2_records.hpp"
 #include "tay/queue/error_log.hpp"
 #include "tay/queue/policy_file.hpp"
+#include "tay/queue/terms_file.hpp"
 #include "tay/read/v2_root.hpp"
 
 namespace varve::tay {
@@ -271,8 +272,10 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
     return stored;
   }
   Holds holds = stored.value_or(Holds());
-  // Without the list, any job may have been held by an earlier salvage.
-  const bool doubts_all = is_end_lost_ || !stored || (is_end_doubtful_ && holds_jobs_);
+  // Without the list, any job may have been held by an earlier salvage. Likewise, any job may be
+  // among those that have lost their lock or expiry.
+  const bool doubts_all = is_end_lost_ || !stored || has_lost_terms(*snapshot_.root) ||
+                          (is_end_doubtful_ && holds_jobs_);
   if (report.verdict == Verdict::clean && report.missing_bytes() == 0 && !doubts_all) {
     return holds;
   }
@@ -304,10 +307,13 @@ Result<Holds> SalvageImpact::finish(const JobTable& jobs, bool is_renumbered,
 
 Result<bool> report_side_files(const Snapshot& snapshot, FindingSink& findings, bool is_quick) {
   // No job depends on the file of errors, but no backup or salvage can copy it past a bad sector.
+  // The same holds for either copy of the terms.
   if (const JobTable none; !is_quick) {
-    if (const auto read = ErrorLog(*snapshot.root).load(&none);
-        !read && model::is_unreadable(read.error())) {
-      return std::unexpected(read.error());
+    for (const auto& read :
+         {ErrorLog(*snapshot.root).load(&none), read_both_terms_files(*snapshot.root)}) {
+      if (!read && model::is_unreadable(read.error())) {
+        return std::unexpected(read.error());
+      }
     }
   }
   bool any_is_damaged = false;
@@ -331,6 +337,20 @@ Result<bool> report_side_files(const Snapshot& snapshot, FindingSink& findings, 
   VARVE_TRY(report(read_policies(*snapshot.root), "damaged_policies", k_policies_name,
                    model::k_required_file_unit));
   VARVE_TRY(report(read_holds(*snapshot.root), "damaged_holds", k_holds_name, "file"));
+  TermsFile terms(*snapshot.root);
+  Result<void> read = terms.load();
+  if (read) {
+    read = terms.check();
+  }
+  VARVE_TRY(report(read, "damaged_terms", k_terms_name, "file"));
+  if (read && terms.relies_on_copy()) {
+    Finding finding = model::error_finding(
+        "terms_in_copy", std::string(k_terms_name),
+        "this file is damaged or missing, but its second copy has the jobs' locks and expiries; "
+        "the next job server writes both again");
+    finding.severity = Severity::note;
+    findings.add(std::move(finding));
+  }
   return any_is_damaged;
 }
 

@@ -69,9 +69,10 @@ WriteReport report_for(const WriteRequest& request) {
   return out;
 }
 
-Result<JobEngine> activated_engine(Candidate& candidate, const LogWriterOptions& options) {
+Result<JobEngine> activated_engine(Candidate& candidate, const LogWriterOptions& options,
+                                   const InsertionLimits& limits) {
   VARVE_ASSIGN(LogWriter writer, activated(candidate, options));
-  return JobEngine(std::move(candidate.jobs), std::move(writer), {}, std::move(candidate.epoch),
+  return JobEngine(std::move(candidate.jobs), std::move(writer), limits, std::move(candidate.epoch),
                    std::move(candidate.value_files));
 }
 

@@ -28,7 +28,8 @@ Result<Candidate> recovered(io::FileSystem& files, const std::string& path,
 Result<Candidate> recovered(Ownership owner, const LogWriterOptions& options);
 Result<LogWriter> activated(Candidate& candidate, const LogWriterOptions& options);
 // Activates the store. Executing jobs are not settled.
-Result<JobEngine> activated_engine(Candidate& candidate, const LogWriterOptions& options);
+Result<JobEngine> activated_engine(Candidate& candidate, const LogWriterOptions& options,
+                                   const InsertionLimits& limits = {});
 
 WriteReport report_for(const WriteRequest& request);
 

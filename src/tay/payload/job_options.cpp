@@ -41,6 +41,25 @@ std::optional<std::uint64_t> duration_option(MapFields& in, const std::string& n
   return in_seconds ? std::optional(duration_ms(in, name, 1000)) : std::nullopt;
 }
 
+Result<void> read_job_terms(MapFields& in, JobTerms& out) {
+  if (is_given(in, "lock")) {
+    out.lock = in.text("lock");
+    in.require(is_key(out.lock));
+  }
+  out.expires_after_ms = duration_option(in, "expires").value_or(k_nil);
+  if (is_given(in, "expires_at")) {
+    in.require(out.expires_after_ms == k_nil);
+    out.expires_at_ms = in.time("expires_at");
+  }
+  out.has_own_timeout = is_set(in, "own_timeout");
+  if (!in.good()) {
+    return fail(ErrorCode::invalid_argument, "invalid_options",
+                "`lock` must be text of 1 to 255 bytes; give one of `expires` in seconds, "
+                "`expires_ms`, and `expires_at` in whole milliseconds since 1970");
+  }
+  return {};
+}
+
 Result<void> read_job_options(MapFields& in, JobRequest& out) {
   const auto check = [&in](const char* rule) -> Result<void> {
     return in.good() ? Result<void>() : fail(ErrorCode::invalid_argument, "invalid_options", rule);
@@ -80,6 +99,7 @@ Result<void> read_job_options(MapFields& in, JobRequest& out) {
   in.require(!is_given(in, "durability") || in.text("durability") == "persistent" ||
              in.text("durability") == "volatile");
   VARVE_TRY(check("`durability` must be \"persistent\" or \"volatile\""));
+  VARVE_TRY(read_job_terms(in, out.terms));
   if (in.has_unread()) {
     Bytes unknown;
     in.encode_unread(unknown);
@@ -103,7 +123,8 @@ Result<void> read_schedule_rules(MapFields& in, std::uint32_t default_attempts,
                 "may be latest or all, and `overlap` skip, queue or allow");
   }
   VARVE_ASSIGN(JobRequest request, read_job_request(in, default_attempts));
-  if (request.id || request.delay_ms || request.definition.scheduled_at_ms) {
+  if (request.id || request.delay_ms || request.definition.scheduled_at_ms ||
+      request.terms.expires_at_ms != k_nil) {
     return fail(ErrorCode::invalid_argument, "invalid_options",
                 "the jobs of a schedule cannot have an id, a delay or a time of their own");
   }
@@ -136,6 +157,23 @@ std::uint64_t duration_ms(MapFields& in, std::string_view key, std::uint64_t uni
   return fits ? static_cast<std::uint64_t>(std::llround(ms)) : 0;
 }
 
+bool has_long_collection(ByteSpan value) {
+  for (std::size_t at = 0; at < value.size();) {
+    const std::uint8_t tag = base::u8(value[at++]);
+    if (tag >= k_tag_list) {
+      if (base::u32be(&value[at]) > k_max_sdk_items) {
+        return true;
+      }
+      at += sizeof(std::uint32_t);
+    } else if (tag >= k_tag_text) {
+      at += sizeof(std::uint32_t) + base::u32be(&value[at]);
+    } else if (tag >= k_tag_negative) {
+      at += sizeof(std::uint64_t);
+    }
+  }
+  return false;
+}
+
 std::optional<JobId> job_id_of(std::string_view digits) {
   const auto bytes = base::from_hex(digits);
   if (!bytes || bytes->size() != k_id_bytes || is_zero(load_id(bytes->data()))) {
@@ -147,6 +185,12 @@ std::optional<JobId> job_id_of(std::string_view digits) {
 JobId derived_job_id(std::string_view kind, std::string_view name) {
   const std::string text = std::string(kind) + ':' + std::string(name);
   return load_id(base::sha256(base::as_bytes(text)).data());
+}
+
+std::string storable_schedule_id(std::string_view id) {
+  constexpr std::size_t k_max_schedule_id_bytes = 128;
+  return id.size() <= k_max_schedule_id_bytes ? std::string(id)
+                                              : base::to_hex(derived_job_id("declaration", id));
 }
 
 Result<JobRequest> read_job_request(MapFields& in, std::uint32_t default_attempts) {
@@ -168,7 +212,8 @@ Result<JobRequest> read_job_request(MapFields& in, std::uint32_t default_attempt
   return out;
 }
 
-Json job_request_json(const JobDefinition& definition, const std::optional<JobId>& id) {
+Json job_request_json(const JobDefinition& definition, const std::optional<JobId>& id,
+                      const JobTerms& terms) {
   Json options = Json::object();
   options.set("queue", definition.queue_key)
       .set("retries", definition.max_attempts - 1)
@@ -178,6 +223,15 @@ Json job_request_json(const JobDefinition& definition, const std::optional<JobId
   }
   if (definition.scheduled_at_ms) {
     options.set("run_at", *definition.scheduled_at_ms);
+  }
+  if (!terms.lock.empty()) {
+    options.set("lock", terms.lock);
+  }
+  if (terms.expires_at_ms != k_nil) {
+    options.set("expires_at", terms.expires_at_ms);
+  }
+  if (terms.expires_after_ms != k_nil) {
+    options.set("expires_ms", terms.expires_after_ms);
   }
   Json out = Json::object();
   out.set("task", definition.worker_key)

@@ -4,8 +4,10 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <string_view>
 
+#include "tay/payload/event.hpp"
 #include "tay/payload/map_fields.hpp"
 #include "tay/payload/schema2.hpp"
 #include "varve/json.hpp"
@@ -27,24 +29,45 @@ inline std::vector<ByteSpan> given_list(MapFields& in, std::string_view key) {
 // A number that is not negative, in units of `unit_ms`, rounded to milliseconds.
 std::uint64_t duration_ms(MapFields& in, std::string_view key, std::uint64_t unit_ms);
 
+// Whether a list or map in the checked value has more items than Tay's SDK decodes on a socket.
+inline constexpr std::uint32_t k_max_sdk_items = 10'000;
+bool has_long_collection(ByteSpan value);
+
 // The id of 32 hex digits, not all zero.
 std::optional<JobId> job_id_of(std::string_view digits);
 // The id that stands for `name`. Equal names of different kinds give different ids.
 JobId derived_job_id(std::string_view kind, std::string_view name);
 
+// The SDK allows longer ids than a record can store.
+std::string storable_schedule_id(std::string_view id);
+
 // The attempts of a job whose options have no `retries`.
 inline constexpr std::uint32_t k_tay_attempts = 1;
 inline constexpr std::uint32_t k_varve_attempts = 10;
 
+// The options for which the format's job has no room. Times are k_nil if they are not given.
+struct JobTerms {
+  std::string lock = {};
+  std::uint64_t expires_at_ms = k_nil;
+  std::uint64_t expires_after_ms = k_nil;  // from the due time; a stored job has only the former
+  bool has_own_timeout = false;            // the job's timeout replaces its task's
+  bool has_expired = false;
+
+  bool operator==(const JobTerms&) const = default;
+  bool empty() const { return *this == JobTerms(); }
+};
+
 struct JobRequest {
   JobDefinition definition;
+  JobTerms terms;
   std::optional<JobId> id;
   std::optional<std::uint64_t> delay_ms;
 };
 // Reads the members `task`, `args` and `options`. Refuses an unknown option.
 Result<JobRequest> read_job_request(MapFields& in, std::uint32_t default_attempts);
 // Those three members. `definition.args_json` is valid JSON.
-Json job_request_json(const JobDefinition& definition, const std::optional<JobId>& id);
+Json job_request_json(const JobDefinition& definition, const std::optional<JobId>& id,
+                      const JobTerms& terms = {});
 
 // From a request `schedule`, which arrived at `now`.
 Result<ScheduleDefinition> read_schedule_request(MapFields& in, std::uint64_t now,

@@ -438,6 +438,9 @@ Result<CompactionReport> Compactor::run() {
   for (bool done = request_.dry_run; !done;) {
     done = locked([](JobEngine& engine) { return engine.errors_.shrink_step(); }).value_or(true);
   }
+  if (!request_.dry_run) {  // the same holds for their terms
+    std::ignore = locked([](JobEngine& engine) { return engine.terms_->shrink(engine.jobs_); });
+  }
   return std::move(report_);
 }
 

@@ -17,6 +17,8 @@ namespace varve::tay {
 namespace {
 
 constexpr std::size_t k_error_head_bytes = 40;
+constexpr std::size_t k_attempt_head_bytes = 56;
+constexpr std::size_t k_max_attempt_message_bytes = 1024;
 constexpr std::uint32_t k_max_error_entry_bytes = 32'768;
 constexpr std::size_t k_max_error_text_part_bytes = 8192;
 constexpr std::size_t k_error_part_bytes = std::size_t{1} << 20;
@@ -29,8 +31,9 @@ std::optional<DecodedRecord> error_entry(ByteSpan bytes) {
   return is_entry ? std::optional(record) : std::nullopt;
 }
 
-std::string storable_text(std::string_view text) {
-  std::string out(text.substr(0, k_max_error_text_part_bytes));
+std::string storable_text(std::string_view text,
+                          std::size_t max_bytes = k_max_error_text_part_bytes) {
+  std::string out(text.substr(0, max_bytes));
   if (!base::is_utf8(text)) {
     std::ranges::replace_if(out, [](unsigned char byte) { return byte >= 0x80; }, '?');
   }
@@ -41,7 +44,8 @@ std::string storable_text(std::string_view text) {
 }
 
 bool note_still_counts(NoteType type, const Job* job) {
-  if (type == NoteType::schedule_start || type == NoteType::longest_lease) {
+  if (type == NoteType::schedule_start || type == NoteType::longest_lease ||
+      type == NoteType::withdrawn) {
     return true;
   }
   return job != nullptr && (type != NoteType::run_owner || job->state == JobState::executing);
@@ -76,11 +80,10 @@ void ErrorLog::index(const Key& key, std::uint64_t offset, std::size_t bytes) {
 }
 
 void ErrorLog::forget(const Id& id) {
-  drop({id, NoteType::error});
-  drop({id, NoteType::retry});
-  drop({id, NoteType::lost_workers});
-  drop({id, NoteType::postponed});
-  drop({id, NoteType::run_owner});
+  for (auto next = entries_.lower_bound({id, NoteType::error});
+       next != entries_.end() && next->first.first == id; next = entries_.erase(next)) {
+    live_bytes_ -= next->second.bytes;
+  }
 }
 
 void ErrorLog::drop(const Key& key) {
@@ -148,6 +151,75 @@ std::optional<JobError> ErrorLog::find(const Id& id, std::uint64_t inserted_at) 
   out.traceback = text.substr(out.message.size());
   return base::is_utf8(out.message) && base::is_utf8(out.traceback) ? std::optional(std::move(out))
                                                                     : std::nullopt;
+}
+
+std::map<NoteType, JobAttempt> ErrorLog::placed_attempts(const Id& id,
+                                                         std::uint64_t inserted_at) const {
+  std::map<NoteType, JobAttempt> out;
+  for (auto at = entries_.lower_bound({id, NoteType::first_attempt});
+       at != entries_.end() && at->first.first == id && out.size() < k_max_kept_attempts; ++at) {
+    const Bytes payload = read(at->first);
+    if (payload.size() < k_attempt_head_bytes || base::u64be(&payload[16]) != inserted_at) {
+      continue;
+    }
+    const std::string_view text = base::as_text(payload).substr(k_attempt_head_bytes);
+    JobAttempt one{base::u32be(&payload[40]), base::u64be(&payload[24]), base::u64be(&payload[32])};
+    one.is_by_server = base::u32be(&payload[44]) != 0;
+    one.worker = text.substr(0, base::u32be(&payload[48]));
+    one.message = text.substr(one.worker.size(), base::u32be(&payload[52]));
+    one.traceback = text.substr(one.worker.size() + one.message.size());
+    if (base::is_utf8(one.worker) && base::is_utf8(one.message) && base::is_utf8(one.traceback)) {
+      out.emplace(at->first.second, std::move(one));
+    }
+  }
+  return out;
+}
+
+std::vector<JobAttempt> ErrorLog::attempts(const Id& id, std::uint64_t inserted_at) const {
+  std::vector<JobAttempt> out;
+  for (auto& [place, one] : placed_attempts(id, inserted_at)) {
+    out.push_back(std::move(one));
+  }
+  std::ranges::sort(
+      out, {}, [](const JobAttempt& one) { return std::pair(one.started_at_ms, one.attempt); });
+  return out;
+}
+
+Result<void> ErrorLog::put_attempt(const Job& job, const JobAttempt& attempt) {
+  VARVE_TRY(load(nullptr));
+  const auto kept = placed_attempts(job.id, job.inserted_at);
+  // The same run comes first, then a free place, and then the oldest run.
+  const auto rank = [&](NoteType place) {
+    const auto found = kept.find(place);
+    if (found == kept.end()) {
+      return std::pair(1, std::uint64_t{0});
+    }
+    const JobAttempt& old = found->second;
+    const bool is_same =
+        old.started_at_ms == attempt.started_at_ms && old.attempt == attempt.attempt;
+    return std::pair(is_same ? 0 : 2, old.started_at_ms);
+  };
+  NoteType place = NoteType::first_attempt;
+  for (std::uint8_t i = 1; i < k_max_kept_attempts; ++i) {
+    const auto other = static_cast<NoteType>(std::to_underlying(NoteType::first_attempt) + i);
+    place = rank(other) < rank(place) ? other : place;
+  }
+  const std::string worker = storable_text(attempt.worker, k_max_attempt_message_bytes);
+  const std::string message = storable_text(attempt.message, k_max_attempt_message_bytes);
+  Bytes payload;
+  base::ByteWriter out(payload);
+  out.bytes(job.id);
+  out.u64be(job.inserted_at);
+  out.u64be(attempt.started_at_ms);
+  out.u64be(attempt.ended_at_ms);
+  out.u32be(attempt.attempt);
+  out.u32be(attempt.is_by_server ? 1 : 0);
+  out.u32be(static_cast<std::uint32_t>(worker.size()));
+  out.u32be(static_cast<std::uint32_t>(message.size()));
+  out.text(worker);
+  out.text(message);
+  out.text(storable_text(attempt.traceback));
+  return append({job.id, place}, payload);
 }
 
 Result<std::unique_ptr<io::File>> ErrorLog::create(std::string_view name) const {

@@ -8,6 +8,11 @@
 // The last entry of a job counts; `inserted_at` distinguishes jobs that use the same id. No job
 // depends on the file, so appends are not synced, and bytes that are not an entry are skipped.
 //
+// Each of a job's recent attempts has an entry too, whose type is its place in a ring:
+//
+//   job id (16) | inserted_at, started_at, ended_at (8 each) | attempt, is_by_server, worker size,
+//   message size (4 each) | worker | message | traceback
+//
 // Records of other types are notes: a key (16) and some times (8 each) that the format cannot
 // store.
 #pragma once
@@ -34,6 +39,21 @@ enum class NoteType : std::uint8_t {
   postponed = 5,       // the start of the last run that asked to keep its attempt
   run_owner = 6,       // the start of the job's current run, and its RunOwner
   longest_lease = 7,   // with a key of zeros: the longest that a worker may hold, or 0
+  lock_lease = 8,      // the lease of the run that holds the job's lock; empty once that has ended
+  withdrawn = 9,       // the `cancelled_at` of a schedule that ended because no worker declared it
+  first_attempt = 16,  // and the k_max_kept_attempts - 1 numbers after it
+};
+
+inline constexpr std::uint8_t k_max_kept_attempts = 10;
+
+struct JobAttempt {
+  std::uint32_t attempt = 0;
+  std::uint64_t started_at_ms = 0;  // which names the run
+  std::uint64_t ended_at_ms = 0;
+  std::string worker = {};
+  std::string message = {};  // empty after a success
+  std::string traceback = {};
+  bool is_by_server = false;  // the worker did not report this end, and may explain it later
 };
 
 // Holds only the positions in memory. Not thread-safe.
@@ -47,6 +67,10 @@ class ErrorLog {
   std::optional<JobError> find(const Id& id, std::uint64_t inserted_at) const;
   // Cuts each text to 8 KiB, and replaces the bytes of one that is not UTF-8.
   Result<void> put(const Job& job, const JobError& error);
+  // The oldest first.
+  std::vector<JobAttempt> attempts(const Id& id, std::uint64_t inserted_at) const;
+  // Replaces the entry of the same run, or else the oldest of too many. Cuts the texts.
+  Result<void> put_attempt(const Job& job, const JobAttempt& attempt);
   // Empty if there is no such note.
   std::vector<std::uint64_t> find_times(NoteType type, const Id& key) const;
   Result<void> put_times(NoteType type, const Id& key, std::initializer_list<std::uint64_t> times);
@@ -72,6 +96,8 @@ class ErrorLog {
   void drop(const Key& key);
   // The payload, which begins with the key's id; empty if there is none.
   Bytes read(const Key& key) const;
+  // By their places in the ring.
+  std::map<NoteType, JobAttempt> placed_attempts(const Id& id, std::uint64_t inserted_at) const;
   Result<void> append(const Key& key, ByteSpan payload);
   Result<std::unique_ptr<io::File>> create(std::string_view name) const;
   Result<bool> copy_part();

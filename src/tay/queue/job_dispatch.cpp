@@ -4,6 +4,7 @@
 
 #include "base/text_coding.hpp"
 #include "io/disk_reserve.hpp"
+#include "model/consequences.hpp"
 #include "tay/queue/job_protocol.hpp"
 
 namespace varve::tay {
@@ -16,6 +17,7 @@ using RunState = JobPeer::Run::State;
 constexpr std::uint64_t k_max_silence_ms = 3'600'000;
 // So that requests are answered while very many jobs become due.
 constexpr std::uint64_t k_max_due_per_round = 4096;
+constexpr std::uint64_t k_max_expired_per_round = 256;
 
 Json run_json(std::string_view id, const JobPeer::Run& run) {
   Json out = Json::object();
@@ -57,7 +59,11 @@ void JobProtocol::watch_runs(JobPeer& peer) {
       }
     }
     // The SDK never reports a run that is cancelled before it began.
-    if (run.started && !std::exchange(run.revoked, true)) {
+    if (run.started && peer.is_varve && stops_.contains(run.job) &&
+        !std::exchange(run.is_told_to_stop, true)) {
+      run.revoked = true;
+      append_frame(peer.output, "cancel_execution", id, run_json(id, run).set("stop", true));
+    } else if (run.started && !std::exchange(run.revoked, true)) {
       append_frame(peer.output, "cancel_execution", id, run_json(id, run));
     }
     // A worker that has stopped reading must not get, and fail, one job after another.
@@ -67,7 +73,8 @@ void JobProtocol::watch_runs(JobPeer& peer) {
         silence_ms >= options_.report_grace_ms) {
       set_state(peer, run, RunState::silent);
     } else if (run.state == RunState::silent && silence_ms >= k_max_silence_ms &&
-               (job == nullptr || is_terminal(job->state))) {
+               (job == nullptr || is_terminal(job->state)) &&
+               !(peer.is_varve && engine_.holds_lock(run.job))) {  // such a worker will report
       release(peer, run);
       peer.runs.erase(at);
     }
@@ -148,7 +155,12 @@ bool JobProtocol::send_run(JobPeer& peer, std::string_view id, const JobPeer::Ru
     fields.set("inserted_at", job.inserted_at_ms)
         .set("max_attempts", job.definition.max_attempts)
         .set("interrupted", run.owner.interrupted)
-        .set("alone", peer.must_run_alone(run));
+        .set("alone", peer.must_run_alone(run))
+        .set("started_at", job.attempted_at_ms.value_or(0));
+    if (const JobTerms* const terms = engine_.terms().find(job.id, job.inserted_at_ms);
+        terms != nullptr && terms->has_own_timeout) {
+      fields.set("own_timeout", true);
+    }
   }
   if (peer.lease) {
     fields.set("number", run.owner.number).set("attempted_at", job.attempted_at_ms.value_or(0));
@@ -161,19 +173,46 @@ bool JobProtocol::send_run(JobPeer& peer, std::string_view id, const JobPeer::Ru
   return true;
 }
 
-Result<bool> JobProtocol::start_one(JobPeer& peer) {
-  if (peer.runs.size() - peer.silent_runs >= peer.capacity ||
-      peer.output.size() >= k_max_unsent_bytes || peer.paused_until_ms > engine_.elapsed_ms() ||
-      (peer.lease && !peer.lease->resumed) || is_frozen(peer) || offer_tasks(peer)) {
+bool JobProtocol::has_free_slot(const JobPeer& peer) {
+  return peer.runs.size() - peer.silent_runs < peer.capacity &&
+         peer.output.size() < k_max_unsent_bytes && peer.paused_until_ms <= engine_.elapsed_ms() &&
+         (!peer.lease || peer.lease->resumed) && !is_frozen(peer);
+}
+
+bool JobProtocol::could_start(const JobPeer& peer, JobEngine::Index index) {
+  const Job& job = engine_.job(index);
+  return has_free_slot(peer) && !peer.owes_answer && !peer.alone && !suspects_.contains(job.id) &&
+         engine_.may_run(peer.demand, job) &&
+         (peer.process.empty() || quarantine_.admits(peer.process, lost_workers(job.id)));
+}
+
+Result<bool> JobProtocol::start_one(JobPeer& peer, std::span<JobPeer* const> peers) {
+  if (!has_free_slot(peer) || offer_tasks(peer)) {
     return false;
   }
   const auto index = next_job(peer);
   if (!index) {
     return false;
   }
-  const bool interrupted = was_cut_off(engine_.job(*index), engine_.errors());
-  VARVE_TRY(engine_.start(*index));
-  VARVE_ASSIGN(const JobCopy copy, engine_.copy(*index));
+  for (const JobEngine::Index older : engine_.older_with_same_lock(*index)) {
+    for (JobPeer* const other : peers) {
+      if (could_start(*other, older)) {
+        VARVE_TRY(start_run(*other, older));
+        return true;
+      }
+    }
+  }
+  VARVE_TRY(start_run(peer, *index));
+  return true;
+}
+
+Result<void> JobProtocol::start_run(JobPeer& peer, JobEngine::Index index) {
+  if (engine_.has_expired(index)) {
+    return engine_.forfeit(index);
+  }
+  const bool interrupted = was_cut_off(engine_.job(index), engine_.errors());
+  VARVE_TRY(engine_.start(index));
+  VARVE_ASSIGN(const JobCopy copy, engine_.copy(index));
   const JobInfo job = job_info(copy);
   peer.demand.last_queue = copy.job.queue;
   JobPeer::Run run{job.id, job.execution.value_or(0)};
@@ -186,7 +225,7 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
     run.owner.lease = peer.lease->id;
     run.owner.number = ++peer.lease->last_run;
   }
-  engine_.note_owner(*index, run.owner);
+  engine_.note_owner(index, run.owner);
   std::string id = run.reservation;
   for (auto at = peer.runs.begin(); peer.silent_runs != 0 && at != peer.runs.end(); ++at) {
     if (at->second.job == job.id) {
@@ -202,6 +241,7 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
   if (send_run(peer, id, run, job)) {
     peer.runs.insert_or_assign(id, run);
     engine_.set_held(job.id, true);
+    note_run(peer, copy.job);
     if (!peer.process.empty()) {
       quarantine_.begin(peer.process, job.id, run.lost_workers);
     }
@@ -209,7 +249,7 @@ Result<bool> JobProtocol::start_one(JobPeer& peer) {
     note_failure(job.id, "the arguments do not fit in a frame of 1 MiB");
     end({run, Outcome::worker_failure});
   }
-  return true;
+  return {};
 }
 
 void JobProtocol::note_progress(const Result<void>& written) {
@@ -249,12 +289,13 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
     end(std::move(ending));
   }
   check_declarations();
+  const std::optional<std::uint64_t> declared_ms = worker_schedules_.tend();
   scheduler_.run_due();
   scheduler_.report_problems(notes_);
   Result<void> written = engine_.with_space([&]() -> Result<void> {
     VARVE_TRY(engine_.expire_overdue());
     VARVE_TRY(engine_.make_due_available(k_max_due_per_round));
-    return {};
+    return engine_.forfeit_expired(k_max_expired_per_round);
   });
   const std::optional<std::uint64_t> lease_ms = watch_leases();
   for (JobPeer* peer : peers) {
@@ -267,7 +308,7 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
   // The peers take turns, one job each, until none of them takes one.
   for (std::size_t passed = 0; passed < peers.size() && !draining_;) {
     JobPeer& peer = *peers[(next_peer_ + passed) % peers.size()];
-    const auto started = engine_.with_space([&] { return start_one(peer); });
+    const auto started = engine_.with_space([&] { return start_one(peer, peers); });
     if (!started) {
       written = std::unexpected(started.error());
       break;
@@ -277,7 +318,11 @@ std::optional<std::uint64_t> JobProtocol::dispatch(std::span<JobPeer* const> pee
       next_peer_ += std::exchange(passed, 0);
     }
   }
-  std::optional<std::uint64_t> idle = sooner(engine_.idle_ms(), scheduler_.idle_ms());
+  if (const std::uint64_t expired = engine_.take_expired_count(); expired != 0) {
+    notes_.push_back(model::count_of(expired, "job") + " expired without having started");
+  }
+  std::optional<std::uint64_t> idle =
+      sooner(sooner(engine_.idle_ms(), scheduler_.idle_ms()), declared_ms);
   idle = sooner(sooner(idle, lease_ms), engine_.rate_wait_ms(begun_ms));
   const std::uint64_t now = engine_.elapsed_ms();
   for (JobPeer* peer : peers) {

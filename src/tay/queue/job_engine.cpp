@@ -51,8 +51,10 @@ JobEngine::JobEngine(JobTable jobs, LogWriter writer, const InsertionLimits& lim
       limits_(limits),
       values_(writer_.owner().root(), std::move(value_files)),
       errors_(writer_.owner().root()),
+      terms_(std::make_unique<TermsFile>(writer_.owner().root())),
       waiting_(make_index(ReadyIndex::Kind::waiting)),
       opened_compacted_(writer_.manifest() && writer_.manifest()->source_epoch_id) {
+  writer_.owner().side_file_sync() = [terms = terms_.get()] { return terms->sync(); };
   for (Index i = 0; i < jobs_.size(); ++i) {
     first_end_ms_ = std::min(first_end_ms_, job(i).terminal_at);
     track_key(job(i));
@@ -91,6 +93,11 @@ void JobEngine::after_change(const Job& job) {
       gate->second.end(job.id, elapsed_ms());
     }
   }
+  if (job.state == JobState::executing && !giving_up_) {
+    acquire_lock(job);
+  } else {
+    release_lock_if_ended(job.id);
+  }
   first_end_ms_ = std::min(first_end_ms_, job.terminal_at);
   if (frozen_ != nullptr) {
     frozen_->first_end_ms = std::min(frozen_->first_end_ms, job.terminal_at);
@@ -102,6 +109,7 @@ void JobEngine::remove(Index index) {
   has_removed_jobs_ = true;
   cached_id_ = {};
   errors_.forget(job(index).id);
+  long_lists_.erase(job(index).id);
   unlist(last);
   epoch_.remove_job(index, last);
   jobs_.remove(index);
@@ -203,7 +211,7 @@ std::uint64_t JobEngine::order_for(const Event& event) const {
   return makes_available(event) ? epoch_.last_order() + 1 : 0;
 }
 
-Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
+Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload, const JobTerms& terms) {
   const bool is_v2 = writer_.manifest().has_value();
   EventPlace place;
   if (is_v2) {
@@ -235,6 +243,13 @@ Result<RecordPlace> JobEngine::take(const Event& event, ByteSpan payload) {
     VARVE_TRY(before_change(*before));
     unlist(*before);
   } else if (event.type == EventType::inserted) {
+    // The second condition replaces the terms of an insertion that a crash has cut off.
+    if (!terms.empty() || terms_->find(event.job_id, event.at) != nullptr) {
+      VARVE_TRY(store_terms(event, terms));
+    }
+    if (event.definition.nodes > k_max_sdk_items && has_long_collection(event.definition.bytes)) {
+      long_lists_.insert(event.job_id);
+    }
     const std::size_t at = base::as_text(payload).find(base::as_text(event.definition.bytes));
     VARVE_ENSURE(at != std::string_view::npos);
     place.segment = place_of(planned).segment;
@@ -291,12 +306,12 @@ Result<void> JobEngine::emit(Event& event, const Job& job) {
   return emit(event);
 }
 
-Result<void> JobEngine::emit(const Event& event) {
+Result<void> JobEngine::emit(const Event& event, const JobTerms& terms) {
   payload_.clear();
   if (!writer_.manifest()) {
     encode_event(event, payload_);
   }
-  VARVE_TRY(take(event, payload_));
+  VARVE_TRY(take(event, payload_, terms));
   return {};
 }
 
@@ -307,11 +322,18 @@ Result<JobEngine::Insertion> JobEngine::insert(const NewJob& wanted) {
     if (!std::ranges::equal(stored, wanted.definition)) {
       return bad_call("conflict", "the id belongs to a job with a different definition");
     }
+    if (!wanted.terms.lock.empty()) {
+      VARVE_TRY(terms_->load());
+      if (const std::string* const lock = lock_of(job(*existing));
+          lock == nullptr || *lock != wanted.terms.lock) {
+        return bad_call("conflict", "the id belongs to a job without this lock");
+      }
+    }
     return Insertion{*existing, true};
   }
   VARVE_TRY(check_size(wanted));
   VARVE_TRY(check_history(wanted.payload_bytes()));
-  VARVE_TRY(emit(wanted.event));
+  VARVE_TRY(emit(wanted.event, wanted.terms));
   return Insertion{static_cast<Index>(jobs_.size() - 1), false};
 }
 
@@ -340,10 +362,19 @@ std::optional<std::uint64_t> JobEngine::idle_ms() {
   if (const auto first = first_waiting()) {
     idle = until(first->first, now_ms());
   }
+  if (!expiring_.empty()) {
+    idle = sooner(idle, until(expiring_.begin()->first, now_ms()));
+  }
+  if (!inherited_locks_.empty()) {
+    idle = sooner(idle, until(inherited_locks_end_ms_, elapsed_ms()));
+  }
   return deadlines_.empty() ? idle : sooner(idle, until(deadlines_.begin()->first, elapsed_ms()));
 }
 
 Result<void> JobEngine::expire_overdue() {
+  while (!inherited_locks_.empty() && inherited_locks_end_ms_ <= elapsed_ms()) {
+    end_inherited_locks(inherited_locks_.begin()->second);
+  }
   while (!deadlines_.empty() && deadlines_.begin()->first <= elapsed_ms()) {
     // An executing job never expires, so it is still in the table.
     const Index index = jobs_.index_of(deadlines_.begin()->second).value();
@@ -366,6 +397,9 @@ Result<void> JobEngine::start(Index index) {
   if (is_on_hold(holds_, job(index))) {
     return bad_call("invalid_transition",
                     "a salvage has held the job; `varve job release` lets it start");
+  }
+  if (!giving_up_) {
+    VARVE_TRY(check_terms(index));
   }
   VARVE_ASSIGN(const ByteSpan stored, load(index));
   Event event;

@@ -17,7 +17,9 @@
 #include "io/disk_reserve.hpp"
 #include "tay/queue/error_log.hpp"
 #include "tay/queue/hold_file.hpp"
+#include "tay/queue/lock_table.hpp"
 #include "tay/queue/queue_gate.hpp"
+#include "tay/queue/terms_file.hpp"
 #include "tay/queue/value_files.hpp"
 #include "tay/state/ready_index.hpp"
 #include "tay/write/log_writer.hpp"
@@ -29,6 +31,13 @@ namespace varve::tay {
 inline constexpr std::uint64_t k_snapshot_frame_bytes = 512;
 inline constexpr std::uint64_t k_max_reserve_bytes = std::uint64_t{64} << 20;
 
+// Of `varve job`. Tay is as tight as the library's defaults only with the jobs that it inserts
+// itself, and replays 100,000 nodes. These leave room for the records around the arguments.
+inline constexpr InsertionLimits k_served_limits{.payload_bytes = 2U << 20,
+                                                 .args_bytes = 2U << 20,
+                                                 .nodes = 99'100,
+                                                 .args_json_bytes = 512U << 10};
+
 inline std::unexpected<Error> bad_call(std::string reason, std::string message) {
   return fail(ErrorCode::invalid_argument, std::move(reason), std::move(message));
 }
@@ -38,6 +47,7 @@ struct NewJob {
   ByteSpan definition;   // the canonical map; the caller's
   Event event;           // looks into the definition
   Result<void> refusal;  // why there can be no such job, if so
+  JobTerms terms = {};
 
   // Of its event in a Store v1, to which the limits of both versions apply.
   std::size_t payload_bytes() const { return definition.size() + k_insertion_bytes; }
@@ -55,6 +65,7 @@ struct JobDemand {
   bool all_tasks = false;
   std::set<std::string, std::less<>> queues;  // empty: all
   std::uint32_t last_queue = ~0U;             // a Job::queue; the first turn is that of queue 0
+  bool takes_long_lists = true;               // see has_long_collection()
 };
 
 // Who was given a run.
@@ -67,6 +78,9 @@ struct RunOwner {
 // The id for a job with a unique key: a mark, 9 bytes that derive from the task and the key, and
 // the end of `random`. The key thus needs no place in the format.
 Id keyed_job_id(std::string_view task, std::string_view key, const Id& random);
+
+// Whether the job's expiry applies, or has applied.
+bool may_expire(const Job& job, const JobTerms& terms);
 
 // The shorter of two waits, where unset means for ever.
 inline std::optional<std::uint64_t> sooner(std::optional<std::uint64_t> a,
@@ -106,10 +120,29 @@ class JobEngine {
   std::optional<Index> first_ready_for(const JobDemand& demand);
   // The first available job of each task; with `and_queue`, of each of its queues at least.
   std::vector<Index> first_ready_of_each(bool and_queue);
-  // Whether the worker runs such jobs, and the policy of the job's queue lets it start now.
+  // Whether the worker runs such jobs, and the job's lock and its queue's policy let it start now.
   bool may_run(const JobDemand& demand, const Job& job);
+  bool has_long_list(const Job& job) const {
+    return job.definition_nodes > k_max_sdk_items && long_lists_.contains(job.id);
+  }
 
-  // Reads the policies, the holds and the notes. Until then no queue has a policy.
+  // Locks and expiries; see job_terms.cpp.
+
+  TermsFile& terms() { return *terms_; }
+  const TermsFile& terms() const { return *terms_; }
+  // The job that holds this job's lock; null if it has none, or that is free.
+  const Id* lock_holder(const Job& job) const;
+  bool holds_lock(const Id& id) const { return locks_.held_by(id) != nullptr; }
+  // The older jobs of the same lock that only a worker or a policy could keep from starting now.
+  std::vector<Index> older_with_same_lock(Index index) const;
+  bool has_expired(Index index) const;
+  // Discards an available job that has expired.
+  Result<void> forfeit(Index index);
+  Result<void> forfeit_expired(std::uint64_t max_jobs = k_no_limit);
+  // How many have been discarded since the last call.
+  std::uint64_t take_expired_count() { return std::exchange(expired_jobs_, 0); }
+
+  // Reads the policies, the holds, the terms and the notes. Until then no queue has a policy.
   Result<void> load_policies();
   QueuePolicies policies() const;
   // Durable when it returns, without a commit.
@@ -169,6 +202,8 @@ class JobEngine {
   void note_owner(Index job, const RunOwner& owner);
   // By job. The lease is 0 if the owner is unknown.
   const std::map<Id, RunOwner>& inherited_runs() const { return inherited_; }
+  // Call when the worker with this lease has claimed its runs.
+  void end_inherited_locks(std::uint64_t lease);
 
   // From now on each run that start() begins has a deadline.
   void enforce_timeouts() { enforce_timeouts_ = true; }
@@ -207,7 +242,7 @@ class JobEngine {
   // An event as a whole, from elsewhere: `invalid_transition` unless it may follow, and for an
   // event that makes a job live the budgets. `payload` is its encoding, which the event's spans
   // lie in. A Store v2 gets the corresponding mutation instead, and `payload` is not used.
-  Result<RecordPlace> take(const Event& event, ByteSpan payload);
+  Result<RecordPlace> take(const Event& event, ByteSpan payload, const JobTerms& terms = {});
   // Store v2: the same for a schedule's record or a result, decoded from `payload`.
   Result<RecordPlace> take(const Schema2Record& record, ByteSpan payload);
   // Store v2: the availability order that take() gives this event; 0 for none.
@@ -255,7 +290,8 @@ class JobEngine {
   void remove(Index job);
   SegmentPlace place_of(const RecordPlace& record);
   Result<ByteSpan> read_value(const Id& id, SegmentPlace place, std::uint32_t length) const;
-  ReadyIndex make_index(ReadyIndex::Kind kind) const;
+  // With `long_lists`, only the jobs for which has_long_list() gives that answer.
+  ReadyIndex make_index(ReadyIndex::Kind kind, std::optional<bool> long_lists = {}) const;
   const ReadyIndex& by_queue();
   const ReadyIndex& by_worker(bool and_queue);
   const QueueGate* gate_of(const Job& job) const;
@@ -266,13 +302,25 @@ class JobEngine {
   bool is_listed(const Job& job) const;
   void list(Index job);
   void unlist(Index job);
+  void enter_indexes(Index job);
+  void leave_indexes(Index job);
+  Result<void> load_terms();
+  Result<void> store_terms(const Event& insertion, JobTerms terms);
+  Result<void> check_terms(Index index) const;
+  const std::string* lock_of(const Job& job) const;
+  bool is_locked_out(const Job& job) const;
+  // Runs `change` on the lock table, and keeps the indexes in step with the lock's candidates.
+  void change_lock(const std::string& key, const std::function<void()>& change);
+  void acquire_lock(const Job& job);
+  void release_lock_if_ended(const Id& id);
+  void inherit_lock(const Job& job);
   std::uint64_t run_name(const Job& job) const;
   Result<void> claim_space(const RecordPlace& place, bool is_new_job);
   std::uint64_t compaction_reserve_bytes() const;
   Result<void> check_run(Index job, std::uint64_t execution) const;
   std::uint64_t draw(std::uint64_t most) const;
   Result<void> emit(Event& event, const Job& job);
-  Result<void> emit(const Event& event);
+  Result<void> emit(const Event& event, const JobTerms& terms = {});
   Result<void> make_insertion(NewJob& out) const;
   Result<void> check_history(std::size_t payload_bytes) const;
   Result<void> check_retained(const Job& added) const;
@@ -292,9 +340,15 @@ class JobEngine {
   ErrorLog errors_;
   std::set<Id> held_;
   Holds holds_;
+  std::unique_ptr<TermsFile> terms_;  // the writer syncs it, so its address must not change
+  LockTable locks_;
+  std::set<std::pair<std::uint64_t, Index>> expiring_;  // the listed jobs, by their expiry
+  std::uint64_t expired_jobs_ = 0;
+  std::set<Id> long_lists_;            // the jobs whose arguments has_long_collection()
   std::optional<ReadyIndex> waiting_;  // always set; the other two are built when needed
   std::optional<ReadyIndex> by_queue_;
-  std::optional<ReadyIndex> by_worker_;
+  std::optional<ReadyIndex> by_worker_;       // without the jobs of `long_lists_`
+  std::optional<ReadyIndex> long_by_worker_;  // those; set with `by_worker_`
   bool queues_take_turns_ = false;
   // The retryable jobs that are not due at their `eligible_at`, and therefore not in `waiting_`.
   std::set<std::pair<std::uint64_t, Index>> deferred_;
@@ -315,7 +369,9 @@ class JobEngine {
   // Deadlines are times of elapsed_ms().
   std::set<std::pair<std::uint64_t, Id>> deadlines_;
   std::map<Id, std::uint64_t> deadline_of_;
-  std::map<Id, RunOwner> inherited_;  // the deadline of each is the end of its lease
+  std::map<Id, RunOwner> inherited_;             // the deadline of each is the end of its lease
+  std::map<Id, std::uint64_t> inherited_locks_;  // the lease under which each holder may still run
+  std::uint64_t inherited_locks_end_ms_ = 0;
   Outcome crash_outcome_ = Outcome::interrupted;
   std::uint64_t longest_lease_ms_ = 0;  // as stored
   std::uint64_t elapsed_ms_ = 0;

@@ -34,7 +34,8 @@ std::string exceeded_by_args(std::string_view limit, const EventBudget& budget) 
   }
   return "the arguments are too large: the limit for a job is " +
          (limit == "output_nodes" ? std::to_string(budget.nodes) + " values and keys"
-                                  : std::to_string(budget.bytes) + " bytes of text");
+                                  : std::to_string(budget.bytes) + " bytes of text") +
+         "; store the data elsewhere, and pass a reference to it";
 }
 
 }  // namespace

@@ -59,7 +59,7 @@ Result<void> JobProtocol::grant_lease(Request& request) {
   leases_[id] = &peer;
   for (auto& [execution_id, run] : peer.runs) {
     run.claimed = false;
-    run.revoked = false;  // `cancel_execution` may have been lost
+    run.revoked = run.is_told_to_stop = false;  // `cancel_execution` may have been lost
   }
   return {};
 }
@@ -128,6 +128,7 @@ JobPeer::Run& JobProtocol::adopt(JobPeer& peer, std::string_view id, JobEngine::
   run.sent_at_ms = engine_.elapsed_ms();
   run.timeout_ms = k_nil;  // until `started`
   engine_.set_held(job.id, true);
+  note_run(peer, job);
   const auto inherited = engine_.inherited_runs().find(job.id);
   if (inherited == engine_.inherited_runs().end()) {
     set_state(peer, run, JobPeer::Run::State::overdue);
@@ -203,6 +204,7 @@ Result<Json> JobProtocol::resume(Request& request) {
     }
   }
   peer.lease->resumed = true;
+  engine_.end_inherited_locks(peer.lease->id);
   return Json::object();
 }
 

@@ -11,14 +11,37 @@ bool JobEngine::is_listed(const Job& job) const {
   return job.state != JobState::available || (!held_.contains(job.id) && !is_on_hold(holds_, job));
 }
 
-ReadyIndex JobEngine::make_index(ReadyIndex::Kind kind) const {
+ReadyIndex JobEngine::make_index(ReadyIndex::Kind kind, std::optional<bool> long_lists) const {
   ReadyIndex out(kind);
+  const auto is_offered = [this](Index index) {
+    const std::string* const key =
+        job(index).state == JobState::available ? lock_of(job(index)) : nullptr;
+    return key == nullptr || std::ranges::count(locks_.candidates(*key), index) != 0;
+  };
   for (Index i = 0; i < jobs_.size(); ++i) {
-    if (is_listed(job(i))) {
+    if ((!long_lists || has_long_list(job(i)) == *long_lists) && is_listed(job(i)) &&
+        is_offered(i)) {
       out.add(jobs_.jobs(), i);
     }
   }
   return out;
+}
+
+void JobEngine::enter_indexes(Index index) {
+  for (std::optional<ReadyIndex>* one :
+       {&waiting_, &by_queue_, has_long_list(job(index)) ? &long_by_worker_ : &by_worker_}) {
+    if (*one) {
+      (*one)->add(jobs_.jobs(), index);
+    }
+  }
+}
+
+void JobEngine::leave_indexes(Index index) {
+  for (std::optional<ReadyIndex>* one : {&waiting_, &by_queue_, &by_worker_, &long_by_worker_}) {
+    if (*one) {
+      (*one)->remove(jobs_.jobs(), index);
+    }
+  }
 }
 
 void JobEngine::list(Index index) {
@@ -27,10 +50,18 @@ void JobEngine::list(Index index) {
     deferred_until_.emplace(index, due);
     return;
   }
-  for (std::optional<ReadyIndex>* one : {&waiting_, &by_queue_, &by_worker_}) {
-    if (*one && is_listed(job(index))) {
-      (*one)->add(jobs_.jobs(), index);
-    }
+  const Job& one = job(index);
+  if (!is_listed(one)) {
+    return;
+  }
+  const JobTerms* const terms = one.state == JobState::available ? terms_->find(one) : nullptr;
+  if (terms != nullptr && may_expire(one, *terms)) {
+    expiring_.emplace(terms->expires_at_ms, index);
+  }
+  if (terms != nullptr && !terms->lock.empty()) {
+    change_lock(terms->lock, [&] { locks_.add(terms->lock, {one, index, has_long_list(one)}); });
+  } else {
+    enter_indexes(index);
   }
 }
 
@@ -38,10 +69,15 @@ void JobEngine::unlist(Index index) {
   if (const auto until = deferred_until_.extract(index)) {
     deferred_.erase({until.mapped(), index});
   }
-  for (std::optional<ReadyIndex>* one : {&waiting_, &by_queue_, &by_worker_}) {
-    if (*one) {
-      (*one)->remove(jobs_.jobs(), index);
-    }
+  const Job& one = job(index);
+  const JobTerms* const terms = one.state == JobState::available ? terms_->find(one) : nullptr;
+  if (terms != nullptr) {
+    expiring_.erase({terms->expires_at_ms, index});
+  }
+  if (terms != nullptr && !terms->lock.empty()) {
+    change_lock(terms->lock, [&] { locks_.remove(terms->lock, {one, index, has_long_list(one)}); });
+  } else {
+    leave_indexes(index);
   }
 }
 
@@ -57,6 +93,7 @@ void JobEngine::set_held(const Id& id, bool held) {
         gate.end(id, now);
       }
     }
+    release_lock_if_ended(id);
   }
   if (const auto index = jobs_.index_of(id)) {
     unlist(*index);
@@ -75,7 +112,8 @@ const ReadyIndex& JobEngine::by_queue() {
 const ReadyIndex& JobEngine::by_worker(bool and_queue) {
   const auto kind = and_queue ? ReadyIndex::Kind::by_worker_and_queue : ReadyIndex::Kind::by_worker;
   if (!by_worker_ || (and_queue && by_worker_->kind() != kind)) {
-    by_worker_ = make_index(kind);
+    by_worker_ = make_index(kind, false);
+    long_by_worker_ = make_index(kind, true);
   }
   return *by_worker_;
 }
@@ -87,13 +125,17 @@ void JobEngine::index_by_worker(bool queues_take_turns) {
 
 std::uint64_t JobEngine::oldest_ready_ms() {
   std::uint64_t out = k_nil;
-  const ReadyIndex& ready = by_worker_ ? by_worker(!gates_.empty()) : by_queue();
-  ready.for_each_first(0, k_u64_max, [&](Index index) {
+  const auto consider = [&](Index index) {
     if (const QueueGate* const gate = gate_of(job(index));
         gate == nullptr || !gate->policy().paused) {
       out = std::min(out, job(index).eligible_at);
     }
-  });
+  };
+  if (by_worker_) {
+    std::ranges::for_each(first_ready_of_each(!gates_.empty()), consider);
+  } else {
+    by_queue().for_each_first(0, k_u64_max, consider);
+  }
   return out;
 }
 
@@ -107,6 +149,7 @@ std::optional<std::pair<std::uint64_t, JobEngine::Index>> JobEngine::first_waiti
 
 Result<std::optional<JobEngine::Index>> JobEngine::next_ready(std::string_view queue_key) {
   VARVE_TRY(make_due_available());
+  VARVE_TRY(forfeit_expired());
   const auto queue = jobs_.text_index(queue_key);
   const auto first = queue ? by_queue().first(*queue, *queue) : std::nullopt;
   return first && start_wait_ms(job(*first)) == 0 ? first : std::nullopt;
@@ -121,14 +164,17 @@ std::optional<std::uint64_t> JobEngine::idle_ms(std::string_view queue_key) {
 
 std::vector<JobEngine::Index> JobEngine::first_ready_of_each(bool and_queue) {
   std::vector<Index> out;
-  by_worker(and_queue).for_each_first(0, k_u64_max, [&out](Index index) { out.push_back(index); });
+  const auto take = [&out](Index index) { out.push_back(index); };
+  by_worker(and_queue).for_each_first(0, k_u64_max, take);
+  long_by_worker_->for_each_first(0, k_u64_max, take);
   return out;
 }
 
 bool JobEngine::may_run(const JobDemand& demand, const Job& one) {
   return (demand.all_tasks || demand.tasks.contains(jobs_.text(one.worker))) &&
          (demand.queues.empty() || demand.queues.contains(jobs_.text(one.queue))) &&
-         start_wait_ms(one) == 0;
+         (demand.takes_long_lists || !has_long_list(one)) && start_wait_ms(one) == 0 &&
+         !is_locked_out(one);
 }
 
 std::optional<JobEngine::Index> JobEngine::first_ready_for(const JobDemand& demand) {
@@ -150,6 +196,7 @@ std::optional<JobEngine::Index> JobEngine::first_ready_for(const JobDemand& dema
       best = index;
     }
   };
+  long_by_worker_->for_each_first(0, k_u64_max, consider);
   if (demand.all_tasks) {
     ready.for_each_first(0, k_u64_max, consider);
     return best;

@@ -184,22 +184,35 @@ Result<Json> JobProtocol::list_jobs(Request& request) {
   return std::move(page_reply(engine_.jobs(), page, count).set("jobs", std::move(jobs)));
 }
 
-// `retry_jobs` and `cancel_jobs`. With `dry_run`, the jobs are only counted.
+// `retry_jobs`, `cancel_jobs` and `stop_jobs`. With `dry_run`, the jobs are only counted.
 Result<Json> JobProtocol::change_jobs(Request& request) {
-  const bool cancels = request.message.type == "cancel_jobs";
+  const bool stops = request.message.type == "stop_jobs";
+  const bool cancels = stops || request.message.type == "cancel_jobs";
   const char* const change = cancels ? "cancelled" : "retried";
   const bool only_count = is_set(request.in, "dry_run");
   VARVE_ASSIGN(const JobPage page,
                select_page(engine_.jobs(), request.in, k_max_changed_jobs, engine_.holds()));
   std::uint64_t changed = 0;
+  std::uint64_t continuing = 0;
+  const auto change_one = [&](JobEngine::Index index) -> Result<void> {
+    if (only_count) {
+      return {};
+    }
+    if (!stops) {
+      return cancels ? engine_.cancel(index) : engine_.retry(index);
+    }
+    VARVE_ASSIGN(const Stop outcome, stop_job(index));
+    continuing += outcome == Stop::continues ? 1 : 0;
+    return {};
+  };
   for (const JobEngine::Index index : page.jobs) {
-    if (!has_wanted_error(engine_, page, index)) {
+    const Job& job = engine_.job(index);
+    if (!has_wanted_error(engine_, page, index) ||
+        (stops && job.state == JobState::cancelled && !runs_.contains(job.id))) {
       continue;
     }
     // A job that cannot be changed, or has just expired, is passed over.
-    if (auto done = only_count ? Result<void>()
-                    : cancels  ? engine_.cancel(index)
-                               : engine_.retry(index)) {
+    if (auto done = change_one(index)) {
       ++changed;
     } else if (done.error().code != ErrorCode::invalid_argument) {
       done.error().message +=
@@ -207,7 +220,11 @@ Result<Json> JobProtocol::change_jobs(Request& request) {
       return std::unexpected(std::move(done).error());
     }
   }
-  return std::move(page_reply(engine_.jobs(), page, page.jobs.size()).set(change, changed));
+  Json reply = page_reply(engine_.jobs(), page, page.jobs.size()).set(change, changed);
+  if (stops) {
+    reply.set("continuing", continuing);
+  }
+  return reply;
 }
 
 // All in one page, because each release writes the remaining holds.

@@ -123,7 +123,7 @@ Result<void> JobEngine::load_policies() {
   std::ignore = renew_copied_file(writer_.owner().root(), k_holds_name, k_holds_stage_name);
   VARVE_ENSURE(!by_queue_ && !by_worker_);  // they would offer the held jobs
   apply_policies(stored);
-  return {};
+  return load_terms();
 }
 
 Result<void> JobEngine::release_holds(std::span<const Index> jobs) {

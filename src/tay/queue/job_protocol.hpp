@@ -51,13 +51,15 @@
 #include "tay/queue/job_quarantine.hpp"
 #include "tay/queue/job_wire.hpp"
 #include "tay/queue/scheduler.hpp"
+#include "tay/queue/worker_schedules.hpp"
 #include "varve/tay_listen.hpp"
 
 namespace varve::tay {
 
 // A peer with this much unsent output is not served until it reads.
 inline constexpr std::size_t k_max_unsent_bytes = std::size_t{1} << 20;
-inline constexpr std::size_t k_max_named_tasks = 500;  // in one frame
+inline constexpr std::size_t k_max_named_tasks = 500;      // in one frame
+inline constexpr std::size_t k_max_reported_bytes = 8192;  // of each text of an error
 // How long a worker that has no free slot gets no job, and a refused write waits.
 inline constexpr std::uint64_t k_dispatch_pause_ms = 500;
 
@@ -84,6 +86,7 @@ struct JobPeer {
     // Under a lease: what the worker has said about the run on its present connection.
     bool claimed = true;
     bool timed_out = false;
+    bool is_told_to_stop = false;
   };
   struct Lease {
     std::uint64_t id = 0;
@@ -102,6 +105,8 @@ struct JobPeer {
   std::set<std::string, std::less<>> missing;  // a subset of `offered`
   bool sends_started = false;
   bool sends_heartbeats = false;
+  bool stops_jobs = false;        // it can end a running function
+  std::uint64_t declaration = 0;  // see WorkerSchedules::declare()
   std::string process;  // "PID:random", shared by the connections of a worker process; or empty
   std::string runtime;  // these two are only shown
   std::string host;
@@ -117,6 +122,10 @@ struct JobPeer {
   std::uint64_t paused_until_ms = 0;
   std::uint64_t heard_at_ms = 0;
 
+  // How a job's attempts name their worker.
+  std::string label() const {
+    return process.empty() ? runtime : host + ':' + process.substr(0, process.find(':'));
+  }
   bool takes_jobs() const { return !demand.tasks.empty() || demand.all_tasks || wants_offers; }
   // A stopping worker keeps a silent connection open for the calls that its jobs left running.
   bool has_left() const { return !takes_jobs() && runs.size() == silent_runs; }
@@ -166,7 +175,16 @@ class JobProtocol {
     std::uint64_t since_ms = 0;
     bool has_frozen_worker = false;
     bool is_reported = false;
+    bool only_long_lists = false;  // a worker takes the others
   };
+  // About a run whose function may not have ended.
+  struct RunFacts {
+    JobAttempt attempt;
+    bool can_be_stopped = false;
+    std::string cause = {};  // these two are from `explain`, for the case that the run fails
+    std::string stack = {};
+  };
+  enum class Stop : std::uint8_t { not_running, stopping, continues };
   struct Progress {
     std::uint64_t execution = 0;
     Json report;
@@ -183,6 +201,9 @@ class JobProtocol {
   Result<Json> status(Request& request);
   Result<Json> result(Request& request);
   Result<Json> cancel_or_retry(Request& request);
+  Result<Json> stop(Request& request);
+  Result<Json> explain(Request& request);
+  Result<Json> declare(Request& request);
   Result<Json> counts(Request& request);
   Result<Json> schedule(Request& request);
   Result<Json> cancel_schedule(Request& request);
@@ -232,7 +253,18 @@ class JobProtocol {
   void check_declarations();
   void note_refusal(const Error& error);
   Ending ending_of(Request& request, const JobPeer::Run& run);
-  void note_failure(const JobId& id, const std::string& summary, const std::string& detail = {});
+  void note_run(const JobPeer& peer, const Job& job);
+  // Without a `traceback`, the summary is the server's own.
+  void note_failure(const JobId& id, const std::string& summary,
+                    const std::optional<std::string>& traceback = {});
+  void store_failure(const Job& job, const JobAttempt& attempt, bool is_last);
+  void note_success(const Job& job);
+  // Adds to a failure that the server has stored. False if that run has no stored end.
+  bool amend_failure(const JobId& id, std::uint64_t started_at_ms, const std::string& cause,
+                     const std::string& stack, bool replaces_stack);
+  // Cancels the job unless that has been done, and has its function ended.
+  Result<Stop> stop_job(JobEngine::Index index);
+  Json pending_stops();
   // The job's index, if the run is still its current one.
   std::optional<JobEngine::Index> running(const JobPeer::Run& run) const;
   Result<void> record(const Ending& ending);
@@ -251,10 +283,13 @@ class JobProtocol {
   std::optional<JobEngine::Index> next_job(JobPeer& peer);
   void note_progress(const Result<void>& written);
   // False if the order does not fit in a frame, and was not sent.
-  static bool send_run(JobPeer& peer, std::string_view id, const JobPeer::Run& run,
-                       const JobInfo& job);
-  // False if the peer can take no ready job.
-  Result<bool> start_one(JobPeer& peer);
+  bool send_run(JobPeer& peer, std::string_view id, const JobPeer::Run& run, const JobInfo& job);
+  bool has_free_slot(const JobPeer& peer);
+  bool could_start(const JobPeer& peer, JobEngine::Index index);
+  Result<void> start_run(JobPeer& peer, JobEngine::Index index);
+  // False if the peer can take no ready job. An older job of the same lock may start instead, on
+  // any of the `peers`.
+  Result<bool> start_one(JobPeer& peer, std::span<JobPeer* const> peers);
 
   JobEngine& engine_;
   Scheduler& scheduler_;
@@ -279,7 +314,10 @@ class JobProtocol {
   std::uint64_t worker_count_ = 0;
   std::map<JobId, Progress> progress_;  // at most one for each run of a peer
   std::uint64_t find_waits_at_ms_ = 0;
+  std::map<JobId, RunFacts> runs_;        // one for each run of a peer
+  std::map<JobId, std::uint64_t> stops_;  // with the time until which workers hear of each
   std::vector<std::string> notes_;
+  WorkerSchedules worker_schedules_;
   std::map<std::string, std::uint64_t> quiet_until_ms_;  // by the reason of a refusal
 };
 

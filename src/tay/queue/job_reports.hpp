@@ -24,6 +24,10 @@ Json page_reply(const JobTable& table, const JobPage& page, std::size_t handled)
 // Without `full`, only the members that Tay's SDK reads.
 Json job_members(const JobCopy& copy, const std::optional<JobError>& error, bool full);
 
+// Adds `attempts`, `lock` and `expires_at` to such members, as far as the job has them.
+void add_job_notes(Json& out, const Job& job, const ErrorLog& errors, const TermsFile& terms,
+                   const JobAttempt* running = nullptr);
+
 // The reply to `summary`, made in one pass over the table: `counts` by state, the largest `queues`,
 // the tasks with the most `failures`, and the `timeline` of the jobs that are completed, retryable,
 // discarded, or cancelled after an error.

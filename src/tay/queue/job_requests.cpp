@@ -19,9 +19,7 @@ namespace {
 
 constexpr std::size_t k_max_tasks_per_peer = 4096;
 constexpr std::size_t k_max_process_name_bytes = 64;
-constexpr std::size_t k_max_schedule_id_bytes = 128;
 constexpr std::uint64_t k_max_peer_capacity = 65'535;
-constexpr std::uint32_t k_max_sdk_items = 10'000;
 // Refusals for one reason are logged this often.
 constexpr std::uint64_t k_refusal_note_interval_ms = 10'000;
 // From here to a thousand times as much, a time is after 1973 in seconds and before in
@@ -31,29 +29,6 @@ constexpr std::uint64_t k_min_seconds_like = 100'000'000;
 template <class T>
 Json optional_json(const std::optional<T>& value) {
   return value ? Json(std::uint64_t{*value}) : Json();
-}
-
-// The most items in one list or map of a checked value.
-std::uint32_t longest_collection(ByteSpan value) {
-  std::uint32_t longest = 0;
-  for (std::size_t at = 0; at < value.size();) {
-    const std::uint8_t tag = base::u8(value[at++]);
-    if (tag >= k_tag_list) {
-      longest = std::max(longest, base::u32be(&value[at]));
-      at += sizeof(std::uint32_t);
-    } else if (tag >= k_tag_text) {
-      at += sizeof(std::uint32_t) + base::u32be(&value[at]);
-    } else if (tag >= k_tag_negative) {
-      at += sizeof(std::uint64_t);
-    }
-  }
-  return longest;
-}
-
-// The SDK allows longer ids than a record can store.
-std::string storable_schedule_id(std::string_view id) {
-  return id.size() <= k_max_schedule_id_bytes ? std::string(id)
-                                              : base::to_hex(derived_job_id("declaration", id));
 }
 
 Json schedule_reply(const ScheduleInfo& schedule) {
@@ -106,6 +81,10 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
       Route{"result", "result", &JobProtocol::result},
       Route{"cancel", "cancelled", &JobProtocol::cancel_or_retry},
       Route{"retry", "retried", &JobProtocol::cancel_or_retry},
+      Route{"stop", "stopped", &JobProtocol::stop},
+      Route{"explain", "explained", &JobProtocol::explain},
+      Route{"declare", "declared", &JobProtocol::declare},
+      Route{"leave", "left", &JobProtocol::declare},
       Route{"counts", "counts", &JobProtocol::counts},
       Route{"summary", "summary", &JobProtocol::counts},
       Route{"schedule", "scheduled", &JobProtocol::schedule},
@@ -115,6 +94,7 @@ Result<void> JobProtocol::handle(JobPeer& peer, std::string_view frame) {
       Route{"jobs", "jobs", &JobProtocol::list_jobs},
       Route{"retry_jobs", "jobs_retried", &JobProtocol::change_jobs},
       Route{"cancel_jobs", "jobs_cancelled", &JobProtocol::change_jobs},
+      Route{"stop_jobs", "jobs_stopped", &JobProtocol::change_jobs},
       Route{"release_jobs", "jobs_released", &JobProtocol::release_jobs},
       Route{"policies", "policies", &JobProtocol::policies},
       Route{"set_policy", "policies", &JobProtocol::policies},
@@ -203,9 +183,11 @@ Result<Json> JobProtocol::hello(Request& request) {
   // That is how Tay's SDK names itself. Any other worker shows it with its first run.
   request.peer.sends_started = request.peer.is_varve || is_set(in, "acknowledges") ||
                                in.text("runtime_id").starts_with("python-");
+  request.peer.demand.takes_long_lists = request.peer.is_varve || is_set(in, "long_lists");
   if (!request.peer.is_varve) {
     return Json::object();
   }
+  request.peer.stops_jobs = is_set(in, "stops_jobs");
   request.peer.sends_heartbeats = is_set(in, "heartbeats");
   if (is_given(in, "process")) {
     request.peer.process = cut_text(in.text("process"), k_max_process_name_bytes);
@@ -217,7 +199,8 @@ Result<Json> JobProtocol::hello(Request& request) {
       .set("serves_tasks", true)
       .set("offers_tasks", true)
       .set("takes_heartbeats", true)
-      .set("grants_leases", true);
+      .set("grants_leases", true)
+      .set("supervises", true);
 }
 
 Result<Json> JobProtocol::change_tasks(Request& request) {
@@ -300,6 +283,14 @@ Result<Json> JobProtocol::job_json(JobEngine::Index index, bool full) const {
   if (const Json* const progress = progress_of(index)) {
     job.set("progress", *progress);
   }
+  const Job& stored = engine_.job(index);
+  const auto run = runs_.find(stored.id);
+  const bool is_running = run != runs_.end() && stored.state == JobState::executing;
+  add_job_notes(job, stored, engine_.errors(), engine_.terms(),
+                is_running ? &run->second.attempt : nullptr);
+  if (const Id* const holder = engine_.lock_holder(stored)) {
+    job.set("lock_holder", base::to_hex(*holder));
+  }
   return job;
 }
 
@@ -379,7 +370,8 @@ Result<Json> JobProtocol::enqueue(Request& request) {
         engine_.scheduled_at_ms(id).value_or(engine_.now_ms() + *wanted.delay_ms);
   }
   VARVE_ASSIGN(const Bytes definition, encode_job_definition(wanted.definition));
-  const NewJob job = engine_.prepare(id, definition);
+  NewJob job = engine_.prepare(id, definition);
+  job.terms = std::move(wanted.terms);
   VARVE_ASSIGN(const auto inserted, engine_.with_space([&] { return engine_.insert(job); }));
   VARVE_ASSIGN(Json reply, job_reply(request, inserted.job));
   return std::move(reply.set("existed", inserted.existed));
@@ -394,7 +386,7 @@ Result<Json> JobProtocol::result(Request& request) {
   VARVE_ASSIGN(const JobEngine::Index index, job_of(request));
   VARVE_ASSIGN(const ByteSpan value, engine_.result(index));
   // The SDK would close its connection, which interrupts its runs.
-  if (!request.in.has("full") && longest_collection(value) > k_max_sdk_items) {
+  if (!request.in.has("full") && has_long_collection(value)) {
     return fail(ErrorCode::limit, "result_items",
                 "the result has a list or object of more than 10000 items, which Tay's SDK "
                 "refuses; read it with varve.JobClient or `varve state`");
@@ -454,7 +446,8 @@ Result<Json> JobProtocol::schedule(Request& request) {
     start.delay_ms = std::exchange(definition.start_at_ms, std::nullopt);
   }
   const auto before = scheduler_.find(id);
-  VARVE_ASSIGN(const ScheduleInfo made, scheduler_.put(id, definition, start));
+  VARVE_ASSIGN(const JobRequest job, read_job_request(in, k_varve_attempts));
+  VARVE_ASSIGN(const ScheduleInfo made, scheduler_.put(id, definition, start, job.terms));
   if (before && before->cancelled) {
     notes_.push_back("the cancelled schedule '" + id + "' was declared again, and runs again");
   }
@@ -462,6 +455,19 @@ Result<Json> JobProtocol::schedule(Request& request) {
     declarations_.add(id, engine_.elapsed_ms());
   }
   return schedule_reply(made);
+}
+
+// `declare` and `leave`.
+Result<Json> JobProtocol::declare(Request& request) {
+  if (request.message.type == "leave") {
+    worker_schedules_.leave(std::exchange(request.peer.declaration, 0),
+                            request.in.integer("patience_ms"));
+  } else if (request.peer.declaration != 0) {
+    return bad_call("invalid_declaration", "a connection can have only one `declare`");
+  } else {
+    VARVE_ASSIGN(request.peer.declaration, worker_schedules_.declare(request.in));
+  }
+  return Json::object();
 }
 
 void JobProtocol::check_declarations() {
@@ -482,8 +488,14 @@ Result<Json> JobProtocol::schedule_status(Request& request) {
 }
 
 Result<Json> JobProtocol::cancel_schedule(Request& request) {
-  VARVE_ASSIGN(const ScheduleInfo ended,
-               scheduler_.cancel(storable_schedule_id(request.in.text("schedule_id"))));
+  const std::string id = storable_schedule_id(request.in.text("schedule_id"));
+  // A worker of an earlier release asks for this whenever it starts without the schedule.
+  if (request.peer.runtime == "varve.tasks") {
+    VARVE_TRY(worker_schedules_.withdraw_unless_declared(id));
+    return schedule_status(request);
+  }
+  VARVE_TRY(worker_schedules_.forget_withdrawal(id));
+  VARVE_ASSIGN(const ScheduleInfo ended, scheduler_.cancel(id));
   return std::move(schedule_reply(ended).set("declared", declarations_.has_peer(ended.id)));
 }
 

@@ -18,8 +18,6 @@ namespace {
 
 using RunState = JobPeer::Run::State;
 
-constexpr std::size_t k_max_reported_bytes = 8192;
-
 std::string reported_text(MapFields& error, std::string_view key) {
   return error.has(key) ? cut_text(error.text(key), k_max_reported_bytes) : "";
 }
@@ -46,7 +44,8 @@ JobProtocol::JobProtocol(JobEngine& engine, Scheduler& scheduler, std::string st
       crash_counts_as_attempt_(crash_counts_as_attempt),
       options_(std::move(options)),
       draining_(!options_.starts_jobs),
-      run_prefix_(base::to_hex(engine.new_id()) + '-') {
+      run_prefix_(base::to_hex(engine.new_id()) + '-'),
+      worker_schedules_(engine, scheduler, notes_) {
   const auto held = std::ranges::count_if(engine.holds(), [&engine](const auto& hold) {
     const Job* const job = engine.jobs().find(hold.first);
     return job != nullptr && is_on_hold(engine.holds(), *job);
@@ -64,31 +63,20 @@ std::optional<JobEngine::Index> JobProtocol::running(const JobPeer::Run& run) co
   return index && engine_.is_current_run(*index, run.execution) ? index : std::nullopt;
 }
 
-void JobProtocol::note_failure(const JobId& id, const std::string& summary,
-                               const std::string& detail) {
-  const Job* const job = engine_.jobs().find(id);
-  const std::string task(job != nullptr ? engine_.jobs().text(job->worker) : "expired");
-  notes_.push_back("job " + base::to_hex(id) + " (" + task + "): " + summary +
-                   (detail.empty() ? "" : '\n' + detail));
-  ++statistics_.runs_failed;
-  if (job != nullptr) {
-    if (const auto kept =
-            engine_.errors().put(*job, {summary, detail, job->attempt, engine_.now_ms()});
-        !kept) {
-      notes_.push_back("that error was not stored: " + kept.error().text());
-    }
-  }
-}
-
 Result<void> JobProtocol::record(const Ending& ending) {
   const auto index = running(ending.run);
   if (!index) {
     return {};
   }
   if (!ending.result.empty()) {
-    return engine_.complete(*index, ending.run.execution, ending.result);
+    VARVE_TRY(engine_.complete(*index, ending.run.execution, ending.result));
+  } else {
+    VARVE_TRY(engine_.finish(*index, ending.run.execution, ending.outcome, ending.failure));
   }
-  VARVE_TRY(engine_.finish(*index, ending.run.execution, ending.outcome, ending.failure));
+  if (ending.outcome == Outcome::success) {
+    note_success(engine_.job(*index));
+    return {};
+  }
   if (ending.again_now) {
     return engine_.retry(*index);
   }
@@ -184,6 +172,7 @@ void JobProtocol::release(JobPeer& peer, JobPeer::Run& run) {
   engine_.set_held(run.job, false);
   engine_.errors().forget(NoteType::run_owner, run.job);
   progress_.erase(run.job);
+  runs_.erase(run.job);
   if (peer.alone == run.job) {
     peer.alone.reset();
   }
@@ -244,6 +233,12 @@ Result<Json> JobProtocol::report(Request& request) {
   } else {
     if (current) {
       end_as_reported(request, found->second);
+    } else if (const auto facts = runs_.find(found->second.job);
+               facts != runs_.end() && request.in.has("error")) {
+      // An async function that has timed out shows where it was waiting.
+      MapFields error(request.in.value("error"));
+      amend_failure(facts->first, facts->second.attempt.started_at_ms, "",
+                    reported_text(error, "traceback"), false);
     }
     if (peer.is_varve && is_set(request.in, "lingers")) {
       found->second.revoked = true;
@@ -292,6 +287,9 @@ JobProtocol::Ending JobProtocol::ending_at_disconnect(const JobPeer& peer, const
 }
 
 void JobProtocol::disconnect(JobPeer& peer, bool lost) {
+  if (peer.declaration != 0) {
+    worker_schedules_.leave(std::exchange(peer.declaration, 0));
+  }
   if (peer.lease) {
     await_return(peer);
   }

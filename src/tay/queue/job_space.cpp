@@ -6,6 +6,7 @@
 
 #include "base/assert.hpp"
 #include "io/disk_reserve.hpp"
+#include "tay/payload/value_json.hpp"
 #include "tay/queue/job_engine.hpp"
 
 namespace varve::tay {
@@ -19,6 +20,9 @@ constexpr std::uint64_t k_run_record_bytes = 1024;
 constexpr std::uint64_t k_max_run_headroom_bytes = std::uint64_t{8} << 20;
 // An epoch without jobs fits in one step of the reserve.
 constexpr std::uint64_t k_reserve_step_bytes = std::uint64_t{128} << 10;
+
+constexpr const char* k_large_arguments =
+    "the arguments are too large; store the data elsewhere, and pass a reference to it";
 
 std::unexpected<Error> above(const char* word, std::uint64_t limit, std::uint64_t wanted,
                              const char* message) {
@@ -87,13 +91,19 @@ Result<void> JobEngine::check_history(std::size_t payload_bytes) const {
 
 Result<void> JobEngine::check_size(const NewJob& wanted) const {
   VARVE_TRY(wanted.refusal);
+  const ByteSpan args = wanted.event.definition.args;
+  if (limits_.args_json_bytes != k_no_limit && args.size() > InsertionLimits().args_bytes) {
+    if (const std::size_t size = value_json(args).size(); size > limits_.args_json_bytes) {
+      return above("args_bytes", limits_.args_json_bytes, size, k_large_arguments);
+    }
+  }
   const std::uint32_t most =
       std::min(limits_.payload_bytes, writer_.options().budgets.payload_bytes);
   if (wanted.payload_bytes() > most) {
     return above("payload_bytes", most, wanted.payload_bytes(), "the payload is too large");
   }
-  if (const std::size_t size = wanted.event.definition.args.size(); size > limits_.args_bytes) {
-    return above("args_bytes", limits_.args_bytes, size, "the arguments are too large");
+  if (args.size() > limits_.args_bytes) {
+    return above("args_bytes", limits_.args_bytes, args.size(), k_large_arguments);
   }
   return {};
 }

@@ -62,15 +62,22 @@ void JobProtocol::find_unserved(std::span<JobPeer* const> peers) {
     const Job& job = engine_.job(index);
     const std::string_view task = engine_.jobs().text(job.worker);
     const std::string_view queue = engine_.jobs().text(job.queue);
-    const auto accepts = [&](const JobPeer* peer) { return would_accept(*peer, task, queue); };
+    const auto accepts = [&](const JobPeer* peer) {
+      return would_accept(*peer, task, queue) &&
+             (peer->demand.takes_long_lists || !engine_.has_long_list(job));
+    };
     const auto serves = [&](const JobPeer* peer) { return accepts(peer) && !is_frozen(*peer); };
     if (unserved_.size() == k_max_named_tasks || !engine_.may_run(any_job, job) ||
         std::ranges::any_of(peers, serves)) {
       continue;
     }
     const TaskAndQueue key(task, queue);
+    if (unserved_.contains(key)) {  // the jobs with long lists come last
+      continue;
+    }
     const auto known = before.find(key);
     Unserved& wait = unserved_[key] = known != before.end() ? known->second : Unserved{now};
+    wait.only_long_lists = engine_.has_long_list(job);
     wait.has_frozen_worker = std::ranges::any_of(peers, accepts);
     if (now - wait.since_ms < k_report_after_ms) {
       continue;
@@ -78,8 +85,10 @@ void JobProtocol::find_unserved(std::span<JobPeer* const> peers) {
     reported_tasks.insert(task);
     if (!std::exchange(wait.is_reported, true) && options_.logs_unserved_jobs) {
       notes_.push_back("jobs of the task '" + key.first + "' wait in the queue '" + key.second +
-                       (wait.has_frozen_worker
-                            ? "', and their workers do not answer"
+                       (wait.has_frozen_worker ? "', and their workers do not answer"
+                        : wait.only_long_lists
+                            ? "', and no worker takes them; Tay's SDK cannot decode their "
+                              "arguments, which have a list or object of more than 10000 items"
                             : "', and no worker takes them; start one for that task and queue"));
     }
   }
@@ -133,26 +142,28 @@ Json JobProtocol::count_unserved() const {
   const auto wait_key = [this](std::uint32_t task, std::uint32_t queue) {
     return Key(task, unserved_in_all_queues_ ? 0 : queue);
   };
-  std::map<Key, bool> frozen_by_wait;
+  std::map<Key, Unserved> waits;
   for (const auto& [names, wait] : unserved_) {
     const auto task = table.text_index(names.first);
     const auto queue = table.text_index(names.second);
     if (task && queue) {
-      frozen_by_wait[wait_key(*task, *queue)] = wait.has_frozen_worker;
+      waits[wait_key(*task, *queue)] = wait;
     }
   }
   std::map<Key, Group> groups;
-  for (std::size_t i = 0; i < table.size() && !frozen_by_wait.empty(); ++i) {
+  for (std::size_t i = 0; i < table.size() && !waits.empty(); ++i) {
     const Job& job = table.jobs()[i];
     if (job.state != JobState::available) {
       continue;
     }
-    const auto wait = frozen_by_wait.find(wait_key(job.worker, job.queue));
+    const auto wait = waits.find(wait_key(job.worker, job.queue));
     const Key key(job.worker, job.queue);
-    if (wait != frozen_by_wait.end() && !is_on_hold(engine_.holds(), job) &&
+    if (wait != waits.end() && (!wait->second.only_long_lists || engine_.has_long_list(job)) &&
+        !is_on_hold(engine_.holds(), job) &&
         (groups.size() < k_max_named_tasks || groups.contains(key))) {
       Group& group = groups[key];
-      group = {group.jobs + 1, std::min(group.since, job.eligible_at), wait->second};
+      group = {group.jobs + 1, std::min(group.since, job.eligible_at),
+               wait->second.has_frozen_worker};
     }
   }
   Json out = Json::array();
@@ -179,7 +190,8 @@ Result<Json> JobProtocol::unclaimed(Request& /*request*/) {
   }
   return Json::object()
       .set("tasks", Json::Array(unclaimed_.begin(), unclaimed_.end()))
-      .set("unserved", std::move(waits));
+      .set("unserved", std::move(waits))
+      .set("stops", pending_stops());
 }
 
 }  // namespace varve::tay

@@ -39,6 +39,10 @@ std::unexpected<Error> never_due() {
   return fail(ErrorCode::invalid_argument, "invalid_schedule", "the schedule has no next due time");
 }
 
+bool has_same_rule(const ScheduleDefinition& a, const ScheduleDefinition& b) {
+  return std::tie(a.every_ms, a.cron, a.timezone) == std::tie(b.every_ms, b.cron, b.timezone);
+}
+
 }  // namespace
 
 Scheduler::Scheduler(JobEngine& engine) : engine_(engine) {
@@ -89,6 +93,11 @@ std::vector<ScheduleInfo> Scheduler::list() const {
     out.push_back(info(id));
   }
   return out;
+}
+
+JobTerms Scheduler::terms_of(const std::string& id) const {
+  const JobTerms* const terms = engine_.terms().find(derived_job_id("terms", id), k_of_schedule);
+  return terms != nullptr ? *terms : JobTerms();
 }
 
 Result<void> Scheduler::record(Schema2Type type, const std::string& id, std::uint64_t at,
@@ -193,7 +202,7 @@ Result<void> Scheduler::follow_start(const std::string& id, const Entry& entry,
 }
 
 Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinition& definition,
-                                    const ScheduleStart& start) {
+                                    const ScheduleStart& start, const JobTerms& terms) {
   VARVE_TRY(engine_.require_store_v2("schedules"));
   if (definition.job.scheduled_at_ms) {
     return fail(ErrorCode::invalid_argument, "invalid_schedule",
@@ -205,6 +214,11 @@ Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinit
   VARVE_TRY(prepare(entry));
   VARVE_TRY(engine_.check_size(engine_.prepare(derived_job_id("schedule", id), entry.job)));
   VARVE_ASSIGN(const Bytes map, encode_schedule_definition(definition));
+  VARVE_TRY(engine_.terms().load());
+  if (terms != terms_of(id)) {
+    VARVE_TRY(engine_.terms().put(derived_job_id("terms", id), k_of_schedule, terms));
+    VARVE_TRY(engine_.terms().sync());  // the log may have nothing to commit
+  }
   const auto old = entries_.find(id);
   const bool is_active =
       old != entries_.end() && old->second.rule && stored(id).cancelled_at == k_nil;
@@ -217,6 +231,11 @@ Result<ScheduleInfo> Scheduler::put(const std::string& id, const ScheduleDefinit
   }
   const std::uint64_t now = engine_.now_ms();
   auto start_at = start.delay_ms ? now + *start.delay_ms : definition.start_at_ms;
+  if (!start_at && !is_active && old != entries_.end() &&
+      stored(id).next_at >= start.resumes_from_ms &&
+      has_same_rule(old->second.definition, definition)) {
+    start_at = stored(id).next_at;
+  }
   if (!start_at && definition.every_ms != 0) {
     // A change of the job's options neither restarts the interval nor causes an extra run. Where
     // an interval begins with a run, no other change or brief cancellation causes one either.
@@ -288,7 +307,8 @@ Result<bool> Scheduler::deliver(const std::string& id, Entry& entry, std::uint64
       entry.problem = k_clock_was_ahead;
     }
   } else if (!skips) {
-    const NewJob job = engine_.prepare(job_id, entry.job);
+    NewJob job = engine_.prepare(job_id, entry.job);
+    job.terms = terms_of(id);
     VARVE_TRY(engine_.with_space([&] { return engine_.insert(job); }));
   }
   Json fields = Json::object();

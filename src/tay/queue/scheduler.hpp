@@ -22,6 +22,8 @@ struct ScheduleStart {
   // Instead of `start_at_ms`. It counts from the first declaration that had this delay.
   std::optional<std::uint64_t> delay_ms;
   bool at_once = false;  // an interval without a start is first due now
+  // For a cancelled schedule with the same rule: it keeps its due time, if that is this or later.
+  std::uint64_t resumes_from_ms = k_nil;
 };
 
 class Scheduler {
@@ -31,10 +33,12 @@ class Scheduler {
 
   // See JobStore::schedule(), cancel_schedule() and schedules().
   Result<ScheduleInfo> put(const std::string& id, const ScheduleDefinition& definition,
-                           const ScheduleStart& start = {});
+                           const ScheduleStart& start = {}, const JobTerms& terms = {});
   Result<ScheduleInfo> find(const std::string& id) const;
   Result<ScheduleInfo> cancel(const std::string& id);
   std::vector<ScheduleInfo> list() const;
+  // Of its jobs.
+  JobTerms terms_of(const std::string& id) const;
 
   // Inserts the jobs that are due. A delivery that is refused stays due and is tried again.
   void run_due();

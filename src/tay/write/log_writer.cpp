@@ -229,6 +229,9 @@ Result<void> LogWriter::write_run(const Run& run, std::size_t end, bool sync) {
 }
 
 Result<void> LogWriter::write_waiting(bool sync) {
+  if (const auto& sync_side_files = owner_.side_file_sync()) {
+    VARVE_TRY(sync_side_files());
+  }
   for (std::size_t i = 0; i < runs_.size(); ++i) {
     if (runs_[i].rotate_before) {
       VARVE_TRY(seal_active());

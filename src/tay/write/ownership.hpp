@@ -4,6 +4,7 @@
 #pragma once
 
 #include <expected>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -37,6 +38,10 @@ class Ownership {
   // name to the held file with one link, and "segments" to the held directory.
   Result<void> check() const;
 
+  // Makes durable the side files on which waiting records depend. The log's writer calls it before
+  // it writes any, unless it is empty.
+  std::function<Result<void>()>& side_file_sync() const { return side_file_sync_; }
+
  private:
   Ownership() = default;
 
@@ -50,6 +55,7 @@ class Ownership {
   io::FileIdentity lock_identity_;
   std::string epoch_segments_path_;  // empty for Store v1
   io::FileIdentity current_identity_;
+  mutable std::function<Result<void>()> side_file_sync_;
 };
 
 }  // namespace varve::tay

@@ -18,15 +18,16 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, Union, overload
 
 from ._address import Address
-from ._client import Client, Exchange, QueueError, TemporaryServer, accepted, frame
+from ._client import Client, Exchange, QueueError, TemporaryServer, frame
 from ._commit import DeferredJob
 from ._contexts import Manager, check_factory
 from ._handle import JobHandle
 from ._info import JobInfo, list_jobs
 from ._log import log
 from ._run import CurrentJob
+from ._terms import LockPattern, accepted_job, checked_lock, expiry_options, timeout_ms
 from ._testing import MemoryQueue, Testing
-from ._values import MAX_ARGUMENT_BYTES, Duration, Message, check_json, milliseconds, signature_of
+from ._values import Duration, Message, check_arguments, milliseconds, signature_of
 
 if TYPE_CHECKING:
     from ._tls import TlsAddress
@@ -45,7 +46,6 @@ _Context = TypeVar("_Context", bound=Callable[[], Manager])
 _Lifespan = TypeVar("_Lifespan", bound=Callable[..., Manager])
 _Calls = Iterable[Union[tuple[Any, ...], Mapping[str, Any]]]
 _FailureHook = Callable[[CurrentJob, dict[str, Any], BaseException], object]
-_DAY = 86_400
 _MAX_RETRIES = 65_534
 # Their replies must fit in what the server buffers, because they are read afterwards.
 _JOBS_PER_WRITE = 500
@@ -104,6 +104,7 @@ class Task(Generic[P, R_co]):
         self._session: object = None  # of SQLAlchemy, whose commit the jobs wait for
         self._at_most_once = False
         self._types: Signature | None = None
+        self._lock: LockPattern | None = None
         if schedule is not None:
             self._request((), {})  # its jobs have no arguments
 
@@ -117,10 +118,16 @@ class Task(Generic[P, R_co]):
 
     def using(self, *, delay: Duration | None = None, at: datetime.datetime | None = None,
               unique: str | None = None, queue: str | None = None,
-              on_commit: object = None) -> Task[P, R_co]:
+              on_commit: object = None, lock: str | None = None,
+              expires: Duration | datetime.datetime | None = None,
+              timeout: Duration | None = None) -> Task[P, R_co]:
         """A copy whose jobs start after `delay` or from `at`, or in another `queue`. While a job of
         this task with the key `unique` has not ended, `enqueue` returns that job instead. With a
-        SQLAlchemy session as `on_commit`, the jobs are stored when that session commits."""
+        SQLAlchemy session as `on_commit`, the jobs are stored when that session commits.
+
+        Jobs with the same `lock` run one at a time, whatever their tasks. A job is discarded if it
+        has not started when it `expires`, which is a time, or a duration from its due time.
+        `timeout` replaces the task's."""
         other = copy.copy(self)
         other._options = dict(self._options)
         if delay is not None and at is not None:
@@ -137,6 +144,12 @@ class Task(Generic[P, R_co]):
             if not isinstance(unique, str):
                 raise TypeError(f"unique must be a key as text, not {unique!r}")
             other._unique = unique
+        if lock is not None:
+            other._options["lock"] = checked_lock(lock)
+        if expires is not None:
+            other._options.update(expiry_options(expires))
+        if timeout is not None:
+            other._options.update(timeout_ms=timeout_ms(timeout), own_timeout=True)
         if on_commit is not None:
             if "sqlalchemy" not in sys.modules:
                 raise TypeError(f"on_commit must be a session of SQLAlchemy, not {on_commit!r}")
@@ -160,7 +173,7 @@ class Task(Generic[P, R_co]):
         if self._session is not None:
             return self._defer([request])[0]
         (reply,) = self._app._exchange([request])
-        return self._app.job(accepted(reply)["job_id"])
+        return self._app.job(accepted_job(reply)["job_id"])
 
     @overload
     async def aenqueue(self: Task[P, Coroutine[Any, Any, T]], /, *args: P.args,
@@ -203,7 +216,7 @@ class Task(Generic[P, R_co]):
                 ids.update((position, reply["job_id"])
                            for position, reply in enumerate(replies, first) if "job_id" in reply)
                 for reply in replies:
-                    accepted(reply)
+                    accepted_job(reply)
         except QueueError as error:
             error.enqueued = ids
             error.args = (f"{error}; {len(ids)} of {len(requests)} jobs are stored (.enqueued)",)
@@ -232,13 +245,21 @@ class Task(Generic[P, R_co]):
                 named.update(value)
         if self._types is not None:
             named = self._types.encode_arguments(named)
-        size = 5 + sum(check_json("a name", name) + check_json(f"{name} of {self.name}", value, 2)
-                       for name, value in named.items())
-        if size > MAX_ARGUMENT_BYTES:
-            raise ValueError(f"the arguments of {self.name} exceed 256 KiB")
+        check_arguments(self.name, named)
         # With its own id, a request whose reply was lost can be repeated.
         return frame("enqueue", task=self.name, args=named, unique=self._unique,
-                     options={**self._options, "id": os.urandom(16).hex()}, **members)
+                     options={**self._options_for(args, kwargs), "id": os.urandom(16).hex()},
+                     **members)
+
+    def _options_for(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message:
+        if self._lock is None or "lock" in self._options:
+            return self._options
+        return {**self._options, "lock": self._lock.key(args, kwargs)}
+
+    def _with_timeout(self, ms: int) -> Task[P, R_co]:
+        other = copy.copy(self)
+        other._timeout_ms = ms
+        return other
 
     def _call(self, named: Message) -> Any:
         if self._types is not None:
@@ -347,17 +368,18 @@ class App:
              backoff: Duration | None = ..., max_backoff: Duration = ..., timeout: Duration = ...,
              cron: str | None = ..., every: Duration | None = ...,
              timezone: str = ..., at_most_once: bool = ...,
-             typed: bool | None = ...) -> _Decorator: ...
+             typed: bool | None = ..., lock: str | None = ...,
+             expires: Duration | None = ...) -> _Decorator: ...
 
     def task(self, function: Callable[..., Any] | None = None, /, *, name: str | None = None,
              queue: str = "default", retries: int = 0, backoff: Duration | None = None,
              max_backoff: Duration = 86_400, timeout: Duration = 3600, cron: str | None = None,
              every: Duration | None = None, timezone: str = "UTC",
-             at_most_once: bool = False, typed: bool | None = None) -> Any:
+             at_most_once: bool = False, typed: bool | None = None, lock: str | None = None,
+             expires: Duration | None = None) -> Any:
         """Decorates a plain or async function. See docs/guide/tasks.md for the options."""
-        timeout_ms = milliseconds("timeout", timeout)
-        if not 1 <= timeout_ms <= _DAY * 1000:
-            raise ValueError("timeout must be from 1 ms to 24 hours")
+        limit_ms = timeout_ms(timeout)
+        expiry = {} if expires is None else {"expires_ms": milliseconds("expires", expires)}
         if type(retries) is not int or not 0 <= retries <= _MAX_RETRIES:
             raise ValueError(f"retries must be an integer from 0 to {_MAX_RETRIES}")
         if at_most_once and retries:
@@ -374,7 +396,10 @@ class App:
             task: Task[Any, Any] = Task(
                 self, decorated, name or _name_of(decorated), queue, retries,
                 None if backoff is None else milliseconds("backoff", backoff),
-                milliseconds("max_backoff", max_backoff), timeout_ms, schedule)
+                milliseconds("max_backoff", max_backoff), limit_ms, schedule)
+            task._options.update(expiry)
+            if lock is not None:
+                task._lock = LockPattern(lock, task.name, task._signature)
             task._at_most_once = at_most_once
             if self._typed if typed is None else typed:
                 task._use_annotations()

@@ -19,7 +19,7 @@ from typing import IO, TYPE_CHECKING
 
 from ._address import Address, Denied, Destination
 from ._log import log
-from ._values import Message, encode
+from ._values import REFERENCE_ADVICE, Message, encode
 
 if TYPE_CHECKING:
     from ._tls import TlsAddress
@@ -59,10 +59,19 @@ class QueueError(Exception):
         self.enqueued: dict[int, str] = {}
 
 
+def process_name() -> str:
+    return f"{os.getpid()}:{_RANDOM_NAME}"
+
+
+def host_name() -> str:
+    return socket.gethostname().encode(errors="replace").decode()
+
+
 def frame(kind: str, **fields: object) -> bytes:
     text = encode({"version": 1, "type": kind, "request_id": "r", **fields})
     if len(text) > _MAX_FRAME_BYTES:
-        raise QueueError("the arguments are too large: the limit is 256 KiB", "args_bytes")
+        raise QueueError(f"the arguments are too large: the limit is 512 KiB; {REFERENCE_ADVICE}",
+                         "args_bytes")
     return len(text).to_bytes(4, "big") + text
 
 
@@ -80,9 +89,10 @@ def accepted(reply: Message) -> Message:
 class Connection:
     """To the owner of a store. Raises OSError if there is none, or when it goes, and QueueError if
     waiting cannot help. With `slots`, it is a worker's, and gets jobs only while it sends
-    heartbeats."""
+    heartbeats. With `stops_jobs`, the worker can end the functions of those jobs."""
 
-    def __init__(self, address: Destination, timeout: float, slots: int = 0) -> None:
+    def __init__(self, address: Destination, timeout: float, slots: int = 0,
+                 stops_jobs: bool = False) -> None:
         self._sending = threading.Lock()
         self._close: Callable[[], object] = lambda: None
 
@@ -100,8 +110,7 @@ class Connection:
             (reply,) = self.exchange([frame(
                 "hello", mode="worker" if slots else "client", runtime_id="varve.tasks",
                 max_concurrency=slots, store=address.token(), heartbeats=bool(slots),
-                process=f"{os.getpid()}:{_RANDOM_NAME}",
-                host=socket.gethostname().encode(errors="replace").decode())])
+                process=process_name(), host=host_name(), stops_jobs=stops_jobs)])
             if reply["type"] == "error":  # the store is a copy, with the address of its original
                 raise ConnectionError(reply["error"]["message"])
             if not reply.get("serves_tasks"):
@@ -111,6 +120,7 @@ class Connection:
             # A server of an earlier release would answer them.
             self.takes_heartbeats = bool(reply.get("takes_heartbeats"))
             self.grants_leases = bool(reply.get("grants_leases"))
+            self.supervises = bool(reply.get("supervises"))
 
         try:
             address.reach(adopt, greet, timeout)
@@ -144,6 +154,17 @@ class Connection:
         message: Message = json.loads(self.unread[4:end].decode())
         del self.unread[:end]
         return message
+
+    def peek(self) -> list[Message]:
+        """The messages that have arrived, which `receive` will still return. Never blocks."""
+        with contextlib.suppress(OSError):
+            while part := self.socket.recv(65_536, socket.MSG_DONTWAIT):
+                self.unread += part
+        messages, at = [], 0
+        while len(self.unread) >= (end := at + 4 + int.from_bytes(self.unread[at:at + 4], "big")):
+            messages.append(json.loads(self.unread[at + 4:end].decode()))
+            at = end
+        return messages
 
     def exchange(self, frames: Sequence[bytes]) -> list[Message]:
         self.send(frames)

@@ -12,10 +12,10 @@ from typing import Any
 
 from ._client import Exchange, QueueError, accepted, unframe
 from ._log import log
-from ._values import Message
+from ._values import REFERENCE_ADVICE, Message
 
 # The server's limits, which apply here before there is a server to ask. A test compares the two.
-_MAX_ARGUMENT_NODES = 9_966  # 10,000, less those of the record around the arguments
+_MAX_ARGUMENT_NODES = 99_066  # 99,100, less those of the record around the arguments
 _MAX_NAME_BYTES = 255
 _MAX_WORD_BYTES = 100_000  # Linux passes a program no word of more than 128 KiB
 
@@ -24,6 +24,11 @@ def _nodes(value: Any) -> int:
     if isinstance(value, dict):
         return 1 + len(value) + sum(map(_nodes, value.values()))
     return 1 + sum(map(_nodes, value)) if isinstance(value, list) else 1
+
+
+def _time_word(ms: int) -> str:
+    at = datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=ms)
+    return at.isoformat(timespec="milliseconds") + "Z"
 
 
 class Commit:
@@ -51,8 +56,8 @@ class DeferredJob:
         self.id: str = self._request["options"]["id"]
         task = self._request["task"]
         if _nodes(self._request["args"]) > _MAX_ARGUMENT_NODES:
-            raise ValueError(f"the arguments of {task} exceed the limit of about 10,000 values and "
-                             "keys")
+            raise ValueError(f"the arguments of {task} exceed the limit of about 99,000 values and "
+                             f"keys; {REFERENCE_ADVICE}")
         for name in task, self._request["options"]["queue"]:
             if (not isinstance(name, str) or not 0 < len(name.encode()) <= _MAX_NAME_BYTES
                     or "\0" in name):
@@ -75,8 +80,13 @@ class DeferredJob:
         if options.get("delay_ms"):
             words += ["--at", f"+{options['delay_ms']}ms"]
         elif options.get("run_at") is not None:
-            at = datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=options["run_at"])
-            words += ["--at", at.isoformat(timespec="milliseconds") + "Z"]
+            words += ["--at", _time_word(options["run_at"])]
+        if "lock" in options:
+            words += [f"--lock={options['lock']}"]
+        if options.get("expires_ms") is not None:
+            words += ["--expires", f"{options['expires_ms']}ms"]
+        elif options.get("expires_at") is not None:
+            words += ["--expires", _time_word(options["expires_at"])]
         arguments = json.dumps(self._request["args"])
         if len(arguments) > _MAX_WORD_BYTES:
             return f"printf %s {shlex.quote(arguments)} | {shlex.join([*words, '--args', '-'])}"

@@ -9,6 +9,7 @@ from typing import Any, Generic, TypeVar
 
 from ._client import Exchange, QueueError, accepted, frame
 from ._info import ENDED, JobInfo, job_info
+from ._log import log
 from ._values import Duration, Message, milliseconds
 
 R = TypeVar("R")
@@ -56,7 +57,7 @@ class JobHandle(Generic[R]):
         return str(self._ask("status")["status"])
 
     def info(self) -> JobInfo:
-        """The job's state, arguments, times, last error and progress."""
+        """The job's state, arguments, times, attempts, errors and progress."""
         return job_info(self._ask("status", full=True)["job"])
 
     async def ainfo(self) -> JobInfo:
@@ -83,12 +84,35 @@ class JobHandle(Generic[R]):
             await asyncio.sleep(pause)
         return await asyncio.to_thread(self.result, 0)
 
-    def cancel(self) -> bool:
-        """Returns False if the job has completed or was discarded. A function that is already
-        running continues, but its result is ignored."""
+    def _change(self, kind: str) -> Message | None:
+        """Returns None if the job's state does not allow the change."""
         try:
-            self._ask("cancel")
+            return self._ask(kind)
         except QueueError as error:
+            if error.reason == "unknown_type":
+                error.args = (f"the server is from Varve 0.7 or earlier, and cannot {kind} a job; "
+                              "restart it",)
             if error.reason != "invalid_transition":
                 raise
-        return self.state() == "cancelled"
+        return None
+
+    def cancel(self, *, stop: bool = False) -> bool:
+        """Returns False if the job has completed or was discarded. A function that is already
+        running continues, but its result is ignored.
+
+        With `stop`, the worker also ends that function, even if the job was cancelled before. If it
+        cannot, as in a thread, the job is cancelled, but the call logs that and returns False."""
+        if not stop:
+            self._change("cancel")
+            return self.state() == "cancelled"
+        if (reply := self._change("stop")) and reply["function"] == "continues":
+            log.warning("job %s is cancelled, but its function continues; only a worker with "
+                        "--processes can stop a plain function, and a task in a thread must check "
+                        "current_job().cancelled", self.id)
+            return False
+        return reply is not None
+
+    def retry(self) -> bool:
+        """Makes a discarded job available again, with all its attempts and without its expiry, or
+        ends the wait of a retryable one. Returns False if the job is in any other state."""
+        return self._change("retry") is not None

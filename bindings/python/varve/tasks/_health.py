@@ -11,7 +11,8 @@ import time
 from collections.abc import Iterator, Sequence
 
 from ._app import App
-from ._client import Connection, QueueError, frame
+from ._client import QueueError
+from ._control import Control
 from ._log import log, printable
 from ._loop import BLOCKED_SECONDS, LoopSlot
 from ._slot import CLEANUP_SECONDS, Slot
@@ -25,15 +26,6 @@ _WORKER_PATIENCE_SECONDS = 2
 _START_SECONDS = 10  # in which the jobs that waited for this worker are not reported
 _DATAGRAMS = socket.AF_UNIX, socket.SOCK_DGRAM
 _MAX_STATUS_LENGTH = 1000  # systemd drops a message of more than 4 KiB
-
-
-def connect_worker(app: App, timeout: float) -> Connection:
-    """Raises QueueError if the server cannot serve this worker."""
-    connection = Connection(app._address, timeout)
-    if app._address.is_remote and not connection.grants_leases:
-        raise QueueError(f"the server of {app._path} is from Varve 0.6 or earlier, which cannot "
-                         "serve workers on other machines; upgrade and restart it", "unknown_type")
-    return connection
 
 
 def _hangs(slots: Sequence[Slot]) -> Iterator[str]:
@@ -67,13 +59,13 @@ class Health:
     """For the main thread. `own_tasks` are not reported as lacking a worker. Jobs that wait outside
     the worker's `queues` are only logged."""
 
-    def __init__(self, app: App, own_tasks: Sequence[str], queues: Sequence[str] | None,
-                 status_file: str | None) -> None:
+    def __init__(self, app: App, control: Control, own_tasks: Sequence[str],
+                 queues: Sequence[str] | None, status_file: str | None) -> None:
         self._app, self._own_tasks, self._queues = app, own_tasks, queues
         self._patient_until = float("inf")
         self._other_waits: list[str] = []
         self._status_file = status_file and os.path.abspath(status_file)
-        self._connection: Connection | None = None
+        self._control = control
         self._check_at = 0.0
         self._answered_at = time.monotonic()
         self._absence = self._sent_status = ""
@@ -108,14 +100,22 @@ class Health:
                     f"jobs of the task {task!r} wait in the queue {queue!r}, and {reason}")
         return own
 
+    def _poll(self) -> Message:
+        is_remote = self._app._address.is_remote
+        return self._control.poll(_REMOTE_ANSWER_SECONDS if is_remote else _CHECK_SECONDS)
+
+    def keep_in_touch(self) -> None:
+        """Exchanges the news about jobs, but waits for no absent server on another machine."""
+        if self._control.is_connected() or not self._app._address.is_remote:
+            with contextlib.suppress(OSError, QueueError):
+                self._poll()
+
     def _ask_server(self) -> list[str]:
         address, now = self._app._address, time.monotonic()
         try:
-            self._connection = self._connection or connect_worker(
-                self._app, _REMOTE_ANSWER_SECONDS if address.is_remote else _CHECK_SECONDS)
-            (reply,) = self._connection.exchange([frame("unclaimed")])
+            reply = self._poll()
         except (OSError, QueueError) as error:
-            self._connection, self._unclaimed_since = None, {}
+            self._unclaimed_since = {}
             if now - self._answered_at < _SERVER_PATIENCE_SECONDS:
                 return []
             self._absence = self._absence or (
@@ -137,7 +137,11 @@ class Health:
         """Does nothing if it was called a moment ago, unless the stop is new. `known` are the
         problems that the caller has found."""
         if time.monotonic() < self._check_at and stopping == self._is_stopping:
+            if self._control.has_news():
+                self.keep_in_touch()
             return
+        if stopping and self._is_stopping:  # a job that delays the stop can itself be stopped
+            self.keep_in_touch()
         self._is_stopping = stopping
         hangs = list(_hangs(slots))
         problems = [*hangs, *known, *([] if stopping else [*_delays(slots), *self._ask_server()])]

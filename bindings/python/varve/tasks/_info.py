@@ -15,11 +15,26 @@ _STATES = ("scheduled", "available", "executing", "retryable", *ENDED)
 
 
 @dataclasses.dataclass(frozen=True)
+class Attempt:
+    """One run of a job. `worker` is HOST:PID. `ended_at` is None while it runs, and `error` and
+    `traceback` are empty unless it has failed."""
+
+    attempt: int
+    worker: str
+    started_at: int
+    ended_at: int | None
+    error: str
+    traceback: str
+
+
+@dataclasses.dataclass(frozen=True)
 class JobInfo:
     """A job at one moment. Times are milliseconds since 1970, or None if they do not apply:
     `eligible_at` is when a waiting job is due, and `attempted_at` when its latest run began. `args`
     are the stored JSON. `error` and `traceback` describe the last failure, and are empty without
-    one. `progress` is None unless the job is running and has reported some."""
+    one. `progress` is None unless the job is running and has reported some. `attempts` has the
+    current run, and up to ten earlier ones if any has failed, the oldest first. `lock_holder` is
+    the id of the job that holds this job's `lock` now."""
 
     id: str
     task: str
@@ -36,6 +51,10 @@ class JobInfo:
     traceback: str
     held: bool
     progress: Progress | None
+    attempts: tuple[Attempt, ...] = ()
+    lock: str | None = None
+    lock_holder: str | None = None
+    expires_at: int | None = None
 
 
 def job_info(job: Message) -> JobInfo:
@@ -44,7 +63,10 @@ def job_info(job: Message) -> JobInfo:
         job["id"], job["task"], job["queue"], job["state"], job["args"], job["attempt"],
         job["max_attempts"], job["inserted_at"], job["eligible_at"], job["attempted_at"],
         job["ended_at"], last.get("message", ""), last.get("traceback", ""), "held" in job,
-        progress and Progress(progress["done"], progress["total"], progress["message"]))
+        progress and Progress(progress["done"], progress["total"], progress["message"]),
+        tuple(Attempt(one["attempt"], one["worker"], one["started_at"], one["ended_at"],
+                      one["error"], one["traceback"]) for one in job.get("attempts", ())),
+        job.get("lock"), job.get("lock_holder"), job.get("expires_at"))
 
 
 def _names(what: str, given: str | Iterable[str] | None) -> list[str] | None:

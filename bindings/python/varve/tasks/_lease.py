@@ -243,7 +243,8 @@ class Lease:
             if self.has_slot:
                 self._working[message["execution_id"]] = math.inf
         elif message["type"] == "cancel_execution":  # each connection repeats it
-            if (run := self.runs.get(message["execution_id"])) is None or run.is_cancelled:
+            run = self.runs.get(message["execution_id"])
+            if run is None or (run.is_cancelled and not message.get("stop")):
                 return False
             run.is_cancelled = True
         elif message["type"] != "offer_tasks":

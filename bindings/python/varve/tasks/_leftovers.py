@@ -29,6 +29,7 @@ class _Run(NamedTuple):
     release: bytes | None  # the second report, if the server holds the job
     deadline: float  # these two by time.monotonic()
     hangs_at: float
+    execution_id: str
 
 
 class Leftovers:
@@ -69,7 +70,13 @@ class Leftovers:
                         order["task"], ", ".join(sorted({call.name() for call in outcome.calls})),
                         "; any retry of the job waits until that ends" if release else "")
         hangs_at = (time.monotonic() if release else deadline) + HUNG_SECONDS
-        self.keep_only([*self._runs, _Run(list(outcome.calls), release, deadline, hangs_at)])
+        self.keep_only([*self._runs, _Run(list(outcome.calls), release, deadline, hangs_at,
+                                          order["execution_id"])])
+
+    def stop(self, execution_id: str) -> None:
+        """From now on, that run counts as past its timeout."""
+        self.keep_only([run._replace(deadline=0) if run.execution_id == execution_id else run
+                        for run in self._runs])
 
     def releases(self) -> list[bytes]:
         """Forgets the runs whose calls have ended, and returns their reports."""

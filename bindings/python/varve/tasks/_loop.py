@@ -31,6 +31,7 @@ class _Session:
         # For each request that has no reply yet; None if nobody awaits it.
         self._replies: collections.deque[asyncio.Future[Message] | None] = collections.deque()
         self._revoked: dict[str, asyncio.Future[None]] = {}  # by execution id
+        self._stopped: set[str] = set()  # those of them that are to be stopped
         self._jobs: set[asyncio.Task[None]] = set()
         self._stop: asyncio.Future[None] = self._loop.create_future()  # cancelled to end it
         self._leaving = False
@@ -58,12 +59,16 @@ class _Session:
     async def _run(self, order: Message, seat: int, revoked: asyncio.Future[None]) -> None:
         slot = self._slot
         task, job = slot.job_of(order)
+        job._is_revoked = revoked.done
         self._send(slot.start_report(seat, order, task))
         self._leave_if_retired()
         with slot.reporting(order) as reporter:
             outcome = await arun(task, job, order["args"], LoopRunner(
                 revoked, slot.crew.deadlines[seat], slot.crew.watch_for_ctrl_c()), reporter)
-        reply = await self._ask(*slot.end_reports(seat, order, outcome))
+        reports = slot.end_reports(seat, order, outcome)
+        if order["execution_id"] in self._stopped:
+            slot.leftovers.stop(order["execution_id"])
+        reply = await self._ask(*reports)
         if reply["type"] == "jobs":
             while ask := slot.repeated_ask(seat, reply["jobs"]):
                 await asyncio.sleep(GRACE_SECONDS)
@@ -86,6 +91,7 @@ class _Session:
             slot.crew.deadlines[seat] = 0
             slot.free_seats.put_nowait(seat)
             del self._revoked[order["execution_id"]]
+            self._stopped.discard(order["execution_id"])
 
     async def _answer(self, offer: Message) -> None:
         answer = await asyncio.to_thread(self._slot.answer, offer)  # an import may block
@@ -95,6 +101,13 @@ class _Session:
     def _revoke(self, execution_id: str) -> None:
         if (revoked := self._revoked.get(execution_id)) and not revoked.done():
             revoked.set_result(None)
+
+    def _take_cancellation(self, message: Message) -> None:
+        self._revoke(execution_id := message["execution_id"])
+        if message.get("stop"):
+            self._slot.leftovers.stop(execution_id)
+            if execution_id in self._revoked:
+                self._stopped.add(execution_id)
 
     async def _read(self, reader: asyncio.StreamReader) -> None:
         try:
@@ -108,7 +121,7 @@ class _Session:
                         jobs.add(job)
                         job.add_done_callback(jobs.discard)
                 elif message["type"] == "cancel_execution":
-                    self._revoke(message["execution_id"])
+                    self._take_cancellation(message)
                 elif reply := self._replies.popleft():
                     reply.set_result(message)
         except (OSError, EOFError):

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import faulthandler
 import fcntl
 import logging
 import multiprocessing
 import multiprocessing.util
 import os
 import pathlib
+import select
 import signal
 import sys
 import threading
@@ -17,7 +19,7 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import NoReturn
 
-from ._client import not_inherited
+from ._client import not_inherited, process_name
 from ._contexts import enter_lifespans
 from ._flush import flush_logging, flush_reports
 from ._leftovers import shared_numbers
@@ -25,6 +27,8 @@ from ._log import log
 from ._slot import Crew, Retirement, Slot, start_heartbeats
 
 WATCH_SECONDS = 0.1
+# A first stack is taken so long before a timeout, so that it is stored with the failure.
+EARLY_SECONDS = 0.3
 SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _LEAVE_SECONDS = 10  # for a lifespan, which may be waiting for what a hung function holds
 _START_SECONDS = 5  # in which a lifespan can finish its start after a stop
@@ -32,6 +36,9 @@ _CHILDREN_SECONDS = 1  # in which multiprocessing can close its pools and remove
 _end_children = vars(multiprocessing.util)["_exit_function"]  # it joins those that are no daemons
 _START_DIRECTORY = os.getcwd()  # the application may change it
 _SUCCESSOR = "VARVE_TASKS_SUCCESSOR"  # in the environment of a worker that has replaced itself
+_DUMP_SIGNAL = signal.SIGRTMAX - 1  # no library is known to use it
+_DUMP_SECONDS = 0.1  # a process that waits for a disk handles no signal
+_DUMP_PAUSE_SECONDS = 0.02  # after which a dump counts as complete
 
 
 def reset_signals() -> None:
@@ -39,11 +46,21 @@ def reset_signals() -> None:
         signal.signal(number, signal.SIG_DFL)
 
 
+def _describe_exit(code: int) -> str:
+    return (f"exited with code {code}" if code >= 0
+            else f"died of signal {-code} ({signal.strsignal(-code)})")
+
+
 class Command:
     """What has started this worker."""
 
     def __init__(self) -> None:
-        self.is_successor = os.environ.pop(_SUCCESSOR, None) is not None
+        predecessor = os.environ.pop(_SUCCESSOR, None)
+        self.is_successor = predecessor is not None
+        name, _, started_at = (predecessor or "").partition(" ")
+        # A successor is the same worker to the server. The time is by time.monotonic().
+        self.name = name if started_at else process_name()
+        self.started_at = float(started_at) if started_at else time.monotonic()
         # sys.argv lacks the interpreter's options, and Python 3.9 has no sys.orig_argv.
         self._words = getattr(sys, "orig_argv", None) or (
             pathlib.Path("/proc/self/cmdline").read_bytes().split(b"\0")[:-1])
@@ -52,7 +69,7 @@ class Command:
         """In the same process, so that a supervisor sees no exit."""
         os.chdir(_START_DIRECTORY)
         os.execve(sys.executable, [sys.executable, *self._words[1:]],
-                  {**os.environ, _SUCCESSOR: "1"})
+                  {**os.environ, _SUCCESSOR: f"{self.name} {self.started_at}"})
 
 
 class Life:
@@ -179,6 +196,11 @@ class Child:
         self._began, self._ended = shared_numbers(1), shared_numbers(1)  # 1 once it has
         self._killed_because, self._was_reported = "", False
         self._lifeline = _Lifeline() if slot.is_leased else None
+        reader, writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        self._dumps, self._childs_dumps = open(reader, "rb", 0), open(writer, "wb", 0)
+        not_inherited.add(self._dumps)
+        self._dumped_for, self._read_for = shared_numbers(1), 0.0  # the deadlines of early dumps
+        self._watch_thread = shared_numbers(1)  # its id in the kernel
         self.started_at = time.monotonic()
         self._process = multiprocessing.get_context("fork").Process(
             target=self._run, args=[multiprocessing.get_start_method(True)])
@@ -188,6 +210,7 @@ class Child:
             self._process.start()
         finally:
             signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
+        self._childs_dumps.close()
         if self._lifeline is not None:
             self._lifeline.childs_end.close()
 
@@ -202,11 +225,40 @@ class Child:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(self._process.pid, signal.SIGKILL)
 
+    def early_dump(self, deadline: float) -> str:
+        """The stacks of its threads, which it writes shortly before a job's deadline if it can get
+        the GIL. Each is returned once."""
+        if self._was_reported or (written_for := self._dumped_for[0]) == self._read_for:
+            return ""
+        self._read_for, text = written_for, self._dumps.read() or b""
+        return text.decode(errors="replace") if written_for == deadline else ""
+
+    def dump(self) -> str:
+        """The same now, and without the GIL. The signal goes to the process's watch, because it
+        would end a job's wait in C early."""
+        if self._was_reported or not self._watch_thread[0]:
+            return ""
+        self._dumps.read()  # what came too late for the previous call
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(int(self._watch_thread[0]), _DUMP_SIGNAL)
+        text, poller = b"", select.poll()
+        poller.register(self._dumps, select.POLLIN)
+        while (poller.poll((_DUMP_PAUSE_SECONDS if text else _DUMP_SECONDS) * 1000)
+               and (part := self._dumps.read())):
+            text += part
+        return text.decode(errors="replace")
+
+    def cause_of_death(self) -> str:
+        """Empty while it lives, and if the worker has killed it."""
+        code = self._process.exitcode
+        return "" if code is None or self._killed_because else _describe_exit(code)
+
     def is_alive(self) -> bool:
         """Logs the end of the process, unless it followed the worker's stop."""
         if (code := self._process.exitcode) is None:
             return True
         if not self._was_reported:
+            self._dumps.close()
             self._was_reported, pid, jobs = True, self._process.pid, self._slot.describe_jobs()
             is_stopping = self._slot.crew.stops_within(0)
             if self._killed_because:
@@ -215,8 +267,7 @@ class Child:
             elif code == -signal.SIGKILL and not self.has_begun() and is_stopping:
                 pass  # it gave up on its lifespan, and has logged that
             elif not self._ended[0] or (code and not self._slot.leftovers):
-                log.error("process %d %s; it ran %s", pid, f"exited with code {code}" if code >= 0
-                          else f"died of signal {-code} ({signal.strsignal(-code)})", jobs)
+                log.error("process %d %s; it ran %s", pid, _describe_exit(code), jobs)
             elif is_stopping or self._slot.retires[0] == Retirement.LOST_LIFESPAN:
                 pass  # it has logged the reason for the latter
             elif self._slot.retires[0] == Retirement.MAX_JOBS:
@@ -231,11 +282,16 @@ class Child:
                     and any(self._slot.deadlines))
 
     def _watch(self) -> None:
-        flushed_for = 0.0
+        flushed_for, self._watch_thread[0] = 0.0, threading.get_native_id()
         while os.getppid() == self._parent and not self._has_outlived_lease():
             time.sleep(WATCH_SECONDS)
+            deadline = max(self._slot.deadlines)
+            if (0 < deadline - time.monotonic() < EARLY_SECONDS and not self._slot.is_async
+                    and deadline != self._dumped_for[0]):
+                faulthandler.dump_traceback(self._childs_dumps)
+                self._dumped_for[0] = deadline
             # The worker is about to kill this process, with the reports of its earlier jobs.
-            if flushed_for < (deadline := max(self._slot.deadlines)) < time.monotonic():
+            if flushed_for < deadline < time.monotonic():
                 flushed_for = deadline
                 threading.Thread(target=flush_reports, daemon=True).start()
         os.killpg(0, signal.SIGKILL)
@@ -249,6 +305,7 @@ class Child:
         for number in SIGNALS:  # systemd signals every process of a service
             signal.signal(number, lambda *_: None)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
+        faulthandler.register(_DUMP_SIGNAL, self._childs_dumps)
         atexit._clear()  # they are the worker's; those that this process registers will run
         # It ends the processes that tasks have started. Python 3.13 leaves that to atexit.
         atexit.register(_end_children)

@@ -10,7 +10,6 @@ import functools
 import inspect
 import re
 import time
-import traceback
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -18,14 +17,15 @@ from ._calls import Call, Calls, current_calls
 from ._contexts import Bridge, Manager, is_async
 from ._log import log
 from ._progress import Reporter, current_reporter
+from ._traces import MAX_ERROR_BYTES, traceback_text
 from ._values import Duration, Message, check_json, encode, milliseconds
 
 if TYPE_CHECKING:
     from ._app import Task
 
-# The server's limits.
-_MAX_RESULT_BYTES = 512 << 10
-_MAX_ERROR_BYTES = 8192
+_MAX_RESULT_BYTES = 512 << 10  # the server's limit
+# After a shorter run, looking for a cancellation would cost much and find little.
+_BRIEF_RUN_SECONDS = 0.02
 _INTERRUPTED_DELAY_MS = 3000  # by then the other slots of the stopping worker have withdrawn
 _CLOCK_SLACK_SECONDS = 0.02  # by which the server's timeout may precede the worker's
 # asyncio has no type for these errors. The text decides only whether advice is added.
@@ -52,9 +52,7 @@ class Cancelled(BaseException):
     """The job was cancelled, and its async function with it."""
 
 
-class CurrentJob(NamedTuple):
-    """The job whose function is running. Its `id` is the same in every attempt."""
-
+class _JobFields(NamedTuple):
     id: str
     queue: str
     attempt: int  # from 1
@@ -62,6 +60,21 @@ class CurrentJob(NamedTuple):
     interrupted: bool = False  # a crash cut off the previous run, which may have done its work
     task: str = ""  # its name
     max_attempts: int = 1  # the lower of the job's limit and the task's
+
+
+class CurrentJob(_JobFields):
+    """The job whose function is running. Its `id` is the same in every attempt."""
+
+    _is_revoked: Callable[[], bool] | None = None
+
+    @property
+    def cancelled(self) -> bool:
+        """Whether the job has been cancelled or has timed out, so that the function should stop. It
+        never blocks, and any thread may read it."""
+        return self._is_revoked is not None and self._is_revoked()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return CurrentJob, tuple(self)
 
 
 _current: contextvars.ContextVar[CurrentJob | None] = contextvars.ContextVar("job", default=None)
@@ -75,15 +88,13 @@ def current_job() -> CurrentJob | None:
 def _describe(error: BaseException) -> Message:
     kind = type(error)
     module = __package__ if kind.__module__ == __name__ else kind.__module__
-    trace = "".join(traceback.format_exception(kind, error, error.__traceback__))
     try:
         message = str(error)
     except Exception:
         message = "(its __str__ failed)"
     return {"type": f"{module}.{kind.__qualname__}".removeprefix("builtins."),
-            "message": message[:_MAX_ERROR_BYTES].encode(errors="replace").decode(),
-            # The end of a traceback says the most.
-            "traceback": trace.encode(errors="replace")[-_MAX_ERROR_BYTES:].decode(errors="ignore")}
+            "message": message[:MAX_ERROR_BYTES].encode(errors="replace").decode(),
+            "traceback": traceback_text(error)}
 
 
 class Outcome(NamedTuple):
@@ -290,5 +301,9 @@ async def _outcome(task: Task[Any, Any], job: CurrentJob, arguments: Message,
         return await _fail(task, job, arguments, runner, error,
                            gives_up or job.attempt >= job.max_attempts,
                            attempt.variables or contextvars.copy_context())
-    log.info("job %s (%s) completed in %.3f s", job.id, task.name, time.monotonic() - attempt.began)
+    if (seconds := time.monotonic() - attempt.began) > _BRIEF_RUN_SECONDS and job.cancelled:
+        log.info("job %s (%s) was cancelled, and returned after %.3f s; its result is ignored",
+                 job.id, task.name, seconds)
+    else:
+        log.info("job %s (%s) completed in %.3f s", job.id, task.name, seconds)
     return Outcome("succeeded", {"result": attempt.result})

@@ -24,7 +24,7 @@ import struct
 import threading
 import time
 from collections.abc import Callable, Generator, Iterator, Sequence
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from ._address import Destination
 from ._app import App, Task
@@ -45,6 +45,7 @@ _ANNOUNCE_SECONDS = 60  # the timeout of Framework.announce_end
 _SIGNAL_SECONDS = 2  # by which the main thread may see Ctrl-C later than a task's program does
 _RUN = struct.Struct("32sd")  # a job's id, and milliseconds since 1970 at the start of its run
 _LABEL = struct.Struct("256s")  # a job's id and task, for the log
+_SEATED = struct.Struct("32sQQ")  # see Seated
 _MAX_NAMED_JOBS = 10
 _HEARTBEAT = frame("heartbeat")
 
@@ -55,6 +56,36 @@ class Retirement(enum.IntEnum):
     HUNG_WORK = 1
     MAX_JOBS = 2
     LOST_LIFESPAN = 3
+
+
+class Seated(NamedTuple):
+    """The run whose function is in a seat."""
+
+    job_id: str
+    started_at: int  # as the server has it
+    thread: int
+
+
+class _Revocation:
+    """Finds the server's `cancel_execution` while the slot's thread is inside the job, and so does
+    not read the connection. Thread-safe."""
+
+    def __init__(self, connection: Connection, execution_id: str) -> None:
+        self._connection: Connection | None = connection
+        self._execution_id, self._has_come = execution_id, False
+        self._lock = threading.RLock()  # a signal handler may ask too
+
+    def has_come(self) -> bool:
+        with self._lock:
+            if self._connection is not None and not self._has_come:
+                self._has_come = any(
+                    one["type"] == "cancel_execution" and one["execution_id"] == self._execution_id
+                    for one in self._connection.peek())
+            return self._has_come
+
+    def close(self) -> None:
+        with self._lock:
+            self._connection = None
 
 
 class Framework(Protocol):
@@ -85,6 +116,7 @@ class Crew:
         self.deadlines = shared_numbers(seats)
         self.unannounced = mmap.mmap(-1, _RUN.size * seats)
         self.labels = mmap.mmap(-1, _LABEL.size * seats)
+        self.seated = mmap.mmap(-1, _SEATED.size * seats)
         self.stop_reader, self.stop_writer = os.pipe()  # readable once the worker is to stop
         self.got_ctrl_c = False
         self.missing: set[str] = set()  # the tasks whose failed import was logged
@@ -189,6 +221,14 @@ class Slot:
         more = len(labels) - _MAX_NAMED_JOBS
         return (text.decode(errors="replace") or "no job") + f" and {more} more" * (more > 0)
 
+    def seated(self, seat: int) -> Seated | None:
+        job_id, started_at, thread = _SEATED.unpack_from(self.crew.seated, seat * _SEATED.size)
+        is_taken = thread and self.crew.deadlines[seat]
+        return Seated(job_id.decode(), started_at, thread) if is_taken else None
+
+    def vacate(self, seat: int) -> None:
+        _SEATED.pack_into(self.crew.seated, seat * _SEATED.size, b"", 0, 0)
+
     def owes_announcements(self) -> bool:
         return any(_RUN.unpack_from(self.crew.unannounced, seat * _RUN.size)[1]
                    for seat in self.seats)
@@ -202,6 +242,8 @@ class Slot:
         if not retired:
             self.retires[0] = 0
         self._free_seats()
+        for seat in self.seats:
+            self.vacate(seat)
         self.leftovers.keep_only([])
         self.kept_waiting_since[0] = self.lease_until[0] = 0
 
@@ -237,12 +279,16 @@ class Slot:
     def job_of(self, order: Message) -> tuple[Task[Any, Any], CurrentJob]:
         framework, name = self.crew.framework, order["task"]
         task = framework.find_task(name) if framework else self.crew.app._tasks[name]
+        if order.get("own_timeout"):
+            task = task._with_timeout(order["timeout_ms"])
         return task, CurrentJob(order["job_id"], order["queue"], order["attempt"],
                                 order["inserted_at"], order["interrupted"], task.name,
                                 min(order["max_attempts"], task._retries + 1))
 
     def start_report(self, seat: int, order: Message, task: Task[Any, Any]) -> bytes:
         self.crew.count_job()
+        _SEATED.pack_into(self.crew.seated, seat * _SEATED.size, order["job_id"].encode(),
+                          order.get("started_at", 0), threading.get_ident())
         if self.crew.in_processes:
             _LABEL.pack_into(self.crew.labels, seat * _LABEL.size,
                              f"job {order['job_id']} ({task.name})".encode())
@@ -272,6 +318,7 @@ class Slot:
         the report, so the reply to `jobs` shows the effect of this run and of no other."""
         asks = [frame("jobs", job_id=order["job_id"])] if self.crew.framework else []
         report = outcome.report
+        self.vacate(seat)
         if outcome.calls:
             release = _report("failed", order, {}) if outcome.kind == "failed" else None
             self.leftovers.add(order, outcome, self.crew.deadlines[seat], release)
@@ -329,8 +376,13 @@ class Slot:
             time.sleep(pause)
         runner = self._runner()  # first, so that either it is revoked or the next line fails
         connection.send([self.start_report(self.seats[0], order, task)])
-        with self.reporting(order) as reporter:
-            return run(task, job, order["args"], runner, reporter)
+        revocation = _Revocation(connection, order["execution_id"])
+        job._is_revoked = revocation.has_come
+        try:
+            with self.reporting(order) as reporter:
+                return run(task, job, order["args"], runner, reporter)
+        finally:
+            revocation.close()
 
     def _execute_and_release(self, connection: Connection, order: Message) -> tuple[Outcome, int]:
         """Lets `beat` release earlier runs meanwhile, and also returns how many reports it sent.
@@ -396,7 +448,10 @@ class Slot:
                 if not leaving:
                     connection.send([self.answer(message)])
                     unanswered += 1
-            elif message["type"] != "cancel_execution":
+            elif message["type"] == "cancel_execution":
+                if message.get("stop"):
+                    self.leftovers.stop(message["execution_id"])
+            else:
                 unanswered -= 1
                 if message["type"] == "jobs":
                     while ask := self.repeated_ask(self.seats[0], message["jobs"]):
@@ -422,7 +477,8 @@ class Slot:
         while ((not self.retires[0] or self.owes_announcements())
                and not self.crew.stops_within(RECONNECT_SECONDS)):
             try:
-                connection = Connection(self.address, app._timeout, slots=len(self.seats))
+                connection = Connection(self.address, app._timeout, slots=len(self.seats),
+                                        stops_jobs=self.crew.in_processes or self.is_async)
             except (OSError, QueueError):  # the main thread reports that
                 continue
             with contextlib.suppress(OSError), contextlib.closing(connection):

@@ -2,14 +2,17 @@
 """Jobs that wait for the commit of a SQLAlchemy session.
 
 Each job belongs to the innermost savepoint or transaction. A savepoint's commit passes its jobs to
-the enclosing one, the transaction's commit stores them, and any other end drops them."""
+the enclosing one, the transaction's commit stores them, and any other end drops them. A job that a
+listener enqueues after the commit is stored at once."""
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+import inspect
+import weakref
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from sqlalchemy import event, orm, util
+from sqlalchemy import orm, util
 
 from ._commit import Commit, DeferredJob
 
@@ -27,32 +30,74 @@ def _store(jobs: Sequence[DeferredJob]) -> None:
     commit.finish()
 
 
+def _is_ending_commit(session: Any) -> bool:
+    """Whether the caller is a listener of `after_transaction_end`, after a commit. The session has
+    forgotten its transaction by then, so only the stack distinguishes that from a rollback."""
+    frame = inspect.currentframe()
+    while frame is not None:
+        if frame.f_code.co_name == "commit":
+            ended = frame.f_locals.get("self")
+            if isinstance(ended, orm.SessionTransaction) and ended.session is session:
+                return True
+        frame = frame.f_back
+    return False
+
+
+class _First:
+    """Stands in for the listeners of one event of a session, and calls `first` before them. A
+    listener of our own would follow those of the session's class, and miss its call if one of them
+    raised. Nor could it be added while they are being called."""
+
+    def __init__(self, first: Callable[[Any], None], listeners: Any) -> None:
+        self._first, self._listeners = first, listeners
+
+    def __call__(self, session: Any) -> None:
+        self._first(session)
+        self._listeners(session)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._listeners, name)
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(self._listeners)
+
+
 class _Waiting:
     """The jobs of one session."""
 
     def __init__(self, session: Any) -> None:
-        self.jobs: dict[Any, list[DeferredJob]] = {}  # by SessionTransaction
+        # By SessionTransaction, so they go with one that ends in another way.
+        self._jobs: weakref.WeakKeyDictionary[Any, list[DeferredJob]] = weakref.WeakKeyDictionary()
         self.is_async = False
-        # First, because a listener that raises keeps the later ones from running.
-        event.listen(session, "after_commit", self._commit, insert=True)
-        event.listen(session, "after_transaction_end", self._end)
+        events = session.dispatch
+        events.after_commit = _First(self._commit, events.after_commit.for_modify(events))
+
+    def add(self, session: Any, jobs: Sequence[DeferredJob]) -> None:
+        transaction = _innermost(session)
+        if transaction is None and _is_ending_commit(session):
+            self._store(jobs)
+            return
+        self._jobs.setdefault(transaction or session.begin(), []).extend(jobs)
+        if transaction is not None and transaction._state.name == "COMMITTED":
+            self._commit(session)
+
+    def _store(self, jobs: Sequence[DeferredJob]) -> None:
+        if self.is_async:
+            util.await_only(asyncio.to_thread(_store, jobs))
+        else:
+            _store(jobs)
 
     def _commit(self, session: Any) -> None:
         transaction = _innermost(session)
-        if not (jobs := self.jobs.pop(transaction, None)):
+        if transaction is None or not (jobs := self._jobs.pop(transaction, None)):
             return
         if transaction.nested:
             outer = transaction.parent
             while outer.parent is not None and not outer.nested:  # such as that of a flush
                 outer = outer.parent
-            self.jobs.setdefault(outer, []).extend(jobs)
-        elif self.is_async:
-            util.await_only(asyncio.to_thread(_store, jobs))
+            self._jobs.setdefault(outer, []).extend(jobs)
         else:
-            _store(jobs)
-
-    def _end(self, _: Any, transaction: Any) -> None:
-        self.jobs.pop(transaction, None)
+            self._store(jobs)
 
 
 def wait_for_commit(given: Any, jobs: Sequence[DeferredJob]) -> None:
@@ -65,4 +110,4 @@ def wait_for_commit(given: Any, jobs: Sequence[DeferredJob]) -> None:
         session.info[_KEY] = _Waiting(session)
     waiting = session.info[_KEY]
     waiting.is_async |= session is not current
-    waiting.jobs.setdefault(_innermost(session) or session.begin(), []).extend(jobs)
+    waiting.add(session, jobs)

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from ._app import App, Task
 
 _CALL_SECONDS = 10
+_KEPT_ATTEMPTS = 10
 # For all tests, because the connections that a module keeps outlive each of them.
 _loop = SharedLoop()
 # For the jobs whose callers block that one; each level of nesting needs another.
@@ -82,6 +83,10 @@ class _Details:
     max_attempts: int
     attempted_at: int | None = None
     ended_at: int | None = None
+    lock: str | None = None
+    expires_at: int | None = None
+    timeout_ms: int | None = None  # if it replaces the task's
+    attempts: list[Message] = dataclasses.field(default_factory=list)
     reporter: Reporter = dataclasses.field(default_factory=Reporter)  # of the latest run
 
 
@@ -105,6 +110,7 @@ class MemoryQueue:
         self._calls: dict[str, Sequence[Call]] = {}  # that each job's last run has left running
         self._details: dict[str, _Details] = {}
         self._deferred: list[MemoryJob] = []  # eager ones, which an async job has enqueued
+        self._locked_out: dict[str, list[MemoryJob]] = {}  # by lock: to run after its holder
         self._blocked: list[asyncio.AbstractEventLoop | None] = []  # by the callers of running jobs
 
     def run(self) -> None:
@@ -141,7 +147,10 @@ class MemoryQueue:
     def _attempt(self, task: Task[Any, Any], job: MemoryJob) -> Outcome:
         current = CurrentJob(job.id, job.queue, job.attempt, job.inserted_at, False, task.name,
                              task._retries + 1)
+        current._is_revoked = lambda: job.state == "cancelled"
         complete, details = self._completer(), self._details[job.id]
+        if details.timeout_ms is not None:
+            task = task._with_timeout(details.timeout_ms)
         details.attempted_at, details.reporter = _now_ms(), Reporter()
         self._blocked.append(caller := running_loop())
         try:
@@ -167,18 +176,49 @@ class MemoryQueue:
         while self._deferred and not self._defers() and not any(
                 map(self._is_jobs_loop, self._blocked)):
             self._run_attempts(self._deferred.pop(0))
+        if lock := self._details[job.id].lock:
+            while self._locked_out.get(lock) and self._holder(lock) is None:
+                self._run_attempts(self._locked_out[lock].pop(0))
+
+    def _holder(self, lock: str | None) -> str | None:
+        return next((job.id for job in self.jobs
+                     if job.state == "executing" and self._details[job.id].lock == lock),
+                    None) if lock else None
+
+    def _may_start(self, job: MemoryJob) -> bool:
+        """Delays take no time here, so a job expires also if it would be due too late."""
+        details = self._details[job.id]
+        if (details.expires_at is not None and details.attempted_at is None
+                and details.expires_at <= max(_now_ms(), job.scheduled_at or 0)):
+            job.state, job.error = "discarded", "the job expired before it started"
+            details.ended_at = _now_ms()
+        elif details.lock and self._holder(details.lock) not in (None, job.id):
+            self._locked_out.setdefault(details.lock, []).append(job)
+            return False
+        return job.state not in (*ENDED, "executing")
+
+    def _note_attempt(self, job: MemoryJob, has_failed: bool) -> None:
+        details = self._details[job.id]
+        if has_failed or details.attempts:
+            details.attempts.append({
+                "attempt": job.attempt, "worker": "test", "started_at": details.attempted_at,
+                "ended_at": _now_ms(), "error": job.error * has_failed,
+                "traceback": job.traceback * has_failed})
+            del details.attempts[:-_KEPT_ATTEMPTS]
 
     def _run_attempts(self, job: MemoryJob) -> None:
         while job.state not in (*ENDED, "executing") and not self._awaits_call(job):
             task = self._find_task(job.task)
             with self._starting:  # a test may await one job in several threads
-                if job.state in (*ENDED, "executing"):
+                if job.state in (*ENDED, "executing") or not self._may_start(job):
                     return
                 job.attempt += job.state != "retryable"
                 job.state = "executing"
             # As in a worker, the task does not see the context of a web request.
             kind, report, error, self._calls[job.id] = contextvars.Context().run(
                 self._attempt, task, job)
+            if job.state == "cancelled":  # by the job itself, or by another thread
+                return
             if kind == "succeeded":
                 job.state, job.result = "completed", _stored(report["result"])
             elif "keep_attempt" in report:
@@ -188,6 +228,7 @@ class MemoryQueue:
                 job.error = "{type}: {message}".format_map(report["error"])
                 job.traceback = report["error"]["traceback"]
                 job.state = "discarded" if report["last"] else "available"
+            self._note_attempt(job, kind != "succeeded")
             if job.state in ENDED:
                 self._details[job.id].ended_at = _now_ms()
                 task._ends_in_memory(self._described(job), error)
@@ -201,7 +242,10 @@ class MemoryQueue:
         due = now + options["delay_ms"] if options.get("delay_ms") else options.get("run_at")
         job = MemoryJob(options["id"], task, request["args"], options["queue"], key, now, due,
                         "scheduled" if (due or 0) > now else "available")
-        self._details[job.id] = _Details(options["retries"] + 1)
+        self._details[job.id] = details = _Details(options["retries"] + 1, lock=options.get("lock"))
+        details.expires_at = (options.get("expires_at") if options.get("expires_ms") is None
+                              else max(due or 0, now) + options["expires_ms"])
+        details.timeout_ms = options["timeout_ms"] if options.get("own_timeout") else None
         self.jobs.append(job)
         if self._eager and self._defers():
             self._deferred.append(job)
@@ -215,7 +259,10 @@ class MemoryQueue:
         described: Message = {
             **vars(job), "max_attempts": details.max_attempts,
             "eligible_at": (job.scheduled_at or job.inserted_at) if waits else None,
-            "attempted_at": details.attempted_at, "ended_at": details.ended_at}
+            "attempted_at": details.attempted_at, "ended_at": details.ended_at,
+            "attempts": details.attempts, "lock": details.lock,
+            "lock_holder": self._holder(details.lock),
+            "expires_at": details.expires_at if details.attempted_at is None else None}
         if job.error:
             described["last_error"] = {"message": job.error, "traceback": job.traceback}
         if job.state == "executing" and details.reporter.latest:
@@ -231,6 +278,17 @@ class MemoryQueue:
         return {"type": "reply", "next": None,
                 "jobs": [self._described(job) for job in older if _is_selected(job, request)]}
 
+    def _retry(self, job: MemoryJob) -> None:
+        if job.state not in ("discarded", "retryable"):
+            raise QueueError(f"the job is {job.state}", "invalid_transition")
+        if job.state == "discarded":
+            job.state, job.attempt = "available", 0
+        self._details[job.id].ended_at = self._details[job.id].expires_at = None
+        if self._eager and self._defers():
+            self._deferred.append(job)
+        elif self._eager:
+            self._run(job)
+
     def _answer(self, request: Message) -> Message:
         if request["type"] == "jobs":
             return self._list(request)
@@ -239,12 +297,17 @@ class MemoryQueue:
         if not found:
             raise QueueError(f"the store has no job {request['job_id']}", "unknown_job")
         (job,) = found
-        if request["type"] == "cancel" and job.state not in ENDED:
+        function = "continues" if job.state == "executing" else "not_running"
+        if request["type"] in ("cancel", "stop") and job.state not in ENDED:
             job.state, self._details[job.id].ended_at = "cancelled", _now_ms()
+        elif request["type"] == "stop" and job.state != "cancelled":
+            raise QueueError(f"the job is {job.state}", "invalid_transition")
+        elif request["type"] == "retry":
+            self._retry(job)
         elif request.get("awaited"):
             self._run(job)
         return {"type": "reply", "job_id": job.id, "status": job.state, "result": job.result,
-                "job": self._described(job)}
+                "job": self._described(job), "function": function}
 
     def _exchange(self, frames: Sequence[bytes]) -> list[Message]:
         return [self._answer(unframe(one)) for one in frames]

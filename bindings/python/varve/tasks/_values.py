@@ -14,7 +14,9 @@ Message = dict[str, Any]
 Duration = Union[float, datetime.timedelta]  # a number counts seconds
 
 _MAX_DEPTH = 30  # the server's limit for arguments
-MAX_ARGUMENT_BYTES = 256 << 10
+_MAX_ARGUMENT_JSON_BYTES = 512 << 10
+_ALWAYS_STORED_BYTES = 256 << 10  # arguments of this size in the store may have more JSON
+REFERENCE_ADVICE = "store the data elsewhere, and pass a reference to it"
 _MAX_SECONDS = 100 * 365 * 86_400
 _TYPED_ADVICE = "annotate its type and set typed=True in the task or the App"
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
@@ -61,6 +63,13 @@ def check_json(name: str, value: Any, depth: int = 1) -> int:
         raise TypeError(f"{name} has a value of type {type(value).__name__}, which is not JSON; "
                         f"use text, numbers, booleans, None, lists and dicts, or {_TYPED_ADVICE}")
     return 5 + sum(check_json(name, item, depth + 1) for item in value)
+
+
+def check_arguments(task: str, named: Message) -> None:
+    size = 5 + sum(check_json("a name", name) + check_json(f"{name} of {task}", value, 2)
+                   for name, value in named.items())
+    if size > _ALWAYS_STORED_BYTES and len(encode(named)) > _MAX_ARGUMENT_JSON_BYTES:
+        raise ValueError(f"the arguments of {task} exceed 512 KiB of JSON; {REFERENCE_ADVICE}")
 
 
 def encode(value: Any) -> bytes:

@@ -2,10 +2,10 @@
 """The worker command.
 
 Slots (_slot.py, _loop.py) run the jobs, each in a thread or a process (_process.py). The main
-thread runs no task: it replaces slots, kills those past their timeout, reports problems
-(_health.py), and keeps a temporary server on standby. With threads, the worker is itself the
-process that runs the jobs, and is replaced by executing its command again. On another machine than
-the server's, the slots connect through _relay.py."""
+thread runs no task: it replaces slots, kills those past their timeout, explains failures
+(_watch.py), reports problems (_health.py), and keeps a temporary server on standby. With threads,
+the worker is itself the process that runs the jobs, and is replaced by executing its command again.
+On another machine than the server's, the slots connect through _relay.py."""
 from __future__ import annotations
 
 import argparse
@@ -21,13 +21,14 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from ._address import Address
 from ._app import MAX_ASYNC_JOBS, App
-from ._client import RECONNECT_SECONDS, Connection, QueueError, TemporaryServer, accepted, frame
-from ._health import Health, connect_worker
+from ._client import RECONNECT_SECONDS, QueueError, TemporaryServer
+from ._control import Control
+from ._health import Health
 from ._log import PrintableFormatter, log
 from ._loop import LoopSlot
 from ._process import SIGNALS, WATCH_SECONDS, Child, Command, Life, reset_signals
 from ._slot import Crew, Framework, Retirement, Slot
-from ._values import Message
+from ._watch import Watch
 
 if TYPE_CHECKING:
     from ._relay import Relay
@@ -35,7 +36,6 @@ if TYPE_CHECKING:
 _RETRY_SECONDS = 2  # between the starts of a process whose lifespan fails
 _FAILING = "a process cannot start, because its lifespan fails; the log has the error"
 _LOST = "a process is being replaced, because its lifespan has ended; the log has the error"
-_SCHEDULE_PREFIX = "varve.tasks:"
 
 
 def _positive(text: str) -> int:
@@ -96,8 +96,10 @@ class Worker:
         self._relieved: set[Slot] = set()  # retiring loops, whose successors have started
         self._command, self._started_at = Command(), time.monotonic()
         self._life = Life(crew, [] if options.processes else self._slots)
-        self._health = Health(app, [] if framework else list(app._tasks), options.queues,
-                              options.status_file)
+        self._control = Control(app, self._command, self._takes_all)
+        self._watch = Watch(self._control)
+        self._health = Health(app, self._control, [] if framework else list(app._tasks),
+                              options.queues, options.status_file)
         self._stopping = self._was_signalled = False
         self._server: TemporaryServer | None = None
         # Its server may run the jobs of other workers too, and must outlast them.
@@ -161,6 +163,7 @@ class Worker:
                 self._failing.discard(slot)
             if one.is_alive() or self._stopping or self._crew.retirement:
                 continue
+            self._watch.note_end(slot, one)
             if isinstance(one, Child) and not one.has_begun():
                 self._failing.add(slot)
             if isinstance(one, Child) and self._is_too_soon(slot):
@@ -194,37 +197,12 @@ class Worker:
         if self._server is not None:
             self._server.keep_running()
 
-    def _declare(self, connection: Connection) -> None:
-        """Stores the policies and schedules of the code."""
-        def ask(subject: str, kind: str, **fields: object) -> Message:
-            try:
-                return accepted(*connection.exchange([frame(kind, **fields)]))
-            except QueueError as error:
-                raise QueueError(f"{subject}: {error}", error.reason) from None
-
-        tasks = self._app._tasks
-        for name, policy in self._app._policies.items():
-            ask(f"the queue {name}", "set_policy", queue=name, policy=policy)
-        for name, task in tasks.items():
-            if task._schedule is not None:
-                ask(name, "schedule", declaration_id=_SCHEDULE_PREFIX + name, task=name,
-                    options=task._options, **task._schedule)
-        for old in ask("the schedules", "schedules")["schedules"]:
-            if old["cancelled"] or not old["id"].startswith(_SCHEDULE_PREFIX):
-                continue
-            if (name := old["task"]) not in tasks and not self._takes_all:
-                log.warning("this worker lacks the scheduled task %s; if it was removed, run "
-                            "`varve job unschedule %s %s`", name, self._app._address.store_word,
-                            old["id"])
-            elif name not in tasks or tasks[name]._schedule is None:
-                ask(name, "cancel_schedule", schedule_id=old["id"])
-
     def _prepare(self) -> None:
         address = self._app._address
         while not self._stopping:
             self._tend_server()
             with contextlib.suppress(OSError):
-                self._declare(connect_worker(self._app, address.answer_seconds(self._app._timeout)))
+                self._control.start(address.answer_seconds(self._app._timeout))
                 return
             self._health.check([])
             time.sleep(address.retry_seconds)
@@ -260,8 +238,11 @@ class Worker:
         busy = False
         for slot, one in self._running.items():
             if not one.is_alive():
+                self._watch.note_end(slot, one)
                 continue
-            if not slot.is_overdue():
+            is_overdue = slot.is_overdue()  # first, so that the stack is taken before the kill
+            self._watch.check(slot, one)
+            if not is_overdue:
                 busy = True
             elif self._options.processes:
                 one.kill("a job exceeded its timeout")
@@ -310,6 +291,8 @@ class Worker:
 
     def _finish_jobs(self) -> None:
         self._stop()
+        if not self._is_being_replaced():
+            self._control.leave(is_replaced=False)
         known = self._lifespan_problems() if self._is_being_replaced() else []
         if not self._is_being_replaced():  # after this, systemd would wait for the exit
             self._health.notify("STOPPING=1")
@@ -317,6 +300,7 @@ class Worker:
             self._health.check([], stopping=True, known=known)
             time.sleep(RECONNECT_SECONDS)
         self._health.check([], stopping=True, known=known)
+        self._control.leave(self._is_being_replaced())
 
     def run(self) -> None:
         """Returns after SIGTERM or SIGINT. Exits the process if the queue cannot be used."""

@@ -2,6 +2,7 @@
 // `varve job`: serve, add, list, retry and cancel the jobs of a job store.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <optional>
@@ -32,12 +33,14 @@ constexpr std::array k_job_usages = {
              "prints the jobs that match all filters, sorted by id. With --json it prints the "
              "lines of `varve state`, to which --long adds `last_error` and any `progress`."},
     JobUsage{"show", "ID",
-             "prints a job with its progress or result, and its last error with the traceback."},
+             "prints a job with its progress or result, its lock, its last error with the "
+             "traceback, and its recent attempts."},
     JobUsage{"retry", "ID",
              "makes a retryable or discarded job available now; with filters instead of an ID, all "
              "that match."},
     JobUsage{"cancel", "ID",
-             "ends a job that has not ended; with filters instead of an ID, all that match."},
+             "ends a job that has not ended; with filters instead of an ID, all that match. A "
+             "running function continues, unless you pass --stop."},
     JobUsage{"release", "ID",
              "lets a job start that `varve salvage --hold` has held; with --held or other filters "
              "instead of an ID, all that match."},
@@ -173,11 +176,23 @@ Result<std::string> job_arguments(const Session& session) {
   return text;
 }
 
+Result<void> read_expiry(const Session& session, model::JobChange& out) {
+  if (const auto after = model::parse_duration_ms("expires", session.arguments().value("expires"),
+                                                  std::chrono::seconds(1))) {
+    out.expires_after_ms = *after;
+    return {};
+  }
+  VARVE_ASSIGN(const std::int64_t time_us, session.time_us("expires"));
+  out.expires_at_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(time_us, 0)) / 1000;
+  return {};
+}
+
 Result<model::JobChange> job_change(const Session& session) {
   using Action = model::JobChange::Action;
   const Arguments& arguments = session.arguments();
   const std::string& action = arguments.operands.front();
   model::JobChange out;
+  out.stops = arguments.has("stop");
   if (action == "release") {
     out.action = Action::release_matching;
     out.filter = job_filter(arguments);
@@ -188,8 +203,9 @@ Result<model::JobChange> job_change(const Session& session) {
   }
   if (action != "add" && arguments.operands.size() == 2) {
     const bool cancels = action == "cancel";
-    const std::string_view states =
-        cancels ? "scheduled available executing retryable" : "discarded retryable";
+    const std::string_view states = out.stops ? "scheduled available executing retryable cancelled"
+                                    : cancels ? "scheduled available executing retryable"
+                                              : "discarded retryable";
     out.action = cancels ? Action::cancel_matching : Action::retry_matching;
     out.filter = job_filter(arguments);
     out.only_count = arguments.has("dry-run");
@@ -224,6 +240,12 @@ Result<model::JobChange> job_change(const Session& session) {
     VARVE_ASSIGN(out.timeout_ms,
                  model::parse_duration_ms("timeout-ms", arguments.value("timeout-ms"),
                                           std::chrono::milliseconds(1)));
+  }
+  if (arguments.has("lock")) {
+    out.lock = arguments.value("lock");
+  }
+  if (arguments.has("expires")) {
+    VARVE_TRY(read_expiry(session, out));
   }
   if (arguments.has("at")) {
     VARVE_ASSIGN(const std::int64_t time_us, session.time_us("at"));
@@ -288,15 +310,16 @@ Result<int> perform_job_action(Session& session, const std::string& path) {
     return fail(ErrorCode::invalid_argument, "invalid_transition",
                 "the store has no held job " + change.filter.id);
   }
+  if (const Json* const warning = done.detail.find("warning");
+      warning != nullptr && !session.json()) {
+    session.warn_once(*warning->as_text());
+  }
   if (session.json()) {
     print_write_report(session, target, done);
   } else if (const Json* const count = done.detail.find(changed)) {
     session.out().print((done.dry_run ? "would " + action : changed) + ' ' +
                         terminal::counted(*count->as_uint64(), "job") + '\n');
   } else if (action == "unschedule") {
-    if (const Json* const warning = done.detail.find("warning")) {
-      session.warn_once(*warning->as_text());
-    }
     session.out().print(terminal::printable(change.id) + " cancelled\n");
   } else {
     const std::string& id = *done.detail.find("job_id")->as_text();
@@ -334,6 +357,7 @@ const Registration k_job({
                  {"job retry jobs --error timeout --dry-run",
                   "count the jobs that would be retried"},
                  {"job cancel jobs --worker newsletter", "cancel all jobs of one task"},
+                 {"job cancel jobs ID --stop", "end a running job and its process"},
                  {"job release jobs --held", "let all jobs start that a salvage has held"},
                  {"job policy jobs hooks --rate 5/s", "start at most five jobs a second"},
                  {"job pause jobs bulk", "hold a queue back"},
@@ -380,6 +404,10 @@ const Registration k_job({
          {"timeout-ms", "DURATION",
           "add: the time limit of one attempt (default 30s, and a bare number is milliseconds)"},
          {"at", "TIME", "add: do not start before TIME, such as +1h or 2026-07-04T12:00Z"},
+         {"lock", "KEY", "add: run only while no other job with this lock runs"},
+         {"expires", "DURATION|TIME",
+          "add: discard the job if it has not started this long after its due time, or by TIME"},
+         {"stop", "", "cancel: also end the process of a running job, even of a cancelled one"},
          {"state", "STATE", "list, retry, cancel, release: only jobs in this state", 0, true,
           "scheduled available executing retryable completed discarded cancelled"},
          {"error", "TEXT",

@@ -93,6 +93,7 @@ class ListedJobSink final : public BatchSink {
         job.result_json = column("result_json").bytes(row);
       }
       job.next_attempt = column("next_attempt").value<std::uint32_t>(row);
+      job.cycle = column("cycle_token").value<std::uint64_t>(row);
       job.failure = failure_(job);
       if (job.failure.retry_at) {
         job.eligible_at = job.failure.retry_at;
@@ -155,16 +156,58 @@ std::string job_time(std::optional<std::uint64_t> ms) {
   return terminal::rfc3339(static_cast<std::int64_t>(*ms) * 1000).substr(0, 19) + 'Z';
 }
 
+std::string indented_lines(const std::string& text) {
+  std::string out;
+  for (const auto line : std::views::split(text, '\n')) {
+    if (!line.empty()) {
+      out += "    " + terminal::printable(std::string_view(line.begin(), line.end())) + '\n';
+    }
+  }
+  return out;
+}
+
+// The newest first. A traceback is printed only if it differs from the one before it.
+std::string attempt_lines(const model::JobFailure& failure) {
+  std::string out;
+  const std::string* shown = &failure.traceback;
+  const auto& attempts = failure.notes.attempts;
+  for (auto one = attempts.rbegin(); one != attempts.rend(); ++one) {
+    const std::string outcome = !one->has_ended      ? "running"
+                                : one->error.empty() ? "completed"
+                                                     : one->error.substr(0, one->error.find('\n'));
+    out += terminal::printable(fmt::format("  attempt {} at {} on {}: {}", one->attempt,
+                                           job_time(one->started_at), one->worker, outcome)) +
+           '\n';
+    if (!one->traceback.empty() && one->traceback != *shown) {
+      shown = &one->traceback;
+      out += indented_lines(*shown);
+    }
+  }
+  return out;
+}
+
+std::string lock_text(const model::ListedJob& job) {
+  const model::JobNotes& notes = job.failure.notes;
+  if (notes.lock_holder.empty()) {
+    return notes.lock;
+  }
+  return notes.lock + ", held by " + (notes.lock_holder == job.id ? "this job" : notes.lock_holder);
+}
+
 std::string job_block(const model::ListedJob& job, std::size_t width) {
   terminal::Table table(2);
   table.add({"worker", terminal::printable(job.worker + " in the queue " + job.queue)});
   table.add({"args", terminal::printable(job.args_json)});
   for (const auto& [name, time] :
        {std::pair("added", std::optional(job.inserted_at)), std::pair("started", job.attempted_at),
-        std::pair("completed", job.completed_at), std::pair("due", job.eligible_at)}) {
+        std::pair("completed", job.completed_at), std::pair("due", job.eligible_at),
+        std::pair("expires", job.failure.notes.expires_at)}) {
     if (time) {
       table.add({name, job_time(time)});
     }
+  }
+  if (!job.failure.notes.lock.empty()) {
+    table.add({"lock", terminal::printable(lock_text(job))});
   }
   if (job.progress) {
     table.add({"progress", terminal::printable(job.progress->text)});
@@ -178,14 +221,9 @@ std::string job_block(const model::ListedJob& job, std::size_t width) {
   if (!job.failure.message.empty()) {
     table.add({"error", terminal::printable(job.failure.message)});
   }
-  std::string out = fmt::format("{}  {}, attempt {} of {}\n{}", job.id, job.state, job.attempt,
-                                job.max_attempts, table.text(width, 2));
-  for (const auto line : std::views::split(job.failure.traceback, '\n')) {
-    if (!line.empty()) {
-      out += "    " + terminal::printable(std::string_view(line.begin(), line.end())) + '\n';
-    }
-  }
-  return out;
+  return fmt::format("{}  {}, attempt {} of {}\n{}{}{}", job.id, job.state, job.attempt,
+                     job.max_attempts, table.text(width, 2), indented_lines(job.failure.traceback),
+                     attempt_lines(job.failure));
 }
 
 // Scripts rely on the first six columns.
@@ -244,7 +282,8 @@ std::string long_line(const model::ListedJob& job) {
     error.set("message", job.failure.message).set("traceback", job.failure.traceback);
   }
   return job.line.substr(0, job.line.rfind('}')) + ",\"last_error\":" + error.text() +
-         (job.progress ? ",\"progress\":" + job.progress->json : "") + "}\n";
+         (job.progress ? ",\"progress\":" + job.progress->json : "") + job.failure.notes.json +
+         "}\n";
 }
 
 }  // namespace
@@ -293,6 +332,8 @@ Result<int> list_jobs(Session& session, Target target, const model::JobQueueForm
     }
     if (!shows) {
       std::string().swap(job.failure.traceback);
+      job.failure.notes.attempts = std::vector<model::JobAttempt>();
+      std::string().swap(job.failure.notes.json);
     }
     if (as_table) {
       row_bytes += sizeof job + job.args_json.size() + job.failure.message.size();

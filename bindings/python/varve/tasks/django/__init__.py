@@ -5,12 +5,14 @@ A job has the path of its Django task as its name, and the arguments `args` and 
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import datetime
 import functools
 import importlib
+import inspect
 import json
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import django
@@ -22,13 +24,14 @@ from django.db import close_old_connections, connections
 from django.utils.module_loading import import_string
 
 from .._app import Task
-from .._client import QueueError, accepted
+from .._client import QueueError
 from .._commit import DeferredJob
 from .._contexts import check_factory
 from .._log import log
 from .._run import RetryLater, current_job
+from .._terms import LockPattern, accepted_job
 from .._testing import running_loop
-from .._values import Message
+from .._values import Duration, Message, signature_of
 from ._site_app import shared_app, tests_are_running
 from ._transactions import find_waiting, open_transactions, wait_for_commit
 
@@ -44,6 +47,35 @@ _TASK_OPTIONS = ("retries", "backoff", "max_backoff", "timeout")
 _MISSING_TASK_SECONDS = 10
 _STATUS = {"executing": "RUNNING", "completed": "SUCCESSFUL", "discarded": "FAILED",
            "cancelled": "FAILED"}
+_call_options: contextvars.ContextVar[Message | None] = contextvars.ContextVar(
+    "options", default=None)
+
+
+class Using:
+    """A Django task with the options of `using`."""
+
+    def __init__(self, task: Any, options: Message) -> None:
+        self._task, self._options = task, options
+
+    def enqueue(self, /, *args: Any, **kwargs: Any) -> Any:
+        if not isinstance(self._task.get_backend(), Backend):
+            raise TypeError(f"the backend of {self._task.module_path} is not Varve's")
+        token = _call_options.set(self._options)
+        try:
+            return self._task.enqueue(*args, **kwargs)
+        finally:
+            _call_options.reset(token)
+
+    async def aenqueue(self, /, *args: Any, **kwargs: Any) -> Any:
+        return await sync_to_async(functools.partial(self.enqueue, *args, **kwargs))()
+
+
+def using(task: Any, *, lock: str | None = None,
+          expires: Duration | datetime.datetime | None = None,
+          timeout: Duration | None = None) -> Using:
+    """Adds options of `varve.tasks.Task.using` to a Django task, whose own `using` has no room for
+    them."""
+    return Using(task, {"lock": lock, "expires": expires, "timeout": timeout})
 
 
 def _time(ms: float | None) -> datetime.datetime | None:
@@ -67,6 +99,17 @@ def _stand_in(path: str, **fields: Any) -> Any:
     return _base.Task(func=missing, priority=0, **fields)  # Django 6.0 has no default for it
 
 
+class _DjangoLock(LockPattern):
+    """Takes the two arguments of a job, and names those of its Django task."""
+
+    def __init__(self, pattern: str, task: Any) -> None:
+        parameters = list(signature_of(task.func).parameters.values())[task.takes_context:]
+        super().__init__(pattern, task.module_path, inspect.Signature(parameters))
+
+    def key(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> str:
+        return super().key(kwargs.get("args", ()), kwargs.get("kwargs", {}))
+
+
 def _storable(value: Any) -> Any:
     """As in a JSONField, keys become text."""
     return json.loads(json.dumps(_base.normalize_json(value)))
@@ -74,10 +117,11 @@ def _storable(value: Any) -> Any:
 
 def _task_error(last: Message) -> Any:
     path, colon, _ = last["message"].partition(": ")
+    trace = last["traceback"] or last["message"]
     if not colon or " " in path:  # the server's own words, for a timeout or a lost worker
-        path = "varve.tasks.JobFailed"
+        path, trace = "varve.tasks.JobFailed", last["traceback"] + last["message"]
     return _base.TaskError(exception_class_path=path if "." in path else f"builtins.{path}",
-                           traceback=last["traceback"] or last["message"])
+                           traceback=trace)
 
 
 class Backend(_BaseTaskBackend):
@@ -121,7 +165,15 @@ class Backend(_BaseTaskBackend):
             task = _django_task(path)
             if task.module_path != path:
                 raise ImproperlyConfigured(f"write {task.module_path} instead of {path} in TASKS")
-            self.find_task(path)._options["queue"] = task.queue_name
+            self._enqueued_task(task)._options["queue"] = task.queue_name
+
+    def _enqueued_task(self, task: Any) -> Task[Any, Any]:
+        """As `find_task`, and with the lock, which needs the Django task's parameters."""
+        own = self.find_task(task.module_path)
+        pattern = self.options.get("tasks", {}).get(task.module_path, {}).get("lock")
+        if pattern is not None and own._lock is None:
+            own._lock = _DjangoLock(pattern, task)
+        return own
 
     def import_task(self, path: str) -> bool:
         importlib.invalidate_caches()  # the module may be newer than the worker
@@ -150,6 +202,7 @@ class Backend(_BaseTaskBackend):
 
         if path not in self.app._tasks:
             options = {**self._given(_TASK_OPTIONS), **self.options.get("tasks", {}).get(path, {})}
+            options.pop("lock", None)
             self.app.task(name=path, **options)(call)
         self.app._tasks[path]._storable = _storable
         self.app._tasks[path]._ends_in_memory = self.announce_end
@@ -260,7 +313,9 @@ class Backend(_BaseTaskBackend):
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Message) -> Any:
         self.validate_task(task)
         arguments = _storable({"args": args, "kwargs": kwargs})
-        own = self.find_task(task.module_path).using(queue=task.queue_name, at=task.run_after)
+        options = _call_options.get() or {}
+        _call_options.set(None)  # they are not for the jobs that a signal's receivers enqueue
+        own = self._enqueued_task(task).using(queue=task.queue_name, at=task.run_after, **options)
         request = own._request((), arguments, full=True)
         if ("isolate_tests" not in self.options and tests_are_running()
                 and self.app._test_queue() is None):
@@ -270,7 +325,7 @@ class Backend(_BaseTaskBackend):
                 own.name, self.alias)
         if databases := self._awaited_databases(own.name):
             return self._enqueue_on_commit(task, self.app._deferred(request), databases)
-        job = accepted(*self.app._exchange([request]))["job"]
+        job = accepted_job(*self.app._exchange([request]))["job"]
         result = self._result(task, {"id": job["id"], "inserted_at": job["inserted_at"],
                                      "args": arguments})
         _signals.task_enqueued.send(type(self), task_result=result)

@@ -2,10 +2,14 @@
 """The App behind a backend, which knows when Django's tests are running."""
 from __future__ import annotations
 
+import contextlib
 import functools
 import sys
+from collections.abc import Iterator
 from typing import Any
 
+from django.conf import settings
+from django.utils import timezone, translation
 from django.utils.module_loading import import_string
 
 from .._app import App
@@ -24,12 +28,31 @@ def tests_are_running() -> bool:
     return hasattr(getattr(utils, "_TestState", None), "saved_data")
 
 
+@contextlib.contextmanager
+def _site_locale() -> Iterator[None]:
+    """A thread keeps what an earlier job has activated. In a test, the caller's language and time
+    zone are active, and return afterwards."""
+    language = translation.get_language()
+    translation.deactivate()
+    try:
+        with timezone.override(None):
+            yield
+    finally:
+        if language is None:
+            translation.deactivate_all()
+        elif language == settings.LANGUAGE_CODE:
+            translation.deactivate()
+        else:
+            translation.activate(language)
+
+
 class SiteApp(App):
     """With `isolate_tests`, the jobs of tests stay in memory outside `testing` blocks too."""
 
     def __init__(self, *, lifespan: str | None = None, isolate_tests: bool | None = None,
                  **options: Any) -> None:
         super().__init__(**options)
+        self.around(_site_locale)
         self._isolates_tests = isolate_tests
         self._unwatched_jobs = MemoryQueue(self._tasks.__getitem__, eager=False)
         self._warnings: set[str] = set()

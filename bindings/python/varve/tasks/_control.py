@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The connection of a worker's main thread, which speaks for the worker as a whole.
+
+It declares the code's schedules for as long as it lasts (src/tay/queue/worker_schedules.hpp),
+learns which jobs are to be stopped, and explains failures (src/tay/queue/job_attempts.cpp)."""
+from __future__ import annotations
+
+import collections
+import os
+import time
+
+from ._app import App
+from ._client import Connection, QueueError, accepted, frame, host_name
+from ._log import log
+from ._process import Command
+from ._terms import accepted_job
+from ._values import Message
+
+_SCHEDULE_PREFIX = "varve.tasks:"
+_LOCAL_PATIENCE_SECONDS = 3  # in which a worker finds a local server again
+_REPLACEMENT_SECONDS = 60  # in which a worker that replaces itself imports its code
+_MAX_UNSENT_EXPLANATIONS = 100
+
+
+class Control:
+    """For the main thread. With `takes_all`, the worker has every task."""
+
+    def __init__(self, app: App, command: Command, takes_all: bool) -> None:
+        self._app, self._command, self._takes_all = app, command, takes_all
+        self._connection: Connection | None = None
+        self._is_present = False  # the worker has started, and has not left
+        self._explanations: collections.deque[bytes] = collections.deque(
+            maxlen=_MAX_UNSENT_EXPLANATIONS)
+        self.stops: set[str] = set()  # the ids of jobs, as of the last `poll`
+
+    def _connect(self, timeout: float) -> Connection:
+        app = self._app
+        connection = Connection(app._address, timeout)
+        if app._address.is_remote and not connection.grants_leases:
+            raise QueueError(f"the server of {app._path} is from Varve 0.6 or earlier, which "
+                             "cannot serve workers on other machines; upgrade and restart it",
+                             "unknown_type")
+        return connection
+
+    def _schedules(self) -> list[Message]:
+        try:
+            return [{"task": name, "options": task._options_for((), {}), **task._schedule}
+                    for name, task in self._app._tasks.items() if task._schedule is not None]
+        except (TypeError, ValueError) as error:
+            raise QueueError(f"a schedule has no arguments, and {error}") from None
+
+    def _declaration(self, starts: bool) -> bytes:
+        app = self._app
+        patience = app._lease_seconds if app._address.is_remote else _LOCAL_PATIENCE_SECONDS
+        return frame("declare", worker=self._command.name, label=f"{host_name()}:{os.getpid()}",
+                     age_ms=round((time.monotonic() - self._command.started_at) * 1000),
+                     patience_ms=round(patience * 1000), starts=starts, all_tasks=self._takes_all,
+                     tasks=list(app._tasks), schedules=self._schedules())
+
+    def start(self, timeout: float) -> None:
+        """Stores the policies and schedules of the code. Raises OSError if no server answers."""
+        def ask(subject: str, kind: str, **fields: object) -> Message:
+            try:
+                return accepted_job(*connection.exchange([frame(kind, **fields)]))
+            except QueueError as error:
+                raise QueueError(f"{subject}: {error}", error.reason) from None
+
+        connection, tasks = self._connect(timeout), self._app._tasks
+        for name, policy in self._app._policies.items():
+            ask(f"the queue {name}", "set_policy", queue=name, policy=policy)
+        if connection.supervises:
+            accepted(*connection.exchange([self._declaration(not self._command.is_successor)]))
+        else:  # a server of an earlier release leaves the decisions to its workers
+            for one in self._schedules():
+                ask(one["task"], "schedule", declaration_id=_SCHEDULE_PREFIX + one["task"], **one)
+        for old in ask("the schedules", "schedules")["schedules"]:
+            if old["cancelled"] or not old["id"].startswith(_SCHEDULE_PREFIX):
+                continue
+            if (name := old["task"]) not in tasks and not self._takes_all:
+                log.warning("this worker lacks the scheduled task %s; if it was removed, run "
+                            "`varve job unschedule %s %s`", name, self._app._address.store_word,
+                            old["id"])
+            elif not connection.supervises and (name not in tasks or tasks[name]._schedule is None):
+                ask(name, "cancel_schedule", schedule_id=old["id"])
+        self._connection, self._is_present = connection, True
+
+    def is_connected(self) -> bool:
+        return self._connection is not None
+
+    def poll(self, timeout: float) -> Message:
+        """Returns the reply to `unclaimed`. Raises OSError or QueueError."""
+        connection, self._connection = self._connection, None
+        if connection is None:
+            connection = self._connect(timeout)
+            if self._is_present and connection.supervises:
+                if (answer := connection.exchange([self._declaration(False)])[0]).get("error"):
+                    log.error("the schedules were refused: %s", answer["error"]["message"])
+        connection.socket.settimeout(timeout)
+        *_, reply = connection.exchange([*self._explanations, frame("unclaimed")])
+        self._explanations.clear()
+        self._connection, self.stops = connection, set(reply.get("stops", ()))
+        return reply
+
+    def explain(self, job_id: str, started_at: int, cause: str = "", stack: str = "") -> None:
+        """Goes with the next `poll`."""
+        self._explanations.append(frame("explain", job_id=job_id, attempted_at=started_at,
+                                        cause=cause, stack=stack))
+
+    def has_news(self) -> bool:
+        return bool(self._explanations) and self.is_connected()
+
+    def leave(self, is_replaced: bool) -> None:
+        """A worker that is replaced keeps its schedules until its successor declares them."""
+        was_present, self._is_present = self._is_present, False
+        if was_present and self._connection is not None:
+            try:
+                self._connection.exchange(
+                    [frame("leave", patience_ms=_REPLACEMENT_SECONDS * 1000 * is_replaced)])
+            except OSError:  # the server then waits for the worker's patience
+                self._connection = None

@@ -6,6 +6,8 @@ The backlog is filled without compaction. The server is then started with a rete
 compacts the whole log at once, while one client enqueues and one worker runs a job at a time. The
 slowest request includes a sync, so the slowest sync of a plain file in the same period is reported
 too. Memory is the peak resident size. Starts are measured with the files in the page cache.
+
+A second store shows what jobs that wait for one lock cost the jobs of other keys.
 """
 import contextlib
 import json
@@ -26,6 +28,7 @@ from measure import VARVE, Report, options, scratch_directory
 ARGUMENTS = {"text": "x" * 1000}
 BUDGET = ("--backlog-bytes", "64G")
 BATCH = 1000
+LOCKED_JOBS = 100_000
 PAUSE_SECONDS = 0.002
 
 
@@ -100,6 +103,29 @@ def work_during_compaction(store: pathlib.Path, report: Report) -> None:
         report.note("slowest sync of a plain file meanwhile", max(syncs) * 1000, "ms")
 
 
+def seconds_per_locked_job(client: Connection, worker: Connection) -> float:
+    def run_one(key: str) -> None:
+        client.ask("enqueue", task="send", options={"lock": key})
+        run = json.loads(worker.receive())
+        worker.ask("succeeded", execution_id=run["execution_id"],
+                   reservation_id=run["reservation_id"], result=1)
+
+    return statistics.median(seconds(run_one, f"user-{number}") for number in range(BATCH))
+
+
+def work_past_a_lock(store: pathlib.Path, report: Report) -> None:
+    with server(str(VARVE), store, "--create", "--retention", "infinity", "--drain", "0"):
+        client, worker = Connection(store), Connection(store, 2)
+        worker.ask("register_tasks", tasks=["send"])
+        client.ask("enqueue", task="send", options={"lock": "busy", "timeout": 86_400})
+        worker.receive()
+        without = seconds_per_locked_job(client, worker)
+        for _ in range(LOCKED_JOBS // BATCH):
+            client.ask("enqueue", BATCH, task="send", options={"lock": "busy"})
+        report.note("a job's time while 100,000 wait for another lock, against none",
+                    seconds_per_locked_job(client, worker) / without, "x")
+
+
 def send(text: str) -> int:
     return len(text)
 
@@ -137,6 +163,7 @@ def main() -> None:
             report.note("job list --limit 10", 1000 * statistics.median(
                 seconds(subprocess.check_output, [VARVE, "job", "list", store, "--limit", "10"])
                 for _ in range(9)), "ms")
+        work_past_a_lock(pathlib.Path(directory, "locked"), report)
         work_during_compaction(store, report)
         for name, program in ("start", str(VARVE)), ("start of the baseline", arguments.baseline):
             if program:

@@ -40,8 +40,8 @@ constexpr const char* k_replaceable_files[] = {
     "*lost+found*",
     "*.before-*"};  // or by a repair
 // What a writer removes in the course of its work.
-constexpr const char* k_transient_files[] = {".varve-held", "*first_record", "consumers/*",
-                                             "varve-record-rejected.jsonl"};
+constexpr const char* k_transient_files[] = {".varve-held", ".varve-terms", "*first_record",
+                                             "consumers/*", "varve-record-rejected.jsonl"};
 
 bool matches_any(std::span<const char* const> patterns, const std::string& name) {
   return std::ranges::any_of(

@@ -86,6 +86,22 @@ class Worker:
 
 
 class Requests(HttpServed):
+    def test_schedules_and_health(self):
+        daily = {"task": "add", "args": {}, "options": {}, "cron": "0 8 * * *", "timezone": "+00",
+                 "catch_up": "latest", "declaration_id": "a/b %41"}
+        status, made = self.request("POST", "/schedules", daily)
+        self.assertEqual((status, made["schedule_id"]), (201, "a/b %41"))
+        path = "/schedules/a%2Fb%20%2541"
+        self.assertEqual(self.request("GET", path)[1]["schedule"], made["schedule"])
+        self.assertEqual(self.request("GET", "/schedules")[1]["schedules"], [made["schedule"]])
+        self.assertTrue(self.request("DELETE", path)[1]["schedule"]["cancelled"])
+        self.assert_refused(self.request("GET", "/schedules/other"), 404, "not_found")
+        for wrong in {"cron": "often"}, {"priority": 1}:
+            self.assert_refused(self.request("POST", "/schedules", {**daily, **wrong}), 400,
+                                "invalid_schedule")
+        self.assertEqual(self.request("GET", "/health"),
+                         (200, {"type": "health", "state": "ready"}))
+
     def test_a_job_is_added_run_and_read(self):
         arguments = {"a": 1.0, "b": ["é", None, 2**64 - 1]}
         body = {"task": "add", "args": arguments, "options": {"submission_id": "s", "queue": "a/b"}}
@@ -133,7 +149,7 @@ class Requests(HttpServed):
                 ("POST", "/jobs", {"task": "a", "delay": 5}, 400, "invalid_definition"),
                 ("POST", "/jobs", {"task": "a", "args": {"n": 2**70}}, 400, "invalid_definition"),
                 ("POST", "/jobs", {"task": "a", "options": {"x": 1}}, 400, "invalid_options"),
-                ("POST", "/jobs", {"task": "a", "args": {"t": "x" * 300_000}}, 413, "capacity"),
+                ("POST", "/jobs", {"task": "a", "args": {"t": "x" * 600_000}}, 413, "capacity"),
                 ("POST", "/jobs", {"task": "a", "args": {"t": "x" * 2**20}}, 413, "capacity"),
                 ("GET", "/jobs", None, 405, "method_not_allowed"),
                 ("DELETE", f"/jobs/{'1' * 32}/result", None, 405, "method_not_allowed"),

@@ -62,6 +62,24 @@ class Leases(Served):
         self.assertFalse(again.report("succeeded", order, result=7)["stale"])
         self.assertEqual(self.result(order), 7)
 
+    def test_the_lock_of_a_cancelled_run_outlasts_a_restart(self):
+        peer, client = self.holder(), Peer(self)
+        self.resume(peer)
+        _, second = (client.ask("enqueue", task="work", options={"lock": "k"})["job_id"]
+                     for _ in range(2))
+        peer.report("started", order := peer.receive())
+        client.ask("cancel", job_id=order["job_id"])
+        self.crash()
+        other = self.holder(lease=2)
+        self.assertEqual(self.resume(other), [])
+        self.assertEqual(self.job({"job_id": second})["lock_holder"], order["job_id"])
+        again = self.holder(registers=False)
+        self.assertTrue(self.claim(again, order))
+        self.resume(again, order["number"])
+        self.assertEqual(self.job({"job_id": second})["state"], "available")
+        again.report("succeeded", order)
+        self.assertEqual(other.receive()["job_id"], second)
+
     def test_a_run_outlasts_its_connection(self):
         peer, order = self.running()
         peer.socket.close()

@@ -106,6 +106,18 @@ class Remote(Application):
     def await_note(self, text):
         until(lambda: self.notes()[text])
 
+    def test_a_job_is_explained_and_stopped(self):
+        shop = self.shop()
+        self.worker("--processes", "2")
+        self.failure(hanging := shop.hang.enqueue())
+        until(lambda: "in hang" in hanging.info().traceback)
+        runaway = shop.hold_gil.using(lock="k").enqueue(600)
+        self.await_note("began")
+        waiting = shop.echo.using(lock="k").enqueue(1)
+        self.assertEqual(waiting.info().lock_holder, runaway.id)
+        self.assertTrue(runaway.cancel(stop=True))
+        self.assertEqual(waiting.result(PATIENCE_S), 1)
+
     def test_every_kind_of_worker_runs_jobs(self):
         shop = self.shop()
         for options in [], ["--processes", "2", "--max-jobs", "20"], ["--async-jobs", "50"]:

@@ -150,7 +150,7 @@ with atomic("other"):
     with atomic():
         result = send.enqueue("both")
         check.assertRaises(TypeError, send.enqueue, object())
-        check.assertRaises(ValueError, send.enqueue, [0] * 10_000)
+        check.assertRaises(ValueError, send.enqueue, [0] * 100_000)
     with rolled_back("other"):
         dropped = send.enqueue("savepoint")
     async_to_sync(send.aenqueue)("async")

@@ -78,11 +78,38 @@ class Sessions(Application):
         scoped.commit()
         self.assertEqual(self.stored(), {"async", "scoped"})
 
+    def test_other_listeners_lose_no_job(self):
+        self.serve("--create")
+
+        def fail(*_):
+            raise ConnectionError("the cache is down")
+
+        for name in "after_commit", "after_transaction_end":
+            def enqueue(session, *_, name=name):
+                self.shop.send.using(on_commit=session).enqueue(f"in {name}")
+
+            maker = orm.sessionmaker(self.engine)
+            event.listen(maker, name, fail, insert=True)
+            session = maker()
+            self.shop.send.using(on_commit=session).enqueue(f"before {name}")
+            self.assertRaises(ConnectionError, session.commit)
+            with orm.Session(self.engine) as session:
+                event.listen(session, name, enqueue)
+                session.connection()
+                session.commit()
+            self.assertLessEqual({f"before {name}", f"in {name}"}, self.stored())
+        event.listen(self.session, "after_transaction_end",
+                     lambda *_: self.send.enqueue("rolled back"), once=True)
+        self.session.connection()
+        self.session.rollback()
+        self.session.close()
+        self.assertNotIn("rolled back", self.stored())
+
     def test_what_the_server_would_refuse_is_refused_at_once(self):
         self.serve("--create")
-        most = [0] * 9963
+        most = [0] * 99_063
         self.assertRaises(QueueError, self.shop.send.enqueue, [*most, 0])
-        self.assertRaisesRegex(ValueError, "10,000", self.send.enqueue, [*most, 0])
+        self.assertRaisesRegex(ValueError, "99,000", self.send.enqueue, [*most, 0])
         self.assertRaisesRegex(ValueError, "255", self.send.using(queue="").enqueue, 1)
         self.assertRaises(TypeError, self.send.enqueue, object())
         self.assertRaises(ValueError, self.send.using, unique="key")

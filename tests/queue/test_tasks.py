@@ -171,14 +171,14 @@ class Tasks(Application):
         echo, loop = self.shop.echo, []
         loop.append(loop)
         for value in (b"", {1: 2}, [datetime.date.min], float("nan"), 2**64, "\udc80", loop,
-                      "x" * 262_125):
+                      "x" * 524_277):
             self.assertRaises((TypeError, ValueError), echo.enqueue_many, [(1,), (value,)])
         self.assertRaises(ValueError, echo.using(unique="k").enqueue_many, [(1,), (2,)])
         self.assertRaisesRegex(TypeError, "shop.echo: missing", echo.enqueue)
         self.assertRaisesRegex(TypeError, "another parameter", echo.enqueue, 1, rest=2)
         self.assertFalse(os.path.exists("jobs"))
         with self.assertRaises(QueueError) as refused:
-            echo.enqueue_many([("x" * 262_124,), ([0] * 20_000,), (3,)])
+            echo.enqueue_many([("x" * 524_276,), ([0] * 100_000,), (3,)])
         self.assertEqual(list(refused.exception.enqueued), [0, 2])
 
     def test_a_job_that_waits_for_a_commit_has_the_limits_of_the_server(self):

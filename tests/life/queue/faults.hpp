@@ -11,7 +11,7 @@ namespace varve::test {
 
 class FaultyQueue : public WorkingQueue {
  protected:
-  explicit FaultyQueue(std::uint64_t seed) : WorkingQueue(seed) {}
+  FaultyQueue(std::uint64_t seed, bool has_terms) : WorkingQueue(seed, has_terms) {}
 
   static constexpr const char* k_backups = LifeBackups::k_directory;
 

@@ -57,7 +57,7 @@ struct Announcement {
 
 class QueueLife final : public FaultyQueue {
  public:
-  explicit QueueLife(std::uint64_t seed) : FaultyQueue(seed) {}
+  QueueLife(std::uint64_t seed, bool has_terms) : FaultyQueue(seed, has_terms) {}
 
   std::vector<Step> steps() override {
     const auto served = [this](std::function<void()> step) {
@@ -499,7 +499,7 @@ class QueueLife final : public FaultyQueue {
 
 LifePlan queue_plan() {
   return {.name = "queue",
-          .make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed); },
+          .make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed, false); },
           .seeds = 64,
           .steps = 200,
           .situations = {"damage", "full disk", "a hold"},
@@ -534,7 +534,20 @@ LifePlan queue_plan() {
 }
 const LifeRegistration k_queue_life(queue_plan());
 
+// A plan of its own, so that the kept stories of the other take the same steps as before.
+LifePlan queue_terms_plan() {
+  return {.name = "queue with terms",
+          .make = [](std::uint64_t seed) { return std::make_unique<QueueLife>(seed, true); },
+          .seeds = 48,
+          .steps = 200,
+          .situations = {"damage", "full disk"},
+          .events = {"run with a lock", "expiry", "stop", "kill", "power failure", "compact"},
+          .also = {"timeout", "manual retry", "restore", "salvage", "harmful repair"}};
+}
+const LifeRegistration k_queue_terms_life(queue_terms_plan());
+
 TEST(QueueLives, KeepTheRules) { run_lives(queue_plan()); }
+TEST(QueueLives, KeepLocksStopsAndExpiries) { run_lives(queue_terms_plan()); }
 
 }  // namespace
 }  // namespace varve::test

@@ -2,6 +2,8 @@
 // A queue at work, and the model of its jobs. The worker acts as one of varve.tasks does: the task
 // "once" has `at_most_once`, and "plain" has three attempts. faults.hpp adds the faults.
 //
+// With *terms*, jobs also have locks and expiries, and some cancellations are stops.
+//
 // The model follows from the acknowledged requests alone. It takes a job's state from the store
 // only after a request without a reply, or where a repair has announced a change. Even then, the
 // work of a job of "once" needs a permit, which only a request or an announcement gives.
@@ -41,6 +43,8 @@ class WorkingQueue : public ProductLife {
     bool is_touched = false;  // by damage to one of its records
     bool is_cut = false;      // it had a record in the lost end of the last segment
     std::uint64_t executions = 0;
+    std::string lock;                          // empty for none
+    std::uint64_t expires_at_ms = tay::k_nil;  // until it has started, or is retried by hand
 
     std::uint32_t max_attempts() const { return is_once ? 1 : 3; }
     bool is_live() const { return !is_gone && !tay::is_terminal(state); }
@@ -50,9 +54,11 @@ class WorkingQueue : public ProductLife {
     Json names;  // of the run, for its reports
     bool is_refused = false;
     bool is_overdue = false;
+    bool is_told_to_stop = false;
   };
 
-  explicit WorkingQueue(std::uint64_t seed) : ProductLife(seed), is_v2_(!one_in(4)) {
+  WorkingQueue(std::uint64_t seed, bool has_terms)
+      : ProductLife(seed), has_terms_(has_terms), is_v2_(has_terms || !one_in(4)) {
     must(disk.add_directory("/srv"));
     tay::JobStoreOptions options;
     options.environment = &environment;
@@ -106,15 +112,40 @@ class WorkingQueue : public ProductLife {
                "the server failed: " + (sent ? "it is stalled" : sent.error().text()));
     if (!sent) {
       has_unseen_starts_ = true;
+      for (auto& [id, other] : jobs_) {
+        other.is_unsure = other.is_unsure || (other.is_live() && other.expires_at_ms != tay::k_nil);
+      }
       stop_server();
       return false;
     }
     for (const tay::WireMessage& message : *sent) {
       if (message.type == "execute") {
         execute(tay::MapFields(message.value));
+      } else if (tay::MapFields in(message.value); in.has("stop")) {
+        for (Run& run : runs_) {
+          run.is_told_to_stop = run.is_told_to_stop || run.job == in.text("job_id");
+        }
       }
     }
+    expire_jobs();
     return true;
+  }
+
+  // The server may take a moment to discard a job, but must never start it; see execute().
+  void expire_jobs() {
+    for (auto& [id, job] : jobs_) {
+      const tay::Job* const stored = server_->engine.jobs().find(job.id);
+      if (now_ms() < job.expires_at_ms || !job.is_live() || stored == nullptr) {
+        continue;
+      }
+      if (stored->state == State::discarded && !job.is_unsure) {
+        job.state = State::discarded;
+        job.ended_at_ms = stored->terminal_at;
+        note("expiry");
+      } else if (may_fail() && stored->attempted_at != tay::k_nil) {
+        job.is_unsure = true;  // a full disk has refused a part of its records
+      }
+    }
   }
 
   // Returns whether the server accepted it. Only a fault, or `is_allowed`, excuses a refusal.
@@ -147,6 +178,14 @@ class WorkingQueue : public ProductLife {
       job.not_before_ms = now_ms() + below(5 * k_minute_ms);
       options.set("run_at", job.not_before_ms);
     }
+    if (has_terms_ && !one_in(3)) {
+      job.lock = one_in(2) ? "x" : "y";
+      options.set("lock", job.lock);
+    }
+    if (has_terms_ && one_in(3)) {
+      job.expires_at_ms = now_ms() + below(5 * k_minute_ms);
+      options.set("expires_at", job.expires_at_ms);
+    }
     if (request("enqueue", Json::object()
                                .set("task", job.is_once ? "once" : "plain")
                                .set("args", Json::object().set("for", id))
@@ -174,6 +213,7 @@ class WorkingQueue : public ProductLife {
     VARVE_RULE(model, now_ms() >= job.not_before_ms, id + " starts early");
     VARVE_RULE(model, std::ranges::count(runs_, id, &Run::job) == 0, id + " runs twice at once");
     check_policy(job.queue);
+    check_terms(id, job, in);
     job.state = State::executing;
     Run run{id, Json::object()
                     .set("execution_id", in.text("execution_id"))
@@ -188,6 +228,21 @@ class WorkingQueue : public ProductLife {
     ++job.executions;
     server_->ask(true, "started", run.names);
     runs_.push_back(std::move(run));
+  }
+
+  void check_terms(const std::string& id, ModelJob& job, tay::MapFields& order) {
+    // A start that no worker has received counts as a start too.
+    VARVE_RULE(model, order.time("started_at") <= job.expires_at_ms || order.boolean("interrupted"),
+               id + " starts after its expiry");
+    job.expires_at_ms = tay::k_nil;
+    if (job.lock.empty()) {
+      return;
+    }
+    for (const Run& run : runs_) {
+      VARVE_RULE(model, jobs_.at(run.job).lock != job.lock,
+                 id + " starts while " + run.job + " has their lock");
+    }
+    note("run with a lock");
   }
 
   void check_policy(const std::string& queue) {
@@ -259,7 +314,12 @@ class WorkingQueue : public ProductLife {
     const bool is_allowed =
         cancels ? job.is_live()
                 : job.state == State::discarded || stored->state == State::retryable;
+    if (cancels && has_terms_ && one_in(2)) {
+      stop(id, job);
+      return;
+    }
     if (request(cancels ? "cancel" : "retry", Json::object().set("job_id", id), is_allowed)) {
+      job.expires_at_ms = tay::k_nil;
       note(cancels ? "cancellation" : "manual retry");
       if (cancels) {
         end(job, State::cancelled);
@@ -273,6 +333,35 @@ class WorkingQueue : public ProductLife {
       job.not_before_ms = 0;
     }
     commit(&job);
+  }
+
+  // Prefers a job that runs. Its function ends with a later step, and has its lock until then.
+  void stop(const std::string& waiting_id, ModelJob& waiting) {
+    const std::string id = runs_.empty() ? waiting_id : one_of(runs_).job;
+    ModelJob& job = runs_.empty() ? waiting : jobs_.at(id);
+    if (job.is_unsure || server_->engine.jobs().find(job.id) == nullptr) {
+      return;
+    }
+    const auto run = [&] { return std::ranges::find(runs_, id, &Run::job); };
+    tay::WireMessage reply;
+    const bool accepted = request("stop", Json::object().set("job_id", id),
+                                  job.is_live() || job.state == State::cancelled, &reply);
+    if (accepted) {
+      VARVE_RULE(
+          model,
+          (tay::MapFields(reply.value).text("function") == "not_running") == (run() == runs_.end()),
+          "the reply is " + tay::value_json(reply.value));
+      if (job.is_live()) {
+        end(job, State::cancelled);
+      }
+      if (run() != runs_.end()) {
+        run()->is_overdue = true;
+      }
+    }
+    if (commit(&job) && accepted && run() != runs_.end()) {
+      VARVE_RULE(model, run()->is_told_to_stop, "the worker is not told to stop " + id);
+      note("stop");
+    }
   }
 
   void set_policy(const std::string& queue, const tay::QueuePolicy& policy) {
@@ -379,6 +468,9 @@ class WorkingQueue : public ProductLife {
       job.attempt = stored->next_attempt;
       job.ended_at_ms = stored->terminal_at;
       job.attempted_at = stored->attempted_at;
+      const tay::JobTerms* const terms = server_->engine.terms().find(*stored);
+      job.expires_at_ms =
+          terms != nullptr && may_expire(*stored, *terms) ? terms->expires_at_ms : tay::k_nil;
       job.result = job.state == State::completed ? result_of(job).value_or(job.result) : "";
     }
   }
@@ -394,6 +486,8 @@ class WorkingQueue : public ProductLife {
       }
       const std::string how = job.is_unsure ? "" : difference(job, stored);
       VARVE_RULE(one_meaning, how.empty(), "job " + id + ": " + how);
+      VARVE_RULE(one_meaning, stored == nullptr || lock_of(*stored) == job.lock,
+                 "job " + id + " has lost its lock");
       job.is_gone = stored == nullptr;
       job.attempted_at = stored != nullptr ? stored->attempted_at : job.attempted_at;
       VARVE_RULE(told_beforehand,
@@ -406,6 +500,7 @@ class WorkingQueue : public ProductLife {
                "the policies have changed");
   }
 
+  const bool has_terms_;
   const bool is_v2_;
   std::unique_ptr<QueueServer> server_;  // null while none runs
   std::map<std::string, ModelJob> jobs_;
@@ -418,6 +513,10 @@ class WorkingQueue : public ProductLife {
  private:
   static State coarse(State state) {
     return state == State::scheduled || state == State::retryable ? State::available : state;
+  }
+  std::string lock_of(const tay::Job& stored) const {
+    const tay::JobTerms* const terms = server_->engine.terms().find(stored);
+    return terms != nullptr ? terms->lock : "";
   }
   // Unset if it cannot be read.
   std::optional<std::string> result_of(const ModelJob& job) {

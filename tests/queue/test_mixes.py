@@ -1,0 +1,145 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""Servers, producers and workers of release 0.7 with today's, in every mix. `mixes` builds that
+release and runs this; $VARVE_RELEASED names its program."""
+import itertools
+import os
+import subprocess
+import sys
+import unittest
+
+from application import NOTE, ROOT, Application
+from served import PATIENCE_S, VARVE, until
+
+# isort: split
+from varve.tasks import QueueError
+
+RELEASE = "04d0d0f4"
+RELEASED = os.environ.get("VARVE_RELEASED")
+SHOP = NOTE + """
+import asyncio, os, time
+from varve.tasks import App, GiveUp, current_job, report_progress
+app = App("jobs", start_server=False)
+app.queue("bulk", concurrency=1)
+
+@app.task(retries=1, backoff=0, queue="bulk")
+def second(value):
+    assert current_job().attempt == 2
+    return value
+
+@app.task(retries=5)
+async def refuse():
+    raise GiveUp("declined")
+
+@app.task(timeout=0.5)
+def hang():
+    time.sleep(600)
+
+@app.task
+def slow():
+    report_progress(1, 2)
+    while app.job(current_job().id).state() == "executing":
+        time.sleep(0.05)
+
+@app.task(every=float(os.environ.get("EVERY", 0.2)) or None)
+def tick():
+    note("tick")
+"""
+PRODUCER = """
+import time, unittest
+from shop import *
+from varve.tasks import JobFailed
+check = unittest.TestCase()
+running, hanging = slow.enqueue(), hang.enqueue()
+check.assertEqual([one.result(120) for one in second.enqueue_many([(1,), ([2],)])], [1, [2]])
+check.assertRaisesRegex(JobFailed, "declined", refuse.enqueue().result, 120)
+check.assertRaisesRegex(JobFailed, "timeout", hanging.result, 120)
+keyed = second.using(unique="k", delay=3600)
+check.assertEqual(keyed.enqueue(1).id, keyed.enqueue(2).id)
+while not running.info().progress:
+    time.sleep(0.05)
+check.assertTrue(running.cancel())
+check.assertEqual([one.id for one in app.jobs(state="cancelled")], [running.id])
+"""
+
+
+@unittest.skipUnless(RELEASED, "needs $VARVE_RELEASED; tests/queue/mixes builds it")
+class Mixes(Application):
+    def setUp(self):
+        super().setUp()
+        self.shop = self.load(SHOP)
+        package = self.directory / "released/varve"
+        package.mkdir(parents=True)
+        (package / "__init__.py").touch()
+        archive = subprocess.check_output(
+            ["git", "archive", f"{RELEASE}:bindings/python/varve", "tasks"], cwd=ROOT)
+        subprocess.run(["tar", "-x"], cwd=package, input=archive, check=True)
+
+    def environment(self, is_released, **more):
+        return {**os.environ, **more, **({"PYTHONPATH": "released"} if is_released else {})}
+
+    def serve_with(self, program):
+        server = self.start(program, "job", "serve", self.store, "--create", "--socket",
+                            self.socket, stdout=subprocess.PIPE, text=True)
+        self.assertIn(self.socket, server.stdout.readline(), self.log.read_text())
+        return server
+
+    def test_the_features_of_the_release_work_in_every_mix(self):
+        for mix in itertools.product((True, False), repeat=3):
+            with self.subTest(released_server_producer_worker=mix):
+                self.write("notes", "")
+                server = self.serve_with(RELEASED if mix[0] else VARVE)
+                worker = self.worker("--processes", "3", env=self.environment(mix[2]))
+                subprocess.run([sys.executable, "-c", PRODUCER], env=self.environment(mix[1]),
+                               check=True, timeout=PATIENCE_S)
+                until(lambda: self.notes()["tick"])
+                command = [RELEASED if mix[1] else VARVE, "job"]
+                for words, shown in ((["retry", "jobs", "--error", "declined"], "retried 1 job"),
+                                     (["list", "jobs", "--error", "timeout"], "shop.hang"),
+                                     (["policy", "jobs"], "bulk")):
+                    self.assertIn(shown, subprocess.check_output([*command, *words], text=True))
+                self.stop(worker)
+                worker = self.worker(env=self.environment(mix[2], EVERY="0"))
+                until(lambda: self.listed("schedules")[0]["cancelled"])
+                self.stop(worker)
+                self.stop(server)
+                os.rename("jobs", f"jobs-{mix}")
+
+    def test_a_released_server_refuses_what_it_lacks(self):
+        self.serve_with(RELEASED)
+        for options in {"lock": "k"}, {"expires": 60}, {"timeout": 60}:
+            self.assertRaisesRegex(QueueError, "0.7", self.shop.second.using(**options).enqueue, 1)
+        self.assertRaises(QueueError, self.shop.second.enqueue, [0] * 20_000)
+        self.assertIn("0.7", self.job("add", "--worker", "w", "--lock", "k", code=64))
+        self.assertEqual(self.shop.app.jobs(), [])
+        handle = self.shop.second.enqueue(1)
+        self.assertRaisesRegex(QueueError, "0.7", handle.cancel, stop=True)
+        self.assertIn("0.7", self.job("cancel", handle.id, "--stop", code=64))
+        self.assertEqual(handle.state(), "available")
+
+    def test_a_released_worker_does_not_end_a_declared_schedule(self):
+        self.serve_with(VARVE)
+        self.worker()
+        until(lambda: self.notes()["tick"])
+        self.worker(env=self.environment(True, EVERY="0"))
+        until(lambda: self.log.read_text().count("running the jobs") == 2)
+        self.assertFalse(self.listed("schedules")[0]["cancelled"])
+
+    def test_the_release_serves_a_compacted_store_with_large_jobs_and_keeps_its_terms(self):
+        server = self.serve_with(VARVE)
+        values = [0] * 99_063, "x" * 524_000
+        handles = [self.shop.second.using(lock="k").enqueue(value) for value in values]
+        later = self.shop.second.using(lock="k", delay=3600).enqueue(1)
+        self.stop(server)
+        self.varve("compact", self.store)
+        for action in "verify", "compact", "verify":
+            subprocess.run([RELEASED, action, self.store], check=True, stdout=subprocess.DEVNULL)
+        server = self.serve_with(RELEASED)
+        worker = self.worker(env=self.environment(True))
+        self.assertEqual(tuple(one.result(PATIENCE_S) for one in handles), values)
+        self.stop(worker)
+        self.stop(server)
+        self.assertEqual(self.listed("show", later.id)[0]["lock"], "k")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -13,6 +13,7 @@
 #include "tay/commands/repair_impact.hpp"
 #include "tay/commands/salvage_from_backup.hpp"
 #include "tay/commands/salvage_retention.hpp"
+#include "tay/commands/salvaged_terms.hpp"
 #include "tay/commands/shared_segments.hpp"
 #include "tay/payload/v2_records.hpp"
 #include "tay/queue/terms_file.hpp"
@@ -34,7 +35,8 @@ struct EpochSurvey {
   bool rebuild = false;
   bool has_unknown = false;  // in the files' contents
   BackupJobs recovered;      // they are in `found`
-  BackupJobs recoverable;    // they would be, with the option `hold`
+  SalvagedTerms terms;
+  BackupJobs recoverable;  // they would be, with the option `hold`
 
   // The word for the first fault in [begin, end) of a file.
   std::string fault_in(const std::string& file, std::uint64_t begin, std::uint64_t end,
@@ -106,6 +108,7 @@ Result<EpochSurvey> survey_epoch(io::FileSystem& files, const Snapshot& snapshot
   if (request.options.contains("hold")) {
     std::swap(out.recovered, out.recoverable);
     add_backup_jobs(out.recovered, out.found);
+    VARVE_TRY(out.terms.add_from_backup(files, *snapshot.root, out.recovered));
     std::ranges::copy(out.recovered.replayed, std::back_inserter(out.applied));
   }
   std::ranges::sort(out.applied);
@@ -400,9 +403,7 @@ class EpochSalvage {
       VARVE_TRY(tree_->write(path, base::as_text(bytes)));
     }
     VARVE_TRY(tree_->sync());
-    if (TermsFile terms(*snapshot_.root); terms.load() && !terms.check()) {
-      VARVE_TRY(terms.copy_to(*root_));
-    }
+    VARVE_TRY(survey_.terms.write(*snapshot_.root, *root_));
     VARVE_TRY(holds.empty() ? root_->sync() : write_holds(*root_, holds));
     return check_new_store(files);
   }
@@ -502,7 +503,14 @@ Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snaps
                                     const SalvageRequest& request, const LogWriterOptions& options,
                                     Verdict side_files, FindingSink& findings) {
   VARVE_ASSIGN(const EpochSurvey survey, survey_epoch(files, snapshot, request, options, findings));
-  const auto rule = [&](const model::TreeEntry& entry) { return epoch_treatment(snapshot, entry); };
+  const auto rule = [&](const model::TreeEntry& entry) -> model::Treatment {
+    if (survey.terms.has_additions() &&
+        (entry.path == k_terms_name || entry.path == k_terms_copy_name) &&
+        !has_lost_terms(*snapshot.root)) {
+      return {model::Treatment::handled};
+    }
+    return epoch_treatment(snapshot, entry);
+  };
   VARVE_ASSIGN(const auto others, model::OtherFiles::find(*snapshot.root, rule));
   return model::salvage_with(
       files, request, model::LostAndFound::beside, others, findings,

@@ -114,8 +114,9 @@ Result<void> TermsFile::load() {
   if (is_loaded_) {
     return {};
   }
-  const auto bytes = read_terms_bytes(*root_, k_terms_name);
+  // In this order, a running writer cannot make the file seem to lag behind its copy.
   const auto copy = read_terms_bytes(*root_, k_terms_copy_name);
+  const auto bytes = read_terms_bytes(*root_, k_terms_name);
   if (!bytes && (!copy || copy->empty())) {
     return std::unexpected(bytes.error());
   }
@@ -124,17 +125,13 @@ Result<void> TermsFile::load() {
   }
   std::vector<std::uint64_t> sequences;
   size_ = bytes ? take_entries(*bytes, sequences) : 0;
-  const Extent own = extent_;
   needs_renewal_ = !bytes || !copy || *bytes != *copy || size_ != bytes->size();
   std::vector<std::uint64_t> of_both = sequences;
   if (needs_renewal_ && copy) {
     take_entries(*copy, of_both);
   }
   has_lost_entries_ = !covers_extent(of_both);
-  // A writer may have continued between the two reads, so the file is judged by its own extent.
-  const Extent latest = std::exchange(extent_, own);
-  relies_on_copy_ = !covers_extent(sequences) || (sequences.empty() && latest.durable != 0);
-  extent_ = latest;
+  relies_on_copy_ = !covers_extent(sequences);
   is_loaded_ = true;
   return {};
 }

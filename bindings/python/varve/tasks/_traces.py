@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import linecache
 import re
 import traceback
 from collections.abc import Iterable
@@ -46,8 +45,7 @@ def traceback_text(error: BaseException) -> str:
 
 def stack_text(frames: Iterable[tuple[str, int, str]]) -> str:
     """`frames` are file, line and function, the outermost first."""
-    lines = traceback.format_list([(file, line, name, linecache.getline(file, line).strip())
-                                   for file, line, name in frames])
+    lines = traceback.format_list([traceback.FrameSummary(*one) for one in frames])
     return _last_part("".join(["Stack at the timeout (most recent call last):\n", *lines])
                       .encode(errors="replace"))
 

@@ -48,7 +48,8 @@ struct RecordPlace {
 //
 // Any failure of a commit, sync or rotation poisons the writer: what of it is in the log is not
 // known, and every later call fails with ErrorCode::poisoned. Whoever wants to know must let go of
-// the writer and recover. Not thread-safe.
+// the writer and recover. The exception is a lack of descriptors before rotate() or seal() has
+// changed a file. Not thread-safe.
 class LogWriter {
  public:
   // `active` is the highest segment of `facts`, open for writing; null if the store is exhausted.

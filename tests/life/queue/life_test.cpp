@@ -541,8 +541,9 @@ LifePlan queue_terms_plan() {
           .seeds = 48,
           .steps = 200,
           .situations = {"damage", "full disk"},
-          .events = {"run with a lock", "expiry", "stop", "kill", "power failure", "compact"},
-          .also = {"timeout", "manual retry", "restore", "salvage", "harmful repair"}};
+          .events = {"run with a lock", "kill", "power failure", "compact"},
+          .also = {"expiry", "stopped run", "timeout", "manual retry", "restore", "salvage",
+                   "harmful repair"}};
 }
 const LifeRegistration k_queue_terms_life(queue_terms_plan());
 

@@ -314,7 +314,7 @@ class WorkingQueue : public ProductLife {
     const bool is_allowed =
         cancels ? job.is_live()
                 : job.state == State::discarded || stored->state == State::retryable;
-    if (cancels && has_terms_ && one_in(2)) {
+    if (cancels && has_terms_ && !one_in(4)) {
       stop(id, job);
       return;
     }
@@ -360,7 +360,7 @@ class WorkingQueue : public ProductLife {
     }
     if (commit(&job) && accepted && run() != runs_.end()) {
       VARVE_RULE(model, run()->is_told_to_stop, "the worker is not told to stop " + id);
-      note("stop");
+      note("stopped run");
     }
   }
 

@@ -15,6 +15,8 @@ if(TARGET varve_tool)
   varve_exports_test(postgres_repairs "${VARVE_PYTHON}" repairs_test.py Postgres)
   varve_exports_test(sqlite_triggers "${VARVE_PYTHON}" triggers_test.py Sqlite)
   varve_exports_test(postgres_triggers "${VARVE_PYTHON}" triggers_test.py Postgres)
+  varve_exports_test(postgres_translated "${VARVE_PYTHON}" triggers_test.py Translated
+                     -k broken -k still_needed -k latest_version)
   varve_exports_test(feed_outages "${VARVE_PYTHON}" feed_outages_test.py)
   varve_exports_test(postgres_life "${VARVE_PYTHON}" ../life/with_postgres.py $<TARGET_FILE:test_life>)
   if(VARVE_BUILD_PYTHON)

@@ -2,7 +2,11 @@
 """What an application's triggers and foreign keys observe of `export --follow`."""
 
 import json
+import os
+import subprocess
+import tempfile
 import unittest
+import unittest.mock
 
 from changing import ChangingArchive, bytes_read, status, wait_for
 from database_test import LIKES, Exporting, OnPostgres, OnSqlite
@@ -242,6 +246,39 @@ class Postgres(AnyDatabase, OnPostgres, ChangingArchive):
         wait_for(lambda: not self.db.rows(others))
         return self.db.rows("""select sum(seq_tup_read + coalesce(idx_tup_fetch, 0) + n_tup_ins)
                                from pg_stat_user_tables""")[0][0]
+
+    def test_a_row_that_is_still_needed_is_no_missing_parent(self):
+        self.start()
+        # In English, the second child's name is a word of the message, so a query must decide.
+        for key, (parent, child) in enumerate((("parents", "children"), ("holders", "is"))):
+            self.db.run(f"""create table {parent} (id text primary key);
+                            create table "{child}" (id text references {parent});
+                            insert into {parent} values ('x'); insert into "{child}" values ('x')""")
+            self.add_trigger("after insert", "likes",
+                             f"delete from {parent} where new.subject_uri = 'remove {key}'; "
+                             f"insert into \"{child}\" select 'y' where new.subject_uri = 'add {key}'")
+            self.append(like(2 * key, f"remove {key}"), like(2 * key + 1, f"add {key}"))
+            self.assertIn("less 2 rejected, of which 1 waits", self.export(code=2))
+        self.assertEqual(self.keys("varve_waiting"), [1, 3])
+
+
+class Translated(Postgres):
+    """Japanese has no spaces around names, and another order of words."""
+
+    @classmethod
+    def setUpClass(cls):
+        locales = cls.enterClassContext(tempfile.TemporaryDirectory())
+        os.chmod(locales, 0o755)  # for the server's user
+        subprocess.run(["localedef", "-i", "C", "-f", "UTF-8", f"{locales}/ja_JP.UTF-8"],
+                       capture_output=True, check=False)
+        with unittest.mock.patch.dict(os.environ, LOCPATH=locales):
+            super().setUpClass()
+        database = cls.server.database()
+        try:
+            database.run("alter role varve set lc_messages = 'ja_JP.UTF-8'")
+        except RuntimeError:
+            print("PostgreSQL is not installed with its translations")
+            raise unittest.SkipTest from None
 
 
 if __name__ == "__main__":

@@ -170,7 +170,7 @@ class PostgresDatabase final : public Database {
     if (!foreign_keys_) {
       VARVE_ASSIGN(foreign_keys_, read_foreign_keys(*this));
     }
-    return violation_->parent_among(*foreign_keys_);
+    return violation_->find_missing_parent(*this, *foreign_keys_);
   }
 
   Result<bool> is_observed(std::span<const std::string> tables) override {
@@ -241,9 +241,9 @@ class PostgresDatabase final : public Database {
     }
     const std::string context = context_;
     VARVE_TRY(run("rollback", {}));
-    VARVE_ASSIGN(const Texts triggers, run(std::string(k_postgres_trigger_in), {context}));
+    VARVE_ASSIGN(const std::string triggers, find_triggers_in(*this, context));
     if (!triggers.empty()) {
-      blame_trigger(done.error(), triggers.front());
+      blame_trigger(done.error(), triggers);
     }
     return done;
   }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // What PostgreSQL's catalogue and errors say about an application's triggers and foreign keys.
+// The server translates its messages, so only the identifiers in them count.
 #pragma once
 
 #include <optional>
@@ -36,34 +37,22 @@ inline constexpr std::string_view k_postgres_observers =
     "exists (select 1 from pg_trigger o where o.tgrelid = k.conrelid and "
     "(not o.tgisinternal or o.tgtype & 8 <> 0)))) limit 1";
 
-// The triggers, as for blame_trigger(), whose function is the innermost one in the context $1.
-inline constexpr std::string_view k_postgres_trigger_in =
-    "select string_agg(tgname || ' on ' || tgrelid::regclass, ' or ' order by tgname) "
-    "from pg_trigger, strpos($1::text, ' ' || tgfoid::regprocedure) place "
-    "where not tgisinternal and place > 0 group by place order by place limit 1";
+// The triggers, as for blame_trigger(), whose function is the innermost one in an error's context.
+// Empty if there is none.
+Result<std::string> find_triggers_in(Database& database, const std::string& context);
 
 // The fields of an error that a foreign key has caused.
 struct PostgresViolation {
   std::string table;
   std::string constraint;
-  // In every language, it has "(COLUMNS)=(VALUES)" and then the parent's name. It lacks the values
-  // if the role may not read them.
+  // In every language, it has "(COLUMNS)=(VALUES)" and one table's name: the parent's if that lacks
+  // the row, and the child's if a trigger has removed a row that is still needed. It lacks the
+  // values if the role may not read them.
   std::string detail;
 
-  std::optional<MissingParent> parent_among(std::span<const ForeignKey> keys) const {
-    const std::size_t begin = detail.find(")=(");
-    const std::size_t end = detail.rfind(')');
-    if (begin == detail.npos || end < begin + 3 ||
-        detail.find("still referenced", end) != detail.npos) {
-      return std::nullopt;
-    }
-    for (const ForeignKey& key : keys) {
-      if (key.child == table && key.name == constraint) {
-        return MissingParent{key.target(), detail.substr(begin + 3, end - begin - 3)};
-      }
-    }
-    return std::nullopt;
-  }
+  // Call it after the rollback.
+  Result<std::optional<MissingParent>> find_missing_parent(Database& database,
+                                                           std::span<const ForeignKey> keys) const;
 };
 
 }  // namespace varve::exports

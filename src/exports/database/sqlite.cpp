@@ -249,6 +249,9 @@ class SqliteDatabase final : public Database {
       return failure;
     }
     const std::string message = sqlite3_errmsg(connection_.get());
+    if (has_key_without_column()) {
+      failure.error().message += "; name the key's column, as in `references posts (uri)`";
+    }
     const auto names =
         run("select name || char(31) || tbl_name from sqlite_schema where type = 'trigger' "
             "order by instr($1, '\"' || lower(tbl_name) || '\"') <> 0",
@@ -270,6 +273,14 @@ class SqliteDatabase final : public Database {
       std::ignore = run("rollback", {});
     }
     return failure;
+  }
+
+  // Such a key means the parent's primary key, and a table of records has only a unique index.
+  bool has_key_without_column() {
+    const auto keys = read_foreign_keys(*this);
+    return keys && std::ranges::any_of(*keys, [](const ForeignKey& key) {
+             return std::ranges::count(key.parent_columns, "") != 0;
+           });
   }
 
   // Null after an error.
@@ -367,9 +378,6 @@ class SqliteDatabase final : public Database {
     }
     if (code == SQLITE_CORRUPT) {
       failure.error().message += "; restore the database from its backup, and it will catch up";
-    }
-    if (failure.error().message.starts_with("foreign key mismatch")) {
-      failure.error().message += "; name the key's column, as in `references posts (uri)`";
     }
     return failure;
   }

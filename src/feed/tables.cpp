@@ -12,7 +12,9 @@
 #include "exports/database/layout.hpp"
 #include "jss/format.hpp"
 #include "jss/lexicon/catalog.hpp"
+#include "jss/lexicon/lexicon_input.hpp"
 #include "jss/lexicon/lexicon_table.hpp"
+#include "jss/lexicon/table_versions.hpp"
 #include "model/table_names.hpp"
 #include "record/accounts/account_options.hpp"
 #include "record/history/history_keeper.hpp"
@@ -38,8 +40,9 @@ void warn_of_missing_definitions(const jss::TableCatalog& catalog, const serve::
                                  const std::function<void(const std::string&)>& notify) {
   std::set<std::string> missing;
   for (const std::string& type : types.names) {
-    for (const std::string& name : catalog.rules->closure(type)) {
-      if (catalog.rules->find(name) == nullptr && missing.insert(name).second) {
+    const jss::Rules& rules = *catalog.find(type)->rules;
+    for (const std::string& name : rules.closure(type)) {
+      if (rules.find(name) == nullptr && missing.insert(name).second) {
         notify(fmt::format("warning: no lexicon defines {}, so {} not checked", name,
                            name == type ? "its records are" : "that part of " + type + " is"));
       }
@@ -54,9 +57,23 @@ Result<void> recall_names(FeedOptions& options) {
   for (const jss::TableSpec& table : stored->tables) {
     if (!table.is_builtin) {
       options.database.earlier_names.emplace(table.collection, table.name);
+      options.database.earlier_definitions.emplace(table.collection, jss::versions_text(table));
     }
   }
   return {};
+}
+
+// Defines the record types that the lexicons have lost, and returns those that have a table. The
+// recorder must not wait for a database that is down, so the archive's list then stands in.
+Result<std::vector<std::string>> recall_retired_types(exports::DatabaseOptions& database) {
+  model::TypedTables::Options& definitions = database.source.open.options;
+  VARVE_ASSIGN(auto noted, exports::add_retired_types(jss::format(), database.earlier_definitions,
+                                                      definitions));
+  const auto stored = exports::stored_definitions(io::posix_file_system(), database);
+  if (!stored) {
+    return noted;  // the exporter reports that error
+  }
+  return exports::add_retired_types(jss::format(), *stored, definitions);
 }
 
 void warn_of_changed_names(const FeedOptions& options, const jss::TableSpec& table) {
@@ -67,15 +84,6 @@ void warn_of_changed_names(const FeedOptions& options, const jss::TableSpec& tab
         fmt::format("warning: a database cannot use the name {}, so that table is {}{}", table.name,
                     options.database.prefix, stored));
   }
-  for (const auto* const columns : {&table.columns, &table.on_request}) {
-    const auto verdict =
-        std::ranges::find(*columns, jss::FieldColumn::Type::violation, &jss::FieldColumn::type);
-    if (options.is_app && verdict != columns->end() && verdict->name != "invalid") {
-      options.record.notify(fmt::format(
-          "{} has its own field `invalid`, so the column {} says why a record is invalid",
-          table.collection, verdict->name));
-    }
-  }
 }
 
 }  // namespace
@@ -83,9 +91,14 @@ void warn_of_changed_names(const FeedOptions& options, const jss::TableSpec& tab
 Result<void> choose_tables(FeedOptions& options) {
   std::vector<std::string>& chosen = options.database.choice.tables;
   model::TypedTables::Options& definitions = options.database.source.open.options;
+  const std::vector<std::string> given = chosen;
+  serve::NameSet retired;
   if (options.is_app) {
     definitions[model::k_app_option] = "1";
+    VARVE_ASSIGN(options.database.lexicon_pin, jss::pin_lexicons(definitions));
     VARVE_TRY(recall_names(options));
+    VARVE_ASSIGN(const auto names, recall_retired_types(options.database));
+    retired.names.insert(names.begin(), names.end());
   }
   VARVE_ASSIGN(auto catalog, jss::TableCatalog::read(definitions));
   if (chosen.empty()) {
@@ -95,6 +108,12 @@ Result<void> choose_tables(FeedOptions& options) {
   }
   VARVE_ASSIGN(chosen, model::select_tables(jss::format(), chosen, definitions));
   VARVE_ASSIGN(catalog, jss::TableCatalog::read(definitions));
+  // The exporter adds those that the database still has, so a dropped table stays dropped.
+  std::erase_if(chosen, [&](const std::string& name) {
+    const jss::TableSpec* const table = catalog->find(name);
+    return table != nullptr && table->is_retired && name == table->collection &&
+           std::ranges::count(given, name) == 0;
+  });
   serve::NameSet types;
   for (const std::string& name : chosen) {
     if (const jss::TableSpec* const table = catalog->find(name)) {
@@ -105,7 +124,7 @@ Result<void> choose_tables(FeedOptions& options) {
       VARVE_TRY(model::choose_table(jss::format(), name, unused));
     }
   }
-  if (types.empty()) {
+  if (types.empty() && retired.empty()) {
     return fail(
         ErrorCode::invalid_argument, model::k_table_option,
         options.is_app && chosen.empty()
@@ -119,6 +138,7 @@ Result<void> choose_tables(FeedOptions& options) {
   if (options.is_app) {
     warn_of_missing_definitions(*catalog, types, options.record.notify);
   }
+  types.add(retired);
   options.asked.collections.add(types);
   if (options.syncs_early) {
     options.record.awaited_collections = types.names;

@@ -14,7 +14,8 @@ namespace varve::feed {
 // Resolves the values of --table, or chooses the lexicons' tables if there are none, and adds their
 // collections to `asked`. It warns of doubtful lexicons. The archive need not exist. Errors:
 // ErrorCode::invalid_argument for an unknown table, for a malformed lexicon, and if no table has
-// records.
+// records. With --app, it reads the lexicons for the whole run, and also adds the collections of
+// the database's tables that they no longer define.
 Result<void> choose_tables(FeedOptions& options);
 
 void announce_tables(const FeedOptions& options, std::span<const exports::KeptTable> tables);

@@ -57,6 +57,17 @@ struct Validation {
   bool hides = false;       // the table always has the column, and such rows are not for the public
 };
 
+// What a copy of a table stores, so that it can continue after the table's definition has changed.
+struct TableDefinition {
+  struct FieldOrigin {
+    std::string path;           // one word, which differs if the values come from another place
+    bool is_reference = false;  // to a record or an account
+  };
+  std::string text = {};                 // self-contained; see k_retired_types_option
+  bool is_retired = false;               // only such a text defines the table
+  std::vector<FieldOrigin> fields = {};  // as in the schema
+};
+
 // The decoder of one table. Thread-safe, and independent of the view that it came from. Its batches
 // are those of the store's own log, with the default columns.
 class ChangeDecoder {
@@ -67,6 +78,7 @@ class ChangeDecoder {
   virtual const Schema& schema() const = 0;
   virtual const std::string& cid_column() const = 0;
   virtual Validation validation() const = 0;
+  virtual TableDefinition definition() const = 0;
   // The option that the store's recorder needs in order to keep this table's records, such as
   // "--collection NSID". Empty if it keeps them, or if the store does not say.
   virtual std::string missing_filter(io::FileSystem& files, const std::string& path) const = 0;

@@ -23,9 +23,27 @@ inline constexpr const char* k_app_option = "app";
 inline constexpr const char* k_fixed_names_option = "fixed-names";
 // The path of a store. Without lexicons, the tables are those that the store itself defines.
 inline constexpr const char* k_stored_tables_option = "stored-tables";
+// Each value is a path with other versions of an application's lexicons.
+inline constexpr const char* k_also_valid_option = "also-valid";
+// Each value is an NSID, a space and a TableDefinition::text. The type gets a table from that text
+// unless a lexicon defines it.
+inline constexpr const char* k_retired_types_option = "retired-types";
+// Of one table's view. Each value is "TYPE FIELD TEXT", and adds a last column on request. That has
+// the values of the field that the TableDefinition::text accepts, and only nulls if the text has no
+// such field of that type: text, integer, boolean, time, list or json.
+inline constexpr const char* k_retired_fields_option = "retired-fields";
+
+// The name of the column for the value of k_retired_fields_option with this index.
+inline std::string retired_field_name(std::size_t index) {
+  return "retired:" + std::to_string(index);
+}
 
 // No short name has a dot.
 inline bool is_collection_name(std::string_view name) { return name.contains('.'); }
+
+// Sets k_stored_tables_option, if the format has typed tables.
+void use_stored_tables(const Format& format, const std::string& path,
+                       TypedTables::Options& options);
 
 // The short names of the collection's live tables, a built-in one first. Empty if it has none.
 Result<std::vector<std::string>> tables_of_collection(const Format& format,

@@ -32,6 +32,13 @@ Result<std::vector<std::string>> listed_names(const Format& format, TypedTables:
 
 }  // namespace
 
+void use_stored_tables(const Format& format, const std::string& path,
+                       TypedTables::Options& options) {
+  if (format.descriptor().typed_tables.list != nullptr) {
+    options[k_stored_tables_option] = path;
+  }
+}
+
 Result<std::vector<std::string>> tables_of_collection(const Format& format,
                                                       const std::string& collection,
                                                       TypedTables::Options options) {

@@ -20,9 +20,11 @@ namespace {
 // Far more than the resyncs that a server runs at one time.
 constexpr std::size_t k_max_reset_revisions = 100'000;
 
-Result<void> choose_feed_columns(const std::vector<std::string>& names,
-                                 std::vector<FeedTable>& tables) {
-  std::set<std::string> unused(names.begin(), names.end());
+Result<void> choose_feed_columns(const TableChoice& choice, std::vector<FeedTable>& tables) {
+  const std::set<std::string> names(choice.columns.begin(), choice.columns.end());
+  std::set<std::string> unused = names;
+  std::erase_if(unused,
+                [&](const std::string& name) { return choice.former_columns.contains(name); });
   std::set<std::string> known;
   const bool has_defaults = unused.erase("*") != 0 || names.empty();
   unused.erase("kind");  // every change has one
@@ -35,7 +37,7 @@ Result<void> choose_feed_columns(const std::vector<std::string>& names,
                     (has_defaults && !field.on_request);
       for (const std::string& name : {field.name, table.name + "." + field.name,
                                       table.decoder->collection() + "." + field.name}) {
-        wanted = wanted || std::ranges::count(names, name) != 0;
+        wanted = wanted || names.contains(name);
         unused.erase(name);
       }
       if (wanted) {
@@ -68,17 +70,23 @@ Result<ChangeFeed> ChangeFeed::open(const Format& format, io::FileSystem& files,
     if (face != Face::state || !options.options.contains(model::k_table_option)) {
       return refusal;
     }
+    const auto retired = choice.retired_fields.find(given);
+    const std::string retired_fields =
+        retired != choice.retired_fields.end() ? retired->second : "";
+    if (!retired_fields.empty()) {
+      options.options[model::k_retired_fields_option] = retired_fields;
+    }
     VARVE_ASSIGN(const auto opened, open_view(format, files, source.path, options));
     // Null for the table of accounts, whose changes every feed has.
     const auto* const table = dynamic_cast<const model::ChangingTable*>(opened.get());
     if (table != nullptr && std::ranges::count(feed.tables_, name, &FeedTable::name) == 0) {
-      feed.tables_.push_back({name, own, table->change_decoder()});
+      feed.tables_.push_back({name, own, table->change_decoder(), {}, retired_fields});
     }
   }
   if (feed.tables_.empty()) {
     return refusal;
   }
-  VARVE_TRY(choose_feed_columns(choice.columns, feed.tables_));
+  VARVE_TRY(choose_feed_columns(choice, feed.tables_));
   return feed;
 }
 
@@ -161,6 +169,9 @@ Result<std::unique_ptr<StoreView>> ChangeFeed::view(model::Snapshot& snapshot,
   OpenOptions options = source_.open;
   if (table != nullptr) {
     options.options[model::k_table_option] = table->source;
+    if (!table->retired_fields.empty()) {
+      options.options[model::k_retired_fields_option] = table->retired_fields;
+    }
   }
   VARVE_ASSIGN(auto opened, open_view(*format_, *files_, source_.path, options));
   const auto same = [](const Field& a, const Field& b) {

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -25,6 +26,9 @@ struct TableChoice {
   std::vector<std::string> columns = {};
   // For a name in `tables`, the store's table that it stands for, if that has another name.
   std::map<std::string, std::string> sources = {};
+  // For a name in `tables`, its value of model::k_retired_fields_option.
+  std::map<std::string, std::string> retired_fields = {};
+  std::set<std::string> former_columns = {};  // `columns` may have these, although no table does
 };
 
 struct FeedTable {
@@ -32,6 +36,7 @@ struct FeedTable {
   std::string source;  // the store's name for it
   std::unique_ptr<const model::ChangeDecoder> decoder;
   std::vector<std::string> columns = {};  // in the schema's order
+  std::string retired_fields = {};
 };
 
 // A row of a table. That of a removal has only the FeedFields.

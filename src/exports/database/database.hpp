@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -41,7 +42,8 @@ enum class SqlType : std::uint8_t { key, text, integer, boolean, time, list, jso
 struct SqlColumn {
   std::string name;
   SqlType type = SqlType::text;
-  std::size_t field = 0;  // of the batches
+  std::size_t field = 0;    // of the batches
+  bool is_retired = false;  // the lexicon no longer has its field
 };
 
 // Its first column identifies a row.
@@ -89,6 +91,10 @@ struct SqlDialect {
   std::string_view add_key;           // {0}: the table, {1}: the index
   std::string_view columns_of;        // $1; no rows if it does not exist
   std::string_view indexes_of;        // $1
+  std::string_view indexed_columns;   // $1; those with which an index of all its rows begins
+  std::string_view table_of_index;    // $1
+  std::string_view has_index;         // a row if $1 exists
+  std::string_view has_type;          // a row if the column $2 of $1 was declared as $3
   std::string_view time_of;           // {0}: microseconds since 1970
   std::string_view schemas_with;      // the other schemas that have the index $1
   std::string_view lacks_identity;    // a row if a publication would forbid deleting from $1
@@ -139,6 +145,12 @@ class Database {
   // The number of values since the last call in which U+0000 became U+FFFD.
   virtual std::uint64_t take_replaced() { return 0; }
 };
+
+// Runs a step that the tables can do without, within a transaction. The role that keeps a database
+// of an earlier release may no longer be allowed to create anything. Returns the error for which
+// the step was undone, if any.
+Result<std::optional<Error>> try_if_allowed(Database& database,
+                                            const std::function<Result<void>()>& step);
 
 // The stored form of a URI or DID: itself, or {"$bytes":...} if it is not UTF-8 or contains U+0000.
 // The result may point into `scratch`.

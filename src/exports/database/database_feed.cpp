@@ -173,12 +173,12 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
     VARVE_ASSIGN(
         const auto moved,
         database.run(fmt::format("update {0} set cursor = $1 where cursor = $2 and "
-                                 "cast({1} as text) = $3 returning {1}",
+                                 "layout = 1 and cast({1} as text) = $3 returning {1}",
                                  run_.layout.own("varve_place"), database.dialect().row_version),
                      {reached_.text(), stored_.text(), session_.place_version}));
     if (moved.empty()) {
       return fail(ErrorCode::locked, "cursor",
-                  "the database's cursor has changed, as by a restore");
+                  "the database's cursor has changed, as by a restore, or its names have");
     }
     session_.place_version = moved.front();
     VARVE_TRY(session_.writer.begin());
@@ -246,6 +246,7 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
         !continues_after(share_session(), State::failed)) {
       return false;
     }
+    session_.report_invalid_if_due();
     if (now - filter_checked_at_ >= k_filter_check_interval) {
       warn_of_unrecorded_tables();
       remember_losses(session_, reached_);

@@ -10,6 +10,7 @@
 
 #include "base/ensure.hpp"
 #include "base/interrupt.hpp"
+#include "exports/database/app_tables.hpp"
 #include "exports/database/database_feed.hpp"
 #include "exports/database/session.hpp"
 #include "exports/database/table_binding.hpp"
@@ -86,7 +87,8 @@ class DatabaseExporter {
   }
 
   Result<Verdict> run(Database& database) {
-    if (!is_bound_) {
+    // The user may have renamed an application's tables since the last connection.
+    if (!is_bound_ || is_app()) {
       VARVE_TRY(bind(database, [keeper = options_.keeper](std::string_view collection) {
         return keeper == nullptr || keeper->records(collection);
       }));
@@ -103,17 +105,32 @@ class DatabaseExporter {
   }
 
  private:
-  Result<void> bind(Database& database, const RecordsCollection& records) {
-    VARVE_ASSIGN(store::TableChoice choice, bind_tables(format_, options_, database));
-    if (!run_ || !choice.sources.empty()) {
-      VARVE_TRY(start(choice));
+  bool is_app() const { return options_.source.open.options.contains(model::k_app_option); }
+
+  Result<void> bind_app(Database& database) {
+    VARVE_ASSIGN(AppTables app, bind_app_tables(format_, files_, options_, database));
+    VARVE_TRY(app.layout.select_texts(options_.containing));
+    if (run_) {
+      run_->feed = std::move(app.feed);
+    } else {
+      run_ = std::make_unique<DatabaseRun>(
+          DatabaseRun{format_, options_, observer_, counters_, std::move(app.feed)});
     }
-    if (options_.source.open.options.contains(model::k_app_option)) {
-      VARVE_ASSIGN(const bool has_more, keep_stored_columns(run_->feed, run_->layout,
-                                                            options_.prefix, database, choice));
-      if (has_more) {
-        VARVE_TRY(start(choice));
-      }
+    run_->layout = std::move(app.layout);
+    run_->notes = std::move(app.notes);
+    run_->renaming = std::move(app.renaming);
+    return {};
+  }
+
+  Result<void> bind(Database& database, const RecordsCollection& records) {
+    if (is_app()) {
+      VARVE_TRY(bind_app(database));
+      return check_recorded(records);
+    }
+    VARVE_ASSIGN(const BoundTables bound, bind_tables(format_, options_, options_.choice,
+                                                      options_.source.open.options, database));
+    if (!run_ || !bound.choice.sources.empty()) {
+      VARVE_TRY(start(bound.choice));
     }
     return check_recorded(records);
   }

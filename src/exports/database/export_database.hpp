@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,6 +19,7 @@
 #include "exports/database/archive_keeper.hpp"
 #include "exports/database/author_source.hpp"
 #include "exports/database/gaps.hpp"
+#include "exports/database/invalid_records.hpp"
 #include "exports/export.hpp"
 #include "store/change_feed.hpp"
 
@@ -29,6 +32,9 @@ struct KeptTable {
   std::string collection;
 };
 
+// By record type, a model::TableDefinition::text. It is empty if it was lost.
+using TypeDefinitions = std::map<std::string, std::string>;
+
 // docs/guide/feed.md describes these.
 struct DatabaseOptions {
   store::FollowRequest source;  // its filters select accounts; the database supplies the start
@@ -38,6 +44,8 @@ struct DatabaseOptions {
   std::string prefix;
   // By record type, for new tables: the names that a lost database had.
   std::map<std::string, std::string> earlier_names;
+  TypeDefinitions earlier_definitions;      // the archive's, for a database that has stored none
+  std::shared_ptr<const void> lexicon_pin;  // keeps the lexicons of `source` as they were read
   std::vector<std::string> containing;
   bool reconcile = false;
   bool dry_run = false;       // of the reconcile, after which the run ends
@@ -64,7 +72,7 @@ using OpenRefusals = std::unordered_map<std::uint64_t, OpenRefusal>;  // by a ha
 // Any thread may read these during a run.
 struct DatabaseCounters {
   using Count = std::atomic<std::int64_t>;
-  Count loaded, changes, transactions, rejected, replaced, retries, gaps;
+  Count loaded, changes, transactions, rejected, replaced, retries, gaps, invalid;
   Count connected, loading, open_resyncs, last_seq, last_time_us;
   Count settled;  // of the rejected changes, those that have since been applied or superseded
   Count waiting;  // of the others, the records that wait for their parent
@@ -73,6 +81,9 @@ struct DatabaseCounters {
   std::int64_t still_rejected() const { return rejected - settled; }
   // Only for the exporter: those that `rejected` includes. A feed runs it several times.
   OpenRefusals open_refusals;
+  // Likewise. Once the last run has ended, its caller takes the remaining warnings.
+  InvalidReport invalid_report;
+  std::set<std::string> said;  // about the tables, which each connection would repeat
 
   enum class Health : std::uint8_t { waiting, writing, rejecting };
   std::atomic<Health> health;
@@ -101,6 +112,13 @@ using RecordsCollection = std::function<bool(std::string_view collection)>;
 // tries once, and changes no table.
 Result<void> check_database(const Format& format, io::FileSystem& files,
                             const DatabaseOptions& options, const RecordsCollection& records);
+
+// The definitions of the database's tables. It only reads, with a connection of its own.
+Result<TypeDefinitions> stored_definitions(io::FileSystem& files, const DatabaseOptions& options);
+// Makes `options` define those of the types that no lexicon defines, and returns them.
+Result<std::vector<std::string>> add_retired_types(const Format& format,
+                                                   const TypeDefinitions& stored,
+                                                   std::map<std::string, std::string>& options);
 
 struct AccountCut {
   std::string did;

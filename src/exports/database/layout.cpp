@@ -2,32 +2,22 @@
 #include "exports/database/layout.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
+#include <iterator>
 #include <utility>
 
-#include "base/checksum.hpp"
+#include "base/ensure.hpp"
 #include "base/in_quotes.hpp"
 #include "base/words.hpp"
 #include "encoders/column_traits.hpp"
 #include "exports/export_target.hpp"
+#include "model/table_names.hpp"
 
 namespace varve::exports {
 
 namespace {
-
-// PostgreSQL would cut a longer name, and so could make two of them equal.
-std::string sql_name(std::string name) {
-  constexpr std::size_t k_max_bytes = 63;
-  if (name.size() > k_max_bytes) {
-    const std::string hash = fmt::format("_{:016x}", base::xxh3_64(base::as_bytes(name)));
-    name.replace(k_max_bytes - hash.size(), name.npos, hash);
-  }
-  return name;
-}
 
 // A lexicon may choose a name that a database or this layout reserves.
 std::string free_table_name(const std::string& name) {
@@ -55,84 +45,20 @@ SqlColumn sql_column(const Schema& schema, std::string name) {
   return {sql_name(std::move(name)), type, at};
 }
 
-// What varve_columns says about a column: its name, and what its values mean.
-std::string column_entry(const DatabaseLayout::Table& table, const SqlColumn& column) {
-  constexpr std::array k_types{"key", "text", "integer", "boolean", "time", "list", "json"};
-  return fmt::format("{} {}", column.name,
-                     column.name == "uri"       ? table.collection.c_str()
-                     : column.name == table.cid ? "cid"
-                     : column.name == table.validation.column
-                         ? "invalid"
-                         : k_types.at(static_cast<std::size_t>(column.type)));
-}
-
-// The further entry of a column that has only nulls. Release 0.4 skips it, since it has no name.
-std::string unfilled_entry(const std::string& column) { return " unfilled " + column; }
-
-// Further entries without a name: the rules with which all rows were checked, as far as the archive
-// had them, and that the view omits the invalid ones.
-std::string rules_entry(const DatabaseLayout::Table& table) {
-  return " rules " + table.validation.digest;
-}
-constexpr const char* k_hiding_entry = " hides invalid";
-
-std::string column_definitions(const Database& database, std::span<const SqlColumn> columns) {
-  std::string text;
-  for (const SqlColumn& column : columns) {
-    text += fmt::format("{}{} {}{}", text.empty() ? "" : ", ", base::in_quotes(column.name),
-                        database.dialect().type(column.type),
-                        column.type == SqlType::key ? " not null" : "");
+void add_layout_column(DatabaseLayout::Table& table, const model::ChangeDecoder& decoder,
+                       const ColumnEntry& entry, std::size_t field, bool is_retired) {
+  table.columns.push_back({entry.name, entry.type(), field, is_retired});
+  table.entry.columns.push_back(entry);
+  if (entry.meaning == "cid" && !is_retired) {
+    table.cid = entry.name;
+    table.cid_field = field;
+  } else if (entry.meaning == "invalid" && !is_retired) {
+    table.validation = decoder.validation();
+    table.validation.column = entry.name;
+    table.validation_field = field;
+    table.entry.rules = table.validation.digest;
+    table.entry.hides = table.validation.hides;
   }
-  return text;
-}
-
-std::string marking_index(const std::string& table) { return sql_name("varve_index_" + table); }
-
-std::unexpected<Error> not_varves(const std::string& what, std::string_view remedy) {
-  auto refusal = fail(
-      ErrorCode::io, "foreign-table",
-      fmt::format("the database has {}, which Varve did not create; rename it{}", what, remedy));
-  refusal.error().system_errno = EEXIST;
-  return refusal;
-}
-constexpr std::string_view k_prefix_remedy = ", or give Varve's tables other names with --prefix";
-
-Result<Database::Texts> stored_columns(Database& database, const std::string& table) {
-  return database.run(std::string(database.dialect().columns_of), {table});
-}
-
-Result<bool> is_marked(Database& database, const std::string& table) {
-  VARVE_ASSIGN(const auto indexes,
-               database.run(std::string(database.dialect().indexes_of), {table}));
-  return std::ranges::count(indexes, marking_index(table)) != 0;
-}
-
-Result<void> mark_table(Database& database, const std::string& table, std::string_view index) {
-  VARVE_TRY(
-      database.run(fmt::format("create index {} on {} {}", base::in_quotes(marking_index(table)),
-                               base::in_quotes(table), index)));
-  return {};
-}
-
-// It precedes the check of the columns, whose advice would destroy those of the table's own type.
-Result<void> check_record_type(const DatabaseLayout::Table& table, const Database::Texts& entries) {
-  const std::string wanted = column_entry(table, table.columns.front());
-  for (const std::string& entry : entries) {
-    if (entry.starts_with("uri ") && entry != wanted) {
-      return usage_error(fmt::format(
-          "the table {} has `{}`, but the lexicon now gives `{}`; pass the lexicon of its own "
-          "record type with --lexicon or a feed's --app, or start new tables with --prefix",
-          table.name, entry, wanted));
-    }
-  }
-  return {};
-}
-
-// A view keeps its table's columns from being dropped.
-std::string column_remedy(const DatabaseLayout::Table& table) {
-  return fmt::format(
-      "drop or rename the column, after dropping the view {}, which the next start creates again",
-      table.view);
 }
 
 // False if Varve's table exists already.
@@ -144,14 +70,64 @@ Result<bool> create_own_table(Database& database, const std::string& table,
   }
   VARVE_ASSIGN(const auto foreign, stored_columns(database, table));
   if (!foreign.empty()) {
-    return not_varves(fmt::format("a table {} without the index {}", table, marking_index(table)),
-                      k_prefix_remedy);
+    return unmarked_table(table);
   }
   VARVE_TRY(database.run(fmt::format("create table {} ({})", base::in_quotes(table), columns)));
   return true;
 }
 
 }  // namespace
+
+std::string column_definitions(const Database& database, std::span<const SqlColumn> columns) {
+  std::string text;
+  for (const SqlColumn& column : columns) {
+    text += fmt::format("{}{} {}{}", text.empty() ? "" : ", ", base::in_quotes(column.name),
+                        database.dialect().type(column.type),
+                        column.type == SqlType::key ? " not null" : "");
+  }
+  return text;
+}
+
+Result<Database::Texts> stored_columns(Database& database, const std::string& table) {
+  return database.run(std::string(database.dialect().columns_of), {table});
+}
+
+Result<bool> is_marked(Database& database, const std::string& table) {
+  VARVE_ASSIGN(const auto indexes,
+               database.run(std::string(database.dialect().indexes_of), {table}));
+  return std::ranges::count(indexes, marking_index(table)) != 0;
+}
+
+Result<std::string> find_marked_table(Database& database, const std::string& name) {
+  VARVE_ASSIGN(const bool has_that_name, is_marked(database, name));
+  if (has_that_name) {
+    return name;
+  }
+  VARVE_ASSIGN(const auto tables,
+               database.run(std::string(database.dialect().table_of_index), {marking_index(name)}));
+  return tables.empty() ? "" : tables.front();
+}
+
+Result<void> mark_table(Database& database, const std::string& table, std::string_view index) {
+  VARVE_TRY(
+      database.run(fmt::format("create index {} on {} {}", base::in_quotes(marking_index(table)),
+                               base::in_quotes(table), index)));
+  return {};
+}
+
+Result<std::optional<Error>> try_if_allowed(Database& database,
+                                            const std::function<Result<void>()>& step) {
+  VARVE_TRY(database.run("savepoint varve"));
+  const Result<void> done = step();
+  if (!done && failure_of(done.error()) != Failure::lasting) {
+    return std::unexpected(done.error());
+  }
+  if (!done) {
+    VARVE_TRY(database.run("rollback to varve"));
+  }
+  VARVE_TRY(database.run("release varve"));
+  return done ? std::nullopt : std::optional(done.error());
+}
 
 std::string SqlTable::column_list() const {
   std::string text;
@@ -212,11 +188,15 @@ std::string stored_table_name(const std::string& prefix, const std::string& name
   return sql_name(prefix + free_table_name(name));
 }
 
+std::string stored_view_name(const std::string& prefix, const std::string& name) {
+  return sql_name(prefix + "active_" + free_table_name(name));
+}
+
 std::string own_table_name(const std::string& prefix, std::string_view name) {
   return sql_name(prefix + std::string(name));
 }
 
-Result<StoredTables> read_stored_tables(Database& database, const std::string& prefix) {
+Result<StoredTables> read_listed_tables(Database& database, const std::string& prefix) {
   const std::string list = sql_name(prefix + "varve_columns");
   StoredTables tables;
   VARVE_ASSIGN(const bool has_list, is_marked(database, list));
@@ -228,13 +208,34 @@ Result<StoredTables> read_stored_tables(Database& database, const std::string& p
                                         "where definition like 'uri %'",
                                         base::in_quotes(list))));
   for (const std::string& entry : entries) {
-    const std::string name = entry.substr(0, entry.find(' '));
+    tables[entry.substr(0, entry.find(' '))] = entry.substr(entry.rfind(' ') + 1);
+  }
+  return tables;
+}
+
+Result<StoredTables> read_stored_tables(Database& database, const std::string& prefix) {
+  VARVE_ASSIGN(const StoredTables listed, read_listed_tables(database, prefix));
+  StoredTables tables;
+  for (const auto& [name, collection] : listed) {
     VARVE_ASSIGN(const bool exists, is_marked(database, name));
     if (exists) {
-      tables[name] = entry.substr(entry.rfind(' ') + 1);
+      tables[name] = collection;
     }
   }
   return tables;
+}
+
+std::vector<ColumnEntry> offered_entries(const model::ChangeDecoder& decoder) {
+  const std::string verdict = decoder.validation().column;
+  std::vector<ColumnEntry> entries;
+  for (const Field& field : decoder.schema().fields) {
+    const SqlColumn column = sql_column(decoder.schema(), field.name);
+    entries.push_back({column.name, entries.empty()                      ? decoder.collection()
+                                    : field.name == decoder.cid_column() ? "cid"
+                                    : field.name == verdict              ? "invalid"
+                                                            : std::string(type_name(column.type))});
+  }
+  return entries;
 }
 
 DatabaseLayout::DatabaseLayout(const store::ChangeFeed& feed, std::string prefix)
@@ -243,21 +244,32 @@ DatabaseLayout::DatabaseLayout(const store::ChangeFeed& feed, std::string prefix
     accounts.columns.push_back(sql_column(database_account_schema(), field.name));
   }
   for (const store::FeedTable& source : feed.tables()) {
-    const std::string name = free_table_name(source.name);
-    tables.push_back({{stored_table_name(prefix_, source.name)},
-                      sql_name(prefix_ + "active_" + name),
-                      source.decoder->collection(),
-                      sql_name(source.decoder->cid_column())});
-    tables.back().cid_field =
-        sql_column(source.decoder->schema(), source.decoder->cid_column()).field;
-    const model::Validation validation = source.decoder->validation();
-    for (const std::string& column : source.columns) {
-      tables.back().columns.push_back(sql_column(source.decoder->schema(), column));
-      if (column == validation.column) {
-        tables.back().validation = validation;
-      }
+    Table& table = tables.emplace_back(Table{{stored_table_name(prefix_, source.name)},
+                                             stored_view_name(prefix_, source.name),
+                                             source.decoder->collection()});
+    const std::vector<ColumnEntry> entries = offered_entries(*source.decoder);
+    std::ranges::transform(entries, std::back_inserter(table.offered), &ColumnEntry::name);
+    for (const std::string& field : source.columns) {
+      const auto at = static_cast<std::size_t>(source.decoder->schema().find(field));
+      add_layout_column(table, *source.decoder, entries[at], at, false);
     }
   }
+}
+
+Result<void> DatabaseLayout::Table::take_columns(const model::ChangeDecoder& decoder,
+                                                 std::span<const BoundColumn> bound) {
+  columns.clear();
+  entry.columns.clear();
+  std::size_t retired = 0;
+  for (const auto& [column, new_name] : bound) {
+    const auto at = decoder.schema().find(new_name.empty() ? model::retired_field_name(retired++)
+                                                           : column.field);
+    VARVE_ENSURE(at >= 0);
+    add_layout_column(*this, decoder, column, static_cast<std::size_t>(at), new_name.empty());
+  }
+  VARVE_ENSURE(entry.find(cid) != nullptr && columns.front().field == store::k_feed_uri);
+  VARVE_ENSURE(retired == 0 || validation.hides);
+  return {};
 }
 
 bool DatabaseLayout::Table::keeps(const SqlRow& row) const {
@@ -275,8 +287,13 @@ std::string_view DatabaseLayout::Table::cid_of(const SqlRow& row) const {
 Result<void> DatabaseLayout::select_texts(const std::vector<std::string>& needles) {
   bool applies = needles.empty();
   for (Table& table : tables) {
-    const auto text = std::ranges::find(table.columns, "text", &SqlColumn::name);
-    if (text != table.columns.end() && text->type == SqlType::text) {
+    // The field's column can have another name, and the retired ones come last.
+    const auto entry = std::ranges::find_if(table.entry.columns, [](const ColumnEntry& column) {
+      return (column.field.empty() ? column.name : column.field) == "text" &&
+             column.type() == SqlType::text;
+    });
+    if (entry != table.entry.columns.end()) {
+      const auto text = table.columns.begin() + (entry - table.entry.columns.begin());
       table.searches = std::vector<query::TextSearch>(needles.begin(), needles.end());
       table.text_field = text->field;
       applies = true;
@@ -341,7 +358,7 @@ Result<bool> DatabaseLayout::prepare(Database& database) const {
     if (exists && std::ranges::count(tables, name, &Table::name) == 0) {
       return usage_error(
           fmt::format("the database also has the table {}, which would go stale; name it with "
-                      "--table, or drop it",
+                      "--table, and pass its lexicon if it has one, or drop it with its view",
                       name));
     }
     if (!exists) {
@@ -375,171 +392,6 @@ Result<bool> DatabaseLayout::forget_dropped_tables(Database& database) const {
     }
   }
   return has_dropped;
-}
-
-Result<Database::Texts> DatabaseLayout::omitted_fields(Database& database, const Table& table,
-                                                       const Schema& source) const {
-  Database::Texts omitted;
-  VARVE_ASSIGN(const bool exists, has(database, table));
-  if (!exists) {
-    return omitted;
-  }
-  VARVE_ASSIGN(const auto stored, stored_columns(database, table.name));
-  VARVE_ASSIGN(const auto entries, database.run("select definition from " + own("varve_columns") +
-                                                    " where table_name = $1",
-                                                {table.name}));
-  for (const Field& field : source.fields) {
-    const SqlColumn column = sql_column(source, field.name);
-    if (std::ranges::count(table.columns, column.name, &SqlColumn::name) == 0 &&
-        std::ranges::count(stored, column.name) != 0 &&
-        std::ranges::count(entries, column_entry(table, column)) != 0) {
-      omitted.push_back(field.name);
-    }
-  }
-  return omitted;
-}
-
-Result<void> DatabaseLayout::add_entry(Database& database, const Table& table,
-                                       const std::string& entry) const {
-  VARVE_TRY(database.run(
-      fmt::format("insert into {} values ($1, $2) on conflict do nothing", own("varve_columns")),
-      {table.name, entry}));
-  return {};
-}
-
-Result<DatabaseLayout::Need> DatabaseLayout::prepare(Database& database, const Table& table) const {
-  const std::string of_table = own("varve_columns") + " where table_name = $1";
-  VARVE_ASSIGN(const auto entries,
-               database.run("select definition from " + of_table, {table.name}));
-  if (entries.empty()) {
-    VARVE_ASSIGN(const auto view, stored_columns(database, table.view));
-    if (!view.empty()) {
-      return not_varves("a table or view " + table.view, k_prefix_remedy);
-    }
-  }
-  VARVE_ASSIGN(const bool is_new,
-               create_own_table(database, table.name, column_definitions(database, table.columns)));
-  VARVE_ASSIGN(const auto stored, stored_columns(database, table.name));
-  if (!is_new) {
-    VARVE_TRY(check_record_type(table, entries));
-  }
-  const auto is_unfilled = [&](const std::string& name) {
-    return !is_new && std::ranges::count(entries, unfilled_entry(name)) != 0;
-  };
-  Database::Texts renewed;
-  for (const std::string& entry : entries) {
-    const std::string name = entry.substr(0, entry.find(' '));
-    const auto wanted = std::ranges::find(table.columns, name, &SqlColumn::name);
-    if (is_new || std::ranges::count(stored, name) == 0) {
-      continue;
-    }
-    if (wanted == table.columns.end() && is_unfilled(name)) {
-      renewed.insert(renewed.end(), {entry, unfilled_entry(name)});  // nulls cannot go stale
-      continue;
-    }
-    if (wanted == table.columns.end()) {
-      return usage_error(
-          fmt::format("the database also has the column {}.{}, which would go "
-                      "stale; name it with --columns, or {}",
-                      table.name, name, column_remedy(table)));
-    }
-    if (entry == name + " invalid" && !table.validation.column.empty() &&
-        table.validation.column != name) {
-      return usage_error(
-          fmt::format("the lexicon now has its own field `{1}`, so the reasons in {0}.{1} move to "
-                      "a new column {2}; {3}",
-                      table.name, name, table.validation.column, column_remedy(table)));
-    }
-    if (column_entry(table, *wanted) != entry) {
-      return usage_error(fmt::format("the table {} has `{}`, but the lexicon now gives `{}`; {}",
-                                     table.name, entry, column_entry(table, *wanted),
-                                     column_remedy(table)));
-    }
-  }
-  Need need = is_new ? Need::first_load : Need::nothing;
-  for (const SqlColumn& column : table.columns) {
-    renewed.push_back(column_entry(table, column));
-    const bool is_absent = std::ranges::count(stored, column.name) == 0;
-    if (is_absent) {
-      VARVE_TRY(
-          database.run(fmt::format("alter table {} add column {}", base::in_quotes(table.name),
-                                   column_definitions(database, {&column, 1}))));
-    } else if (!is_new && std::ranges::count(entries, renewed.back()) == 0) {
-      return not_varves(fmt::format("a column {}.{}", table.name, column.name), "");
-    }
-    if (is_absent || is_unfilled(column.name)) {
-      need = Need::new_columns;
-      renewed.push_back(unfilled_entry(column.name));
-    }
-  }
-  const bool had_hiding_view = std::ranges::count(entries, k_hiding_entry) != 0;
-  const ViewChange change = had_hiding_view != table.validation.hides ? ViewChange::condition
-                            : need != Need::nothing                   ? ViewChange::columns
-                                                                      : ViewChange::none;
-  if (table.validation.hides) {
-    renewed.emplace_back(k_hiding_entry);
-  }
-  if (!table.validation.column.empty()) {
-    if (is_new || std::ranges::count(entries, rules_entry(table)) != 0) {
-      renewed.push_back(rules_entry(table));
-    } else {
-      need = Need::new_columns;
-    }
-  }
-  VARVE_TRY(database.run("delete from " + of_table, {table.name}));
-  for (const std::string& entry : renewed) {
-    VARVE_TRY(add_entry(database, table, entry));
-  }
-  VARVE_TRY(add_view(database, table, change));
-  return need;
-}
-
-Result<void> DatabaseLayout::mark_filled(Database& database, const Table& table) const {
-  for (const SqlColumn& column : table.columns) {
-    VARVE_TRY(database.run(
-        "delete from " + own("varve_columns") + " where table_name = $1 and definition = $2",
-        {table.name, unfilled_entry(column.name)}));
-  }
-  if (table.validation.column.empty()) {
-    return {};
-  }
-  return add_entry(database, table, rules_entry(table));
-}
-
-Result<void> DatabaseLayout::add_indexes(Database& database, const Table& table) {
-  VARVE_TRY(database.run(fmt::format(fmt::runtime(database.dialect().add_key),
-                                     base::in_quotes(table.name),
-                                     base::in_quotes(sql_name("varve_key_" + table.name)))));
-  return mark_table(database, table.name, "(did)");
-}
-
-Result<void> DatabaseLayout::add_view(Database& database, const Table& table,
-                                      ViewChange change) const {
-  if (change == ViewChange::condition && !database.dialect().replaces_views) {
-    VARVE_TRY(database.run("drop view if exists " + base::in_quotes(table.view)));
-  }
-  VARVE_ASSIGN(const auto shown, stored_columns(database, table.view));
-  VARVE_ASSIGN(const auto stored, stored_columns(database, table.name));
-  if (!shown.empty() && change == ViewChange::none) {
-    return {};
-  }
-  // PostgreSQL's view keeps the old name of a column that was renamed, and cannot be replaced so.
-  for (std::size_t i = 0; i < shown.size() && shown.size() < stored.size(); ++i) {
-    if (shown[i] != stored[i]) {
-      VARVE_TRY(database.run(fmt::format("alter table {} rename column {} to {}",
-                                         base::in_quotes(table.view), base::in_quotes(shown[i]),
-                                         base::in_quotes(stored[i]))));
-    }
-  }
-  VARVE_TRY(database.run(fmt::format(
-      "{} {} as select t.* from {} t "
-      "where not exists (select 1 from {} a where a.did = t.did and a.hidden) and not exists "
-      "(select 1 from {} r where r.uri = t.uri and r.action = 'delete'){}",
-      database.dialect().create_view, base::in_quotes(table.view), base::in_quotes(table.name),
-      own("accounts"), own("varve_rejected"),
-      table.validation.hides ? " and t." + base::in_quotes(table.validation.column) + " is null"
-                             : "")));
-  return {};
 }
 
 }  // namespace varve::exports

@@ -5,13 +5,12 @@
 //   accounts          handles and statuses
 //   varve_place       the cursor, and the filters that it belongs to
 //   varve_columns     the columns that Varve fills; all others are the application's
-//   varve_unconfirmed rows that a resync has not sent again yet
-//   varve_rejected    changes that the database refused
-//   varve_waiting     the records among them that lack a parent; see waiting_records.hpp
-//   varve_gaps        what the archive could not supply
-//   varve_gap_bounds  the ranges of those gaps, and whether the database had read them
-//   varve_status_times   see status_times.hpp
-//   varve_missed, varve_reached   only with a keeper; see missed_times.hpp
+//   varve_lexicons    only with --app: the definitions of the tables and columns; see
+//   app_tables.hpp varve_unconfirmed rows that a resync has not sent again yet varve_rejected
+//   changes that the database refused varve_waiting     the records among them that lack a parent;
+//   see waiting_records.hpp varve_gaps        what the archive could not supply varve_gap_bounds
+//   the ranges of those gaps, and whether the database had read them varve_status_times   see
+//   status_times.hpp varve_missed, varve_reached   only with a keeper; see missed_times.hpp
 //   varve_delivered, varve_revisions   only after a history; see delivered_records.hpp
 //   authors, varve_author_checks   only with --app; see author_table.hpp
 //
@@ -21,6 +20,7 @@
 #include <map>
 
 #include "exports/database/database.hpp"
+#include "exports/database/schema_plan.hpp"
 #include "query/text_search.hpp"
 #include "store/change_feed.hpp"
 
@@ -41,25 +41,47 @@ const Schema& database_account_schema();
 // The name in the database of one of the feed's tables.
 std::string stored_table_name(const std::string& prefix, const std::string& name);
 
+std::string stored_view_name(const std::string& prefix, const std::string& name);
 // The same for one of the fixed tables.
 std::string own_table_name(const std::string& prefix, std::string_view name);
 
 // The collection of each table of records that exists, by its name in the database. Only reads.
 using StoredTables = std::map<std::string, std::string>;
 Result<StoredTables> read_stored_tables(Database& database, const std::string& prefix);
+// The same for those that varve_columns lists, even if they were dropped or renamed since.
+Result<StoredTables> read_listed_tables(Database& database, const std::string& prefix);
+// Empty if the table or view does not exist.
+Result<Database::Texts> stored_columns(Database& database, const std::string& table);
+
+Result<bool> is_marked(Database& database, const std::string& table);
+// The present name of the table that was marked under this one; empty if it was dropped.
+Result<std::string> find_marked_table(Database& database, const std::string& name);
+// `index` follows the table's name in `create index`.
+Result<void> mark_table(Database& database, const std::string& table, std::string_view index);
+
+// An entry for each field of the decoder's schema, without its origin.
+std::vector<ColumnEntry> offered_entries(const model::ChangeDecoder& decoder);
+
+inline constexpr std::string_view k_lexicons_table = "varve_lexicons";
 
 class DatabaseLayout {
  public:
-  enum class Need : std::uint8_t { nothing, first_load, new_columns };
+  using Need = TableNeed;
   struct Table : SqlTable {
     std::string view;
     std::string collection;
-    std::string cid;  // the name of that column
+    std::string cid = {};  // the name of that column
     std::vector<query::TextSearch> searches = {};
     std::size_t text_field = 0;
     std::size_t cid_field = 0;
     model::Validation validation = {};  // with the column's name here; empty if the table lacks it
+    std::size_t validation_field = 0;
+    TableEntry entry = {};                  // its columns are those of the SqlTable
+    std::vector<std::string> offered = {};  // WantedTable::offered
 
+    // Replaces the columns. The last fields of the decoder are those of the retired ones.
+    Result<void> take_columns(const model::ChangeDecoder& decoder,
+                              std::span<const BoundColumn> bound);
     bool keeps(const SqlRow& row) const;
     std::string_view cid_of(const SqlRow& row) const;
   };
@@ -87,25 +109,38 @@ class DatabaseLayout {
   static Result<bool> has(Database& database, const Table& table);
   // True if Varve's table was dropped since the last call.
   Result<bool> forget_dropped_tables(Database& database) const;
-  // The fields of a table's source that the database has, although this layout omits them.
-  Result<Database::Texts> omitted_fields(Database& database, const Table& table,
-                                         const Schema& source) const;
-  // Creates the table, without its indexes, or adds the columns that it lacks; and its view. The
-  // answer stays `new_columns` until mark_filled(), also if only the rules of validation are new.
-  Result<Need> prepare(Database& database, const Table& table) const;
+
+  // See table_schema.cpp for the next five.
+
+  // Runs the steps of the table's plan, except those that add indexes. The plan's need stays
+  // `new_columns` until mark_filled().
+  Result<TablePlan> prepare(Database& database, const Table& table) const;
   Result<void> mark_filled(Database& database, const Table& table) const;
+  // The key and the mark of a new table.
   static Result<void> add_indexes(Database& database, const Table& table);
+  // The remaining steps of the plan.
+  Result<void> add_page_indexes(Database& database, const Table& table,
+                                const TablePlan& plan) const;
+  Result<void> store_lexicons(Database& database) const;
 
   std::vector<Table> tables;  // as in the feed
   SqlTable accounts;
+  std::map<std::string, std::string> lexicons;  // the content of varve_lexicons, by key
 
  private:
-  enum class ViewChange : std::uint8_t { none, columns, condition };
-  // Creates the view if it is missing or has changed.
-  Result<void> add_view(Database& database, const Table& table, ViewChange change) const;
-  Result<void> add_entry(Database& database, const Table& table, const std::string& entry) const;
+  Result<void> create_view(Database& database, const Table& table) const;
+  // Writes only the lines that differ.
+  Result<void> store_entry(Database& database, const Table& table, const TableEntry& entry) const;
 
   std::string prefix_;
 };
+
+// Both only read. The first needs varve_columns.
+Result<Database::Texts> read_entry_lines(Database& database, const std::string& prefix,
+                                         const std::string& table);
+Result<StoredTable> read_stored_table(Database& database, const std::string& prefix,
+                                      const DatabaseLayout::Table& table);
+// The definitions of these columns in `create table`.
+std::string column_definitions(const Database& database, std::span<const SqlColumn> columns);
 
 }  // namespace varve::exports

@@ -57,6 +57,18 @@ constexpr SqlDialect k_postgres_dialect{
     .indexes_of =
         "select indexname from pg_indexes where schemaname = current_schema and "
         "tablename = $1",
+    .indexed_columns =
+        "select attname from pg_index join pg_attribute on attrelid = indrelid and "
+        "attnum = indkey[0] where indisvalid and indpred is null and "
+        "indrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
+    .table_of_index =
+        "select tablename from pg_indexes where schemaname = current_schema and indexname = $1",
+    .has_index =
+        "select 1 where to_regclass(quote_ident(current_schema) || '.' || quote_ident($1)) "
+        "is not null",
+    .has_type =
+        "select 1 from pg_attribute where attname = $2::text and atttypid = $3::text::regtype and "
+        "attrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
     .time_of = "timestamptz 'epoch' + interval '1 microsecond' * {0}",
     .schemas_with =
         "select schemaname from pg_indexes where schemaname <> current_schema and indexname = $1",

@@ -156,6 +156,13 @@ Result<void> DatabaseSession::count_rejected() {
   return {};
 }
 
+void DatabaseSession::report_invalid_if_due() {
+  for (const std::string& warning :
+       run.counters.invalid_report.take_due(std::chrono::steady_clock::now())) {
+    run.observer.warn(warning);
+  }
+}
+
 Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   VARVE_ASSIGN(const std::int64_t new_gaps, gaps.write());
   bool has_closed_gap = false;
@@ -197,6 +204,11 @@ Result<void> DatabaseSession::commit(const model::Cursor& cursor) {
   if (counters.replaced.fetch_add(replaced) == 0 && replaced != 0) {
     run.observer.warn("PostgreSQL cannot store U+0000, so text has U+FFFD in its place");
   }
+  for (const auto& [table, tally] : writer.invalid) {
+    counters.invalid += tally.invalid;
+  }
+  counters.invalid_report.add(std::exchange(writer.invalid, {}), std::chrono::steady_clock::now());
+  report_invalid_if_due();
   ++counters.transactions;
   counters.rejected += outcome.rejected + outcome.waiting;
   counters.settled += outcome.settled;

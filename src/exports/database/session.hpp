@@ -22,6 +22,8 @@ struct DatabaseRun {
   Verdict verdict = Verdict::clean;
   std::optional<model::Cursor> committed = {};  // the last cursor that this run has stored
   std::vector<std::string> unrecorded = {};     // the warnings of such tables that were given
+  std::vector<std::string> notes = {};          // see AppTables
+  std::string renaming = {};
 };
 
 struct DatabaseSession {
@@ -45,6 +47,7 @@ struct DatabaseSession {
   Result<void> pass_with_keeper(const model::Continuity& how, std::int64_t read_us);
   // Ends the transaction, which has stored `cursor`.
   Result<void> commit(const model::Cursor& cursor);
+  void report_invalid_if_due();
   // Sets DatabaseCounters::rejected_rows and waiting_rows, within a transaction.
   Result<void> count_rejected();
 };

@@ -4,7 +4,8 @@
 // 1. Check the existing tables against the command, and add the columns that they lack.
 // 2. If anything is to be loaded, judge each gap of the archive (gaps.hpp).
 // 3. Where a change of a table locks its readers out, commit. The new columns stay marked unfilled.
-// 4. In one transaction, create and load the new tables, fill the new columns, and reconcile.
+// 4. In one transaction, create and load the new tables, fill the new columns, reconcile, and add
+//    the indexes for pages.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -73,6 +74,7 @@ class DatabaseSetUp final : private FindingSink {
   Result<std::optional<model::Cursor>> prepare_tables() {
     VARVE_TRY(open_status_times());
     VARVE_TRY(prepare_existing_tables());
+    VARVE_TRY(store_lexicons());
     VARVE_TRY(report_tables());
     if (session_.writer.delivered.exists() && !options_.notes_deliveries &&
         run_.counters.transactions == 0) {
@@ -112,7 +114,10 @@ class DatabaseSetUp final : private FindingSink {
       }
       return {};
     };
+    const std::vector<Need> needs = needs_;
     VARVE_ASSIGN(const auto rechecked, count_validity_changes(load_, needs_, load_if_needed));
+    VARVE_ASSIGN(const InvalidTallies invalid, count_invalid(needs));
+    VARVE_TRY(add_page_indexes());
     VARVE_TRY(session_.writer.authors.open(options_.authors, loads));
     using Search = WaitingRecords::Search;
     VARVE_TRY(session_.writer.retry(loads ? Search::all_tables : Search::all_keys));
@@ -128,12 +133,83 @@ class DatabaseSetUp final : private FindingSink {
     for (const std::string& message : rechecked) {
       run_.observer.say(message);
     }
+    report_tallies_and_names(invalid);
     if (run_.must_reconcile && session_.writer.deleted != 0) {
       run_.observer.warn(fmt::format("--reconcile deleted {} row(s)", session_.writer.deleted));
     }
     run_.counters.loading = 0;
     run_.must_reconcile = false;
     return reached_;
+  }
+
+  bool is_news(const std::string& message) {
+    return !message.empty() && run_.counters.said.insert(message).second;
+  }
+
+  Result<void> warn_unless_allowed(std::string_view consequence,
+                                   const std::function<Result<void>()>& step) {
+    VARVE_ASSIGN(const auto refusal, try_if_allowed(database_, step));
+    if (refusal && is_news(std::string(consequence))) {
+      run_.observer.warn(fmt::format("{}: {}", consequence, refusal->message));
+    }
+    return {};
+  }
+
+  Result<void> store_lexicons() {
+    if (layout_.lexicons.empty()) {
+      return {};
+    }
+    return warn_unless_allowed(
+        "the database cannot store the lexicons, so only the archive has them",
+        [this] { return layout_.store_lexicons(database_); });
+  }
+
+  Result<void> add_page_indexes() {
+    const auto adds = [](const TablePlan& plan) {
+      return std::ranges::count(plan.steps, SchemaStep::Kind::add_index, &SchemaStep::kind) != 0;
+    };
+    if (std::ranges::none_of(plans_, adds)) {
+      return {};
+    }
+    run_.counters.loading = 1;
+    return warn_unless_allowed("the indexes for pages cannot be created", [&]() -> Result<void> {
+      for (std::size_t at = 0; at < plans_.size(); ++at) {
+        if (adds(plans_[at])) {
+          VARVE_TRY(layout_.add_page_indexes(database_, layout_.tables[at], plans_[at]));
+        }
+      }
+      return {};
+    });
+  }
+
+  // Of the tables that were loaded. Their rows are then no news to the writer's own count.
+  Result<InvalidTallies> count_invalid(std::span<const Need> needs) {
+    session_.writer.invalid.clear();
+    InvalidTallies tallies;
+    for (std::size_t at = 0; at < needs.size(); ++at) {
+      const DatabaseLayout::Table& table = layout_.tables[at];
+      if (table.validation.hides && (needs[at] != Need::nothing || run_.must_reconcile)) {
+        VARVE_ASSIGN(tallies[table.name], count_invalid_rows(database_, table));
+      }
+    }
+    return tallies;
+  }
+
+  void report_tallies_and_names(const InvalidTallies& invalid) {
+    for (const std::string& note : run_.notes) {
+      if (is_news(note)) {
+        run_.observer.say(note);
+      }
+    }
+    for (const auto& [table, tally] : invalid) {
+      run_.counters.invalid += tally.invalid;
+      if (tally.invalid != 0) {
+        run_.observer.warn(tally.warning(table, "records"));
+      }
+    }
+    if (is_news(run_.renaming)) {
+      run_.observer.warn(run_.renaming);
+    }
   }
 
   Result<void> report_tables() {
@@ -163,8 +239,11 @@ class DatabaseSetUp final : private FindingSink {
   }
 
   Result<void> read_place() {
-    VARVE_ASSIGN(const auto cursors,
-                 database_.run("select case layout when 1 then cursor end from " + place_table_));
+    VARVE_ASSIGN(
+        const auto cursors,
+        database_.run("select case when layout in (0, 1) then cursor end from " + place_table_));
+    VARVE_ASSIGN(const auto layouts, database_.run("select layout from " + place_table_));
+    has_new_names_ = layouts == Database::Texts{"0"};
     VARVE_ASSIGN(const auto earlier, database_.run("select filters from " + place_table_));
     if (cursors.empty()) {
       VARVE_ASSIGN(const auto schemas, layout_.other_schemas(database_));
@@ -196,14 +275,17 @@ class DatabaseSetUp final : private FindingSink {
   Result<void> prepare_existing_tables() {
     for (const DatabaseLayout::Table& table : layout_.tables) {
       VARVE_ASSIGN(const bool exists, DatabaseLayout::has(database_, table));
-      needs_.push_back(Need::first_load);
+      plans_.emplace_back();
       if (exists && !place_ && !run_.must_reconcile) {
         return usage_error(
             "the database has lost its cursor; run this command once with --reconcile");
       }
       if (exists) {
-        VARVE_ASSIGN(needs_.back(), layout_.prepare(database_, table));
+        VARVE_ASSIGN(plans_.back(), layout_.prepare(database_, table));
       }
+      // A waiting record has its values under the earlier names of the columns.
+      const bool is_outdated = exists && has_new_names_ && session_.writer.waiting.exists();
+      needs_.push_back(is_outdated ? Need::new_columns : plans_.back().need);
     }
     return {};
   }
@@ -481,7 +563,7 @@ class DatabaseSetUp final : private FindingSink {
     const std::int64_t loaded_before = run_.counters.loaded;
     for (std::size_t at = 0; at < needs_.size() && damage_; ++at) {
       if (needs_[at] == Need::first_load) {
-        VARVE_TRY(layout_.prepare(database_, layout_.tables[at]));
+        VARVE_ASSIGN(plans_[at], layout_.prepare(database_, layout_.tables[at]));
         VARVE_TRY(load_.fill(at));
         needs_[at] = Need::nothing;
       } else if (needs_[at] == Need::new_columns) {
@@ -521,8 +603,10 @@ class DatabaseSetUp final : private FindingSink {
   DatabaseLoad load_{session_, *this, damage_};
   std::optional<model::Cursor> place_;  // absent in a new database
   model::Cursor reached_;
-  std::uint64_t read_seq_ = 0;  // the database has not read the archive's later rows
-  std::vector<Need> needs_;     // by table
+  std::uint64_t read_seq_ = 0;    // the database has not read the archive's later rows
+  std::vector<TablePlan> plans_;  // by table
+  std::vector<Need> needs_;       // likewise; what is left to do
+  bool has_new_names_ = false;    // see renaming.hpp
   // The warnings of the gaps that are refetched or accepted.
   std::set<std::string> settled_gaps_;
   bool lacks_accounts_ = false;

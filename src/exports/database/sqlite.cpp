@@ -46,6 +46,13 @@ constexpr SqlDialect k_sqlite_dialect{
     .add_key = "create unique index {1} on {0} (uri)",
     .columns_of = "select lower(name) from pragma_table_xinfo($1)",
     .indexes_of = "select name from pragma_index_list($1)",
+    .indexed_columns =
+        "select lower(c.name) from pragma_index_list($1) i, pragma_index_info(i.name) c "
+        "where not i.partial and c.seqno = 0",
+    .table_of_index =
+        "select lower(tbl_name) from sqlite_schema where type = 'index' and name = $1",
+    .has_index = "select 1 from pragma_index_info($1)",
+    .has_type = "select 1 from pragma_table_xinfo($1) where lower(name) = $2 and upper(type) = $3",
     .time_of = "{0}",
     .schemas_with = "select $1 where 0",
     .lacks_identity = "select $1 where 0",

@@ -10,6 +10,7 @@
 
 #include "base/in_quotes.hpp"
 #include "base/interrupt.hpp"
+#include "exports/database/app_tables.hpp"
 #include "exports/database/delivered_records.hpp"
 #include "exports/database/export_database.hpp"
 #include "exports/database/waiting_records.hpp"
@@ -116,6 +117,14 @@ Result<std::map<std::string, StoredAccountState>> account_states(
     }
   }
   return states;
+}
+
+Result<TypeDefinitions> stored_definitions(io::FileSystem& files, const DatabaseOptions& options) {
+  if (lacks_sqlite_file(files, options)) {
+    return {};
+  }
+  VARVE_ASSIGN(const auto database, open_as_reader(files, options));
+  return read_type_definitions(*database, options);
 }
 
 Result<std::vector<std::string>> stored_accounts(io::FileSystem& files,

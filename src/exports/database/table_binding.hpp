@@ -8,22 +8,30 @@
 //   an NSID             a table of that type    it keeps its name
 //   an NSID             no such table           its earlier name, or else the short name, or the
 //                                               whole NSID if that is taken
+//
+// With --app, the application's own tables take names too, once Varve has tables. And NAME=NSID
+// counts as the NSID alone if its table has another name, or if a former type has that one.
 #pragma once
 
 #include "exports/database/export_database.hpp"
 #include "exports/database/layout.hpp"
+#include "model/typed_tables.hpp"
 
 namespace varve::exports {
 
-// Only reads. A name that it cannot resolve stays, for ChangeFeed::open() to report.
-Result<store::TableChoice> bind_tables(const Format& format, const DatabaseOptions& options,
-                                       Database& database);
+struct BoundTables {
+  store::TableChoice choice;
+  // For those of its tables that were bound by their type, the name in a new database.
+  std::map<std::string, std::string> new_names = {};
+};
 
-// An application keeps what an earlier command has put into its database. Adds the columns that
-// `layout` omits to `choice`, and returns whether there were any. Only reads.
-// Errors: invalid_argument if it omits a table.
-Result<bool> keep_stored_columns(const store::ChangeFeed& feed, const DatabaseLayout& layout,
-                                 const std::string& prefix, Database& database,
-                                 store::TableChoice& choice);
+// Only reads. `definitions` replaces the options of the source. A name that it cannot resolve
+// stays, for ChangeFeed::open() to report.
+Result<BoundTables> bind_tables(const Format& format, const DatabaseOptions& options,
+                                const store::TableChoice& asked,
+                                const model::TypedTables::Options& definitions, Database& database);
+
+// "org_example_post" for "org.example.post".
+std::string whole_table_name(std::string nsid);
 
 }  // namespace varve::exports

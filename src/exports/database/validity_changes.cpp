@@ -6,7 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "base/ensure.hpp"
 #include "base/in_quotes.hpp"
+#include "base/whole_number.hpp"
 
 namespace varve::exports {
 
@@ -51,6 +53,25 @@ Result<Database::Texts> count_validity_changes(const DatabaseLoad& loaded,
     }
   }
   return messages;
+}
+
+Result<InvalidTally> count_invalid_rows(Database& database, const DatabaseLayout::Table& table) {
+  VARVE_ENSURE(table.validation.hides);
+  const std::string name = base::in_quotes(table.name);
+  VARVE_ASSIGN(const auto groups,
+               database.run(fmt::format("select count(*) || ' ' || {0} from {1} where {0} is not "
+                                        "null group by {0} order by count(*) desc",
+                                        base::in_quotes(table.validation.column), name)));
+  InvalidTally tally;
+  for (const std::string_view group : groups) {
+    const std::size_t end = group.find(' ');
+    tally.add_invalid(group.substr(end + 1),
+                      base::whole_number<std::int64_t>(group.substr(0, end)).value_or(0));
+  }
+  if (tally.invalid != 0) {
+    VARVE_ASSIGN(tally.records, count_rows(database, name));
+  }
+  return tally;
 }
 
 }  // namespace varve::exports

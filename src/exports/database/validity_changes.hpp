@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// Counts the rows whose validity a load changes, as it does after a change of a lexicon.
+// Counts the rows whose validity a load changes, as it does after a change of a lexicon, and those
+// that it leaves invalid.
 #pragma once
 
 #include <functional>
@@ -14,5 +15,8 @@ namespace varve::exports {
 Result<Database::Texts> count_validity_changes(const DatabaseLoad& loaded,
                                                std::span<const DatabaseLayout::Need> needs,
                                                const std::function<Result<void>()>& load);
+
+// Counts the invalid rows of a table whose view hides them.
+Result<InvalidTally> count_invalid_rows(Database& database, const DatabaseLayout::Table& table);
 
 }  // namespace varve::exports

@@ -118,18 +118,9 @@ Result<void> WaitingRecords::create() {
   return {};
 }
 
-// The role that keeps a database of an earlier release may no longer be allowed to create a table.
 Result<void> WaitingRecords::create_if_allowed() {
-  VARVE_TRY(database_.run("savepoint varve"));
-  Result<void> created = create();
-  if (!created && failure_of(created.error()) != Failure::lasting) {
-    return created;
-  }
-  if (!created) {
-    VARVE_TRY(database_.run("rollback to varve"));
-  }
-  VARVE_TRY(database_.run("release varve"));
-  exists_ = created.has_value();
+  VARVE_ASSIGN(const auto refusal, try_if_allowed(database_, [this] { return create(); }));
+  exists_ = !refusal;
   is_forbidden_ = !exists_;
   return {};
 }

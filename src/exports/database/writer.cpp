@@ -22,6 +22,25 @@ constexpr std::size_t k_max_pending_bytes = std::size_t{32} << 20;
 // One or two rejections may be the fault of their records.
 constexpr std::uint64_t k_max_rejections_in_a_row = 2;
 
+// A retired column keeps the value of an unchanged record, even if its definition is lost. But
+// nothing checks its field any more, so a row that was hidden may show only an accepted value.
+std::string retired_value(const DatabaseLayout::Table& table, const std::string& quoted_name) {
+  return fmt::format(
+      "(case when t.{1} = excluded.{1} and (t.{2} is null or excluded.{2} is not null) "
+      "then coalesce(t.{0}, excluded.{0}) else excluded.{0} end)",
+      quoted_name, base::in_quotes(table.cid), base::in_quotes(table.validation.column));
+}
+
+void count_invalid(const DatabaseLayout::Table& table, std::span<const SqlRow> rows,
+                   InvalidTally& tally) {
+  tally.records += std::ssize(rows);
+  for (const auto& [batch, row] : rows) {
+    if (const Column& reasons = batch->columns[table.validation_field]; !reasons.is_null(row)) {
+      tally.add_invalid(reasons.bytes(row), 1);
+    }
+  }
+}
+
 }  // namespace
 
 model::Change PendingChanges::Arrival::change() const {
@@ -263,9 +282,9 @@ DatabaseWriter::Upsert DatabaseWriter::upsert_of(const Table& table) const {
   for (const SqlColumn& column : table.columns) {
     const std::string name = base::in_quotes(column.name);
     if (column.field >= store::k_feed_keys) {
-      assignments.push_back(fmt::format("{0} = excluded.{0}", name));
-      differences.push_back(
-          fmt::format("t.{0} {1} excluded.{0}", name, database_.dialect().differs));
+      const std::string value = column.is_retired ? retired_value(table, name) : "excluded." + name;
+      assignments.push_back(fmt::format("{} = {}", name, value));
+      differences.push_back(fmt::format("t.{} {} {}", name, database_.dialect().differs, value));
     } else if (column.type != SqlType::key) {
       assignments.push_back(
           fmt::format("{0} = case when t.{1} = excluded.{1} then t.{0} else excluded.{0} end", name,
@@ -296,6 +315,9 @@ Result<void> DatabaseWriter::put(const Table& table, std::span<const SqlRow> row
     VARVE_TRY(upsert(table, kept, upsert_of(table), how));
     std::uint64_t& in_a_row = rejections_.in_a_row[table.name];
     in_a_row = final_refusals_ - before < kept.size() ? 0 : in_a_row + kept.size();
+  }
+  if (table.validation.hides && how == Put::change && !kept.empty()) {
+    count_invalid(table, kept, invalid[table.name]);
   }
   authors.see_records(table, kept);
   return delivered.add(table, kept);

@@ -142,6 +142,7 @@ class DatabaseWriter {
   std::string last_rejection;
   std::string last_waiting;
   std::uint64_t deleted = 0;
+  InvalidTallies invalid;  // of the records that were put, in the tables whose view hides them
 
  private:
   // Does something for `count` keys from the index `first` on.

@@ -15,7 +15,7 @@
 #include "jss/commands/deletions.hpp"
 #include "jss/commands/view.hpp"
 #include "jss/lexicon/catalog.hpp"
-#include "jss/lexicon/validator.hpp"
+#include "jss/lexicon/table_versions.hpp"
 #include "jss/payload/log_schema.hpp"
 #include "jss/payload/table_rows.hpp"
 #include "jss/read/filter.hpp"
@@ -26,6 +26,7 @@
 #include "jss/state/wanted_records.hpp"
 #include "jss/write/record_note.hpp"
 #include "model/json_column.hpp"
+#include "model/option_values.hpp"
 #include "model/table_names.hpp"
 #include "model/table_options.hpp"
 
@@ -93,8 +94,9 @@ class TableChanges final : public model::ChangeDecoder {
     if (column == table_.on_request.end()) {
       return {};
     }
-    return {column->name, rules_digest(*table_.rules, table_.collection), table_.hides_invalid};
+    return {column->name, table_digest(table_), table_.hides_invalid};
   }
+  model::TableDefinition definition() const override { return table_definition(table_); }
   std::string missing_filter(io::FileSystem& files, const std::string& path) const override {
     const auto place = open_place(files, path);
     if (!place || !place->is_archive()) {
@@ -271,6 +273,10 @@ Result<std::unique_ptr<StoreView>> open_table(std::unique_ptr<StoreView> store,
         words, [](unsigned char c) { return std::isalnum(c) == 0 && c != '_'; }, ' ');
     std::erase_if(spec.on_request,
                   [&](const FieldColumn& column) { return !base::lists_word(words, column.name); });
+  }
+  const auto retired = model::option_values(options.options, model::k_retired_fields_option);
+  for (std::size_t at = 0; at < retired.size(); ++at) {
+    add_retired_column(spec, model::retired_field_name(at), retired[at]);
   }
   return std::make_unique<TableView>(std::move(store), std::move(spec));
 }

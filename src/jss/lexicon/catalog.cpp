@@ -5,12 +5,15 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 
 #include "base/words.hpp"
 #include "jss/lexicon/json_parts.hpp"
 #include "jss/lexicon/lexicon_table.hpp"
+#include "jss/lexicon/other_versions.hpp"
+#include "jss/lexicon/table_versions.hpp"
 #include "jss/read/note_file.hpp"
 #include "jss/read/segment_directory.hpp"
 #include "model/bluesky_types.hpp"
@@ -44,77 +47,112 @@ const TableSpec* builtin_of(std::string_view type) {
 
 // All that a catalog of files depends on.
 struct CatalogInput {
-  std::vector<std::pair<std::string, std::vector<LexiconFile>>> paths = {};
-  std::vector<std::string> fixed_names = {};
+  std::shared_ptr<const LexiconInput> files;
+  std::vector<std::string> fixed_names;
+  std::vector<std::string> retired_types;
   bool is_app = false;
-  friend bool operator==(const CatalogInput&, const CatalogInput&) = default;
+
+  bool equals(const CatalogInput& other) const {
+    return (files == other.files || *files == *other.files) && fixed_names == other.fixed_names &&
+           retired_types == other.retired_types && is_app == other.is_app;
+  }
 };
 
 class CatalogBuilder {
  public:
   Result<TableCatalog> from_files(const CatalogInput& input) {
-    catalog_.is_app = input.is_app;
+    catalog_.is_app = has_app_columns_ = input.is_app;
     std::size_t checked = 0;
-    for (const auto& [path, files] : input.paths) {
-      for (const LexiconFile& file : files) {
-        VARVE_TRY(parse_lexicons(file.text, file.path, documents_));
-      }
+    for (const LexiconPath& given : input.files->current) {
+      VARVE_TRY(parse_lexicon_path(given, documents_));
       // An application may keep the definitions that it refers to in a directory of their own.
-      if (catalog_.is_app && &path != &input.paths.back().first) {
+      if (catalog_.is_app && &given != &input.files->current.back()) {
         continue;
       }
       if (std::ranges::none_of(std::span(documents_).subspan(checked),
                                &LexiconDocument::defines_record)) {
         return bad_lexicon("the lexicon defines no record: defs.main.type must be \"record\"",
-                           path);
+                           given.path);
       }
       checked = documents_.size();
     }
     VARVE_TRY(read_fixed_names(input.fixed_names));
     warn_of_second_files();
+    VARVE_ASSIGN(other_versions_, read_other_versions(input.files->also_valid, documents_));
+    list_current_types();
+    for (const auto& [type, versions] : other_versions_) {
+      list_earlier_type(type, versions, false);
+    }
+    for (const std::string_view value : input.retired_types) {
+      const std::string_view type = value.substr(0, value.find(' '));
+      list_earlier_type(type, parse_versions(type, value.substr(type.size())), true);
+    }
     VARVE_TRY(add_fixed_tables());
     // Bluesky's types must not take an application's short names.
     for (const bool is_first_pass : {true, false}) {
-      for (const LexiconDocument& document : documents_) {
-        const bool is_definition = catalog_.is_app && model::is_bluesky_type(document.id);
-        if (document.defines_record && is_definition != is_first_pass &&
-            !fixed_documents_.contains(&document)) {
-          VARVE_TRY(add_table(choose_name(document.id, !is_definition), document));
+      for (const RecordType& type : types_) {
+        const bool is_definition = catalog_.is_app && model::is_bluesky_type(type.document->id);
+        if (is_definition != is_first_pass && !type.has_fixed_name) {
+          const bool warns = !is_definition && type.versions.front() == catalog_.rules;
+          VARVE_TRY(add_table(choose_name(type.document->id, warns), type));
         }
       }
     }
     return std::move(catalog_);
   }
 
-  // The built-in tables are the only ones of an archive without a usable note.
-  TableCatalog from_note(const std::string& archive) {
-    const auto place = open_place(io::posix_file_system(), archive);
-    if (!place || !place->is_archive() || !place->directory->identity_of(k_lexicon_note_name)) {
-      return {builtin_tables()};
-    }
-    const auto text = read_note_file(*place->directory, k_lexicon_note_name, k_max_lexicon_bytes);
-    if (text && read_note(*text) && add_fixed_tables()) {
-      return std::move(catalog_);
-    }
-    return {builtin_tables(),
-            {fmt::format("{}/{} {}, so the application's tables are missing; `varve feed` writes "
-                         "it again at its next start, or pass --lexicon",
-                         place->directory->path(), k_lexicon_note_name,
-                         text ? "is damaged or of a later release" : "cannot be read")}};
-  }
-
- private:
-  bool read_note(std::string_view text) {
+  // Nullopt if the note is not usable.
+  std::optional<TableCatalog> from_note(std::string_view text) {
     NoteJson reader;
     const auto note = reader.parse(text, k_lexicon_note_schema);
     if (!note || !parse_lexicons(json_of((*note)["lexicons"]), "", documents_)) {
-      return false;
+      return std::nullopt;
     }
+    has_app_columns_ = (*note)["app"].as<bool>() == true;
     for (const NoteValue& table : (*note)["tables"].items()) {
       fixed_.push_back({table["name"].text(), table["type"].text(),
                         table["builtin"].as<bool>().value_or(false)});
+      const std::string& type = fixed_.back().type;
+      list_earlier_type(type, parse_versions(type, json_of(table["versions"])), false);
     }
-    return !fixed_.empty();
+    list_current_types();
+    if (fixed_.empty() || !add_fixed_tables()) {
+      return std::nullopt;
+    }
+    return std::move(catalog_);
+  }
+
+ private:
+  struct RecordType {
+    const LexiconDocument* document = nullptr;
+    RuleVersions versions;  // the first is that of the document
+    bool is_retired = false;
+    bool has_fixed_name = false;
+  };
+
+  RuleVersions other_versions_of(std::string_view type) const {
+    const auto found = other_versions_.find(type);
+    return found != other_versions_.end() ? found->second : RuleVersions();
+  }
+
+  void list_current_types() {
+    if (!documents_.empty()) {
+      catalog_.rules = std::make_shared<const Rules>(documents_);
+    }
+    for (const LexiconDocument& document : documents_) {
+      // Without --app, a second file of a type has a table too.
+      if (document.defines_record && (listed_.insert(document.id).second || !catalog_.is_app)) {
+        RuleVersions versions = other_versions_of(document.id);
+        versions.insert(versions.begin(), catalog_.rules);
+        types_.push_back({&document, std::move(versions)});
+      }
+    }
+  }
+
+  void list_earlier_type(std::string_view type, const RuleVersions& versions, bool is_retired) {
+    if (!versions.empty() && listed_.emplace(type).second) {
+      types_.push_back({versions.front()->document(type), versions, is_retired});
+    }
   }
 
   Result<void> read_fixed_names(const std::vector<std::string>& pairs) {
@@ -149,9 +187,6 @@ class CatalogBuilder {
   }
 
   Result<void> add_fixed_tables() {
-    if (!documents_.empty()) {
-      catalog_.rules = std::make_shared<const Rules>(documents_);
-    }
     for (const TableSpec& builtin : builtin_tables()) {
       const bool is_displaced = std::ranges::any_of(fixed_, [&](const NamedType& one) {
         return one.name == builtin.name && one.type != builtin.collection;
@@ -160,9 +195,8 @@ class CatalogBuilder {
     }
     for (const NamedType& one : fixed_) {
       const TableSpec* const builtin = one.is_builtin ? builtin_of(one.type) : nullptr;
-      const auto document = std::ranges::find_if(documents_, [&](const LexiconDocument& it) {
-        return it.id == one.type && it.defines_record;
-      });
+      const auto type = std::ranges::find_if(
+          types_, [&](const RecordType& it) { return it.document->id == one.type; });
       const TableSpec* const holder = catalog_.find(one.name);
       if (holder != nullptr && holder->collection == one.type) {
         continue;
@@ -172,9 +206,9 @@ class CatalogBuilder {
       }
       if (builtin != nullptr) {
         add_builtin(one.name, *builtin);
-      } else if (document != documents_.end()) {
-        fixed_documents_.insert(&*document);
-        VARVE_TRY(add_table(one.name, *document));
+      } else if (type != types_.end()) {
+        type->has_fixed_name = true;
+        VARVE_TRY(add_table(one.name, *type));
       } else {
         return fail(ErrorCode::invalid_argument, model::k_table_option,
                     "no such record type: " + one.type + "; pass its lexicon");
@@ -188,16 +222,25 @@ class CatalogBuilder {
     table.name = std::move(name);
     if (catalog_.is_app && catalog_.rules) {
       add_validation(table, catalog_.rules, true);
+      table.also_valid = other_versions_of(table.collection);
+    }
+    if (has_app_columns_) {
+      add_app_columns(table);
     }
   }
 
-  Result<void> add_table(std::string name, const LexiconDocument& document) {
+  Result<void> add_table(std::string name, const RecordType& type) {
+    const LexiconDocument& document = *type.document;
     if (catalog_.tables.size() > k_max_lexicon_tables) {
-      return bad_lexicon(document.id + ": the limits are 1,000 properties and 1,000 lexicons",
-                         document.path);
+      return bad_lexicon(document.id + " exceeds the limit of 1,000 record types", document.path);
     }
     VARVE_ASSIGN(TableSpec table,
-                 lexicon_table(std::move(name), document, catalog_.rules, catalog_.is_app));
+                 lexicon_table(std::move(name), document, type.versions.front(), catalog_.is_app));
+    table.also_valid.assign(type.versions.begin() + 1, type.versions.end());
+    table.is_retired = type.is_retired;
+    if (has_app_columns_) {
+      add_app_columns(table);
+    }
     catalog_.tables.push_back(std::move(table));
     return {};
   }
@@ -229,25 +272,49 @@ class CatalogBuilder {
   TableCatalog catalog_;
   LexiconDocuments& documents_ = catalog_.documents;
   std::vector<NamedType> fixed_;
-  std::set<const LexiconDocument*> fixed_documents_;
+  VersionsByType other_versions_;
+  std::vector<RecordType> types_;
+  std::set<std::string, std::less<>> listed_;  // the NSIDs of those
+  bool has_app_columns_ = false;
 };
+
+// The built-in tables are the only ones of an archive without a usable note.
+std::shared_ptr<const TableCatalog> stored_catalog(const std::string& archive) {
+  const auto place = open_place(io::posix_file_system(), archive);
+  if (!place || !place->is_archive() || !place->directory->identity_of(k_lexicon_note_name)) {
+    return std::make_shared<const TableCatalog>(TableCatalog{builtin_tables()});
+  }
+  const auto text = read_note_file(*place->directory, k_lexicon_note_name, k_max_lexicon_bytes);
+  thread_local std::pair<std::string, std::shared_ptr<const TableCatalog>> last;
+  if (text && last.second && last.first == *text) {
+    return last.second;
+  }
+  if (auto built = text ? CatalogBuilder().from_note(*text) : std::nullopt) {
+    last = {*text, std::make_shared<const TableCatalog>(*std::move(built))};
+    return last.second;
+  }
+  return std::make_shared<const TableCatalog>(TableCatalog{
+      builtin_tables(),
+      {fmt::format("{}/{} {}, so the application's tables are missing; `varve feed` writes "
+                   "it again at its next start, or pass --lexicon",
+                   place->directory->path(), k_lexicon_note_name,
+                   text ? "is damaged or of a later release" : "cannot be read")}});
+}
 
 }  // namespace
 
 Result<std::shared_ptr<const TableCatalog>> TableCatalog::read(const TableOptions& options) {
   const auto archive = options.find(model::k_stored_tables_option);
   if (archive != options.end() && !options.contains("lexicon")) {
-    return std::make_shared<const TableCatalog>(CatalogBuilder().from_note(archive->second));
+    return stored_catalog(archive->second);
   }
-  CatalogInput input{.fixed_names = model::option_values(options, model::k_fixed_names_option),
-                     .is_app = options.contains(model::k_app_option)};
-  for (const std::string& path : model::option_values(options, "lexicon")) {
-    VARVE_ASSIGN(auto files, read_lexicon_files(io::posix_file_system(), path));
-    input.paths.emplace_back(path, std::move(files));
-  }
+  VARVE_ASSIGN(auto files, read_lexicon_input(options));
+  CatalogInput input{std::move(files), model::option_values(options, model::k_fixed_names_option),
+                     model::option_values(options, model::k_retired_types_option),
+                     options.contains(model::k_app_option)};
   // A command asks several times for each of its tables, and compiling costs more than reading.
   thread_local std::pair<CatalogInput, std::shared_ptr<const TableCatalog>> last;
-  if (!last.second || last.first != input) {
+  if (!last.second || !last.first.equals(input)) {
     VARVE_ASSIGN(TableCatalog built, CatalogBuilder().from_files(input));
     last = {std::move(input), std::make_shared<const TableCatalog>(std::move(built))};
   }
@@ -278,9 +345,16 @@ std::string TableCatalog::note_text(std::span<const NamedType> names) const {
   Json listed = Json::array();
   std::set<std::string> needed;
   for (const NamedType& one : names) {
-    listed.push(
-        Json::object().set("name", one.name).set("type", one.type).set("builtin", one.is_builtin));
-    if (rules && !one.is_builtin) {
+    Json entry = Json::object();
+    entry.set("name", one.name).set("type", one.type).set("builtin", one.is_builtin);
+    const auto table = std::ranges::find_if(
+        tables, [&](const TableSpec& it) { return !it.is_builtin && it.collection == one.type; });
+    const bool is_lexicons = !one.is_builtin && table != tables.end();
+    if (is_lexicons && (table->rules != rules || !table->also_valid.empty())) {
+      entry.set("versions", Json::raw(versions_text(*table)));
+    }
+    listed.push(std::move(entry));
+    if (is_lexicons && table->rules == rules) {
       for (const std::string& definition : rules->closure(one.type)) {
         needed.insert(definition.substr(0, definition.find('#')));
       }
@@ -294,6 +368,7 @@ std::string TableCatalog::note_text(std::span<const NamedType> names) const {
   }
   return Json::object()
              .set("schema", k_lexicon_note_schema)
+             .set("app", is_app)
              .set("tables", std::move(listed))
              .set("lexicons", std::move(lexicons))
              .text() +

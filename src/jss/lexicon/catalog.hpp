@@ -4,6 +4,9 @@
 // A table is named after the last part of its NSID, or after all of it if that name is taken. A
 // name that the user has fixed comes first, even before that of a built-in table. Without the
 // option `lexicon`, the tables are those that a feed has stored in the archive.
+//
+// The current lexicons choose their names first, then the types that only --also-valid defines, and
+// then the retired ones.
 #pragma once
 
 #include <memory>
@@ -34,9 +37,9 @@ struct TableCatalog {
   std::shared_ptr<const Rules> rules = nullptr;  // null without documents
   bool is_app = false;
 
-  // Thread-safe. It reads the files each time. The options are `lexicon` and those of
-  // model/table_names.hpp. Errors: invalid_argument if a lexicon is malformed, a path defines no
-  // record, or a fixed name is not usable. A damaged note only causes a warning.
+  // Thread-safe. It reads the files each time, unless they are pinned. The options are `lexicon`
+  // and those of model/table_names.hpp. Errors: invalid_argument if a lexicon is malformed, a path
+  // defines no record, or a fixed name is not usable. A damaged note only causes a warning.
   static Result<std::shared_ptr<const TableCatalog>> read(
       const model::TypedTables::Options& options);
 

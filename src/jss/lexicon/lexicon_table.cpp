@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "jss/lexicon/lexicon_table.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <optional>
@@ -9,7 +11,9 @@
 
 #include "base/words.hpp"
 #include "jss/lexicon/json_parts.hpp"
+#include "jss/payload/dag_cbor_encode.hpp"
 #include "model/extra_columns.hpp"
+#include "varve/json.hpp"
 
 namespace varve::jss {
 
@@ -78,7 +82,74 @@ void choose_free_name(const TableSpec& table, FieldColumn& column) {
   }
 }
 
+std::string encoded_default(const Rule& rule) {
+  const std::string value = rule.default_value.value_or("");
+  const std::string json = rule.kind == Rule::Kind::string    ? Json(value).text()
+                           : rule.kind == Rule::Kind::integer ? value
+                                                              : Json(value == "1").text();
+  base::Bytes cbor;
+  return encode_dag_cbor(json, cbor) == nullptr ? std::string(base::as_text(cbor)) : "";
+}
+
+// `column` has the URI of a strong reference.
+FieldColumn cid_of_reference(FieldColumn column) {
+  column.name.replace(column.name.size() - std::string_view("uri").size(), column.name.npos, "cid");
+  for (FieldColumn::Path& path : column.paths) {
+    path.back() = "cid";
+  }
+  column.is_reference = false;
+  return column;
+}
+
+// Adds the columns that belong to `column` to `added`.
+void complete_column(const TableSpec& table, FieldColumn& column, std::vector<FieldColumn>& added) {
+  using enum FieldColumn::Type;
+  if (column.paths.empty() || column.paths.front().empty()) {
+    return;
+  }
+  const FieldColumn::Path& path = column.paths.front();
+  if (path.size() > 1 && column.type == text && column.name.ends_with("uri")) {
+    column.is_reference = true;
+    added.push_back(cid_of_reference(column));
+    return;
+  }
+  if (table.is_builtin) {
+    column.is_reference = column.name.ends_with("_did");
+    return;
+  }
+  const Rule::Part* const part = table.rules->property(table.collection, path.front());
+  if (part == nullptr) {
+    return;
+  }
+  const Rule& rule = table.rules->rule(part->rule);
+  column.is_reference = column.type == text && rule.format != nullptr &&
+                        base::lists_word("at-identifier at-uri did", rule.format->name);
+  if (part->takes_default) {
+    column.default_cbor = encoded_default(rule);
+  }
+  if (rule.kind == Rule::Kind::blob) {
+    // The oldest records name a blob by `cid`.
+    added.push_back(
+        {snake_case(path.front()) + "_cid",
+         blob,
+         {FieldColumn::Path{path.front(), "ref"}, FieldColumn::Path{path.front(), "cid"}}});
+  }
+}
+
 }  // namespace
+
+void add_app_columns(TableSpec& table) {
+  std::vector<FieldColumn> added{{"rkey", FieldColumn::Type::rkey, {}}};
+  for (auto* const columns : {&table.columns, &table.on_request}) {
+    for (FieldColumn& column : *columns) {
+      complete_column(table, column, added);
+    }
+  }
+  for (FieldColumn& column : added) {
+    choose_free_name(table, column);
+    table.on_request.push_back(std::move(column));
+  }
+}
 
 std::string snake_case(std::string_view name) {
   std::string out;
@@ -105,10 +176,13 @@ Result<TableSpec> lexicon_table(std::string name, const LexiconDocument& documen
   const auto root = reader.parse(document.json);
   const auto properties =
       root ? members_of((*root)["defs"]["main"]["record"]["properties"]) : std::nullopt;
-  if (!properties || properties->size() > k_max_lexicon_columns) {
-    return bad_lexicon(document.id +
-                           ": defs.main.record.properties must be an object; the limits are 1,000 "
-                           "properties and 1,000 lexicons",
+  if (!properties) {
+    return bad_lexicon(document.id + ": defs.main.record.properties must be an object",
+                       document.path);
+  }
+  if (properties->size() > k_max_lexicon_columns) {
+    return bad_lexicon(fmt::format("{} has {} properties, and the limit is {}", document.id,
+                                   properties->size(), k_max_lexicon_columns),
                        document.path);
   }
   TableSpec table = plain_table(std::move(name), document.id);

@@ -20,6 +20,10 @@ std::string snake_case(std::string_view name);
 Result<TableSpec> lexicon_table(std::string name, const LexiconDocument& document,
                                 const std::shared_ptr<const Rules>& rules, bool is_app);
 
+// Gives the finished table of an application its lexicon's defaults, marks its references, and
+// appends the columns on request for the record's key and the CIDs of strong references and blobs.
+void add_app_columns(TableSpec& table);
+
 // Appends the column on request that says why a record is invalid.
 void add_validation(TableSpec& table, std::shared_ptr<const Rules> rules, bool hides_invalid);
 

@@ -54,7 +54,7 @@ Rule own_constraints(const NoteValue& node) {
                                                 : range_of(node, "minLength", "maxLength");
   rule.graphemes = range_of(node, "minGraphemes", "maxGraphemes");
   rule.format = find_string_format(node["format"].text());
-  rule.has_default = choice_text(node["default"], rule.kind).has_value();
+  rule.default_value = choice_text(node["default"], rule.kind);
   rule.is_closed = node["closed"].as<bool>().value_or(false);
   const bool has_enum = node["enum"].is_array() && rule.kind != Rule::Kind::boolean;
   const auto constant = choice_text(node["const"], rule.kind);
@@ -95,9 +95,9 @@ std::string_view definition_name(std::string_view reference) {
 
 Rules::Rules(const LexiconDocuments& documents) {
   NoteJson reader;
-  std::set<std::string_view> ids;
   for (const LexiconDocument& document : documents) {
-    const auto root = ids.insert(document.id).second ? reader.parse(document.json) : std::nullopt;
+    const bool is_first = documents_.try_emplace(document.id, document).second;
+    const auto root = is_first ? reader.parse(document.json) : std::nullopt;
     if (!root) {
       continue;
     }
@@ -166,8 +166,10 @@ void Rules::link() {
         const bool is_usable = named != nullptr && rules_[named->rule].kind != Rule::Kind::variant;
         part.rule = is_usable ? named->rule : 0;
       }
+      const bool is_direct = rules_[part.rule].kind != Rule::Kind::reference;
       part.rule = resolve(part.rule);
-      part.is_required = part.is_required && !rules_[part.rule].has_default;
+      part.takes_default = rules_[part.rule].default_value && (is_direct || part.is_required);
+      part.is_required = part.is_required && !part.takes_default;
       rule.required_parts += part.is_required ? 1 : 0;
     }
   }
@@ -176,6 +178,16 @@ void Rules::link() {
 const Rules::Definition* Rules::find(std::string_view name) const {
   const auto found = definitions_.find(name);
   return found != definitions_.end() ? &found->second : nullptr;
+}
+
+const LexiconDocument* Rules::document(std::string_view id) const {
+  const auto found = documents_.find(id);
+  return found != documents_.end() ? &found->second : nullptr;
+}
+
+const Rule::Part* Rules::property(std::string_view type, std::string_view name) const {
+  const Definition* const record = find(type);
+  return record != nullptr ? rules_[record->rule].find_part(name) : nullptr;
 }
 
 const Rule& Rules::target(std::string_view id, std::string_view reference) const {

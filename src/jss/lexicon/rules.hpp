@@ -41,6 +41,8 @@ struct Rule {
     std::size_t rule = 0;
     bool is_required = false;  // and it has no default
     bool is_nullable = false;
+    // Bluesky's library applies the default of a referenced definition only if it is required.
+    bool takes_default = false;
   };
   struct Range {
     std::int64_t least = INT64_MIN;
@@ -55,7 +57,7 @@ struct Rule {
   std::optional<std::set<std::string, std::less<>>> choices = {};
   std::vector<Part> parts = {};  // by name
   std::size_t required_parts = 0;
-  bool has_default = false;
+  std::optional<std::string> default_value = {};  // written like a choice
   bool is_closed = false;
 
   const Part* find_part(std::string_view name) const;
@@ -77,6 +79,10 @@ class Rules {
   };
   // Null if it is missing.
   const Definition* find(std::string_view name) const;
+  // Null if there is none with this id.
+  const LexiconDocument* document(std::string_view id) const;
+  // A property of a record type; null if it has no such one.
+  const Rule::Part* property(std::string_view type, std::string_view name) const;
   // Never a reference.
   const Rule& rule(std::size_t index) const { return rules_[index]; }
   // What a reference within the document `id` leads to.
@@ -92,6 +98,7 @@ class Rules {
 
   std::vector<Rule> rules_{Rule()};  // the first allows anything
   std::map<std::string, Definition, std::less<>> definitions_;
+  std::map<std::string, LexiconDocument, std::less<>> documents_;
 };
 
 }  // namespace varve::jss

@@ -261,6 +261,14 @@ std::string find_violation(const Rules& rules, std::string_view type, std::strin
   return check.check(rules.rule(definition->rule), record, 0) ? "" : check.reason();
 }
 
+bool accepts_property(const Rules& rules, std::string_view type, std::string_view name,
+                      base::ByteSpan value) {
+  const Rule::Part* const part = rules.property(type, name);
+  CborItem item(value);
+  return part != nullptr && !item.encoded().empty() &&
+         RecordCheck(rules).check(rules.rule(part->rule), item, 1);
+}
+
 std::string rules_digest(const Rules& rules, const std::string& type) {
   std::string text = std::to_string(k_validator_version);
   for (const std::string& name : rules.closure(type)) {

@@ -20,6 +20,10 @@ inline constexpr unsigned k_max_record_depth = 128;
 std::string find_violation(const Rules& rules, std::string_view type, std::string_view key,
                            base::ByteSpan payload);
 
+// Whether a record type has this property, and allows the CBOR `value` in it. Thread-safe.
+bool accepts_property(const Rules& rules, std::string_view type, std::string_view name,
+                      base::ByteSpan value);
+
 // It differs whenever find_violation() may give other answers for this type.
 std::string rules_digest(const Rules& rules, const std::string& type);
 

@@ -75,15 +75,36 @@ std::string text_or_cid(CborItem item) {
              : "";
 }
 
+bool is_cbor_map(CborItem item) {
+  CborItem::Head head;
+  item.after_head(head);
+  return head.major == CborItem::k_map;
+}
+
+// The reason is that of the current lexicon.
+std::string violation_in(const TableSpec& table, std::string_view key, base::ByteSpan payload) {
+  const std::string reason = find_violation(*table.rules, table.collection, key, payload);
+  const auto accepts = [&](const std::shared_ptr<const Rules>& rules) {
+    return find_violation(*rules, table.collection, key, payload).empty();
+  };
+  return reason.empty() || std::ranges::any_of(table.also_valid, accepts) ? "" : reason;
+}
+
 // Writes one column's values.
 class FieldWriter {
  public:
-  FieldWriter(const FieldColumn& field, std::size_t column, BatchBuilder& builder)
-      : field_(field), column_(column), builder_(builder) {}
+  FieldWriter(std::string_view type, const FieldColumn& field, std::size_t column,
+              BatchBuilder& builder)
+      : type_(type), field_(field), column_(column), builder_(builder) {}
 
   void add(CborItem record) {
-    bool added = false;
+    if (!field_.checked_by.empty() && !is_accepted(record)) {
+      builder_.add_null(column_);
+      return;
+    }
     text_.clear();
+    bool added = !field_.default_cbor.empty() && is_cbor_map(record) && !property_of(record) &&
+                 take(CborItem(base::as_bytes(field_.default_cbor)));
     for (const FieldColumn::Path& path : field_.paths) {
       follow_path(record, path, [&](CborItem item) { added = added || take(item); });
     }
@@ -96,6 +117,15 @@ class FieldWriter {
   }
 
  private:
+  CborItem property_of(CborItem record) const { return record.member(field_.paths[0][0]); }
+
+  bool is_accepted(CborItem record) const {
+    const CborItem value = property_of(record);
+    return !value || std::ranges::any_of(field_.checked_by, [&](const auto& rules) {
+      return accepts_property(*rules, type_, field_.paths[0][0], value.encoded());
+    });
+  }
+
   // True once the column has its value.
   bool take(CborItem item) {
     switch (field_.type) {
@@ -133,6 +163,7 @@ class FieldWriter {
         return !item.is_null() && !append_dag_cbor_json(text_, item.encoded()) && add_text(text_);
       case FieldColumn::Type::cid:
       case FieldColumn::Type::violation:
+      case FieldColumn::Type::rkey:
         break;
     }
     return false;
@@ -165,6 +196,7 @@ class FieldWriter {
     return value.has_value();
   }
 
+  std::string_view type_;  // of the records
   const FieldColumn& field_;
   std::size_t column_;
   BatchBuilder& builder_;
@@ -262,7 +294,8 @@ std::vector<std::string> TableRowMaker::log_columns() const {
   bool needs_record = false;
   for (std::size_t column = 0; column < wanted_.size(); ++column) {
     if (const FieldColumn* const field = wanted_[column] ? field_at(column) : nullptr) {
-      needs_key = needs_key || field->type == FieldColumn::Type::violation;
+      needs_key = needs_key || field->type == FieldColumn::Type::violation ||
+                  field->type == FieldColumn::Type::rkey;
       needs_record = true;
     }
   }
@@ -306,6 +339,7 @@ Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows)
   std::vector<FieldWriter> fields;
   std::optional<std::size_t> kind_at;
   std::optional<std::size_t> violation_at;
+  std::vector<std::size_t> keys_at;
   std::optional<CidWriter> cids;
   for (std::size_t i = 0; i < built.size(); ++i) {
     const FieldColumn* const field = field_at(built[i]);
@@ -313,8 +347,10 @@ Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows)
       cids.emplace(log, rows, i);
     } else if (field != nullptr && field->type == FieldColumn::Type::violation) {
       violation_at = i;
+    } else if (field != nullptr && field->type == FieldColumn::Type::rkey) {
+      keys_at.push_back(i);
     } else if (field != nullptr) {
-      fields.emplace_back(*field, i, builder);
+      fields.emplace_back(table_.collection, *field, i, builder);
     } else if (built[i] >= k_table_first_field) {
       kind_at = i;
     }
@@ -339,13 +375,15 @@ Batch TableRowMaker::make(const Batch& log, std::span<const std::uint32_t> rows)
     for (FieldWriter& field : fields) {
       field.add(CborItem(base::as_bytes(from[k_log_payload].bytes(row))));
     }
+    for (const std::size_t at : keys_at) {
+      builder.add_bytes(at, from[k_log_rkey].bytes(row));
+    }
     if (cids) {
       cids->add(builder);
     }
     if (violation_at && is_materialization(from[k_log_kind].value<std::uint8_t>(row))) {
-      const std::string violation =
-          find_violation(*table_.rules, table_.collection, from[k_log_rkey].bytes(row),
-                         base::as_bytes(from[k_log_payload].bytes(row)));
+      const std::string violation = violation_in(table_, from[k_log_rkey].bytes(row),
+                                                 base::as_bytes(from[k_log_payload].bytes(row)));
       if (!violation.empty()) {
         builder.add_bytes(*violation_at, violation);
       }

@@ -11,6 +11,8 @@
 namespace varve::jss {
 
 class Rules;
+// Several versions of a set of lexicons. None is null.
+using RuleVersions = std::vector<std::shared_ptr<const Rules>>;
 
 // A step of a path that stands for every element of an array. No key of a lexicon is empty.
 inline constexpr std::string_view k_each_element;
@@ -28,6 +30,7 @@ struct FieldColumn {
     blob,           // its CID, stored as a link or as text
     cid,            // of the record itself; it has no paths
     violation,      // why the record breaks TableSpec::rules; likewise
+    rkey,           // the record's key; likewise
   };
   using Path = std::vector<std::string>;  // keys from the record down
 
@@ -36,6 +39,10 @@ struct FieldColumn {
   std::vector<Path> paths;            // the first that has a value of the type counts
   std::vector<Path> item_paths = {};  // of text_per_item: from an item to its text, else ""
   std::string item_key = {};  // an item that has a `$type` but not this key is another variant
+  // Both concern the property with which the first path begins.
+  std::string default_cbor = {};  // the value if a record omits it
+  RuleVersions checked_by = {};   // if there are any, the value is null unless one accepts it
+  bool is_reference = false;      // to a record or an account; set only for an application
 };
 
 struct TableSpec {
@@ -47,6 +54,8 @@ struct TableSpec {
   bool is_builtin = false;
   std::shared_ptr<const Rules> rules = nullptr;  // if it has a column of the type `violation`
   bool hides_invalid = false;                    // in a database's views
+  RuleVersions also_valid = {};                  // a record that one of these accepts is valid too
+  bool is_retired = false;                       // see model::k_retired_types_option
 };
 
 // A table with only the columns that all have.

@@ -46,6 +46,8 @@ constexpr DatabaseMetric k_database_metrics[] = {
      &DatabaseCounters::rejected_rows},
     {"waiting_rows", "Records that wait in varve_waiting for their parent.",
      &DatabaseCounters::waiting_rows},
+    {"invalid_total", "Records that were stored as invalid, and that the views hide.",
+     &DatabaseCounters::invalid},
     {"replaced_total", "Values in which U+0000 was replaced.", &DatabaseCounters::replaced},
     {"retries_total", "Lost connections and waits for a lock.", &DatabaseCounters::retries},
     {"gaps_total", "Places where changes may be missing.", &DatabaseCounters::gaps},

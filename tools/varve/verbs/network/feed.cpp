@@ -13,6 +13,7 @@
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
 #include "cli/remote_session.hpp"
+#include "model/table_names.hpp"
 #include "model/table_options.hpp"
 #include "record/record_world.hpp"
 #include "remote/remote_view.hpp"
@@ -150,6 +151,9 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   if (session.has("handle-resolver") && !options.is_app) {
     return usage_error("--handle-resolver needs --app");
   }
+  if (session.has("also-valid") && !options.is_app) {
+    return usage_error("--also-valid needs --app");
+  }
   VARVE_ASSIGN(options.asked, asked_settings(session, options.record));
   VARVE_ASSIGN(options.remote, serve::remote_options(credential_options(session)));
   VARVE_ASSIGN(options.database, table_options(session.arguments()));
@@ -160,6 +164,10 @@ Result<feed::FeedOptions> feed_options(const Session& session) {
   if (options.is_app) {
     options.database.source.open.options["lexicon"] = fmt::to_string(
         fmt::join(session.arguments().values("app"), {&model::k_value_separator, 1}));
+  }
+  if (session.has("also-valid")) {
+    options.database.source.open.options[model::k_also_valid_option] = fmt::to_string(
+        fmt::join(session.arguments().values("also-valid"), {&model::k_value_separator, 1}));
   }
   VARVE_ASSIGN(options.database.source.scan, scan_request(session, target, Face::log));
   return options;
@@ -211,6 +219,9 @@ Result<int> keep_feed(Session& session) {
   serve::RecordWorld world(session.context().files, session.context().environment);
   const Result<void> outcome = feed::run(world, std::move(options), printer, counters);
   service.stopping();
+  for (const std::string& warning : counters.database.invalid_report.take_all()) {
+    printer.warn(warning);
+  }
   status.clear_line();
   VARVE_TRY(Result<void>(outcome));
   if (session.json()) {
@@ -239,6 +250,9 @@ std::vector<Option> options_of_feed() {
        "an application's lexicons: a table of validated records for each of its own types, with "
        "their history and authors",
        0, true},
+      {"also-valid", "DIR",
+       "--app: another version of the lexicons; the records that it accepts are valid too", 0,
+       true},
       {"table", "TABLE",
        "a table such as posts, its NSID, NAME=NSID, or a pattern such as org.example.* (default: "
        "*, the tables of --app or --lexicon)",

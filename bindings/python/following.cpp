@@ -5,6 +5,7 @@
 #include <memory>
 #include <thread>
 
+#include "model/table_names.hpp"
 #include "requests.hpp"
 #include "store/change_feed.hpp"
 #include "store/row_stream.hpp"
@@ -72,6 +73,7 @@ class Following {
     store::FollowRequest request;
     request.path = at.path;
     request.open = {arguments.threads, max_memory_bytes, options_of(*at.format, words)};
+    model::use_stored_tables(*at.format, at.path, request.open.options);
     request.scan = request_of(*at.format, request.open, arguments);
     request.render = render_of(arguments.payload, request.scan.options);
     request.allow_gap = allow_gap;

@@ -16,7 +16,7 @@
 #include "jss/commands/partitions.hpp"
 #include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/marker_body.hpp"
-#include "model/typed_tables.hpp"
+#include "model/table_names.hpp"
 #include "query/store_tables.hpp"
 #include "requests.hpp"
 #include "sql.hpp"
@@ -159,10 +159,12 @@ class Store {
   }
   static store::ViewSource source_of(const store::Located& at, unsigned threads,
                                      std::uint64_t max_memory_bytes, const Words& words) {
+    auto options = options_of(*at.format, words);
+    model::use_stored_tables(*at.format, at.path, options);
     return {.format = at.format,
             .files = &io::posix_file_system(),
             .path = at.path,
-            .open = {threads, max_memory_bytes, options_of(*at.format, words)},
+            .open = {threads, max_memory_bytes, std::move(options)},
             .live = true};
   }
 

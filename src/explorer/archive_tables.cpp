@@ -28,10 +28,12 @@
 #include "jss/state/fold_scan.hpp"
 #include "jss/state/live_records.hpp"
 #include "jss/state/wanted_records.hpp"
+#include "model/changes.hpp"
 #include "model/descriptor.hpp"
 #include "model/snapshot.hpp"
 #include "model/table_names.hpp"
 #include "query/text_search.hpp"
+#include "store/backup/backup_directory.hpp"
 
 namespace varve::serve {
 
@@ -213,7 +215,8 @@ class TablePage {
     if (!thread_.empty() && schema.find("reply_root_uri") < 0) {
       return bad_parameter("thread", "only posts have threads");
     }
-    const bool has_text = schema.find("text") >= 0;
+    // Only the table of a lexicon has the column `invalid`.
+    const bool is_post = schema.find("text") >= 0 && schema.find("invalid") < 0;
     const std::string_view media =
         is_download_ ? "invalid image_alts" : "invalid image_alts video video_alt";
     for (std::size_t i = 0; i < schema.fields.size(); ++i) {
@@ -223,8 +226,8 @@ class TablePage {
       }
       versions_.columns.push_back(field.name);
       if (field.type == ColumnType::text &&
-          (has_text ? field.name == "text"
-                    : !base::lists_word("uri did kind invalid", field.name))) {
+          (is_post ? field.name == "text"
+                   : !base::lists_word("uri did kind invalid", field.name))) {
         searched_.push_back(i);
       }
     }
@@ -344,6 +347,30 @@ class TablePage {
   FindingList findings_{k_max_table_findings};
 };
 
+// False if the recorder's filter excludes the table's records, and the archive has none either.
+// The page's own request for the table reports an error.
+bool may_be_recorded(const ExploredStore& store, io::FileSystem& files,
+                     const jss::TableSpec& table) {
+  OpenOptions options = store.open_options();
+  options.options[model::k_stored_tables_option] = store.path();
+  options.options[model::k_table_option] = table.name;
+  const auto view = store::open_view(store.format(), files, store.path(), options);
+  const auto* const typed = view ? dynamic_cast<const model::ChangingTable*>(view->get()) : nullptr;
+  if (typed == nullptr || typed->change_decoder()->missing_filter(files, store.path()).empty()) {
+    return true;
+  }
+  ScanRequest request = backwards(store, {});
+  request.columns = {"seq"};
+  request.limit = 1;
+  FindingList findings(0);
+  bool has_row = false;
+  const auto scanned = jss::scan_batches(**view, request, findings, [&](const Batch& batch) {
+    has_row = has_row || batch.rows != 0;
+    return !has_row;
+  });
+  return has_row || !scanned || findings.verdict() > Verdict::torn;
+}
+
 }  // namespace
 
 Result<void> require_archive(const ExploredStore& store) {
@@ -384,11 +411,14 @@ Result<Json> tables_document(const ExploredStore& store, io::FileSystem& files,
   Json tables = Json::array();
   std::string first = specs.front().name;
   for (const jss::TableSpec& table : specs) {
+    // A lexicon's table is there because a feed keeps it.
+    const bool is_recorded = !table.is_builtin || may_be_recorded(store, files, table);
     tables.push(Json::object()
                     .set("name", table.name)
                     .set("type", table.collection)
-                    .set("builtin", table.is_builtin));
-    if (wants_first) {
+                    .set("builtin", table.is_builtin)
+                    .set("recorded", is_recorded));
+    if (wants_first && is_recorded) {
       HttpRequest newest;
       newest.parameters = {{"name", table.name}, {"limit", "10"}, {"resyncs", "1"}};
       // The page's own request reports an error.

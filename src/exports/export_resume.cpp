@@ -13,6 +13,7 @@
 #include "engine/function_sink.hpp"
 #include "model/column_types.hpp"
 #include "model/extra_columns.hpp"
+#include "model/table_names.hpp"
 #include "model/table_options.hpp"
 #include "varve/json.hpp"
 
@@ -95,9 +96,15 @@ bool RowsDigest::matches(std::string_view stored) const {
 
 std::string RowsDigest::text() const { return fmt::format("{:016x}", value()); }
 
+bool is_lexicons_table(const Schema& schema, const ScanRequest& request) {
+  // Of an archive's own tables, only those of its stored lexicons have this column.
+  return request.options.contains("lexicon") ||
+         (request.options.contains(model::k_stored_tables_option) && schema.find("invalid") >= 0);
+}
+
 void add_lexicon_form(const Schema& schema, const ScanRequest& request,
                       std::vector<std::string>& form) {
-  if (request.options.contains("lexicon")) {
+  if (is_lexicons_table(schema, request)) {
     for (const Field& field : schema.fields) {
       // Stored identities must survive the addition of further columns on request.
       if (field.on_request && !base::lists_word(model::k_first_extra_columns, field.name)) {
@@ -121,7 +128,9 @@ std::string export_identity(std::string_view to, const ScanRequest& request,
   }
   Json options = Json::array();
   for (const auto& [name, value] : request.options) {
-    options.push(name).push(value);
+    if (name != model::k_stored_tables_option) {  // the store may have moved
+      options.push(name).push(value);
+    }
   }
   Json forms = Json::array();
   for (const std::string& text : form) {

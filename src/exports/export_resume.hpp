@@ -27,6 +27,9 @@ inline constexpr std::string_view k_changed = "store_changed";
 std::string export_identity(std::string_view to, const ScanRequest& request,
                             const std::vector<std::string>& form);
 
+// Whether the export has the option `lexicon`, or reads a table of the archive's stored lexicons.
+bool is_lexicons_table(const Schema& schema, const ScanRequest& request);
+
 // Adds the columns and their types to the `form` of an export that has a lexicon, since that file
 // may be edited between two runs.
 void add_lexicon_form(const Schema& schema, const ScanRequest& request,

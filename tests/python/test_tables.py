@@ -297,6 +297,13 @@ class Tables(ArchiveTest):
         wanted |= {"extra_json": {"a": [1]}}
         self.assertEqual(list(varve.open(path).table("book_review", lexicon=lexicon)), [wanted])
         self.assertIn("book_review_log", varve.open(path, lexicon=lexicon).tables())
+        table = {"name": "reviews", "type": LEXICON["id"]}
+        note = {"schema": "varve.lexicons/1", "tables": [table], "lexicons": [LEXICON]}
+        pathlib.Path(path, "varve-lexicons.json").write_text(json.dumps(note))  # as a feed does
+        self.assertIn("reviews", varve.open(path).tables())
+        self.assertEqual(list(varve.open(path).table("reviews")), [wanted])
+        (changes,) = varve.open(path).follow("reviews", idle_exit=0)
+        self.assertEqual([change["stars"] for change in changes], [-4])
         for engine in self.engines():
             sql = ("sql", "--json", "--engine", engine, "--lexicon", lexicon, path)
             self.assertEqual(printed(*sql, "select stars from book_review_log"), [{"stars": -4}])

@@ -196,7 +196,7 @@ function controls(context) {
   const { all, warnings, posts, shown: { name: table, builtin } } = context.kept.tables;
   const messages = el("div", {}, warnings.map((text) => notice(text)));
   const title = thread ? [el("a", { href: context.address("content", { table: posts }) }, "Newest posts"), el("h2", {}, "Thread")]
-    : el("div", { class: "segmented tables", role: "group", "aria-label": "Table" }, all.map(({ name, type }) =>
+    : el("div", { class: "segmented tables", role: "group", "aria-label": "Table" }, all.filter((one) => one.recorded || one.name === table).map(({ name, type }) =>
       el("a", { href: context.address("content", { table: name, account, since, until, resyncs }),
         title: type, "aria-current": String(name === table) }, name)));
   const download = downloadButton(context, messages);

@@ -107,7 +107,8 @@ Result<DatasetType> dataset_type(const ExportJob& job, const ScanRequest& reques
                                  const output::DatasetSummary* dataset) {
   const auto* const typed = dynamic_cast<const model::ChangingTable*>(&job.view);
   const auto table = request.options.find(model::k_table_option);
-  if (typed == nullptr || table == request.options.end() || !request.options.contains("lexicon")) {
+  if (typed == nullptr || table == request.options.end() ||
+      !is_lexicons_table(job.view.schema(job.face), request)) {
     return DatasetType();
   }
   const DatasetType wanted{table->second, typed->change_decoder()->collection()};

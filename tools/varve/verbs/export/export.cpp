@@ -214,9 +214,9 @@ Result<int> export_tables(Session& session, const std::string& path,
         "--resume takes one --table, because the files would be of different moments");
   }
   VARVE_ASSIGN(Target target, locate_target(session, path));
-  VARVE_ASSIGN(
-      const auto tables,
-      select_tables(session, *target.format, session.arguments().values("table"), target.options));
+  VARVE_ASSIGN(const auto tables,
+               select_tables(session, *target.format, target.path,
+                             session.arguments().values("table"), target.options));
   const std::string directory = options.output + (options.output.ends_with('/') ? "" : "/");
   const std::string ending = options.partition_by ? "" : form == "arrow" ? ".arrows" : "." + form;
   std::map<std::string, std::string> outputs;
@@ -279,7 +279,8 @@ Result<int> export_store(Session& session, const std::string& path) {
     return usage_error("give only one of --face, --table and --source-table");
   }
   const std::string given = session.arguments().value(session.has(table) ? table : "face", "log");
-  VARVE_ASSIGN(const auto names, select_tables(session, *target.format, {given}, target.options));
+  VARVE_ASSIGN(const auto names,
+               select_tables(session, *target.format, target.path, {given}, target.options));
   if (names.size() != 1) {
     return usage_error("--source-table takes one table");
   }

@@ -236,9 +236,9 @@ Result<int> follow_into_database(Session& session, const std::string& path) {
     VARVE_ASSIGN(const Target target, await_archive(session, path, service));
     options.source.path = target.path;
     options.source.open = open_options(target);
-    VARVE_ASSIGN(
-        options.choice.tables,
-        select_tables(session, *target.format, options.choice.tables, options.source.open.options));
+    VARVE_ASSIGN(options.choice.tables,
+                 select_tables(session, *target.format, target.path, options.choice.tables,
+                               options.source.open.options));
     VARVE_ASSIGN(options.source.scan, scan_request(session, target, Face::log));
     VARVE_ASSIGN(const Verdict verdict,
                  exports::keep_database(*target.format, session.context().files, options, service,

@@ -124,8 +124,8 @@ Result<store::FollowRequest> follow_request(const Session& session, const Target
   VARVE_TRY(arguments.read("idle-exit", parse_duration, request.idle_exit));
   if (arguments.has("table")) {
     store::TableChoice choice = table_choice(arguments);
-    VARVE_ASSIGN(choice.tables,
-                 select_tables(session, *target.format, choice.tables, request.open.options));
+    VARVE_ASSIGN(choice.tables, select_tables(session, *target.format, target.path, choice.tables,
+                                              request.open.options));
     VARVE_TRY(store::print_changes(*target.format, session.context().files, choice,
                                    /*with_accounts=*/true, request));
     VARVE_ASSIGN(const auto feed,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #pragma once
 
+#include <algorithm>
 #include <sstream>
 #include <string>
 #include <vector>
@@ -22,10 +23,16 @@ inline store::TableChoice table_choice(const Arguments& arguments) {
   return choice;
 }
 
-// Resolves patterns and NAME=NSID, which changes `options`, and warns of doubtful lexicons.
+// Resolves patterns and NAME=NSID, which changes `options`, and warns of doubtful lexicons. Without
+// --lexicon, the tables are those of the store at `path`.
 inline Result<std::vector<std::string>> select_tables(const Session& session, const Format& format,
+                                                      const std::string& path,
                                                       const std::vector<std::string>& given,
                                                       model::TypedTables::Options& options) {
+  // The stored tables have their names already, so NAME=NSID concerns the built-in ones.
+  if (std::ranges::none_of(given, [](const std::string& name) { return name.contains('='); })) {
+    model::use_stored_tables(format, path, options);
+  }
   VARVE_ASSIGN(auto names, model::select_tables(format, given, options));
   for (const std::string& warning : model::table_warnings(format, options)) {
     session.warn_once(warning);

@@ -9,6 +9,7 @@ with the same settings, and then builds the same indexes.
 into its own database. `--short` measures only that, and takes about two minutes.
 
 `--only "own records"` selects the measurements of feed_lag.py, which take about three minutes.
+`--only "page indexes"` selects those of page_indexes.py.
 """
 
 import contextlib
@@ -28,6 +29,7 @@ from typing import Any
 
 from feed_lag import measure_own_records
 from measure import VARVE, Report, options, scratch_directory
+from page_indexes import measure_page_indexes
 
 DATABASES = runpy.run_path(str(pathlib.Path(__file__).parents[1] / "tests/exports/databases.py"))
 FEED = os.environ.get("VARVE_WEEK_FEED", "build/bench/bench/bench_week_feed")
@@ -262,10 +264,16 @@ def main() -> None:
     parser.add_argument("--short", action="store_true", help="compare only `varve feed`")
     parser.add_argument("--earlier", metavar="PROGRAM", help="of a release, for the own records")
     parser.add_argument("--seconds", type=float, default=25, help="of each rate of own records")
+    parser.add_argument("--records", type=int, default=500_000, help="for the page indexes")
     arguments = parser.parse_args()
     report = Report("database")
     if arguments.only in "own records" and not arguments.short:
         measure_own_records(report, arguments.earlier, arguments.seconds)
+    if arguments.only in "page indexes" and not arguments.short:
+        with contextlib.closing(DATABASES["Server"]("")) as server:
+            for name, one in ("SQLite", None), ("PostgreSQL", server):
+                measure_page_indexes(report, name, arguments.records, one, DATABASES["Sqlite"],
+                                     processor_seconds)
     if arguments.only in "SQLite":
         compare_feed(report, "SQLite", None)
     if arguments.only in "PostgreSQL":

@@ -228,9 +228,8 @@ class Tables(AppTest):
         table = ["--table", f"active_users={STATUS}"]
         self.assertIn("so that table is record_active_users", self.feed(*table))
         self.lexicon(STATUS, {"invalid": {"type": "boolean"}})
-        said = self.feed(*table, code=64)
-        self.assertIn("the column record_invalid says why", said)
-        self.assertIn("move to a new column record_invalid", said)
+        self.assertIn('rename column "invalid" to "record_invalid"', self.feed(*table))
+        self.assertIn("the column record_invalid says why", self.feed("--prefix", "new_"))
 
     def test_every_command_warns_of_doubtful_lexicons(self):
         self.lexicon("org.example.post", {})
@@ -338,8 +337,8 @@ class StoredLexicons(AppTest):
     def setUp(self):
         super().setUp()
         self.lexicon("org.example.empty", {})
-        self.lexicon(STATUS, {"text": TEXT})
-        self.put(STATUS, {"text": "hello"})
+        self.lexicon(STATUS, {"text": TEXT, "title": TEXT})
+        self.put(STATUS, {"text": "hello", "title": "Dune"})
         self.feed()
 
     def test_copies_of_the_archive_know_the_tables(self):
@@ -351,6 +350,16 @@ class StoredLexicons(AppTest):
         for path in (self.archive, *copies[1:]):
             self.assertNotIn("lexicons", varve("verify", path).stdout)
             self.assertEqual(self.ask("select text from status", path=path), [("hello",)])
+
+    def test_export_and_follow_know_the_tables(self):
+        shutil.rmtree(self.folder)
+        for words in (["export", "--to", "csv"], ["follow", "--idle-exit", 0]):
+            for name in ("status", STATUS):
+                self.assertIn("hello", varve(*words, self.archive, "--table", name).stdout)
+        self.database = self.directory / "copy.db"
+        varve("export", self.archive, "--follow", "--table", "*", "--idle-exit", 0,
+              "-o", self.database)
+        self.assertEqual(self.sql("select text from status"), ["hello"])
 
     def test_a_damaged_note_costs_only_the_tables_until_the_next_start(self):
         (self.archive / "varve-lexicons.json").write_text("{")
@@ -374,6 +383,9 @@ class StoredLexicons(AppTest):
         self.assertEqual(told["first"], "status")
         (row,) = get(f"{store}/table?name=status")["rows"]
         self.assertEqual((row["text"], row["invalid"]), ("hello", None))
+        self.assertEqual(get(f"{store}/table?name=status&q=dune")["rows"], [row])
+        self.assertEqual([one["name"] for one in told["tables"] if one["recorded"]],
+                         ["empty", "status"])
 
 
 if __name__ == "__main__":

@@ -2,6 +2,8 @@
 if(VARVE_PYTHON AND TARGET varve_tool)
   varve_python_cases(feed.program feed/program_test.py)
   varve_python_cases(feed.app feed/app_test.py)
+  varve_python_cases(feed.evolution feed/evolution_test.py)
+  varve_python_cases(feed.lexicon_history feed/lexicon_history_test.py)
   varve_python_cases(feed.history feed/history_test.py)
   varve_python_cases(feed.messages feed/messages_test.py ONE_ENTRY)
   varve_python_cases(feed.frontpage feed/frontpage_test.py)

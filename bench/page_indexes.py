@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""The part of database.py that weighs the indexes of `varve feed --app`.
+
+Two databases get the same posts and comments from one server. The peer has dropped those indexes.
+"""
+
+import json
+import pathlib
+import random
+import re
+import statistics
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from measure import VARVE, Report, scratch_directory
+
+POST, COMMENT = "org.example.post", "org.example.comment"
+COMMENTS_PER_POST = 4
+INDEXED = ("post_created_at", "comment_created_at", "comment_subject_uri")
+PAGE = """select p.uri, (select count(*) from active_comment c where c.subject_uri = p.uri) n
+          from active_post p order by p.created_at desc limit 20"""
+
+
+def write_lexicons(folder: pathlib.Path) -> None:
+    folder.mkdir()
+    subject = {"subject": {"type": "string", "format": "at-uri"}}
+    for nsid, more in (POST, {}), (COMMENT, subject):
+        record = {"type": "object", "properties": {"text": {"type": "string"}} | more}
+        main = {"type": "record", "key": "any", "record": record}
+        text = json.dumps({"lexicon": 1, "id": nsid, "defs": {"main": main}})
+        (folder / f"{nsid}.json").write_text(text)
+
+
+def events(first: int, end: int) -> Iterator[str]:
+    chance = random.Random(first)
+    for key in range(first, end):
+        created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(1_780_000_000 + key))
+        record = {"$type": POST, "text": "varve " * 20, "createdAt": created}
+        if key % (COMMENTS_PER_POST + 1):
+            post = chance.randrange(0, key, COMMENTS_PER_POST + 1)
+            subject = f"at://did:web:u{post % 9973}.example.org/{POST}/{post}"
+            record |= {"$type": COMMENT, "subject": subject}
+        yield json.dumps({"kind": "create", "did": f"did:web:u{key % 9973}.example.org",
+                          "collection": record["$type"], "rkey": str(key), "record": record}) + "\n"
+
+
+def page_seconds(database: Any, server: Any) -> float:
+    if server:
+        database.run("analyze")
+        plan = json.loads(database.run(f"explain (analyze, format json) {PAGE}"))
+        return float(plan[0]["Execution Time"]) / 1000
+    start = time.perf_counter()
+    database.rows(PAGE)
+    return time.perf_counter() - start
+
+
+def size_bytes(database: Any, server: Any) -> int:
+    query = ("select pg_database_size(current_database())" if server else
+             "select page_count * page_size from pragma_page_count, pragma_page_size")
+    return int(database.rows(query)[0][0])
+
+
+def measure_page_indexes(report: Report, name: str, records: int, server: Any,
+                         new_sqlite: Callable[[pathlib.Path], Any],
+                         processor_seconds: Callable[[Any], float]) -> None:
+    def run(*words: object, text: str = "") -> None:
+        subprocess.run([VARVE, *map(str, words)], input=text, text=True, check=True,
+                       capture_output=True)
+
+    with scratch_directory() as scratch:
+        work = pathlib.Path(scratch)
+        write_lexicons(work / "lexicons")
+        databases = [server.database() if server else new_sqlite(work / f"{n}.db") for n in (0, 1)]
+        run("init", "--format=jss", work / "source")
+        run("append", work / "source", text="".join(events(0, 1)))
+        command = [VARVE, "serve", "--listen=127.0.0.1:0", str(work / "source")]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as source:
+            try:
+                assert source.stdout
+                (url,) = re.findall(r"http://[\d.:]+", source.stdout.readline())
+
+                def feed(number: int) -> float:
+                    before = processor_seconds(server)
+                    run("feed", url, "--app", work / "lexicons", "--from=1", "--catch-up",
+                        "--archive", work / f"{number}.archive", "-o", databases[number].target[-1])
+                    return processor_seconds(server) - before
+
+                feed(0)
+                feed(1)
+                databases[1].run("".join(f"drop index varve_page_{one};" for one in INDEXED))
+                run("append", work / "source", text="".join(events(1, records)))
+                run("seal", work / "source")
+                figures = {"processor time": ([feed(0), feed(1)], "s")}
+            finally:
+                source.terminate()
+        figures["size"] = [size_bytes(one, server) / 2**20 for one in databases], "MiB"
+        figures["20 posts with their counts"] = [
+            1000 * statistics.median(page_seconds(one, server) for _ in range(3))
+            for one in databases], "ms"
+    for figure, ((indexed, plain), unit) in figures.items():
+        report.note(f"page indexes, {name}, {figure}", indexed, unit)
+        report.note(f"page indexes, {name}, {figure}, without them", plain, unit)
+        report.note(f"page indexes, {name}, {figure}, with over without", indexed / plain, "times")

@@ -1,0 +1,314 @@
+# SPDX-License-Identifier: MIT OR Apache-2.0
+"""`varve feed --app` while its lexicons change, and the indexes for an application's pages."""
+
+import contextlib
+import random
+import shutil
+import sqlite3
+import unittest
+import urllib.request
+
+from evolving import CID, INTEGER, NOON, TEXT, TIME, Evolving, OnPostgres, varve
+from recording import wait_until
+
+PLAY, OLD = "org.example.play", "org.example.alpha.play"
+POST, COMMENT = "org.example.post", "org.example.comment"
+STRONG = {"type": "ref", "ref": "com.atproto.repo.strongRef"}
+
+
+class AnyDatabase:
+    def lose_archive(self):
+        shutil.rmtree(self.archive)
+        for copy in self.directory.glob(".*.varve-feed"):
+            copy.unlink()
+
+    def move_namespace(self, *options):
+        self.lexicon(OLD, {"title": TEXT})
+        self.ada.put(OLD, "a", {"title": "old"})
+        self.feed(*options)
+        shutil.move(self.lexicons, self.directory / "earlier")
+        self.lexicon(PLAY, {"title": TEXT})
+        self.ada.put(PLAY, "b", {"title": "new"})
+
+    def test_a_retired_column_takes_what_its_definition_accepts(self):
+        source = {"type": "ref", "ref": "#source"}
+        self.lexicon(PLAY, {"title": TEXT, "source": source}, source=TEXT | {"maxLength": 5})
+        for key, value in ("a", "radio"), ("b", "too long"), ("c", "tape"):
+            self.ada.put(PLAY, key, {"title": key, "source": value})
+        columns = "--columns", "title,play.source"
+        self.feed(*columns)
+        self.lexicon(PLAY, {"title": TEXT})
+        self.assertIn("no longer has the field of play.source", self.feed(*columns))
+        self.lose_archive()
+        self.ada.put(PLAY, "c", {"title": "c"})
+        self.ada.put(PLAY, "d", {"title": "d", "source": "disc"})
+        self.ada.put(PLAY, "e", {"title": "e", "source": "also too long"})
+        self.assertNotIn("no longer has", self.feed(*columns))
+        self.assertEqual(self.values("select source from active_play order by title"),
+                         ["radio", None, None, "disc", None])
+        self.db.run("drop view active_play; alter table play drop column source")
+        self.feed("--columns", "title")
+        self.assertNotIn("source", self.columns("active_play"))
+
+    def test_another_type_gets_another_column_until_the_user_renames_it(self):
+        self.lexicon(PLAY, {"at": TEXT})
+        self.ada.put(PLAY, "a", {"at": "noon"})
+        self.feed()
+        self.db.run("alter table play add column score text; update play set score = 'mine'")
+        self.lexicon(PLAY, {"at": INTEGER, "score": INTEGER})
+        self.ada.put(PLAY, "b", {"at": 12, "score": 1})
+        statements = self.statements(self.feed())
+        rows = [("noon", None, "mine", None), (None, 12, None, 1)]
+        self.assertEqual(
+            self.values("select at, at_integer, score, score_integer from play order by uri"), rows)
+        self.assertEqual(self.statements(self.feed()), statements)
+        self.db.run(statements)
+        self.ada.put(PLAY, "c", {"at": 13})
+        self.assertEqual(self.statements(self.feed()), "")
+        self.assertEqual(self.values("select at_text, at, score_own, score from play order by uri"),
+                         [*rows, (None, 13, None, None)])
+        before = self.columns("play")
+        self.lexicon(PLAY, {"at": TEXT})
+        self.ada.put(PLAY, "d", {"at": "one"})
+        self.db.run(self.statements(self.feed()))
+        self.assertEqual(len(self.columns("play")), len(before))
+        self.assertEqual(self.values("select at from active_play order by uri"), ["noon", "one"])
+
+    def test_the_user_may_drop_the_old_column_and_rename_the_new_one(self):
+        self.lexicon(PLAY, {"at": TEXT})
+        self.feed()
+        self.lexicon(PLAY, {"at": INTEGER})
+        self.feed()
+        self.db.run("drop view active_play; alter table play drop column at;"
+                    "alter table play rename column at_integer to at")
+        self.ada.put(PLAY, "a", {"at": 12})
+        self.assertEqual(self.statements(self.feed()), "")
+        self.assertEqual(self.values("select at from active_play"), [12])
+
+    def test_a_retired_table_stays_current_until_it_is_dropped(self):
+        self.move_namespace()
+        self.assertIn(f"no longer define {OLD}; its table play stays current", self.feed())
+        self.lose_archive()
+        self.ada.put(OLD, "c", {"title": "older client"})
+        self.ada.delete(OLD, "a")
+        statements = self.statements(self.feed())
+        self.assertEqual(self.values("select title from active_play"), ["older client"])
+        self.assertIn("older", varve("sql", self.archive, "select title from play").stdout)
+        self.db.run(statements)
+        self.ada.put(PLAY, "d", {"title": "newer"})
+        self.assertEqual(self.statements(self.feed()), "")
+        self.assertEqual(self.values("select title from active_play order by 1"), ["new", "newer"])
+        self.assertEqual(self.values("select title from active_org_example_alpha_play"),
+                         ["older client"])
+        self.db.run("drop view active_org_example_alpha_play; drop table org_example_alpha_play")
+        self.assertNotIn("no longer define", self.feed())
+        self.assertEqual(self.columns("org_example_alpha_play"), [])
+
+    def test_a_running_feed_follows_the_new_names(self):
+        self.move_namespace()
+        feed = self.start(*self.command())
+        statements = feed.wait_for(r"run these statements: (.*commit;)")[1]
+        shutil.rmtree(self.lexicons)  # as a deployment may
+        self.db.run(statements)
+        self.ada.put(OLD, "c", {"title": "old too"})
+        wait_until(lambda: len(self.values("select uri from org_example_alpha_play")) == 2)
+        self.assertEqual(self.values("select title from active_play"), ["new"])
+
+    def test_the_command_may_still_name_a_retired_type(self):
+        self.move_namespace("--table", f"plays={OLD}")
+        for key, name in enumerate((f"plays={OLD}", OLD, "org.example.alpha.*")):
+            self.ada.put(OLD, f"k{key}", {})
+            self.feed("--table", name)
+            self.assertEqual(self.values("select count(*) from plays"), [key + 2])
+        self.db.run(self.statements(self.feed("--table", f"plays={PLAY}")))
+        self.assertEqual(self.statements(self.feed("--table", f"plays={PLAY}")), "")
+        self.assertEqual(self.values("select title from active_plays"), ["new"])
+
+    def test_a_new_table_avoids_a_name_of_the_application(self):
+        self.lexicon(POST, {})
+        self.feed()
+        self.db.run("create table play (mine text)")
+        self.lexicon(PLAY, {})
+        self.lexicon("org.example.authors", {})
+        self.ada.put(PLAY, "a", {})
+        self.db.run(self.statements(self.feed()))
+        self.assertEqual(self.statements(self.feed()), "")
+        self.assertEqual(self.columns("play_own"), ["mine"])
+        self.assertEqual(self.values("select count(*) from active_play"), [1])
+        self.assertIn("uri", self.columns("org_example_authors"))
+
+    def test_a_database_without_definitions_takes_those_of_its_archive(self):
+        self.lexicon(OLD, {"title": TEXT})
+        self.lexicon(POST, {"mood": TEXT | {"default": "fine"}, "gone": TEXT | {"maxLength": 3}})
+        self.ada.put(POST, "a", {"gone": "one"})
+        self.feed()
+        columns = self.columns("active_post")
+        # What release 0.7 stored.
+        self.db.run("".join(f"drop index {name};" for name in self.page_indexes()) + """
+            drop table varve_lexicons; update post set mood = null;
+            delete from varve_columns where definition like ' field %' or definition like ' ind%';
+            update varve_columns set definition = substr(definition, 1, 23)
+            where definition like ' rules %'""")
+        self.feed()
+        self.assertEqual(self.values("select mood from post"), ["fine"])
+        self.assertEqual(len(self.page_indexes()), 2)
+        self.db.run("drop table varve_lexicons;"
+                    "delete from varve_columns where definition like ' field %'")
+        (self.lexicons / f"{OLD}.json").unlink()
+        self.lexicon(POST, {"mood": TEXT})
+        self.ada.put(POST, "b", {"gone": "two"})
+        self.ada.put(POST, "c", {"gone": "three"})
+        self.ada.put(OLD, "d", {"title": "d"})
+        self.feed()
+        self.assertEqual(self.values("select gone from post order by uri"), ["one", "two", None])
+        self.assertEqual(self.values("select title from play"), ["d"])
+        self.assertEqual(self.columns("active_post"), columns)
+
+    def test_invalid_records_are_reported_until_another_version_accepts_them(self):
+        self.lexicon(PLAY, {"id": TEXT | {"format": "uri"}}, required=["id"])
+        for key, record in enumerate([{"id": "a:b"}, {"id": "x"}, {"id": "y"}, {"id": 1}, {}]):
+            self.ada.put(PLAY, f"k{key}", record)
+        self.assertRegex(self.feed(), "4 of 5 (new )?records in play are invalid.*: 2 with `id: not "
+                                      "a valid uri`, 1 with `id: missing`.*--also-valid")
+        self.assertNotIn("invalid", self.feed())
+        earlier = self.directory / "earlier"
+        self.lexicon(PLAY, {"id": TEXT}, earlier / "1", ["id"])
+        self.lexicon(PLAY, {"id": INTEGER}, earlier / "2", ["id"])
+        self.lexicon(OLD, {}, earlier / "2")
+        self.ada.put(OLD, "a", {})
+        said = self.feed("--also-valid", earlier)
+        self.assertIn("shows 3 again", said)
+        self.assertIn("1 of 5 records in play is invalid", said)
+        self.assertEqual(self.values("select count(*) from active_org_example_alpha_play"), [1])
+        valid = varve("sql", self.archive, "--csv", "select count(*) from play where invalid is null")
+        self.assertEqual(valid.stdout.split()[-1], "4")
+        self.assertIn("hides 3 more", self.feed())
+
+    def test_a_running_feed_reports_and_counts_invalid_records(self):
+        self.lexicon(PLAY, {"id": TEXT})
+        self.feed()
+        feed = self.start(*self.command(), "--metrics", "127.0.0.1:0")
+        address = feed.wait_for(r"metrics at (\S+metrics)")[1]
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+        def counts(number):
+            with opener.open(address) as answer:
+                return f"\nvarve_export_invalid_total {number}\n" in answer.read().decode()
+
+        self.ada.put(PLAY, "a", {"id": 1})
+        feed.wait_for("1 of 1 new records in play is invalid")
+        self.ada.put(PLAY, "b", {"id": 2})
+        self.ada.put(PLAY, "c", {"id": 3})
+        wait_until(lambda: counts(3))
+        feed.stop()
+        self.assertIn("2 of 2 new records in play are invalid", feed.output())
+
+    def test_a_default_is_the_value_of_an_omitted_field(self):
+        mood = {"type": "ref", "ref": "#mood"}
+        self.lexicon(PLAY, {"n": INTEGER | {"default": -7}, "is": {"type": "boolean", "default": True},
+                            "text": TEXT | {"default": 'a "b"'}, "needed": mood, "optional": mood},
+                     required=["needed"], mood=TEXT | {"default": "fine"})
+        self.ada.put(PLAY, "a", {})
+        self.ada.put(PLAY, "b", {"n": 0, "is": False, "text": None, "needed": 1, "optional": ""})
+        self.feed()
+        query = 'select n, "is", text, needed, optional from play order by uri'
+        self.assertEqual(self.values(query), [(-7, True, 'a "b"', "fine", None),
+                                              (0, False, None, None, "")])
+        query = "select n from play order by uri"
+        self.assertEqual(varve("sql", self.archive, "--csv", query).stdout.split(), ["n", "-7", "0"])
+        as_given = varve("sql", self.archive, "--csv", query, "--lexicon", self.lexicons)
+        self.assertNotIn("-7", as_given.stdout)
+
+    def test_references_have_indexes_of_any_length_which_stay_dropped(self):
+        self.lexicon(COMMENT, {"subject": STRONG, "to": TEXT | {"format": "did"}, "text": TEXT,
+                               "on": TEXT | {"format": "at-uri"}, "image": {"type": "blob"}})
+        long = "at://did:web:example.org/" + random.Random(1).randbytes(4000).hex()
+        self.ada.put(COMMENT, "key", {"subject": {"uri": long, "cid": CID},
+                                      "image": {"cid": CID, "mimeType": "a/b"}})
+        self.feed()
+        self.assertEqual(self.values("select subject_uri from comment"), [long])
+        self.assertFalse({"rkey", "subject_cid", "image_cid"} & set(self.columns("comment")))
+        names = [f"varve_page_comment_{column}"
+                 for column in ("created_at", "on_uri", "subject_uri", "to_did")]
+        self.assertEqual(self.page_indexes(), names)
+        self.db.run(f"drop index {names.pop()}")
+        self.feed("--columns", "*,rkey,subject_cid,image_cid")
+        self.assertEqual(self.values("select rkey, subject_cid, image_cid from comment"),
+                         [("key", CID, CID)])
+        self.assertEqual(self.page_indexes(), names)
+
+
+class Sqlite(AnyDatabase, Evolving):
+    def test_the_cost_of_a_page_does_not_follow_the_tables(self):
+        self.lexicon(POST, {"createdAt": TIME})
+        self.lexicon(COMMENT, {"subject": STRONG})
+        self.ada.put(POST, "a", {"createdAt": NOON})
+        self.feed()
+        pages = ("select s.uri, a.handle, a.display_name from active_post s left join authors a "
+                 "using (did) order by s.created_at desc limit 20",
+                 "select p.uri, (select count(*) from active_comment c where c.subject_uri = p.uri) "
+                 "from active_post p order by p.created_at desc limit 20")
+
+        def steps(first, end):
+            self.db.run(f"""
+                with recursive n (i) as (select {first} union all select i + 1 from n
+                                         where i + 1 < {end})
+                insert into post (uri, did, created_at) select 'p' || i, 'd' || i, i from n;
+                insert into comment (uri, did, subject_uri) select uri || '/' || value, did, uri
+                from post, json_each('[1, 2, 3]') where created_at between {first} and {end}""")
+            costs = []
+            with contextlib.closing(sqlite3.connect(self.db.path)) as database:
+                for page in pages:
+                    ticks = []
+                    database.set_progress_handler(lambda ticks=ticks: ticks.append(1), 1)
+                    self.assertEqual(len(database.execute(page).fetchall()), 20)
+                    costs.append(len(ticks))
+            return costs
+
+        for small, large in zip(steps(0, 200), steps(200, 2000), strict=True):
+            self.assertLessEqual(large, 2 * small)
+
+    def test_the_advice_of_lexicon_works(self):
+        def feed(*more, code=0):
+            self.deliver()
+            words = [word if word != "--app" else "--lexicon" for word in self.command()]
+            return varve(*words, "--history", "--catch-up", *more, code=code).stderr
+
+        self.lexicon(OLD, {"title": TEXT, "gone": TEXT})
+        feed()
+        self.lexicon(OLD, {"title": TEXT})
+        self.assertIn("would go stale; pass a lexicon that has its field, or drop", feed(code=64))
+        self.db.run("drop view active_play; alter table play drop column gone")
+        shutil.move(self.lexicons, self.directory / "earlier")
+        self.lexicon(PLAY, {})
+        self.assertIn("name it with --table, and pass its lexicon", feed(code=64))
+        feed("--lexicon", self.directory / "earlier", "--table", "*", "--table", "play")
+
+    def test_the_refusal_of_a_repository_names_its_lexicons(self):
+        root = self.lexicons
+        self.lexicon(PLAY, {}, root / "packages/api/lexicons/org/example")
+        self.lexicon(POST, {}, root / "node_modules/other/lexicons")
+        (root / "package.json").write_text("{}")
+        self.assertTrue(self.feed(code=64).strip().splitlines()[0].endswith(
+            f"the folder that has the lexicons: {root}/packages/api/lexicons"))
+        self.lexicons = root / "packages/api/lexicons"
+        (self.lexicons / "broken.json").write_text('{"lexicon": 1, "defs": {')
+        self.assertNotIn("the folder", self.feed(code=64))
+
+
+class Postgres(OnPostgres, AnyDatabase, Evolving):
+    def test_views_keep_their_grants_and_their_dependents(self):
+        self.move_namespace()
+        self.feed()
+        self.db.run("""create role reader; grant select on active_org_example_play to reader;
+                       create view page as select title from active_org_example_play""")
+        self.lexicon(PLAY, {"title": INTEGER, "more": TEXT})
+        self.ada.put(PLAY, "b", {"title": 1})
+        self.db.run(self.statements(self.feed()))
+        self.assertEqual(self.statements(self.feed()), "")
+        self.assertEqual(self.values("select * from page"), [None])
+        self.assertEqual(self.db.run("set role reader; select title from active_play"), "1\n")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -61,15 +61,24 @@ Result<ChangeFeed> ChangeFeed::open(const Format& format, io::FileSystem& files,
   const auto refusal = fail(ErrorCode::invalid_argument, model::k_table_option,
                             "name one or more tables of live records, such as posts");
   ChangeFeed feed(format, files, source);
+  // choose_table() lists all tables, and an application may have a thousand.
+  VARVE_ASSIGN(const auto listed, model::typed_tables(format, source.open.options));
+  std::set<std::string_view> live;
+  for (const model::TypedTable& table : listed) {
+    if (table.face == Face::state) {
+      live.insert(table.name);
+    }
+  }
   for (const std::string& given : choice.tables) {
     OpenOptions options = source.open;
     VARVE_ASSIGN(const std::string name, model::short_table_name(format, given, options.options));
     const auto renamed = choice.sources.find(given);
     const std::string& own = renamed != choice.sources.end() ? renamed->second : name;
-    VARVE_ASSIGN(const Face face, model::choose_table(format, own, options.options));
-    if (face != Face::state || !options.options.contains(model::k_table_option)) {
+    if (!live.contains(own)) {
+      VARVE_TRY(model::choose_table(format, own, options.options));
       return refusal;
     }
+    options.options[model::k_table_option] = own;
     const auto retired = choice.retired_fields.find(given);
     const std::string retired_fields =
         retired != choice.retired_fields.end() ? retired->second : "";

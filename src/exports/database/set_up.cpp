@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "base/json_writer.hpp"
+#include "exports/database/app_set_up.hpp"
 #include "exports/database/load.hpp"
 #include "exports/database/validity_changes.hpp"
 #include "exports/export_target.hpp"
@@ -74,7 +75,7 @@ class DatabaseSetUp final : private FindingSink {
   Result<std::optional<model::Cursor>> prepare_tables() {
     VARVE_TRY(open_status_times());
     VARVE_TRY(prepare_existing_tables());
-    VARVE_TRY(store_lexicons());
+    VARVE_TRY(store_lexicons(session_));
     VARVE_TRY(report_tables());
     if (session_.writer.delivered.exists() && !options_.notes_deliveries &&
         run_.counters.transactions == 0) {
@@ -116,8 +117,8 @@ class DatabaseSetUp final : private FindingSink {
     };
     const std::vector<Need> needs = needs_;
     VARVE_ASSIGN(const auto rechecked, count_validity_changes(load_, needs_, load_if_needed));
-    VARVE_ASSIGN(const InvalidTallies invalid, count_invalid(needs));
-    VARVE_TRY(add_page_indexes());
+    VARVE_ASSIGN(const InvalidTallies invalid, count_loaded_invalid(session_, needs));
+    VARVE_TRY(add_page_indexes(session_, plans_));
     VARVE_TRY(session_.writer.authors.open(options_.authors, loads));
     using Search = WaitingRecords::Search;
     VARVE_TRY(session_.writer.retry(loads ? Search::all_tables : Search::all_keys));
@@ -133,83 +134,13 @@ class DatabaseSetUp final : private FindingSink {
     for (const std::string& message : rechecked) {
       run_.observer.say(message);
     }
-    report_tallies_and_names(invalid);
+    report_app_tables(run_, invalid);
     if (run_.must_reconcile && session_.writer.deleted != 0) {
       run_.observer.warn(fmt::format("--reconcile deleted {} row(s)", session_.writer.deleted));
     }
     run_.counters.loading = 0;
     run_.must_reconcile = false;
     return reached_;
-  }
-
-  bool is_news(const std::string& message) {
-    return !message.empty() && run_.counters.said.insert(message).second;
-  }
-
-  Result<void> warn_unless_allowed(std::string_view consequence,
-                                   const std::function<Result<void>()>& step) {
-    VARVE_ASSIGN(const auto refusal, try_if_allowed(database_, step));
-    if (refusal && is_news(std::string(consequence))) {
-      run_.observer.warn(fmt::format("{}: {}", consequence, refusal->message));
-    }
-    return {};
-  }
-
-  Result<void> store_lexicons() {
-    if (layout_.lexicons.empty()) {
-      return {};
-    }
-    return warn_unless_allowed(
-        "the database cannot store the lexicons, so only the archive has them",
-        [this] { return layout_.store_lexicons(database_); });
-  }
-
-  Result<void> add_page_indexes() {
-    const auto adds = [](const TablePlan& plan) {
-      return std::ranges::count(plan.steps, SchemaStep::Kind::add_index, &SchemaStep::kind) != 0;
-    };
-    if (std::ranges::none_of(plans_, adds)) {
-      return {};
-    }
-    run_.counters.loading = 1;
-    return warn_unless_allowed("the indexes for pages cannot be created", [&]() -> Result<void> {
-      for (std::size_t at = 0; at < plans_.size(); ++at) {
-        if (adds(plans_[at])) {
-          VARVE_TRY(layout_.add_page_indexes(database_, layout_.tables[at], plans_[at]));
-        }
-      }
-      return {};
-    });
-  }
-
-  // Of the tables that were loaded. Their rows are then no news to the writer's own count.
-  Result<InvalidTallies> count_invalid(std::span<const Need> needs) {
-    session_.writer.invalid.clear();
-    InvalidTallies tallies;
-    for (std::size_t at = 0; at < needs.size(); ++at) {
-      const DatabaseLayout::Table& table = layout_.tables[at];
-      if (table.validation.hides && (needs[at] != Need::nothing || run_.must_reconcile)) {
-        VARVE_ASSIGN(tallies[table.name], count_invalid_rows(database_, table));
-      }
-    }
-    return tallies;
-  }
-
-  void report_tallies_and_names(const InvalidTallies& invalid) {
-    for (const std::string& note : run_.notes) {
-      if (is_news(note)) {
-        run_.observer.say(note);
-      }
-    }
-    for (const auto& [table, tally] : invalid) {
-      run_.counters.invalid += tally.invalid;
-      if (tally.invalid != 0) {
-        run_.observer.warn(tally.warning(table, "records"));
-      }
-    }
-    if (is_news(run_.renaming)) {
-      run_.observer.warn(run_.renaming);
-    }
   }
 
   Result<void> report_tables() {

@@ -124,7 +124,7 @@ void complete_column(const TableSpec& table, FieldColumn& column, std::vector<Fi
   const Rule& rule = table.rules->rule(part->rule);
   column.is_reference = column.type == text && rule.format != nullptr &&
                         base::lists_word("at-identifier at-uri did", rule.format->name);
-  if (part->takes_default) {
+  if (part->takes_default && column.type != json) {
     column.default_cbor = encoded_default(rule);
   }
   if (rule.kind == Rule::Kind::blob) {

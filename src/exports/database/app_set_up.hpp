@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: MIT OR Apache-2.0
+// The steps of set_up() for the tables of --app. They do nothing for other tables. `plans` and
+// `needs` are by table.
+#pragma once
+
+#include <span>
+
+#include "exports/database/session.hpp"
+
+namespace varve::exports {
+
+// These run in the caller's transaction. The first two only warn if the role may not do that.
+Result<void> store_lexicons(DatabaseSession& session);
+Result<void> add_page_indexes(DatabaseSession& session, std::span<const TablePlan> plans);
+// Of the tables that were just loaded. Their rows are then no news to the writer's own count.
+Result<InvalidTallies> count_loaded_invalid(DatabaseSession& session,
+                                            std::span<const TableNeed> needs);
+
+// Call it after the commit. It repeats nothing that an earlier connection has said of the names.
+void report_app_tables(DatabaseRun& run, const InvalidTallies& invalid);
+
+}  // namespace varve::exports

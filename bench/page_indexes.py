@@ -25,9 +25,10 @@ PAGE = """select p.uri, (select count(*) from active_comment c where c.subject_u
 
 def write_lexicons(folder: pathlib.Path) -> None:
     folder.mkdir()
-    subject = {"subject": {"type": "string", "format": "at-uri"}}
-    for nsid, more in (POST, {}), (COMMENT, subject):
-        record = {"type": "object", "properties": {"text": {"type": "string"}} | more}
+    of_post = {"text": {"type": "string"}}
+    of_comment = of_post | {"subject": {"type": "string", "format": "at-uri"}}
+    for nsid, properties in (POST, of_post), (COMMENT, of_comment):
+        record = {"type": "object", "properties": properties}
         main = {"type": "record", "key": "any", "record": record}
         text = json.dumps({"lexicon": 1, "id": nsid, "defs": {"main": main}})
         (folder / f"{nsid}.json").write_text(text)

@@ -253,10 +253,12 @@ class Postgres(AnyDatabase, OnPostgres, ChangingArchive):
         for key, (parent, child) in enumerate((("parents", "children"), ("holders", "is"))):
             self.db.run(f"""create table {parent} (id text primary key);
                             create table "{child}" (id text references {parent});
-                            insert into {parent} values ('x'); insert into "{child}" values ('x')""")
+                            insert into {parent} values ('x');
+                            insert into "{child}" values ('x')""")
             self.add_trigger("after insert", "likes",
                              f"delete from {parent} where new.subject_uri = 'remove {key}'; "
-                             f"insert into \"{child}\" select 'y' where new.subject_uri = 'add {key}'")
+                             f"insert into \"{child}\" select 'y' "
+                             f"where new.subject_uri = 'add {key}'")
             self.append(like(2 * key, f"remove {key}"), like(2 * key + 1, f"add {key}"))
             self.assertIn("less 2 rejected, of which 1 waits", self.export(code=2))
         self.assertEqual(self.keys("varve_waiting"), [1, 3])

@@ -168,8 +168,8 @@ class AnyDatabase:
         self.lexicon(PLAY, {"id": TEXT | {"format": "uri"}}, required=["id"])
         for key, record in enumerate([{"id": "a:b"}, {"id": "x"}, {"id": "y"}, {"id": 1}, {}]):
             self.ada.put(PLAY, f"k{key}", record)
-        self.assertRegex(self.feed(), "4 of 5 (new )?records in play are invalid.*: 2 with `id: not "
-                                      "a valid uri`, 1 with `id: missing`.*--also-valid")
+        self.assertRegex(self.feed(), "4 of 5 (new )?records in play are invalid.*: 2 with `id: "
+                                      "not a valid uri`, 1 with `id: missing`.*--also-valid")
         self.assertNotIn("invalid", self.feed())
         earlier = self.directory / "earlier"
         self.lexicon(PLAY, {"id": TEXT}, earlier / "1", ["id"])
@@ -180,7 +180,8 @@ class AnyDatabase:
         self.assertIn("shows 3 again", said)
         self.assertIn("1 of 5 records in play is invalid", said)
         self.assertEqual(self.values("select count(*) from active_org_example_alpha_play"), [1])
-        valid = varve("sql", self.archive, "--csv", "select count(*) from play where invalid is null")
+        query = "select count(*) from play where invalid is null"
+        valid = varve("sql", self.archive, "--csv", query)
         self.assertEqual(valid.stdout.split()[-1], "4")
         self.assertIn("hides 3 more", self.feed())
 
@@ -205,7 +206,8 @@ class AnyDatabase:
 
     def test_a_default_is_the_value_of_an_omitted_field(self):
         mood = {"type": "ref", "ref": "#mood"}
-        self.lexicon(PLAY, {"n": INTEGER | {"default": -7}, "is": {"type": "boolean", "default": True},
+        self.lexicon(PLAY, {"n": INTEGER | {"default": -7},
+                            "is": {"type": "boolean", "default": True},
                             "text": TEXT | {"default": 'a "b"'}, "needed": mood, "optional": mood},
                      required=["needed"], mood=TEXT | {"default": "fine"})
         self.ada.put(PLAY, "a", {})
@@ -215,7 +217,7 @@ class AnyDatabase:
         self.assertEqual(self.values(query), [(-7, True, 'a "b"', "fine", None),
                                               (0, False, None, None, "")])
         query = "select n from play order by uri"
-        self.assertEqual(varve("sql", self.archive, "--csv", query).stdout.split(), ["n", "-7", "0"])
+        self.assertEqual(varve("sql", self.archive, "--csv", query).stdout.split()[1:], ["-7", "0"])
         as_given = varve("sql", self.archive, "--csv", query, "--lexicon", self.lexicons)
         self.assertNotIn("-7", as_given.stdout)
 
@@ -246,8 +248,8 @@ class Sqlite(AnyDatabase, Evolving):
         self.feed()
         pages = ("select s.uri, a.handle, a.display_name from active_post s left join authors a "
                  "using (did) order by s.created_at desc limit 20",
-                 "select p.uri, (select count(*) from active_comment c where c.subject_uri = p.uri) "
-                 "from active_post p order by p.created_at desc limit 20")
+                 "select p.uri, (select count(*) from active_comment c where "
+                 "c.subject_uri = p.uri) from active_post p order by p.created_at desc limit 20")
 
         def steps(first, end):
             self.db.run(f"""

@@ -74,9 +74,9 @@ class OnPostgres:
     def new_database(self, _):
         return self.postgres.database()
 
-    def columns(self, table, db=None):
-        rows = (db or self.db).rows("select column_name from information_schema.columns "
-                                    f"where table_name = '{table}' order by ordinal_position")
+    def columns(self, table):
+        rows = self.db.rows("select column_name from information_schema.columns "
+                            f"where table_name = '{table}' order by ordinal_position")
         return [name for (name,) in rows]
 
     def page_indexes(self):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Replays the histories of real applications' lexicons, forwards and then backwards."""
 
+import base64
 import json
 import os
 import pathlib
@@ -25,7 +26,8 @@ def example(node, lexicons, own):
         nsid, _, part = name.partition("#")
         nsid = nsid or own
         target = lexicons.get(nsid, {}).get(part or "main")
-        value = example(target, lexicons, nsid) if target else {"uri": FORMATS["at-uri"], "cid": CID}
+        strong = {"uri": FORMATS["at-uri"], "cid": CID}  # the only definition that they lack
+        value = example(target, lexicons, nsid) if target else strong
         return value | {"$type": f"{nsid}#{part or 'main'}"} if kind == "union" else value
     if kind == "object":
         return {name: example(one, lexicons, own) for name, one in node["properties"].items()}
@@ -36,8 +38,10 @@ def example(node, lexicons, own):
     if kind == "string":
         length = max(node.get("minLength", 1), node.get("minGraphemes", 1), 1)
         return FORMATS.get(node.get("format"), "x" * length)
+    if kind == "bytes":
+        return {"$bytes": base64.b64encode(bytes(node.get("minLength", 1))).decode().rstrip("=")}
     return {"integer": node.get("minimum", 7), "boolean": True,
-            "blob": {"cid": CID, "mimeType": "image/png"}, "bytes": None}[kind]
+            "blob": {"cid": CID, "mimeType": "image/png"}}[kind]
 
 
 @unittest.skipUnless(HISTORIES.is_dir(), "the shared samples are absent")
@@ -53,22 +57,19 @@ class Replay:
             key = main["key"].partition("literal:")[2]
             if key:  # the record of an earlier version must stay
                 account = self.network.add_account(self.server)
-            record = example(main["record"], lexicons, nsid)
             account.put(nsid, key or self.network.next_revision(),
-                        {name: value for name, value in record.items() if value is not None})
+                        example(main["record"], lexicons, nsid))
         return set(types)
 
     def content(self, db):
         """By record type: its table's name, and the values by URI and column."""
         listed = db.rows("select definition, table_name from varve_columns "
                          "where definition like 'uri %'")
-        found = {}
-        for line, table in listed:
-            columns = [name for name in self.columns(table, db) if name not in ("seq", "witnessed_at")]
-            names = ", ".join(f'"{name}"' for name in columns)
-            rows = db.rows(f'select {names} from "{table}"')
-            found[line[4:]] = table, {row[0]: dict(zip(columns, row, strict=True)) for row in rows}
-        return found
+        found = {table: {} for _, table in listed}
+        for table, row in self.all_rows(db, found):
+            del row["seq"], row["witnessed_at"]
+            found[table][row["uri"]] = row
+        return {line.removeprefix("uri "): (table, found[table]) for line, table in listed}
 
     def replay(self, name, corrects_names):
         with tarfile.open(HISTORIES / f"{name}.tar.xz") as file:
@@ -123,11 +124,19 @@ class Replay:
 
 
 class Sqlite(Replay, Evolving):
-    pass
+    def all_rows(self, db, tables):
+        for table in tables:
+            columns = self.columns(table, db)
+            for row in db.rows(f'select * from "{table}"'):
+                yield table, dict(zip(columns, row, strict=True))
 
 
 class Postgres(OnPostgres, Replay, Evolving):
-    pass
+    @staticmethod
+    def all_rows(db, tables):
+        return db.rows(" union all ".join(
+            f"""select '{table}' as name, to_jsonb(t) as fields from "{table}" t"""
+            for table in tables))
 
 
 if __name__ == "__main__":

@@ -57,6 +57,18 @@ constexpr SqlDialect k_postgres_dialect{
     .indexes_of =
         "select indexname from pg_indexes where schemaname = current_schema and "
         "tablename = $1",
+    .indexed_columns =
+        "select attname from pg_index join pg_attribute on attrelid = indrelid and "
+        "attnum = indkey[0] where indisvalid and indpred is null and "
+        "indrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
+    .table_of_index =
+        "select tablename from pg_indexes where schemaname = current_schema and indexname = $1",
+    .has_index =
+        "select 1 where to_regclass(quote_ident(current_schema) || '.' || quote_ident($1)) "
+        "is not null",
+    .has_type =
+        "select 1 from pg_attribute where attname = $2::text and atttypid = $3::text::regtype and "
+        "attrelid = to_regclass(quote_ident(current_schema) || '.' || quote_ident($1))",
     .time_of = "timestamptz 'epoch' + interval '1 microsecond' * {0}",
     .schemas_with =
         "select schemaname from pg_indexes where schemaname <> current_schema and indexname = $1",
@@ -170,7 +182,7 @@ class PostgresDatabase final : public Database {
     if (!foreign_keys_) {
       VARVE_ASSIGN(foreign_keys_, read_foreign_keys(*this));
     }
-    return violation_->parent_among(*foreign_keys_);
+    return violation_->find_missing_parent(*this, *foreign_keys_);
   }
 
   Result<bool> is_observed(std::span<const std::string> tables) override {
@@ -241,9 +253,9 @@ class PostgresDatabase final : public Database {
     }
     const std::string context = context_;
     VARVE_TRY(run("rollback", {}));
-    VARVE_ASSIGN(const Texts triggers, run(std::string(k_postgres_trigger_in), {context}));
+    VARVE_ASSIGN(const std::string triggers, find_triggers_in(*this, context));
     if (!triggers.empty()) {
-      blame_trigger(done.error(), triggers.front());
+      blame_trigger(done.error(), triggers);
     }
     return done;
   }

@@ -4,7 +4,8 @@
 // 1. Check the existing tables against the command, and add the columns that they lack.
 // 2. If anything is to be loaded, judge each gap of the archive (gaps.hpp).
 // 3. Where a change of a table locks its readers out, commit. The new columns stay marked unfilled.
-// 4. In one transaction, create and load the new tables, fill the new columns, and reconcile.
+// 4. In one transaction, create and load the new tables, fill the new columns, reconcile, and add
+//    the indexes for pages.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -13,6 +14,7 @@
 #include <utility>
 
 #include "base/json_writer.hpp"
+#include "exports/database/app_set_up.hpp"
 #include "exports/database/load.hpp"
 #include "exports/database/validity_changes.hpp"
 #include "exports/export_target.hpp"
@@ -73,6 +75,7 @@ class DatabaseSetUp final : private FindingSink {
   Result<std::optional<model::Cursor>> prepare_tables() {
     VARVE_TRY(open_status_times());
     VARVE_TRY(prepare_existing_tables());
+    VARVE_TRY(store_lexicons(session_));
     VARVE_TRY(report_tables());
     if (session_.writer.delivered.exists() && !options_.notes_deliveries &&
         run_.counters.transactions == 0) {
@@ -112,7 +115,10 @@ class DatabaseSetUp final : private FindingSink {
       }
       return {};
     };
+    const std::vector<Need> needs = needs_;
     VARVE_ASSIGN(const auto rechecked, count_validity_changes(load_, needs_, load_if_needed));
+    VARVE_ASSIGN(const InvalidTallies invalid, count_loaded_invalid(session_, needs));
+    VARVE_TRY(add_page_indexes(session_, plans_));
     VARVE_TRY(session_.writer.authors.open(options_.authors, loads));
     using Search = WaitingRecords::Search;
     VARVE_TRY(session_.writer.retry(loads ? Search::all_tables : Search::all_keys));
@@ -128,6 +134,7 @@ class DatabaseSetUp final : private FindingSink {
     for (const std::string& message : rechecked) {
       run_.observer.say(message);
     }
+    report_app_tables(run_, invalid);
     if (run_.must_reconcile && session_.writer.deleted != 0) {
       run_.observer.warn(fmt::format("--reconcile deleted {} row(s)", session_.writer.deleted));
     }
@@ -163,8 +170,11 @@ class DatabaseSetUp final : private FindingSink {
   }
 
   Result<void> read_place() {
-    VARVE_ASSIGN(const auto cursors,
-                 database_.run("select case layout when 1 then cursor end from " + place_table_));
+    VARVE_ASSIGN(
+        const auto cursors,
+        database_.run("select case when layout in (0, 1) then cursor end from " + place_table_));
+    VARVE_ASSIGN(const auto layouts, database_.run("select layout from " + place_table_));
+    has_new_names_ = layouts == Database::Texts{"0"};
     VARVE_ASSIGN(const auto earlier, database_.run("select filters from " + place_table_));
     if (cursors.empty()) {
       VARVE_ASSIGN(const auto schemas, layout_.other_schemas(database_));
@@ -196,14 +206,17 @@ class DatabaseSetUp final : private FindingSink {
   Result<void> prepare_existing_tables() {
     for (const DatabaseLayout::Table& table : layout_.tables) {
       VARVE_ASSIGN(const bool exists, DatabaseLayout::has(database_, table));
-      needs_.push_back(Need::first_load);
+      plans_.emplace_back();
       if (exists && !place_ && !run_.must_reconcile) {
         return usage_error(
             "the database has lost its cursor; run this command once with --reconcile");
       }
       if (exists) {
-        VARVE_ASSIGN(needs_.back(), layout_.prepare(database_, table));
+        VARVE_ASSIGN(plans_.back(), layout_.prepare(database_, table));
       }
+      // A waiting record has its values under the earlier names of the columns.
+      const bool is_outdated = exists && has_new_names_ && session_.writer.waiting.exists();
+      needs_.push_back(is_outdated ? Need::new_columns : plans_.back().need);
     }
     return {};
   }
@@ -481,7 +494,7 @@ class DatabaseSetUp final : private FindingSink {
     const std::int64_t loaded_before = run_.counters.loaded;
     for (std::size_t at = 0; at < needs_.size() && damage_; ++at) {
       if (needs_[at] == Need::first_load) {
-        VARVE_TRY(layout_.prepare(database_, layout_.tables[at]));
+        VARVE_ASSIGN(plans_[at], layout_.prepare(database_, layout_.tables[at]));
         VARVE_TRY(load_.fill(at));
         needs_[at] = Need::nothing;
       } else if (needs_[at] == Need::new_columns) {
@@ -521,8 +534,10 @@ class DatabaseSetUp final : private FindingSink {
   DatabaseLoad load_{session_, *this, damage_};
   std::optional<model::Cursor> place_;  // absent in a new database
   model::Cursor reached_;
-  std::uint64_t read_seq_ = 0;  // the database has not read the archive's later rows
-  std::vector<Need> needs_;     // by table
+  std::uint64_t read_seq_ = 0;    // the database has not read the archive's later rows
+  std::vector<TablePlan> plans_;  // by table
+  std::vector<Need> needs_;       // likewise; what is left to do
+  bool has_new_names_ = false;    // see renaming.hpp
   // The warnings of the gaps that are refetched or accepted.
   std::set<std::string> settled_gaps_;
   bool lacks_accounts_ = false;

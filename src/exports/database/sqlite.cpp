@@ -46,6 +46,13 @@ constexpr SqlDialect k_sqlite_dialect{
     .add_key = "create unique index {1} on {0} (uri)",
     .columns_of = "select lower(name) from pragma_table_xinfo($1)",
     .indexes_of = "select name from pragma_index_list($1)",
+    .indexed_columns =
+        "select lower(c.name) from pragma_index_list($1) i, pragma_index_info(i.name) c "
+        "where not i.partial and c.seqno = 0",
+    .table_of_index =
+        "select lower(tbl_name) from sqlite_schema where type = 'index' and name = $1",
+    .has_index = "select 1 from pragma_index_info($1)",
+    .has_type = "select 1 from pragma_table_xinfo($1) where lower(name) = $2 and upper(type) = $3",
     .time_of = "{0}",
     .schemas_with = "select $1 where 0",
     .lacks_identity = "select $1 where 0",
@@ -249,6 +256,9 @@ class SqliteDatabase final : public Database {
       return failure;
     }
     const std::string message = sqlite3_errmsg(connection_.get());
+    if (has_key_without_column()) {
+      failure.error().message += "; name the key's column, as in `references posts (uri)`";
+    }
     const auto names =
         run("select name || char(31) || tbl_name from sqlite_schema where type = 'trigger' "
             "order by instr($1, '\"' || lower(tbl_name) || '\"') <> 0",
@@ -270,6 +280,14 @@ class SqliteDatabase final : public Database {
       std::ignore = run("rollback", {});
     }
     return failure;
+  }
+
+  // Such a key means the parent's primary key, and a table of records has only a unique index.
+  bool has_key_without_column() {
+    const auto keys = read_foreign_keys(*this);
+    return keys && std::ranges::any_of(*keys, [](const ForeignKey& key) {
+             return std::ranges::count(key.parent_columns, "") != 0;
+           });
   }
 
   // Null after an error.
@@ -367,9 +385,6 @@ class SqliteDatabase final : public Database {
     }
     if (code == SQLITE_CORRUPT) {
       failure.error().message += "; restore the database from its backup, and it will catch up";
-    }
-    if (failure.error().message.starts_with("foreign key mismatch")) {
-      failure.error().message += "; name the key's column, as in `references posts (uri)`";
     }
     return failure;
   }

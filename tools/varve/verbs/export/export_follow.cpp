@@ -46,6 +46,8 @@ constexpr DatabaseMetric k_database_metrics[] = {
      &DatabaseCounters::rejected_rows},
     {"waiting_rows", "Records that wait in varve_waiting for their parent.",
      &DatabaseCounters::waiting_rows},
+    {"invalid_total", "Records that were stored as invalid, and that the views hide.",
+     &DatabaseCounters::invalid},
     {"replaced_total", "Values in which U+0000 was replaced.", &DatabaseCounters::replaced},
     {"retries_total", "Lost connections and waits for a lock.", &DatabaseCounters::retries},
     {"gaps_total", "Places where changes may be missing.", &DatabaseCounters::gaps},
@@ -234,9 +236,9 @@ Result<int> follow_into_database(Session& session, const std::string& path) {
     VARVE_ASSIGN(const Target target, await_archive(session, path, service));
     options.source.path = target.path;
     options.source.open = open_options(target);
-    VARVE_ASSIGN(
-        options.choice.tables,
-        select_tables(session, *target.format, options.choice.tables, options.source.open.options));
+    VARVE_ASSIGN(options.choice.tables,
+                 select_tables(session, *target.format, target.path, options.choice.tables,
+                               options.source.open.options));
     VARVE_ASSIGN(options.source.scan, scan_request(session, target, Face::log));
     VARVE_ASSIGN(const Verdict verdict,
                  exports::keep_database(*target.format, session.context().files, options, service,

@@ -214,8 +214,8 @@ class Crashes(Rebuilt):
 
     def test_a_bootstrap_with_the_recorded_events_leaves_a_gap(self):
         self.begin()
-        bootstrap = [*download([10], 3000), *(one | {"witnessed_at": time_us(3001)} for one in FIRST)]
-        self.rebuild("second", bootstrap)
+        recorded = [one | {"witnessed_at": time_us(3001)} for one in FIRST]
+        self.rebuild("second", download([10], 3000) + recorded)
         self.assertIn("only later", self.record(self.address.url, *IDLE, code=66)["log"])
 
 

@@ -6,6 +6,9 @@ include(CMakePackageConfigHelpers)
 set(varve_config_dir "${CMAKE_INSTALL_LIBDIR}/cmake/varve")
 set(varve_component_targets ${varve_components} c)
 list(REMOVE_ITEM varve_component_targets varve)
+if(TARGET varve_log_c)
+  list(APPEND varve_component_targets log_c)
+endif()
 list(TRANSFORM varve_component_targets PREPEND varve_)
 
 # Sets `out` to the names of the libraries that a program links with the given modules.

@@ -12,7 +12,7 @@ set(varve_every_product main python)
 set(varve_program_folders tools src/http src/serve src/explorer src/gateway src/record src/mirror src/feed)
 
 # The components, which are the targets varve::NAME. `varve` is the whole library.
-set(varve_component_log arena_log)
+set(varve_component_log arena_log c_log)
 set(varve_component_documents kladde_document)
 set(varve_component_arena ${varve_component_log} arena c_arena)
 set(varve_component_kladde kladde c)

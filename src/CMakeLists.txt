@@ -69,9 +69,6 @@ foreach(name ${varve_light_components} ${varve_formats})
     set_target_properties(varve_${name}_archive PROPERTIES EXCLUDE_FROM_ALL OFF)
   endif()
 endforeach()
-if(TARGET varve_log)
-  target_link_options(varve_log INTERFACE "${no_exports}")
-endif()
 
 # For a plugin, in addition to one of the other targets.
 add_library(varve_hidden INTERFACE)
@@ -86,6 +83,13 @@ set(varve_cxx_runtime ${CMAKE_CXX_IMPLICIT_LINK_LIBRARIES})
 list(REMOVE_ITEM varve_cxx_runtime ${CMAKE_C_IMPLICIT_LINK_LIBRARIES})
 list(TRANSFORM library_links REPLACE ".+" "$<BUILD_INTERFACE:$<LINK_ONLY:\\0>>" OUTPUT_VARIABLE c_links)
 varve_component(c varve ${c_links} ${varve_cxx_runtime})
+if(TARGET varve_log)  # the same for varve/log.h
+  varve_links_of(links ${varve_component_log})
+  list(TRANSFORM links REPLACE ".+" "$<LINK_ONLY:\\0>")
+  varve_component(log_c varve_log_archive ${links} ${varve_cxx_runtime})
+  target_link_options(varve_log INTERFACE "${no_exports}")
+  target_link_options(varve_log_c INTERFACE "${no_exports}")
+endif()
 
 # What the extensions and the Python module link: the library, or else all that the given products
 # have of it, with the stand-ins for the others. Sets `out` to the target.

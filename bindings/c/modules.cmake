@@ -4,6 +4,10 @@ varve_module(c WARM
   USES base io model
   MAY_USE store)
 
+varve_module(c_log WARM
+  FOLDERS log
+  USES base arena_log)
+
 varve_module(c_arena WARM
   FOLDERS arena
   USES base io model arena c

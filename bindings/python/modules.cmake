@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-varve_module(python WARM
+varve_module(python COLD
   FOLDERS .
   USES base io model engine engine_files engine_repair encoders store store_repair
   LIBRARIES pybind11)
@@ -8,7 +8,7 @@ varve_module(python_log WARM
   FOLDERS log
   USES base io model arena arena_log python store_repair)
 
-varve_module(python_jobs WARM
+varve_module(python_jobs COLD
   FOLDERS jobs
   USES base io model python tay tay_queue)
 

@@ -9,7 +9,7 @@ varve_module(base_lz4 HOTTEST
   USES base
   LIBRARIES lz4)
 
-varve_module(base_zstd HOT
+varve_module(base_zstd HOTTEST
   FOLDERS zstd
   USES base
   LIBRARIES zstd)

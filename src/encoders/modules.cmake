@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
-varve_module(encoders HOT
+varve_module(encoders HOTTEST
   FOLDERS . text
   USES base io model base_json store)
 

@@ -5,7 +5,7 @@ varve_module(engine_files WARM
   USES base io model
   MAY_USE engine)
 
-varve_module(engine HOT
+varve_module(engine HOTTEST
   FOLDERS .
   USES base io model base_json base_sha256 engine_files)
 

@@ -5,4 +5,4 @@ varve_module(explorer COLD
 
 varve_module(explorer_archive WARM
   FOLDERS archive
-  USES base io model engine engine_files encoders explorer http jss query)
+  USES base io model engine engine_files encoders explorer http jss query store_repair)

@@ -65,7 +65,7 @@ class Products(unittest.TestCase):
         """One store of each product, under the product's name, and their backups."""
         for product, name in FORMATS.items():
             for command in (["init", "--format", name], ["backup", "--into", f"{product}.backups"]):
-                done = subprocess.run([WHOLE, *command, product], cwd=self.work, capture_output=True)
+                done = self.run_in(product, WHOLE, *command, product)
                 self.assertEqual(done.returncode, 0, done.stderr)
 
     def assert_asks_for(self, product, done):

@@ -85,13 +85,13 @@ void set_if_wanted(T* out, std::type_identity_t<T> value) {
   }
 }
 
-Result<void> give(Result<std::uint64_t> number, std::uint64_t* out) {
+Result<void> give_numbers(Result<std::uint64_t> number, std::uint64_t* out) {
   VARVE_ASSIGN(const std::uint64_t value, std::move(number));
   set_if_wanted(out, value);
   return {};
 }
 
-Result<void> give(Result<LogNumbers> numbers, std::uint64_t* first, std::uint64_t* end) {
+Result<void> give_numbers(Result<LogNumbers> numbers, std::uint64_t* first, std::uint64_t* end) {
   VARVE_ASSIGN(const LogNumbers value, std::move(numbers));
   set_if_wanted(first, value.first);
   set_if_wanted(end, value.end);
@@ -121,8 +121,8 @@ varve_wal_code open_handle(Handle** handle, bool has_names, varve_wal_error* err
   });
 }
 
-varve_wal_code open_consumer(const char* path, const char* name, Consumer::Start start,
-                             varve_wal_consumer** consumer, varve_wal_error* error) {
+varve_wal_code open_wal_consumer(const char* path, const char* name, Consumer::Start start,
+                                 varve_wal_consumer** consumer, varve_wal_error* error) {
   return open_handle(consumer, path != nullptr && name != nullptr, error,
                      [&] { return Consumer::open(path, name, start); });
 }
@@ -154,13 +154,14 @@ varve_wal_code visit_each(Handle* handle, std::uint64_t from, varve_wal_visitor 
     return visit(user, &record) == 0;
   };
   return run(error, handle != nullptr && visit != nullptr,
-             [&] { return give(handle->log.for_each(from, pass_on), count); });
+             [&] { return give_numbers(handle->log.for_each(from, pass_on), count); });
 }
 
 template <class Handle>
 varve_wal_code give_numbers(Handle* handle, std::uint64_t* first, std::uint64_t* end,
                             varve_wal_error* error) {
-  return run(error, handle != nullptr, [&] { return give(handle->log.numbers(), first, end); });
+  return run(error, handle != nullptr,
+             [&] { return give_numbers(handle->log.numbers(), first, end); });
 }
 
 template <class Handle, class Read>
@@ -214,7 +215,7 @@ varve_wal_code varve_wal_append_batch(varve_wal* log, const varve_wal_bytes* rec
   return run(error, log != nullptr && has_records, [&] {
     std::vector<std::string_view> views(count);
     std::transform(records, records + count, views.begin(), view_of);
-    return give(log->log.append_batch(views, expectation(expected)), number);
+    return give_numbers(log->log.append_batch(views, expectation(expected)), number);
   });
 }
 
@@ -223,7 +224,7 @@ varve_wal_code varve_wal_append_unsynced(varve_wal* log, const void* data, size_
                                          varve_wal_error* error) {
   const varve_wal_bytes record{data, size};
   return run(error, log != nullptr && is_readable(record), [&] {
-    return give(log->log.append_unsynced(view_of(record), expectation(expected)), number);
+    return give_numbers(log->log.append_unsynced(view_of(record), expectation(expected)), number);
   });
 }
 
@@ -253,7 +254,7 @@ varve_wal_code varve_wal_drop_before(varve_wal* log, uint64_t number, varve_wal_
 }
 
 varve_wal_code varve_wal_drop_consumed(varve_wal* log, uint64_t* count, varve_wal_error* error) {
-  return run(error, log != nullptr, [&] { return give(log->log.drop_consumed(), count); });
+  return run(error, log != nullptr, [&] { return give_numbers(log->log.drop_consumed(), count); });
 }
 
 varve_wal_code varve_wal_truncate_from(varve_wal* log, uint64_t number, varve_wal_error* error) {
@@ -297,13 +298,13 @@ varve_wal_code varve_wal_reader_read_batch(varve_wal_reader* reader, uint64_t fr
 
 varve_wal_code varve_wal_consumer_open(const char* path, const char* name,
                                        varve_wal_consumer** consumer, varve_wal_error* error) {
-  return open_consumer(path, name, Consumer::Start::first, consumer, error);
+  return open_wal_consumer(path, name, Consumer::Start::first, consumer, error);
 }
 
 varve_wal_code varve_wal_consumer_open_at_end(const char* path, const char* name,
                                               varve_wal_consumer** consumer,
                                               varve_wal_error* error) {
-  return open_consumer(path, name, Consumer::Start::end, consumer, error);
+  return open_wal_consumer(path, name, Consumer::Start::end, consumer, error);
 }
 
 void varve_wal_consumer_close(varve_wal_consumer* consumer) { delete consumer; }
@@ -328,7 +329,7 @@ varve_wal_code varve_wal_consumer_commit_through(varve_wal_consumer* consumer, u
 varve_wal_code varve_wal_consumer_skip_damage(varve_wal_consumer* consumer, uint64_t* first,
                                               uint64_t* end, varve_wal_error* error) {
   return run(error, consumer != nullptr,
-             [&] { return give(consumer->consumer.skip_damage(), first, end); });
+             [&] { return give_numbers(consumer->consumer.skip_damage(), first, end); });
 }
 
 varve_wal_code varve_wal_consumer_remove(varve_wal_consumer* consumer, varve_wal_error* error) {

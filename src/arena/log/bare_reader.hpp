@@ -8,11 +8,14 @@
 
 namespace varve::arena {
 
+struct EngineCalls;
+
 struct BareReader {
-  // As LogReader::open(), for a caller that has checked that the log is bare. It cannot decrypt,
-  // and so links no cipher (arena/read/engine_calls.hpp).
+  // As LogReader::open(), for a caller that has checked that the log is bare. Without `engine`
+  // it cannot decrypt, and so links no cipher (arena/read/engine_calls.hpp).
   static Result<std::unique_ptr<LogReader>> open(io::FileSystem& files, const std::string& path,
-                                                 const ReaderOptions& options);
+                                                 const ReaderOptions& options,
+                                                 const EngineCalls* engine = nullptr);
   // The same for the log's own writer. This reader never syncs, nor waits for a sync.
   static Result<std::unique_ptr<LogReader>> open_for_writer(io::FileSystem& files,
                                                             const std::string& path);

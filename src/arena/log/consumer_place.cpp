@@ -348,7 +348,7 @@ Result<WriteReport> change_consumer(io::FileSystem& files, const std::string& pa
     return fail(ErrorCode::invalid_argument, "consumer-name",
                 "give either --rewind-consumer or --remove-consumer", path);
   }
-  VARVE_ASSIGN(const StoreMap map, map_store(files, path));
+  VARVE_ASSIGN(const StoreMap map, map_bare_log(files, path));
   return removes ? remove_consumer(map, removed->second, request.dry_run)
                  : rewind_consumer(map, rewound->second, request.dry_run);
 }
@@ -359,7 +359,8 @@ Result<ConsumerSurvey> survey_consumers(io::FileSystem& files, const StoreMap& m
     if (places.empty()) {
       break;
     }
-    VARVE_ASSIGN(const StoreMap map, map_store(files, mapped.path, {"", mapped.geometry}));
+    VARVE_ASSIGN(const StoreMap map,
+                 map_store(files, mapped.path, {"", mapped.geometry, "", nullptr}));
     if (map.refusal) {
       break;  // the log's own findings come first
     }

@@ -68,7 +68,8 @@ Result<void> use_reserve(io::Directory& home, std::uint64_t record_bytes,
 }
 
 void make_reserve(io::FileSystem& files, const std::string& path) {
-  if (const auto map = map_store(files, path); map && map->store_is_arena && !map->schema_present) {
+  if (const auto map = map_bare_log(files, path);
+      map && map->store_is_arena && !map->schema_present) {
     // The command may still have to write its receipt, and to put the log in its place.
     const std::uint64_t spare = io::max_free_bytes(*map->store).value_or(UINT64_MAX) / 2;
     hold_largest_reserve(*map->store, std::min(k_min_reserve_bytes, spare));

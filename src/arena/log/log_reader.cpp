@@ -404,14 +404,10 @@ class LogReader::Impl {
 LogReader::LogReader(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 LogReader::~LogReader() = default;
 
-Result<std::unique_ptr<LogReader>> LogReader::open(io::FileSystem& files, const std::string& path,
-                                                   const ReaderOptions& options) {
-  return Impl::open(files, path, options, &k_engine_calls);
-}
-
 Result<std::unique_ptr<LogReader>> BareReader::open(io::FileSystem& files, const std::string& path,
-                                                    const ReaderOptions& options) {
-  return LogReader::Impl::open(files, path, options, nullptr);
+                                                    const ReaderOptions& options,
+                                                    const EngineCalls* engine) {
+  return LogReader::Impl::open(files, path, options, engine);
 }
 
 Result<std::unique_ptr<LogReader>> BareReader::open_for_writer(io::FileSystem& files,

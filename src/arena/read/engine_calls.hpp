@@ -2,8 +2,8 @@
 // What only Warm's stores need: keys, the cipher and the decoders of transactions.
 //
 // The mapper, the journal and the reader serve bare logs too, and so call these functions only
-// through this table. varve::Log and the consumers pass null instead. A linker then drops all of it
-// from a program that uses nothing else, which thus needs no libcrypto (the target varve::log).
+// through this table. varve::Log and the consumers pass null instead. The table is defined in
+// arena/warm, so the target varve::log neither compiles nor links any of it.
 #pragma once
 
 #include "arena/payload/payload.hpp"

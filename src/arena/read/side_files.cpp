@@ -11,7 +11,6 @@
 #include "base/checksum.hpp"
 #include "base/reasons.hpp"
 #include "engine/files/renamed_segments.hpp"
-#include "model/options.hpp"
 
 namespace varve::arena {
 
@@ -69,11 +68,6 @@ Result<void> check_sidecar(const io::Directory& directory, std::string_view name
 }
 
 }  // namespace
-
-MapOptions MapOptions::of(const std::map<std::string, std::string>& options) {
-  return {model::text_option(options, "generation"), std::nullopt,
-          model::text_option(options, "key-file")};
-}
 
 Result<bool> skip_corrupt_spare_manifest(StoreMap& map, const std::optional<Geometry>& geometry) {
   if (map.live_sub.empty()) {

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-// The keys of an encrypted store, and the table through which a log's code reaches them.
+// The keys of an encrypted store.
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
-#include "arena/read/engine_calls.hpp"
 #include "arena/read/findings.hpp"
 #include "arena/read/side_files.hpp"
 #include "arena/warm/key_trial.hpp"
@@ -116,8 +115,5 @@ Result<void> read_keys(io::FileSystem& files, const std::string& key_file, Store
   }
   return encrypted && map.schema->key_scheme.empty() ? check_salt(files, map) : Result<void>();
 }
-
-constinit const EngineCalls k_engine_calls = {read_keys, open_envelope, seal_envelope,
-                                              look_at_payload, refusal_text};
 
 }  // namespace varve::arena

@@ -226,8 +226,7 @@ Result<WriteReport> create_standalone_log(io::FileSystem& files, const std::stri
       VARVE_TRY(create_empty_standalone_log(*directory));
     }
     // Opening adds the notes and the reserve with which a log restarts on a full disk.
-    VARVE_TRY(Journal::open(files, path));
-    return {};
+    return Journal::Impl(files, path, {}, std::nullopt, nullptr).open();
   };
   VARVE_TRY(io::create_or_undo(files, path,
                                {k_first_record_name, k_committed_end_name, ".varve-",
@@ -240,14 +239,12 @@ Result<void> create_standalone_if_absent(io::FileSystem& files, const std::strin
   return create_if_absent(files, path, create_empty_standalone_log);
 }
 
-Result<std::unique_ptr<Journal>> Journal::open_or_create(io::FileSystem& files,
-                                                         const std::string& path,
-                                                         const JournalOptions& options) {
+Result<void> create_log_if_absent(io::FileSystem& files, const std::string& path,
+                                  const JournalOptions& options) {
   const JournalOptions chosen = with_stored_choice(options, StoreMap());
-  VARVE_TRY(create_if_absent(files, path, [&](io::Directory& directory) {
+  return create_if_absent(files, path, [&](io::Directory& directory) {
     return create_empty_log(directory, {chosen.segment_bytes, chosen.without_holes});
-  }));
-  return open(files, path, options);
+  });
 }
 
 }  // namespace varve::arena

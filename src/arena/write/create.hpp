@@ -33,4 +33,8 @@ Result<WriteReport> create_standalone_log(io::FileSystem& files, const std::stri
 // A directory with other files is refused.
 Result<void> create_standalone_if_absent(io::FileSystem& files, const std::string& path);
 
+// The same for a bare log with the settings of `options`.
+Result<void> create_log_if_absent(io::FileSystem& files, const std::string& path,
+                                  const JournalOptions& options);
+
 }  // namespace varve::arena

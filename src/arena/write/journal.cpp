@@ -363,21 +363,9 @@ JournalEnd Journal::Impl::end_locked() const {
           writer->next_seq(), generation,   {generation_hash, global}};
 }
 
-Result<std::unique_ptr<Journal>> open_journal(io::FileSystem& files, const std::string& path,
-                                              const JournalOptions& options,
-                                              const std::optional<Geometry>& geometry) {
-  auto impl = std::make_unique<Journal::Impl>(files, path, options, geometry);
-  VARVE_TRY(impl->open());
-  return Journal::Impl::journal_of(std::move(impl));
-}
-
 Journal::Journal(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Journal::~Journal() { impl_->writer_guard.leak_if_inherited(impl_); }
 
-Result<std::unique_ptr<Journal>> Journal::open(io::FileSystem& files, const std::string& path,
-                                               const JournalOptions& options) {
-  return open_journal(files, path, options, std::nullopt);
-}
 Result<Appended> Journal::append(std::span<const std::byte> payload) {
   return impl_->append(payload);
 }

@@ -2,7 +2,6 @@
 // `varve sql`: a question to a store in SQL.
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
-#include "cli/text_input.hpp"
 #include "exports/export_parquet.hpp"
 #include "exports/result_file.hpp"
 #include "io/unnamed_file.hpp"
@@ -12,6 +11,7 @@
 #include "query/session/typed_numbers.hpp"
 #include "verbs/export/sql_output.hpp"
 #include "verbs/export/sql_prompt.hpp"
+#include "verbs/lines/text_input.hpp"
 #include "verbs/output_file.hpp"
 #include "verbs/read/scan_verb.hpp"
 

@@ -8,7 +8,7 @@
 #include "base/interrupt.hpp"
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
-#include "cli/text_input.hpp"
+#include "verbs/lines/text_input.hpp"
 
 namespace varve::cli {
 

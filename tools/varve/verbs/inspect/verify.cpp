@@ -7,7 +7,6 @@
 #include <optional>
 
 #include "cli/exit_codes.hpp"
-#include "cli/json_input.hpp"
 #include "cli/open.hpp"
 #include "cli/store_entries.hpp"
 #include "encoders/report_json.hpp"
@@ -19,6 +18,7 @@
 #include "varve/verify_receipt.hpp"
 #include "verbs/inspect/verify_backups.hpp"
 #include "verbs/inspect/verify_text.hpp"
+#include "verbs/lines/json_input.hpp"
 #include "verbs/output_file.hpp"
 
 namespace varve::cli {

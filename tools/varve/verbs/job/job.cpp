@@ -10,12 +10,12 @@
 
 #include "base/json/json_path.hpp"
 #include "cli/exit_codes.hpp"
-#include "cli/text_input.hpp"
 #include "io/text/text_file.hpp"
 #include "remote/common/address.hpp"
 #include "terminal/log_relay.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/job/job_actions.hpp"
+#include "verbs/lines/text_input.hpp"
 #include "verbs/read/scan_verb.hpp"
 
 namespace varve::cli {

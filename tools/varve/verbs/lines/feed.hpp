@@ -7,9 +7,9 @@
 #include <set>
 #include <string>
 
-#include "cli/json_input.hpp"
 #include "cli/session.hpp"
 #include "model/bulk_appender.hpp"
+#include "verbs/lines/json_input.hpp"
 #include "verbs/lines/memory_reserve.hpp"
 #include "verbs/lines/set_aside_file.hpp"
 

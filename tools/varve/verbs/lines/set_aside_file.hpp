@@ -5,8 +5,8 @@
 #include <memory>
 #include <string>
 
-#include "cli/json_input.hpp"
 #include "cli/session.hpp"
+#include "verbs/lines/json_input.hpp"
 
 namespace varve::cli {
 

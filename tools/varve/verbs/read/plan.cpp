@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // `varve plan`: what a client of an archive should download.
-#include "cli/json_input.hpp"
 #include "cli/open.hpp"
+#include "verbs/lines/json_input.hpp"
 #include "verbs/read/scan_verb.hpp"
 
 namespace varve::cli {

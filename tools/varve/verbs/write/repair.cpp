@@ -12,10 +12,10 @@
 #include "base/json_writer.hpp"
 #include "base/shell_word.hpp"
 #include "cli/open.hpp"
-#include "cli/text_input.hpp"
 #include "model/consequences.hpp"
 #include "remote/common/address.hpp"
 #include "terminal/style.hpp"
+#include "verbs/lines/text_input.hpp"
 #include "verbs/write/repair_text.hpp"
 
 namespace varve::cli {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "cli/text_input.hpp"
+#include "verbs/lines/text_input.hpp"
 
 #include <fcntl.h>
 #include <poll.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "cli/json_input.hpp"
+#include "verbs/lines/json_input.hpp"
 
 #include <fmt/format.h>
 #include <sys/resource.h>

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cli/text_input.hpp"
+#include "verbs/lines/text_input.hpp"
 
 namespace varve::cli {
 

@@ -415,7 +415,10 @@ def install() -> list[Part]:
 def released() -> list[Part]:
     commits = (ROOT / "tests/released/commits.txt").read_text(encoding="utf-8").split()
     paths = f"tests/released {PRODUCT}"
-    return [part(f"released:{one}", f"tests/released/run {one}", paths, None) for one in commits]
+    return [
+        *(part(f"released:{one}", f"tests/released/run {one}", paths, None) for one in commits),
+        part("released:mixes", f"tests/queue/mixes {VARVE}", f"tests/queue {PRODUCT}", None, TOOL),
+    ]
 
 
 def prove() -> list[Part]:

@@ -10,6 +10,15 @@
 namespace varve::arena {
 
 inline constexpr std::string_view k_txn2_magic{"HMS-TXN-2\0", 10};
+inline constexpr std::string_view k_txn3_magic{"HMS-TXN-3\0", 10};
+inline constexpr std::string_view k_txn_prefix = "HMS-TXN-";
+
+enum class TransactionForm : std::uint8_t {
+  txn2,
+  txn3,
+  other_txn,  // HMS-TXN-, other digits, NUL: newer or older than what is described
+  unknown,
+};
 
 inline TransactionForm form_of(base::ByteSpan payload) {
   const std::string_view text = base::as_text(payload);

@@ -18,15 +18,6 @@
 
 namespace varve::arena {
 
-inline constexpr std::string_view k_txn3_magic{"HMS-TXN-3\0", 10};
-inline constexpr std::string_view k_txn_prefix = "HMS-TXN-";
-
-enum class TransactionForm : std::uint8_t {
-  txn2,
-  txn3,
-  other_txn,  // HMS-TXN-, other digits, NUL: newer or older than what is described
-  unknown,
-};
 inline constexpr std::size_t k_max_mutations = 4096;
 inline constexpr std::size_t k_max_chunks = 4096;
 inline constexpr std::size_t k_max_children = 4094;

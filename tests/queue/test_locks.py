@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Locks, expiries and large arguments."""
 import datetime
+import time
 import unittest
 
 from application import NOTE, Application, needs
@@ -72,6 +73,10 @@ results = [greet.enqueue(7, "fr"), using(greet, lock="own", timeout=9).enqueue(u
            using(greet, expires=0).enqueue(user=8)]
 print([app.job(one.id).info().lock for one in results])
 print([app.job(one.id).result(120) for one in results[:2]], app.job(results[2].id).state())
+later = timezone.now() + timezone.timedelta(hours=1)
+chained = using(using(greet, lock="own").using(run_after=later), expires=5).enqueue(7)
+info = app.job(chained.id).info()
+print(info.lock, info.state, info.expires_at - info.eligible_at)
 """
 
 
@@ -166,6 +171,21 @@ class Locks(Application):
         self.assertIn("without this lock",
                       self.job("add", "--worker", "w", "--lock", "b", "--id", "1" * 32, code=64))
 
+    def test_a_timestamp_is_not_taken_for_a_duration(self):
+        soon = int(time.time()) + 600
+        self.assertRaisesRegex(ValueError, "pass a datetime", self.shop.size.using, expires=soon)
+        self.assertRaisesRegex(ValueError, "30 years", self.shop.app.task, expires=soon)
+        self.assertIn("30 years", self.job("add", "--worker", "w", "--expires", str(soon), code=64))
+
+    def test_a_faulty_lock_is_named(self):
+        def work(user):
+            return user
+
+        with self.assertRaisesRegex(ValueError, "the lock 'user-{user' of open is malformed"):
+            self.shop.app.task(name="open", lock="user-{user")(work)
+        padded = self.shop.app.task(name="padded", lock="{user:05d}")(work)
+        self.assertRaisesRegex(TypeError, "padded do not fit its lock", padded.enqueue, "7")
+
     def test_a_job_expires_without_running_until_it_is_retried(self):
         size, now = self.shop.size, datetime.datetime.now()
         late = [size.using(expires=0.05).enqueue(""), size.using(expires=now).enqueue(""),
@@ -205,7 +225,7 @@ class Locks(Application):
                           "commands.call_command('varve_worker', '--threads', '1')")
         self.assertEqual(self.script("-c", SITE_CHECKS).splitlines(),
                          ["['user-7', 'own', 'user-8']",
-                          "['lundi Asia/Tokyo', 'Monday UTC'] discarded"])
+                          "['lundi Asia/Tokyo', 'Monday UTC'] discarded", "own scheduled 5000"])
 
 
 if __name__ == "__main__":

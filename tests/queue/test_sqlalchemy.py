@@ -3,6 +3,7 @@
 import asyncio
 import datetime
 import shlex
+import time
 import unittest
 
 from application import Application
@@ -11,15 +12,20 @@ from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
 # isort: split
 import pages
-from varve.tasks import QueueError
+from varve.tasks import JobFailed, QueueError
 
 SHOP = """
+import time
 from varve.tasks import App
 app = App("jobs", timeout=TIMEOUT, start_server=False)
 
 @app.task(retries=2, timeout=5)
 def send(to):
     return to
+
+@app.task
+def nap():
+    time.sleep(20)
 """
 
 
@@ -135,6 +141,27 @@ class Sessions(Application):
         self.assertEqual((info.args, info.queue, info.max_attempts, info.eligible_at),
                          ({"to": "it's \x1b é"}, "mail", 3, round(at.timestamp() * 1000)))
         self.assertEqual(self.shop.app.job(delayed.id).info().args, {"to": "later"})
+
+    def test_the_logged_command_keeps_the_timeout_and_the_expiry(self):
+        nap = self.load("TIMEOUT = 0.1" + SHOP).nap.using(on_commit=self.session)
+        jobs = [nap.using(timeout=0.2).enqueue() for _ in range(2)]
+        late = nap.using(expires=600).enqueue()
+        with self.assertLogs("varve.tasks", "ERROR") as logged:
+            self.session.commit()
+        latest_expiry = time.time() * 1000 + 600_001
+        direct, *served = (shlex.split(line.partition("run: varve ")[2]) for line in logged.output)
+        self.varve("init", "--as", "queue", direct[2])
+        self.varve(*direct)
+        self.serve()
+        for command in served:
+            self.varve(*command)
+        app = self.shop.app
+        self.assertLessEqual(app.job(late.id).info().expires_at, latest_expiry)
+        self.assertTrue(app.job(late.id).cancel())
+        self.worker("--processes", "1")
+        for job in jobs:
+            self.assertRaisesRegex(JobFailed, "timeout", app.job(job.id).result, 120)
+        self.job("add", "--worker", "shop.nap", "--own-timeout", code=64)
 
     def test_an_exit_while_jobs_are_stored_logs_each_of_them(self):
         def interrupt(_):

@@ -152,21 +152,22 @@ JobDefinition definition_for(const model::JobChange& change) {
   return out;
 }
 
-JobTerms terms_for(const model::JobChange& change) {
+JobTerms terms_for(const model::JobChange& change, const WriteRequest& request) {
   return {change.lock.value_or(""), change.expires_at_ms.value_or(k_nil),
-          change.expires_after_ms.value_or(k_nil)};
+          change.expires_after_ms.value_or(k_nil), request.options.contains("own-timeout")};
 }
 
 // Adds the remedy if the owner does not know what was asked for.
-void explain_old_owner(Error& error, const model::JobChange& change) {
+void explain_old_owner(Error& error, const model::JobChange& change, const JobTerms& terms) {
   if ((change.stops && error.reason == reasons::k_unknown_type) ||
-      (!terms_for(change).empty() && error.reason == "invalid_options")) {
+      (!terms.empty() && error.reason == "invalid_options")) {
     error.message += "; the store's server is from Varve 0.7 or earlier, so restart it";
   }
 }
 
 Result<WriteReport> change_through_owner(io::FileSystem& files, const std::string& path,
-                                         const model::JobChange& change, const Id& id) {
+                                         const model::JobChange& change, const JobTerms& terms,
+                                         const Id& id) {
   if (!is_on_one_job(change)) {
     return change_by_requests(change, [&](const char* type, Json members) {
       return ask_owner(files, path, type, std::move(members), k_owner_reply_timeout);
@@ -186,7 +187,7 @@ Result<WriteReport> change_through_owner(io::FileSystem& files, const std::strin
     }
   }
   if (adds) {
-    fields = job_request_json(definition, id, terms_for(change)).set("full", true);
+    fields = job_request_json(definition, id, terms).set("full", true);
   }
   const char* const type = adds                                ? "enqueue"
                            : change.action == JobAction::retry ? "retry"
@@ -216,8 +217,8 @@ Result<WriteReport> change_through_owner(io::FileSystem& files, const std::strin
 }
 
 Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& path,
-                                    const model::JobChange& change, const Id& id,
-                                    const LogWriterOptions& options) {
+                                    const model::JobChange& change, const JobTerms& terms,
+                                    const Id& id, const LogWriterOptions& options) {
   const bool adds = change.action == JobAction::add;
   LogWriterOptions opening = options;
   opening.budgets = without_retained(options.budgets);
@@ -238,7 +239,7 @@ Result<WriteReport> change_as_owner(io::FileSystem& files, const std::string& pa
     }
     VARVE_ASSIGN(const Bytes definition, encode_job_definition(wanted));
     NewJob prepared = engine.prepare(id, definition);
-    prepared.terms = terms_for(change);
+    prepared.terms = terms;
     VARVE_ASSIGN(job, engine.insert(prepared));
   } else {
     VARVE_ASSIGN(job.job, engine.require(id));
@@ -281,9 +282,10 @@ Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& p
                   "a lock must be 1 to 255 bytes of UTF-8 without U+0000");
     }
   }
+  const JobTerms terms = terms_for(change, request);
   LockWait wait(files, path, k_serving_signal, k_owner_reply_timeout);
   for (;;) {
-    auto direct = change_as_owner(files, path, change, id, options);
+    auto direct = change_as_owner(files, path, change, terms, id, options);
     // A user who may not write to the store may still be admitted to its socket.
     const bool denied =
         !direct && (direct.error().path.ends_with(k_lock_name) || direct.error().path == path) &&
@@ -291,9 +293,9 @@ Result<WriteReport> apply_job_change(io::FileSystem& files, const std::string& p
     if (direct || (!denied && direct.error().reason != reasons::k_store_busy)) {
       return direct;
     }
-    auto asked = change_through_owner(files, path, change, id);
+    auto asked = change_through_owner(files, path, change, terms, id);
     if (!asked) {
-      explain_old_owner(asked.error(), change);
+      explain_old_owner(asked.error(), change, terms);
     }
     if (asked || asked.error().reason != reasons::k_no_listener) {
       return asked;

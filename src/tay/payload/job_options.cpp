@@ -233,6 +233,9 @@ Json job_request_json(const JobDefinition& definition, const std::optional<JobId
   if (terms.expires_after_ms != k_nil) {
     options.set("expires_ms", terms.expires_after_ms);
   }
+  if (terms.has_own_timeout) {
+    options.set("own_timeout", true);
+  }
   Json out = Json::object();
   out.set("task", definition.worker_key)
       .set("args", Json::raw(definition.args_json))

@@ -25,7 +25,7 @@ from ._handle import JobHandle
 from ._info import JobInfo, list_jobs
 from ._log import log
 from ._run import CurrentJob
-from ._terms import LockPattern, accepted_job, checked_lock, expiry_options, timeout_ms
+from ._terms import LockPattern, accepted_job, checked_lock, expiry_ms, expiry_options, timeout_ms
 from ._testing import MemoryQueue, Testing
 from ._values import Duration, Message, check_arguments, milliseconds, signature_of
 
@@ -379,7 +379,7 @@ class App:
              expires: Duration | None = None) -> Any:
         """Decorates a plain or async function. See docs/guide/tasks.md for the options."""
         limit_ms = timeout_ms(timeout)
-        expiry = {} if expires is None else {"expires_ms": milliseconds("expires", expires)}
+        expiry = {} if expires is None else {"expires_ms": expiry_ms(expires)}
         if type(retries) is not int or not 0 <= retries <= _MAX_RETRIES:
             raise ValueError(f"retries must be an integer from 0 to {_MAX_RETRIES}")
         if at_most_once and retries:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import datetime
 import json
 import shlex
+import time
 from typing import Any
 
 from ._client import Exchange, QueueError, accepted, unframe
@@ -77,14 +78,19 @@ class DeferredJob:
                  "--worker", self._request["task"], "--queue", options["queue"],
                  "--max-attempts", str(options["retries"] + 1),
                  "--timeout-ms", str(options["timeout_ms"])]
+        if options.get("own_timeout"):
+            words += ["--own-timeout"]
         if options.get("delay_ms"):
             words += ["--at", f"+{options['delay_ms']}ms"]
         elif options.get("run_at") is not None:
             words += ["--at", _time_word(options["run_at"])]
         if "lock" in options:
             words += [f"--lock={options['lock']}"]
-        if options.get("expires_ms") is not None:
-            words += ["--expires", f"{options['expires_ms']}ms"]
+        if (after := options.get("expires_ms")) is not None:
+            # A job that is due now has been waiting since now, however late the command is run.
+            expiry = f"{after}ms" if "--at" in words else _time_word(
+                round(time.time() * 1000) + after)
+            words += ["--expires", expiry]
         elif options.get("expires_at") is not None:
             words += ["--expires", _time_word(options["expires_at"])]
         arguments = json.dumps(self._request["args"])

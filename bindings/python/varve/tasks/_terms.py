@@ -15,6 +15,7 @@ from ._values import Duration, Message, milliseconds
 
 _MAX_LOCK_BYTES = 255
 _MAX_TIMEOUT_MS = 86_400_000
+_TIMESTAMP_LIKE_MS = 30 * 365 * 86_400_000
 
 
 def timeout_ms(timeout: Duration) -> int:
@@ -31,10 +32,18 @@ def checked_lock(key: str) -> str:
     return key
 
 
+def expiry_ms(expires: Duration) -> int:
+    """Seconds since 1970 would pass for a duration, and the job would never expire."""
+    if (ms := milliseconds("expires", expires)) >= _TIMESTAMP_LIKE_MS:
+        raise ValueError(f"expires as a duration must be below 30 years, not {expires!r}; for a "
+                         "point in time, pass a datetime to `using`")
+    return ms
+
+
 def expiry_options(expires: Duration | datetime.datetime) -> Message:
     if isinstance(expires, datetime.datetime):
         return {"expires_ms": None, "expires_at": max(round(expires.timestamp() * 1000), 0)}
-    return {"expires_ms": milliseconds("expires", expires), "expires_at": None}
+    return {"expires_ms": expiry_ms(expires), "expires_at": None}
 
 
 def accepted_job(reply: Message) -> Message:
@@ -56,7 +65,11 @@ class LockPattern:
         parameters = signature.parameters
         self._keywords = next((name for name, one in parameters.items()
                                if one.kind is one.VAR_KEYWORD), None)
-        for _, field, _, _ in string.Formatter().parse(pattern):
+        try:
+            fields = [field for _, field, _, _ in string.Formatter().parse(pattern)]
+        except ValueError as error:
+            raise ValueError(f"the lock {pattern!r} of {task} is malformed: {error}") from None
+        for field in fields:
             name = re.split(r"[.[]", field or "")[0]
             if field is not None and name not in parameters and not (
                     self._keywords and name.isidentifier()):
@@ -69,7 +82,7 @@ class LockPattern:
             bound.apply_defaults()
             named = bound.arguments
             key = self._pattern.format_map({**named.get(self._keywords or "", {}), **named})
-        except (AttributeError, LookupError, TypeError) as error:
+        except (AttributeError, LookupError, TypeError, ValueError) as error:
             raise TypeError(f"the arguments of {self._task} do not fit its lock "
                             f"{self._pattern!r} ({type(error).__name__}: {error})") from None
         return checked_lock(key)

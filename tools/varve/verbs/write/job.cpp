@@ -176,9 +176,16 @@ Result<std::string> job_arguments(const Session& session) {
   return text;
 }
 
+// A longer expiry is taken for a mistake, such as a number of seconds since 1970.
+constexpr std::uint64_t k_timestamp_like_ms = std::uint64_t{30} * 365 * 86'400'000;
+
 Result<void> read_expiry(const Session& session, model::JobChange& out) {
   if (const auto after = model::parse_duration_ms("expires", session.arguments().value("expires"),
                                                   std::chrono::seconds(1))) {
+    if (*after >= k_timestamp_like_ms) {
+      return job_usage_error(
+          "--expires as a duration must be below 30 years; write a time as 2026-07-04T12:00Z");
+    }
     out.expires_after_ms = *after;
     return {};
   }
@@ -241,6 +248,9 @@ Result<model::JobChange> job_change(const Session& session) {
                  model::parse_duration_ms("timeout-ms", arguments.value("timeout-ms"),
                                           std::chrono::milliseconds(1)));
   }
+  if (arguments.has("own-timeout") && !out.timeout_ms) {
+    return job_usage_error("--own-timeout needs --timeout-ms");
+  }
   if (arguments.has("lock")) {
     out.lock = arguments.value("lock");
   }
@@ -296,8 +306,11 @@ Result<int> perform_job_action(Session& session, const std::string& path) {
     return serve_jobs(session, target, *queue);
   }
   VARVE_ASSIGN(const model::JobChange change, job_change(session));
-  auto outcome = queue->change_job(session.context().files, target.path, change,
-                                   write_request(session, target));
+  WriteRequest request = write_request(session, target);
+  if (session.has("own-timeout")) {
+    request.options.emplace("own-timeout", "");
+  }
+  auto outcome = queue->change_job(session.context().files, target.path, change, request);
   if (!outcome && outcome.error().unit == base::k_json_syntax_unit) {
     outcome.error().message +=
         " (" + base::place_of_syntax_error(change.args_json.value_or("")) + ')';
@@ -403,6 +416,7 @@ const Registration k_job({
          {"max-attempts", "N", "add: attempts before the job is discarded (default 10)"},
          {"timeout-ms", "DURATION",
           "add: the time limit of one attempt (default 30s, and a bare number is milliseconds)"},
+         {"own-timeout", "", "add: let --timeout-ms replace the timeout of a task of varve.tasks"},
          {"at", "TIME", "add: do not start before TIME, such as +1h or 2026-07-04T12:00Z"},
          {"lock", "KEY", "add: run only while no other job with this lock runs"},
          {"expires", "DURATION|TIME",

@@ -55,7 +55,14 @@ class Using:
     """A Django task with the options of `using`."""
 
     def __init__(self, task: Any, options: Message) -> None:
-        self._task, self._options = task, options
+        if isinstance(task, Using):
+            task, options = task._task, task._options | options
+        self._task: Any = task
+        self._options: Message = options
+
+    def using(self, **options: Any) -> Using:
+        """Takes the options of Django's `using`."""
+        return Using(self._task.using(**options), self._options)
 
     def enqueue(self, /, *args: Any, **kwargs: Any) -> Any:
         if not isinstance(self._task.get_backend(), Backend):
@@ -75,7 +82,8 @@ def using(task: Any, *, lock: str | None = None,
           timeout: Duration | None = None) -> Using:
     """Adds options of `varve.tasks.Task.using` to a Django task, whose own `using` has no room for
     them."""
-    return Using(task, {"lock": lock, "expires": expires, "timeout": timeout})
+    options = {"lock": lock, "expires": expires, "timeout": timeout}
+    return Using(task, {name: value for name, value in options.items() if value is not None})
 
 
 def _time(ms: float | None) -> datetime.datetime | None:

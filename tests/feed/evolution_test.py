@@ -3,6 +3,7 @@
 
 import contextlib
 import random
+import re
 import shutil
 import sqlite3
 import unittest
@@ -74,6 +75,16 @@ class AnyDatabase:
         self.assertEqual(len(self.columns("play")), len(before))
         self.assertEqual(self.values("select at from active_play order by uri"), ["noon", "one"])
 
+    def test_a_changed_field_is_not_called_removed(self):
+        self.lexicon(PLAY, {"at": TEXT, "by": TEXT, "of": STRONG, "gone": TEXT})
+        self.feed()
+        self.lexicon(PLAY, {"at": INTEGER, "by": TEXT | {"format": "did"},
+                            "of": TEXT | {"format": "at-uri"}})
+        said = self.feed()
+        for old, new in ("at", "at_integer"), ("by", "by_did"), ("of_uri", "of_uri_text"):
+            self.assertIn(f"play.{old} has changed its type, and now fills play.{new};", said)
+        self.assertEqual(re.findall(r"no longer has the field of (\S+);", said), ["play.gone"])
+
     def test_the_user_may_drop_the_old_column_and_rename_the_new_one(self):
         self.lexicon(PLAY, {"at": TEXT})
         self.feed()
@@ -141,6 +152,7 @@ class AnyDatabase:
         self.lexicon(OLD, {"title": TEXT})
         self.lexicon(POST, {"mood": TEXT | {"default": "fine"}, "gone": TEXT | {"maxLength": 3}})
         self.ada.put(POST, "a", {"gone": "one"})
+        self.ada.put(OLD, "bad", {"title": 1})
         self.feed()
         columns = self.columns("active_post")
         # What release 0.7 stored.
@@ -149,7 +161,7 @@ class AnyDatabase:
             delete from varve_columns where definition like ' field %' or definition like ' ind%';
             update varve_columns set definition = substr(definition, 1, 23)
             where definition like ' rules %'""")
-        self.feed()
+        self.assertIn("1 of 1 records in play is invalid", self.feed())
         self.assertEqual(self.values("select mood from post"), ["fine"])
         self.assertEqual(len(self.page_indexes()), 2)
         self.db.run("drop table varve_lexicons;"
@@ -161,7 +173,7 @@ class AnyDatabase:
         self.ada.put(OLD, "d", {"title": "d"})
         self.feed()
         self.assertEqual(self.values("select gone from post order by uri"), ["one", "two", None])
-        self.assertEqual(self.values("select title from play"), ["d"])
+        self.assertEqual(self.values("select title from active_play"), ["d"])
         self.assertEqual(self.columns("active_post"), columns)
 
     def test_invalid_records_are_reported_until_another_version_accepts_them(self):
@@ -241,6 +253,28 @@ class AnyDatabase:
 
 
 class Sqlite(AnyDatabase, Evolving):
+    def test_a_view_of_the_application_does_not_prevent_the_renames(self):
+        self.lexicon(PLAY, {"at": TEXT})
+        self.ada.put(PLAY, "a", {"at": "noon"})
+        self.feed()
+        self.db.run("create view page as select at from active_play")
+        self.lexicon(PLAY, {"at": INTEGER, "invalid": INTEGER})
+        self.ada.put(PLAY, "b", {"at": 12, "invalid": 1})
+        self.db.run(self.statements(self.feed()))
+        self.assertEqual(self.values("select * from page"), [12])
+        self.assertEqual(self.statements(self.feed()), "")
+        self.assertEqual(self.columns("active_play"), self.columns("play"))
+
+    def test_the_renames_keep_a_trigger_on_the_view(self):
+        self.lexicon(PLAY, {"at": TEXT})
+        self.feed()
+        self.db.run("create trigger mine instead of delete on active_play begin select 1; end")
+        self.lexicon(PLAY, {"at": INTEGER})
+        self.db.run(self.statements(self.feed()))
+        self.assertEqual(self.statements(self.feed()), "")
+        self.assertEqual(self.values("select type from sqlite_schema where name = 'mine'"),
+                         ["trigger"])
+
     def test_the_cost_of_a_page_does_not_follow_the_tables(self):
         self.lexicon(POST, {"createdAt": TIME})
         self.lexicon(COMMENT, {"subject": STRONG})

@@ -60,13 +60,15 @@ Result<void> add_page_indexes(DatabaseSession& session, std::span<const TablePla
 }
 
 Result<InvalidTallies> count_loaded_invalid(DatabaseSession& session,
+                                            std::span<const TablePlan> plans,
                                             std::span<const TableNeed> needs) {
-  VARVE_ENSURE(needs.size() == session.run.layout.tables.size());
+  VARVE_ENSURE(needs.size() == session.run.layout.tables.size() && plans.size() == needs.size());
   session.writer.invalid.clear();
   InvalidTallies tallies;
   for (std::size_t at = 0; at < needs.size(); ++at) {
     const DatabaseLayout::Table& table = session.run.layout.tables[at];
-    if (table.validation.hides && (needs[at] != TableNeed::nothing || session.run.must_reconcile)) {
+    const bool was_loaded = needs[at] != TableNeed::nothing || session.run.must_reconcile;
+    if (table.validation.hides && (was_loaded || adds_page_index(plans[at]))) {
       VARVE_ASSIGN(tallies[table.name], count_invalid_rows(session.database, table));
     }
   }

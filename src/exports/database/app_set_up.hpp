@@ -12,8 +12,10 @@ namespace varve::exports {
 // These run in the caller's transaction. The first two only warn if the role may not do that.
 Result<void> store_lexicons(DatabaseSession& session);
 Result<void> add_page_indexes(DatabaseSession& session, std::span<const TablePlan> plans);
-// Of the tables that were just loaded. Their rows are then no news to the writer's own count.
+// Of the tables that were just loaded. Their rows are then no news to the writer's own count. A
+// table that is about to get its indexes counts too, since release 0.7 loaded it without a report.
 Result<InvalidTallies> count_loaded_invalid(DatabaseSession& session,
+                                            std::span<const TablePlan> plans,
                                             std::span<const TableNeed> needs);
 
 // Call it after the commit. It repeats nothing that an earlier connection has said of the names.

@@ -49,6 +49,25 @@ Result<std::string> read_definition(Database& database, const DatabaseOptions& o
   return earlier != options.earlier_definitions.end() ? earlier->second : "";
 }
 
+std::string retirement_note(const std::string& table, const ColumnEntry& retired,
+                            const std::vector<BoundColumn>& columns) {
+  const auto successor = std::ranges::find_if(columns, [&](const BoundColumn& column) {
+    const auto& [entry, new_name] = column;
+    const bool has_its_path = !retired.path.empty() && entry.path == retired.path;
+    return !new_name.empty() && !entry.has_role() && (has_its_path || entry.field == retired.field);
+  });
+  if (successor == columns.end()) {
+    return fmt::format(
+        "the lexicon no longer has the field of {}.{}; the column stays, and takes the values "
+        "that fit its earlier definition",
+        table, retired.name);
+  }
+  return fmt::format(
+      "the field of {0}.{1} has changed its type, and now fills {0}.{2}; the column {1} stays, and "
+      "takes the values that fit its earlier definition",
+      table, retired.name, successor->entry.name);
+}
+
 class AppBinder {
  public:
   AppBinder(const Format& format, io::FileSystem& files, const DatabaseOptions& options,
@@ -72,6 +91,7 @@ class AppBinder {
     VARVE_ENSURE(feed.tables().size() == bound_.size());
     for (std::size_t at = 0; at < bound_.size(); ++at) {
       VARVE_TRY(layout.tables[at].take_columns(*feed.tables()[at].decoder, bound_[at]));
+      VARVE_TRY(plan_view_replacement(layout, layout.tables[at], column_renames_[at]));
     }
     layout.lexicons = std::move(lexicons_);
     VARVE_ASSIGN(const auto renames, rename_tables(feed, layout));
@@ -186,10 +206,7 @@ class AppBinder {
         continue;
       }
       if (entry.lexicon == last_lexicon && entry.lexicon != columns.front().entry.lexicon) {
-        notes_.push_back(fmt::format(
-            "the lexicon no longer has the field of {}.{}; the column stays, and takes the values "
-            "that fit its earlier definition",
-            table.name, entry.name));
+        notes_.push_back(retirement_note(table.name, entry, columns));
       }
       // If the definition was unknown, the archive's has since become that of another version.
       std::string text;
@@ -218,6 +235,26 @@ class AppBinder {
       }
     }
     column_renames_.push_back({table.name, table.view, plan_renames(std::move(holders))});
+  }
+
+  // Only SQLite needs that. A view with triggers stays, because they would be dropped with it.
+  Result<void> plan_view_replacement(const DatabaseLayout& layout,
+                                     const DatabaseLayout::Table& table, ColumnRenames& planned) {
+    if (planned.renames.empty() || database_.dialect().replaces_views) {
+      return {};
+    }
+    VARVE_ASSIGN(const auto triggers,
+                 database_.run("select name from sqlite_master where type = 'trigger' and "
+                               "tbl_name = $1 collate nocase",
+                               {table.view}));
+    if (triggers.empty()) {
+      std::string reasons = table.validation.column;
+      for (const auto& [from, to] : planned.renames) {
+        reasons = reasons == from ? to : reasons;
+      }
+      planned.view_query = layout.view_query(table, reasons);
+    }
+    return {};
   }
 
   Result<std::vector<Rename>> rename_tables(const store::ChangeFeed& feed,

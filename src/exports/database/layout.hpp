@@ -122,6 +122,8 @@ class DatabaseLayout {
   Result<void> add_page_indexes(Database& database, const Table& table,
                                 const TablePlan& plan) const;
   Result<void> store_lexicons(Database& database) const;
+  // What the table's view selects, if `reasons` is the name of its column `invalid`.
+  std::string view_query(const Table& table, const std::string& reasons) const;
 
   std::vector<Table> tables;  // as in the feed
   SqlTable accounts;

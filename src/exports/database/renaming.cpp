@@ -19,6 +19,23 @@ namespace {
 
 std::string sql_text(std::string_view text) { return base::in_quotes(text, '\''); }
 
+// SQLite refuses a rename after which a view of the user's lacks a column, even if the next rename
+// gives that name to another one. This query has such names throughout, and shows no row.
+std::string stand_in_query(const std::string& table, const std::vector<Rename>& renames) {
+  std::string kept;
+  for (const Rename& rename : renames) {
+    if (std::ranges::count(renames, rename.from, &Rename::to) != 0) {
+      kept += fmt::format("null as {}, ", base::in_quotes(rename.from));
+    }
+  }
+  return fmt::format("select {}* from {} where false", kept, base::in_quotes(table));
+}
+
+std::string view_replacement(const std::string& view, const std::string& query) {
+  return fmt::format("drop view if exists {0}; create view {0} as {1}", base::in_quotes(view),
+                     query);
+}
+
 class TableMover {
  public:
   TableMover(Database& database, const std::string& prefix)
@@ -160,7 +177,10 @@ std::string renaming_advice(const SqlDialect& dialect, const std::string& prefix
                             const std::vector<Rename>& tables) {
   std::vector<std::string> statements;
   std::vector<std::string> lines;
-  for (const auto& [table, view, renames] : columns) {
+  for (const auto& [table, view, renames, view_query] : columns) {
+    if (!view_query.empty()) {
+      statements.push_back(view_replacement(view, stand_in_query(table, renames)));
+    }
     for (const auto& [from, to] : renames) {
       // PostgreSQL's view has its own names for the columns.
       for (const std::string& owner :
@@ -172,6 +192,9 @@ std::string renaming_advice(const SqlDialect& dialect, const std::string& prefix
       lines.push_back(
           fmt::format("({}, {})", sql_text(table),
                       sql_text(fmt::format(" renamed {} {} {}", lines.size(), from, to))));
+    }
+    if (!view_query.empty()) {
+      statements.push_back(view_replacement(view, view_query));
     }
   }
   if (!lines.empty()) {

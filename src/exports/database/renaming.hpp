@@ -35,6 +35,8 @@ struct ColumnRenames {
   std::string table;
   std::string view;
   std::vector<Rename> renames;
+  // The view's query after the renames, if the statements are to create the view again.
+  std::string view_query = {};
 };
 
 // The warning with all statements; empty if there is nothing to rename.

@@ -117,7 +117,7 @@ class DatabaseSetUp final : private FindingSink {
     };
     const std::vector<Need> needs = needs_;
     VARVE_ASSIGN(const auto rechecked, count_validity_changes(load_, needs_, load_if_needed));
-    VARVE_ASSIGN(const InvalidTallies invalid, count_loaded_invalid(session_, needs));
+    VARVE_ASSIGN(const InvalidTallies invalid, count_loaded_invalid(session_, plans_, needs));
     VARVE_TRY(add_page_indexes(session_, plans_));
     VARVE_TRY(session_.writer.authors.open(options_.authors, loads));
     using Search = WaitingRecords::Search;

@@ -210,15 +210,19 @@ Result<void> DatabaseLayout::create_view(Database& database, const Table& table)
                                          base::in_quotes(stored[i]))));
     }
   }
-  VARVE_TRY(database.run(fmt::format(
-      "{} {} as select t.* from {} t "
+  VARVE_TRY(database.run(fmt::format("{} {} as {}", database.dialect().create_view,
+                                     base::in_quotes(table.view),
+                                     view_query(table, table.validation.column))));
+  return {};
+}
+
+std::string DatabaseLayout::view_query(const Table& table, const std::string& reasons) const {
+  return fmt::format(
+      "select t.* from {} t "
       "where not exists (select 1 from {} a where a.did = t.did and a.hidden) and not exists "
       "(select 1 from {} r where r.uri = t.uri and r.action = 'delete'){}",
-      database.dialect().create_view, base::in_quotes(table.view), base::in_quotes(table.name),
-      own("accounts"), own("varve_rejected"),
-      table.validation.hides ? " and t." + base::in_quotes(table.validation.column) + " is null"
-                             : "")));
-  return {};
+      base::in_quotes(table.name), own("accounts"), own("varve_rejected"),
+      table.validation.hides ? " and t." + base::in_quotes(reasons) + " is null" : "");
 }
 
 }  // namespace varve::exports

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """Builds examples/consensus_log.c against an installation, as C99 and as C++11, and lets the two
-programs take turns on one log.
+programs take turns on one log. It also links a C++11 program that uses the standard library.
 
     consensus_log.py PREFIX"""
 import itertools
@@ -14,6 +14,18 @@ import tempfile
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2] / "examples/consensus_log.c"
 STRICT = ["-Wall", "-Wextra", "-Wconversion", "-pedantic-errors", "-Werror"]
+# Before C++20, these members of std::string are undefined symbols of the program. The linker must
+# not take them from an object of Varve that needs further libraries.
+WITH_STRINGS = """#include <string>
+#include <varve/log.h>
+int main(int, char** words) {
+  std::string path = words[1];
+  path.append(std::string("-log"));
+  varve_wal* log;
+  return path.compare("") == 0 || varve_wal_open(path.c_str(), &log, nullptr) ||
+         varve_wal_close(log, nullptr);
+}
+"""
 # The arguments, the exit code and the output.
 STEPS = [
     ("append 0 0 '1 set x' '1 set y' '1 set z'", 0, "matched 3\n"),
@@ -32,25 +44,38 @@ STEPS = [
 ]
 
 
-def build(prefix, directory):
+def package_flags(prefix):
     packages = [str(path.parent) for path in prefix.glob("lib*/**/varve-log.pc")]
     assert packages, f"{prefix} has no varve-log.pc"
     search = os.pathsep.join([*packages, os.environ.get("PKG_CONFIG_PATH", "")])
     flags = subprocess.check_output(["pkg-config", "--cflags", "--libs", "varve-log"], text=True,
                                     env=os.environ | {"PKG_CONFIG_PATH": search})
+    return shlex.split(flags)
+
+
+def link_with_strings(flags, directory):
+    program = directory / "strings"
+    subprocess.run([*shlex.split(os.environ.get("CXX", "c++")), "-std=c++11", "-x", "c++", "-",
+                    "-x", "none", "-o", program, *flags], input=WITH_STRINGS, text=True, check=True)
+    subprocess.run([program, program], check=True)
+
+
+def build(flags, directory):
     for variable, default, language, standard in (("CC", "cc", "c", "c99"),
                                                   ("CXX", "c++", "c++", "c++11")):
         program = directory / standard
         subprocess.run([*shlex.split(os.environ.get(variable, default)), f"-std={standard}",
-                        *STRICT, "-x", language, SOURCE, "-x", "none", "-o", program,
-                        *shlex.split(flags)], check=True)
+                        *STRICT, "-x", language, SOURCE, "-x", "none", "-o", program, *flags],
+                       check=True)
         yield program
 
 
 def main(prefix):
     with tempfile.TemporaryDirectory() as scratch:
         directory = pathlib.Path(scratch)
-        programs = list(build(prefix, directory))
+        flags = package_flags(prefix)
+        link_with_strings(flags, directory)
+        programs = list(build(flags, directory))
         for name, order in ("first", programs), ("second", programs[::-1]):
             for program, (words, code, output) in zip(itertools.cycle(order), STEPS):
                 done = subprocess.run([program, directory / name, *shlex.split(words)],

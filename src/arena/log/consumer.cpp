@@ -12,6 +12,7 @@
 #include "base/checksum.hpp"
 #include "base/reasons.hpp"
 #include "engine/pinning_view.hpp"
+#include "io/fork.hpp"
 #include "varve/arena_consumer.hpp"
 
 namespace varve::arena {
@@ -139,7 +140,9 @@ class Consumer::Impl {
     }
     return {};
   }
-  bool holds_name() const { return file_ && file_->is_at_path().value_or(false); }
+  bool holds_name() const {
+    return file_ && !locking_process_.inherited() && file_->is_at_path().value_or(false);
+  }
 
   void release() {
     batch_ = {};
@@ -167,6 +170,7 @@ class Consumer::Impl {
       VARVE_ASSIGN(initial, place_at_end(map));
     }
     VARVE_ASSIGN(file_, lock_place(*map.arena, name_, use, initial));
+    locking_process_ = io::ProcessTag();
     start_ = Start::first;  // if the files vanish under this handle, it must not skip to the end
     return {};
   }
@@ -208,6 +212,13 @@ class Consumer::Impl {
   }
 
   Result<void> save(std::uint64_t number, std::uint64_t crc_before) {
+    if (locking_process_.inherited()) {
+      release();
+      return fail(ErrorCode::poisoned, "forked",
+                  "this consumer read its batch before the process forked, so only the parent can "
+                  "commit it; open the consumer in the process that uses it",
+                  path_);
+    }
     const SavedPlace next{saved_.saves + 1, number, crc_before, saved_.truncations, saved_.fence};
     auto written = write_place(*file_, next);
     if (written) {
@@ -224,6 +235,7 @@ class Consumer::Impl {
   Start start_;  // if the consumer is new
   bool is_removed_ = false;
   std::unique_ptr<io::File> file_;     // locked
+  io::ProcessTag locking_process_;     // a child does not inherit `file_`
   std::unique_ptr<LogReader> reader_;  // null until the following members are judged
   std::uint64_t generation_ = 0;
   SavedPlace saved_;

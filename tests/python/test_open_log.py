@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT OR Apache-2.0
 """varve.open_log, and a log's records as text in the shell."""
 
+import base64
 import csv
 import glob
 import gzip
@@ -184,6 +185,15 @@ class Shell(WithLog):
         self.assertEqual(payloads()[0][0], "ZGViaXQgNQ")
         self.assertIn(b"no effect", payloads("--payload", "text", "--columns", "seq")[1])
         program("export", self.path, "--to", "csv", "--payload", "hex", code=64)
+
+    def test_a_csv_distinguishes_bytes_from_text_that_looks_like_them(self):
+        records = [b"\xff", b'{"$bytes":"/w"}']
+        with varve.open_log(self.path) as log:
+            log.append_batch(records)
+        done = program("export", self.path, "--to", "csv", "--payload", "text")
+        rows = csv.DictReader(done.stdout.decode().splitlines())
+        found = [base64.b64decode(json.loads(row["payload"])["$bytes"] + "==") for row in rows]
+        self.assertEqual(found, records)
 
     def test_a_json_payload_is_stored_as_written(self):
         payloads = [b'{"event": "paid", "txn":5.0}', b'["paid",5]', b"1e3", b"true", b"{}"]

@@ -205,7 +205,8 @@ char* write_csv_value(char* to, ColumnType type, const Column& column, std::size
   if (column.layout == Column::Layout::absent || column.is_null(row)) {
     return to;
   }
-  if (base::is_utf8(column.bytes(row))) {
+  // A field has no type, so text that looks like the form for bytes has to take that form too.
+  if (base::is_utf8(column.bytes(row)) && !column.bytes(row).starts_with(R"({"$bytes":)")) {
     return guard.write_text(to, column.bytes(row));
   }
   std::string marked;

@@ -21,7 +21,7 @@ extern "C" {
 typedef enum varve_wal_code {
   VARVE_WAL_OK = 0,
   VARVE_WAL_IO = 1,               /* the operating system refused; see system_errno */
-  VARVE_WAL_NOT_A_STORE = 2,      /* there is no log at the path */
+  VARVE_WAL_NOT_A_STORE = 2,      /* the directory is not a log */
   VARVE_WAL_UNSUPPORTED = 3,      /* a version or feature that this build does not know */
   VARVE_WAL_DAMAGED = 4,          /* a record or a consumer's place is corrupt or missing */
   VARVE_WAL_TORN = 5,             /* the log ends in an incomplete record */
@@ -130,7 +130,7 @@ varve_wal_code varve_wal_restart_at(varve_wal* log, uint64_t number, varve_wal_e
  * write access, and returns only durable records. One thread at a time. */
 typedef struct varve_wal_reader varve_wal_reader;
 
-/* The log must exist. Since 0.8. */
+/* The log must exist. A missing path gives VARVE_WAL_IO with ENOENT. Since 0.8. */
 varve_wal_code varve_wal_reader_open(const char* path, varve_wal_reader** reader,
                                      varve_wal_error* error);
 

@@ -40,6 +40,9 @@ endif()
 # every component, because a linker takes from it only the objects that a program needs.
 function(varve_component name archive)
   add_library(varve_${name} INTERFACE)
+  if(name MATCHES "^(c|log_c)$" AND "stdc++" IN_LIST CMAKE_CXX_IMPLICIT_LINK_LIBRARIES)
+    target_link_libraries(varve_${name} INTERFACE -Wl,-lstdc++)  # first: see varve-log.pc.in
+  endif()
   add_library(varve::${name} ALIAS varve_${name})
   set_target_properties(varve_${name} PROPERTIES EXPORT_NAME ${name})
   add_dependencies(varve_${name} ${archive})

@@ -24,7 +24,8 @@ bool asks_directory(const serve::Inquiry& inquiry) {
   return document != nullptr && document->uses_directory();
 }
 
-// An unsupported request was never sent: its DID cannot be resolved, or its host is not trusted.
+// A request is unsupported if its DID cannot be resolved, its host is not trusted, or its account
+// is inactive.
 bool is_failure(const serve::Inquiry& inquiry) {
   return !inquiry.outcome && !inquiry.is_dropped &&
          inquiry.outcome.error().code != ErrorCode::unsupported;

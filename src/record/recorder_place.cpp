@@ -214,14 +214,16 @@ Recorder::Hole Recorder::unwitnessed_time() const {
   const Place place = attempt_.place.value_or(Place());
   const std::int64_t since_us = place.start.witnessed_since_us();
   const bool has_end = place.time_us < since_us;
+  const char* const remedy =
+      options_.accounts ? "pass --switch-source --refetch all to fetch all records again"
+                        : "name an older server, or pass --switch-source --refetch all to fetch "
+                          "all records again without the missed takedowns";
   return {.cause = has_end && !place.start.bootstrap
                        ? "the source's log begins only later"
                        : "the source downloaded the accounts only later",
           .next_us = has_end ? std::optional(since_us) : std::nullopt,
           // A feed lists the gap by itself.
-          .remedy = options_.orders == nullptr
-                        ? "pass --switch-source --refetch all to fetch all records again"
-                        : nullptr,
+          .remedy = options_.orders == nullptr ? remedy : nullptr,
           .is_unwitnessed = true};
 }
 
@@ -247,6 +249,14 @@ Flow<> Recorder::start_over() {
           fmt::format("starting over needs this server's archive: {}{}{}", error.message,
                       attempt_.needs_key ? "; " : "", attempt_.needs_key ? k_key_remedy : "");
       return turn(may_list_later(error) ? Cause::lost : Cause::different_source, std::move(error));
+    }
+  }
+  // An archive that may end in a download has no place yet, but its rows can be outdated too.
+  if (!attempt_.place && position_.has_rows()) {
+    attempt_.place = Place{position_.complete_us()};
+    VARVE_TRY(examine_log(nullptr));
+    if (attempt_.place->time_us >= attempt_.place->start.witnessed_since_us()) {
+      attempt_.place.reset();
     }
   }
   options_.notify("warning: " + host().name +

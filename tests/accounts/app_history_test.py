@@ -35,6 +35,7 @@ class ImpliedHistory(ApplicationTest):
         said = self.feed()
         self.assertEqual(self.shown(), ["missed", "old"])
         self.assertIn(f"stays a gap for {POST}", said)
+        self.assertIn("--accept-gaps --catch-up", said)
         self.assertIn("1 open gap", said)
         self.assertNotIn("asking the servers", self.feed())
         self.assertNotIn("open gap", self.feed("--history"))

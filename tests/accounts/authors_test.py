@@ -172,6 +172,15 @@ class Authors(ApplicationTest):
         self.assertIn("could not look up 30 authors", said)
         self.assertEqual(self.names(ada), (None, None))
 
+    def test_the_profile_of_an_inactive_account_is_no_failure(self):
+        ada = self.author("ada")
+        inactive = refusal("RepoTakendown")
+        self.server.hook = lambda one: inactive if PROFILE in one.query.values() else None
+        self.assertNotIn("could not look up", self.feed())
+        self.server.hook = lambda _: None
+        self.feed()
+        self.assertEqual(self.names(ada), ("ada.example.org", "Ada"))
+
     def test_a_rate_limit_is_waited_out(self):
         for number in range(20):
             self.author(f"user{number}")

@@ -70,8 +70,22 @@ class Feeds(Rebuilt):
     def check_is_open(self, report):
         self.assertEqual((report["open_gaps"], self.gaps()), (1, ["open"]))
         self.assertEqual(self.sql("select count(*) from varve_gaps"), [1])
-        self.assertIn("pass --history to ask the accounts' servers, or run the command once with "
-                      "--accept-gaps --catch-up", report["log"])
+        self.assertIn("run it once with --accept-gaps --catch-up", report["log"])
+
+    def test_a_history_of_posts_is_advised_only_for_a_list_of_accounts(self):
+        self.rebuild("second", download(range(10, 14), 3000))
+        self.assertNotIn("--history", self.feed("--switch-source")["log"])
+        members = self.directory / "members"
+        members.write_text(did(1) + "\n")
+        self.assertIn("pass --history", self.feed("--did-file", members, "--narrow")["log"])
+
+    def test_an_older_server_closes_the_gap_as_advised(self):
+        self.rebuild("second", download(range(10, 14), 3000))
+        self.assertIn("an older server as its only address and --switch-source",
+                      self.feed("--switch-source")["log"])
+        self.rebuild("old", [noise(900), *FIRST, row(1, 1010, 2000, "delete")])
+        self.assertEqual(self.feed("--switch-source")["open_gaps"], 0)
+        self.assertEqual(self.authors(), [did(n) for n in (0, 2, 4)])
 
     def test_the_bootstrap_is_skipped_and_the_gap_stays_open_until_it_is_accepted(self):
         self.rebuild("second", download(range(10, 14), 3000))
@@ -117,6 +131,16 @@ class Recordings(Rebuilt):
         self.rebuild("second", download(range(10, 14), 3000))
         self.switch("--refetch", "all")
         self.assertEqual((len(live(self.copy, "--did", did(10))), self.gaps()), (3, ["open"]))
+
+    def test_a_recording_with_a_bootstrap_has_a_gap_only_before_a_younger_server(self):
+        for name, second, gaps in ("older", 400, []), ("younger", 3000, ["open"]):
+            with self.subTest(name):
+                self.rebuild(f"before {name}", download(range(10, 14), 500), FIRST)
+                self.copy = self.directory / f"copy of {name}"
+                self.record(self.address.url, "--from", 1, "--limit", 15)
+                self.rebuild(name, download(range(11, 14), second))
+                self.assertIn("starting over", self.switch()["log"])
+                self.assertEqual(self.gaps(), gaps)
 
     def test_no_later_rewind_takes_the_bootstrap(self):
         self.begin()

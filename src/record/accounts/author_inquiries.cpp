@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "jss/lexicon/graphemes.hpp"
 #include "jss/lexicon/string_formats.hpp"
@@ -121,7 +122,13 @@ Result<Inquiry::Question> ProfileInquiry::question() const {
 
 Result<bool> ProfileInquiry::take(const RemoteAnswer& answer) {
   if (!is_absent_record(answer)) {
-    VARVE_TRY(check_status(answer));
+    if (auto checked = check_status(answer); !checked) {
+      // RepoTakendown and its like describe the account, so the server has not failed.
+      if (error_name_of(answer).starts_with("Repo")) {
+        checked.error().code = ErrorCode::unsupported;
+      }
+      return std::unexpected(std::move(checked.error()));
+    }
     VARVE_ASSIGN(profile, parse_profile(answer.body, did));
   }
   return false;

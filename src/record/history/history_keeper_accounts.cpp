@@ -138,7 +138,8 @@ Result<void> HistoryKeeper::finish_listed_order() {
   if (is_complete && wanted_ != recorded_) {
     options_.notify("warning: a missing time stays a gap for " +
                     names_text(recorded_.collections.without(wanted_.collections), "collections") +
-                    ", for which only --history asks the accounts");
+                    ", for which only --history asks the accounts; to give up, run the command "
+                    "once with --accept-gaps --catch-up");
   } else if (is_complete) {
     result.complete_since_us = INT64_MIN;
     result.was_listed = true;

@@ -163,22 +163,28 @@ bool wants_all_records(const jss::RecordNote& note, const RecordOptions& options
 }
 
 std::string unwitnessed_advice(const RecordOptions& options) {
-  const auto has_term = [&](std::string_view name, std::string_view end) {
-    return std::ranges::any_of(options.filters, [&](const FilterTerm& term) {
-      return term.name == name && term.value.ends_with(end);
-    });
-  };
-  // No relay lists the accounts of a prefix, or of all collections.
-  const bool can_list = !options.did_file.empty() || has_term("did", "") ||
-                        (has_term("collection", "") && !has_term("collection", "*"));
-  if (options.orders != nullptr) {
-    return std::string(can_list ? "pass --history to ask the accounts' servers, or " : "") +
-           "run the command once with --accept-gaps --catch-up to give up";
+  bool has_accounts = !options.did_file.empty();
+  bool has_collections = false;
+  bool has_unlisted = false;
+  for (const FilterTerm& term : options.filters) {
+    has_accounts |= term.name == "did";
+    if (term.name == "collection") {
+      has_collections = true;
+      // No relay lists the accounts of a prefix, and Bluesky's types have too many.
+      has_unlisted |= term.value.ends_with("*") || term.value.starts_with("app.bsky.");
+    }
   }
-  return std::string(can_list ? "pass --history-from accounts --refetch all to ask the accounts' "
-                                "servers, or "
-                              : "") +
-         "pass --refetch gaps with an older server, or accept the loss with `varve gaps`";
+  const bool is_feed = options.orders != nullptr;
+  std::string advice;
+  if (has_accounts || (has_collections && !has_unlisted)) {
+    advice = is_feed ? "pass --history" : "pass --history-from accounts --refetch all";
+    advice += " to ask the accounts' servers, or ";
+  }
+  // Of several servers, only the one that is being recorded is asked.
+  advice += "run the command once with an older server as its only address and --switch-source";
+  advice += is_feed ? "; to give up, run it once with --accept-gaps --catch-up"
+                    : " --refetch gaps; to give up, accept the loss with `varve gaps`";
+  return advice;
 }
 
 Result<bool> has_lost_rows(RecordedArchive& archive) {

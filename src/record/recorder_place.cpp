@@ -257,6 +257,8 @@ Flow<> Recorder::start_over() {
     VARVE_TRY(examine_log(nullptr));
     if (attempt_.place->time_us >= attempt_.place->start.witnessed_since_us()) {
       attempt_.place.reset();
+    } else {
+      position_.begin_overlap({attempt_.place->time_us, false});  // the gap has times, not seqs
     }
   }
   options_.notify("warning: " + host().name +

@@ -141,6 +141,7 @@ class Recordings(Rebuilt):
                 self.rebuild(name, download(range(11, 14), second))
                 self.assertIn("starting over", self.switch()["log"])
                 self.assertEqual(self.gaps(), gaps)
+        self.assertIn(" until", varve("gaps", self.copy).stdout)
 
     def test_no_later_rewind_takes_the_bootstrap(self):
         self.begin()

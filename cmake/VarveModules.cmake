@@ -130,6 +130,9 @@ function(varve_add_module name)
   varve_libraries_of(libraries ${name})
   varve_library_targets(targets ${libraries})
   target_link_libraries(varve.${name} PRIVATE ${targets})
+  if(root MATCHES "/bindings/[^/]+$")  # they name their headers from the root
+    target_include_directories(varve.${name} PRIVATE "${PROJECT_SOURCE_DIR}")
+  endif()
   foreach(source ${varve_${name}_ALONE})
     set_source_files_properties("${root}/${source}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
                                 SKIP_PRECOMPILE_HEADERS ON)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "handles.hpp"
+#include "bindings/c/handles.hpp"
 
 #include <cstdlib>
 #include <memory>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "interpreter.hpp"
+#include "bindings/python/interpreter.hpp"
 
 #include <pthread.h>
 #include <unistd.h>
@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "base/shutdown.hpp"
-#include "missed_interrupt.hpp"
+#include "bindings/python/missed_interrupt.hpp"
 
 namespace varve::python {
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "missed_interrupt.hpp"
+#include "bindings/python/missed_interrupt.hpp"
 
 #include <pybind11/pybind11.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "requests.hpp"
+#include "bindings/python/requests.hpp"
 
 #include <fmt/format.h>
 

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "interpreter.hpp"
+#include "bindings/python/interpreter.hpp"
 #include "store/open.hpp"
 #include "varve/salvage.hpp"
 #include "varve/store.hpp"

@@ -4,10 +4,10 @@
 #include <iterator>
 #include <memory>
 
+#include "bindings/python/requests.hpp"
 #include "encoders/report_json.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "io/writer_guard.hpp"
-#include "requests.hpp"
 #include "store/backup/restore.hpp"
 #include "store/damage_advice.hpp"
 #include "store/output_place.hpp"

@@ -11,6 +11,7 @@
 #include "model/descriptor.hpp"
 #include "tay/queue/hold_file.hpp"
 #include "tay/queue/policy_file.hpp"
+#include "tay/queue/terms_file.hpp"
 #include "tests/backup/backed_up_store.hpp"
 #include "varve/arena_consumer.hpp"
 
@@ -109,6 +110,10 @@ class SideFileStore : public BackedUpStore {
       done(tay::write_policies(*root, {{"mail", {.paused = true}}}));
     } else if (file.starts_with(".varve-held") && !file.ends_with(".tmp")) {
       done(tay::write_holds(*root, {{tay::Id{}, 1}}));
+    } else if (file.starts_with(".varve-terms") && !file.ends_with(".tmp")) {
+      tay::TermsFile terms(*root);
+      done(terms.put(tay::Id{}, tay::k_of_schedule, {.lock = "mail"}));
+      done(terms.copy_to(*root));
     } else if (file == "varve-gaps.jsonl") {
       put(file, k_first_gap);
     } else if (!exists(path_of(file))) {
@@ -238,6 +243,17 @@ TEST(SideFiles, VerifyReportsDamageOnlyToThoseWorthKeeping) {
       EXPECT_EQ(store.is_reported(), one.is_kept());
     }
   });
+}
+
+TEST(SideFiles, TermsAreLostIfNeitherFileHasAnEntry) {
+  SideFileStore store(
+      {"tay2", model::rule_for(find_format("tay")->descriptor().entries, ".varve-terms")});
+  const auto root = done(store.disk.open_directory(store.k_path));
+  EXPECT_FALSE(tay::has_lost_terms(*root));
+  for (const char* const name : {".varve-terms", ".varve-terms.copy"}) {
+    store.overwrite(store.path_of(name), 0, std::string(store.intact.size(), '\0'));
+  }
+  EXPECT_TRUE(tay::has_lost_terms(*root));
 }
 
 TEST(SideFiles, PruningSparesTheLastIntactCopy) {

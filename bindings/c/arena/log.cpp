@@ -3,7 +3,7 @@
 #include <memory>
 #include <vector>
 
-#include "../handles.hpp"
+#include "bindings/c/handles.hpp"
 #include "io/fork.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "varve/arena_consumer.hpp"

@@ -5,7 +5,7 @@
 #include <optional>
 #include <stop_token>
 
-#include "../handles.hpp"
+#include "bindings/c/handles.hpp"
 #include "io/fork.hpp"
 #include "tay/queue/torn_tail.hpp"
 #include "varve/tay.hpp"

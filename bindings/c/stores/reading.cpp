@@ -3,9 +3,9 @@
 #include <filesystem>
 #include <memory>
 
-#include "../handles.hpp"
 #include "base/time_text.hpp"
 #include "base/words.hpp"
+#include "bindings/c/handles.hpp"
 #include "encoders/report_json.hpp"
 #include "engine/state_order.hpp"
 #include "model/table_options.hpp"

@@ -3,7 +3,7 @@
 #include <functional>
 #include <memory>
 
-#include "../handles.hpp"
+#include "bindings/c/handles.hpp"
 #include "encoders/report_json.hpp"
 #include "engine/backup/copy_catalogue.hpp"
 #include "io/fork.hpp"

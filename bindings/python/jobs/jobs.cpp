@@ -5,8 +5,8 @@
 #include <stop_token>
 #include <tuple>
 
-#include "../requests.hpp"
 #include "base/text_coding.hpp"
+#include "bindings/python/requests.hpp"
 #include "io/writer_guard.hpp"
 #include "tay/payload/job_options.hpp"
 #include "tay/payload/value_json.hpp"

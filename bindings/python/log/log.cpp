@@ -6,10 +6,10 @@
 #include <tuple>
 #include <utility>
 
-#include "../requests.hpp"
 #include "arena/log/plain_log.hpp"
 #include "arena/write/journal.hpp"
 #include "base/bytes.hpp"
+#include "bindings/python/requests.hpp"
 #include "io/per_process.hpp"
 #include "store/backup/backup_directory.hpp"
 #include "varve/arena_consumer.hpp"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "exporting.hpp"
+#include "bindings/python/scans/exporting.hpp"
 
 namespace varve::python {
 

@@ -2,7 +2,7 @@
 // Scan.export.
 #pragma once
 
-#include "../requests.hpp"
+#include "bindings/python/requests.hpp"
 #include "exports/export.hpp"
 
 namespace varve::python {

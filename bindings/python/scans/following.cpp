@@ -5,7 +5,7 @@
 #include <memory>
 #include <thread>
 
-#include "../requests.hpp"
+#include "bindings/python/requests.hpp"
 #include "model/table_names.hpp"
 #include "store/change_feed.hpp"
 #include "store/row_stream.hpp"

@@ -7,18 +7,18 @@
 #include <chrono>
 #include <memory>
 
-#include "../requests.hpp"
+#include "bindings/python/requests.hpp"
+#include "bindings/python/scans/exporting.hpp"
+#include "bindings/python/scans/sql.hpp"
 #include "encoders/arrow/arrow_stream.hpp"
 #include "encoders/column_traits.hpp"
 #include "encoders/report_json.hpp"
 #include "engine/json_line.hpp"
-#include "exporting.hpp"
 #include "jss/admin/partitions.hpp"
 #include "jss/payload/dag_cbor.hpp"
 #include "jss/payload/marker_body.hpp"
 #include "model/table_names.hpp"
 #include "query/store_tables.hpp"
-#include "sql.hpp"
 #include "store/get.hpp"
 #include "store/row_stream.hpp"
 #include "store/scan_settings.hpp"

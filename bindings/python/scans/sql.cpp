@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
-#include "sql.hpp"
+#include "bindings/python/scans/sql.hpp"
 
 #include <deque>
 

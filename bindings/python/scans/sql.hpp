@@ -2,7 +2,7 @@
 // One SQL statement over a store, with its result as Python values.
 #pragma once
 
-#include "../requests.hpp"
+#include "bindings/python/requests.hpp"
 #include "query/store_tables.hpp"
 #include "varve/arrow_abi.hpp"
 

@@ -130,7 +130,8 @@ Result<void> TermsFile::load() {
   if (needs_renewal_ && copy) {
     take_entries(*copy, of_both);
   }
-  has_lost_entries_ = !covers_extent(of_both);
+  const bool has_bytes = (bytes && !bytes->empty()) || (copy && !copy->empty());
+  has_lost_entries_ = !covers_extent(of_both) || (has_bytes && of_both.empty());
   relies_on_copy_ = !covers_extent(sequences);
   is_loaded_ = true;
   return {};
@@ -168,6 +169,10 @@ Result<void> TermsFile::renew() {
   }
   VARVE_TRY(check());  // the new files would hide the loss
   VARVE_TRY(sync());
+  if (entries_.empty()) {
+    // The files begin with a durable entry, so a torn first append cannot leave them without any.
+    entries_[Id{}].inserted_at = k_of_schedule;
+  }
   const Extent extent{last_sequence_ + 1, last_sequence_ + entries_.size()};
   const Bytes bytes = encode_all(extent);
   last_sequence_ = extent.durable;

@@ -28,7 +28,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
      "partition-by resume face to url create force"},
     {"feed",
      "output app also-valid table lexicon columns containing prefix did-file archive keep "
-     "compact-every collection narrow from history catch-up metrics api-key-file"},
+     "collection narrow from history catch-up metrics api-key-file"},
     {"follow",
      "from cursor-file table columns numbers payload did collection kind active-only limit "
      "idle-exit allow-gap lexicon json"},
@@ -37,7 +37,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"info", "json full passphrase-file"},
     {"job",
      "worker args queue state error held dry-run long limit rate concurrency create socket drain "
-     "backlog-bytes http metrics json"},
+     "stop http metrics json"},
     {"job serve",
      "socket socket-mode http drain metrics fair-queues isolate-crashes create "
      "crash-counts-as-attempt cancel-replaced-schedules schedule-timeout no-salvage json"},

@@ -50,9 +50,10 @@ def main() -> None:
     directory = package / "lib/varve"
     directory.mkdir(parents=True, exist_ok=True)
     duckdb_extension = directory / "varve.duckdb_extension"
-    footer = duckdb_extension.read_bytes()[-FOOTER_BYTES:]
+    # Only the product feed has the extensions.
+    footer = duckdb_extension.read_bytes()[-FOOTER_BYTES:] if duckdb_extension.exists() else b""
     binaries = [*package.glob("_varve*.so"), package / "bin/varve"]
-    binaries += [duckdb_extension, directory / "varve_sqlite.so"]
+    binaries += [duckdb_extension, directory / "varve_sqlite.so"] if footer else []
     needed = {name: path for binary in binaries for name, path in dependencies(binary).items()}
     renames: list[str] = []
     for name, path in sorted(needed.items()):
@@ -69,8 +70,9 @@ def main() -> None:
         relative = os.path.relpath(directory, binary.parent)
         # Unlike RUNPATH, RPATH keeps the interpreter's path, where conda has a newer libstdc++.
         output(patchelf, "--force-rpath", "--set-rpath", f"$ORIGIN/{relative}", binary)
-    with duckdb_extension.open("ab") as file:  # patchelf has added sections after the footer
-        file.write(footer)
+    if footer:
+        with duckdb_extension.open("ab") as file:  # patchelf has added sections after the footer
+            file.write(footer)
 
 
 if __name__ == "__main__":

@@ -114,6 +114,7 @@ class Products(unittest.TestCase):
                 ["verify", backup],
                 ["verify", f"{other}.backups", "--max-age", "1d"],
                 ["init", "--format", FORMATS[other], "new"],
+                ["torture", "--format", FORMATS[other], "."],
             ):
                 with self.subTest(own=own, command=command):
                     self.assert_asks_for(other, self.run_in(own, "varve", *command))
@@ -124,6 +125,15 @@ class Products(unittest.TestCase):
         shutil.rmtree(self.work / "queue")
         done = self.run_in("log", "varve", "repair", "queue", "--backups", "queue.backups", "--yes")
         self.assert_asks_for("queue", done)
+
+    def test_the_monitor_checks_its_own_backups_beside_another_products(self):
+        self.make_stores()
+        for product in ("feed", "log"):
+            self.run_in(product, WHOLE, "backup", product, "--into", "all")
+        monitor = ["varve", "verify", "all", "--max-age", "1d"]
+        self.assert_asks_for("feed", self.run_in("log", *monitor))
+        next((self.work / "all").glob("log-*/**/format.json")).write_text("{}")
+        self.assertEqual(self.run_in("log", *monitor).returncode, 2)
 
     def test_nothing_is_written_over_or_into_another_products_store(self):
         self.make_stores()

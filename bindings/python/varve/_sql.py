@@ -118,7 +118,9 @@ def extension_path(engine: Literal["sqlite", "duckdb"]) -> str:
     _check_engine(engine)
     path = os.path.join(_PACKAGE, "lib", "varve", _EXTENSIONS[engine])
     if not os.path.exists(path):
-        raise FileNotFoundError(f"{path}: this build lacks the extension; `pip install .` adds it")
+        raise FileNotFoundError(
+            f"{path}: this build lacks the extension; `pip install .` adds it, unless "
+            "VARVE_COMPONENTS leaves out the product `feed`")
     return path
 
 

@@ -7,6 +7,7 @@
 
 #include "cli/exit_codes.hpp"
 #include "cli/help.hpp"
+#include "cli/products.hpp"
 #include "cli/session.hpp"
 #include "model/missing_product.hpp"
 
@@ -123,6 +124,7 @@ Result<int> run_man(Session& session, const std::string& verb) {
     session.out().print(program_man_page(formats));
     return k_done;
   }
+  VARVE_TRY(refuse_missing_command(verb));
   const Command* command = find_command(verb);
   if (command == nullptr) {
     return session.conclude(usage_error(fmt::format("man: unknown verb '{}'", verb)));

@@ -184,15 +184,20 @@ Result<int> verify_backups(Session& session, const std::string& directory) {
   Json stores = Json::array();
   std::string text;
   bool is_healthy = true;
+  bool has_unchecked = false;
   for (const MonitoredSeries& series : all) {
     const std::string place = is_one_backup ? directory : io::join(directory, series.newest.name);
     const auto catalogue = model::read_catalogue(files, place);
+    // A backup that this program cannot read has not failed, and does not hide those that have.
+    const Format* const format =
+        catalogue ? store::find_format(session.context().formats, catalogue->format) : nullptr;
+    if (format != nullptr && !model::is_built(*format)) {
+      session.message(model::require_built(*format, place).error().text());
+      has_unchecked = true;
+      continue;
+    }
     std::optional<double> age_s;
     if (catalogue && catalogue->valid) {
-      // A backup that this program cannot read has not failed.
-      if (const auto* format = store::find_format(session.context().formats, catalogue->format)) {
-        VARVE_TRY(model::require_built(*format, place));
-      }
       age_s = (now_us - static_cast<double>(catalogue->created_us)) / 1e6;
     }
     const std::vector<BackupProblem> problems =
@@ -221,10 +226,13 @@ Result<int> verify_backups(Session& session, const std::string& directory) {
     session.print_json(Json::object()
                            .set("schema", "varve.verify-backups/1")
                            .set("path", directory)
-                           .set("ok", is_healthy)
+                           .set("ok", is_healthy && !has_unchecked)
                            .set("stores", std::move(stores)));
   }
-  return is_healthy ? k_done : exit_code(Verdict::damaged);
+  if (!is_healthy) {
+    return exit_code(Verdict::damaged);
+  }
+  return has_unchecked ? exit_code(Verdict::unknown) : k_done;
 }
 
 }  // namespace varve::cli

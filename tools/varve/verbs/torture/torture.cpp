@@ -9,6 +9,7 @@
 #include "cli/exit_codes.hpp"
 #include "cli/interrupt.hpp"
 #include "cli/open.hpp"
+#include "model/missing_product.hpp"
 #include "terminal/numbers.hpp"
 #include "verbs/torture/torture_run.hpp"
 
@@ -33,6 +34,9 @@ Result<std::vector<const Format*>> formats_of(const Session& session) {
   const std::string wanted = session.arguments().value("format");
   std::vector<const Format*> out;
   for (const Format* format : session.context().formats) {
+    if (format->name() == wanted) {
+      VARVE_TRY(model::require_built(*format, ""));
+    }
     if ((wanted.empty() || format->name() == wanted) &&
         format->probe_record(0, torture_text(0, 0))) {
       out.push_back(format);

@@ -66,19 +66,19 @@ shows missing file
 14 database outage
 15 short run
 16 crash: power failure
-17 harm: zeroed sector in seg_0000000006.jss; repair
+17 harm: zeroed sector in seg_0000000007.jss; repair
 18 settle
 19 full disk
-20 harm: flipped bit in seg_0000000005.jss; repair
+20 harm: flipped bit in seg_0000000004.jss; repair
 21 delete rows
 22 full disk
 23 settle
 24 short run
 25 crash: kill
 26 short run
-27 harm: flipped bit in seg_000000000a.jss
+27 harm: flipped bit in seg_000000000b.jss
 28 long outage
-29 harm: overwritten sector in seg_000000000b.jss; repair
+29 harm: overwritten sector in seg_000000000c.jss; repair
 30 lose archive: lost archive
 31 key
 32 full disk

@@ -32,14 +32,14 @@ shows retention
 27 lose archive: lost archive; repair
 28 short run
 29 harm: flipped bit in seg_0000000002.jss
-30 harm: shortened file in seg_0000000002.jss; repair
+30 harm: shortened file in seg_0000000001.jss; repair
 31 settle
 32 settle
 33 restore: restored database
 34 delete rows
 35 harm: overwritten sector in seg_0000000005.jss; repair
 36 delete rows
-37 crash: kill
+37 crash: power failure
 38 settle
 39 harm: overwritten sector in seg_0000000003.jss
 finish: repair

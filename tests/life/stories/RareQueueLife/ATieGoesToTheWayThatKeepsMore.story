@@ -150,8 +150,8 @@ shows damage to a side file
 145 end a run
 146 end a run
 147 crash: kill
-148 operator: repair by salvage; harmful repair
-149 harm: unreadable sector in 00000000000000000001.tay
+148 operator: repair by fill; harmless repair
+149 harm: unreadable sector in MANIFEST
 150 harm
 151 end a run
 152 enqueue

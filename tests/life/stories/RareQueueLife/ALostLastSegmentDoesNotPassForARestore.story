@@ -123,7 +123,7 @@ shows lost end found by a backup
 130 rotate
 131 crash: power failure
 132 rotate
-133 harm: unreadable sector in STORE
+1025 harm: unreadable sector in 00000000000000000002.tay
 134 end a run
 135 backup
 136 end a run
@@ -137,8 +137,8 @@ shows lost end found by a backup
 145 enqueue
 146 enqueue
 147 enqueue
-148 harm: missing file in .varve-errors
-149 operator: repair by fill; harmless repair
+1175 harm: missing file in 00000000000000000002.tay
+149 operator: consent to unproven data; repair by fill; harmful repair
 150 worker dies
 151 operator
 152 end a run

@@ -16,7 +16,8 @@ SOURCES = """
     src/jss/commands/scan* src/jss/commands/*view* src/model/typed_tables.* src/model/continuity.*
     src/model/gap* src/store/follow.* src/store/change_feed.* tools/varve/cli/remote_session.*
     tools/varve/verbs/network/feed.* tools/varve/verbs/network/record_*
-    tools/varve/verbs/network/archive_place.* tools/varve/verbs/network/listen_address.*
+    tools/varve/verbs/network/archive_place.* tools/varve/verbs/service/listen_address.*
+    tools/varve/verbs/service/record_service.* src/remote/common/*
 """.split()
 # Strings that a feed never prints, by the reason. Each is a file's name and a part of the string.
 NEVER_PRINTED = {

@@ -27,6 +27,7 @@ NEVER_PRINTED = {
         ("history_job.cpp", "a later --since"), ("history_job.cpp", "needs no key"),
         ("history_keeper_accounts.cpp", "--history-from"), ("record.cpp", "--kind account"),
         ("record.cpp", "--kind delete"), ("recorder_history.cpp", "`record --refetch gaps`"),
+        ("history_spans.cpp", "--history-from accounts"),
     ],
     "a feed passes every gap, and repairs damage": [
         ("recorder_history.cpp", "the damaged rows"), ("recorder_history.cpp", "without them"),
@@ -39,7 +40,7 @@ NEVER_PRINTED = {
         ("account_options.cpp", "without times"), ("history_keeper.cpp", "--since limits"),
         ("history_keeper.cpp", "--until limits"), ("history_keeper.cpp", "--until must"),
         ("account_table.cpp", "--reverse"), ("scan_state.cpp", "omit --unordered"),
-        ("accept_gaps.cpp", "--accept"),
+        ("accept_gaps.cpp", "--accept"), ("remote_store.cpp", "--format {}"),
     ],
     "a feed always compresses": [("feed_filter.cpp", "--compress")],
     "a feed records what its tables need": [

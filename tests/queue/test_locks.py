@@ -152,7 +152,8 @@ class Locks(Application):
         self.server.wait()
         for name in ".varve-terms", ".varve-terms.copy":
             with open(f"jobs/{name}", "r+b") as file:
-                file.write(b"damaged")
+                file.seek(file.read().index(b"user-7"))  # the first job's entry
+                file.write(b"damage")
         self.start("sh", "-c", '"$VARVE" verify jobs >&2; "$VARVE" repair jobs --yes >&2').wait()
         self.assertIn("locks and expiries", self.log.read_text())
         self.serve()

@@ -348,7 +348,7 @@ Result<bool> report_side_files(const Snapshot& snapshot, FindingSink& findings, 
         "terms_in_copy", std::string(k_terms_name),
         "this file is damaged or missing, but its second copy has the jobs' locks and expiries; "
         "the next job server writes both again");
-    finding.severity = Severity::note;
+    finding.severity = Severity::warning;
     findings.add(std::move(finding));
   }
   return any_is_damaged;

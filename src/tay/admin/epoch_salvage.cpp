@@ -463,7 +463,7 @@ model::Treatment salvage_treatment(const Snapshot& snapshot, const model::TreeEn
     return {Treatment::handled};
   }
   // A salvage writes the holds again, for the jobs that it keeps, and the rest of damaged terms.
-  if (entry.path.starts_with(k_terms_name) && has_lost_terms(*snapshot.root)) {
+  if (entry.path.starts_with(k_terms_name) && has_damaged_terms(*snapshot.root)) {
     return {Treatment::aside};
   }
   const model::EntryRule* const rule = model::rule_for(k_entries, entry.path);
@@ -506,7 +506,7 @@ Result<SalvageReport> salvage_epoch(io::FileSystem& files, const Snapshot& snaps
   const auto rule = [&](const model::TreeEntry& entry) -> model::Treatment {
     if (survey.terms.has_additions() &&
         (entry.path == k_terms_name || entry.path == k_terms_copy_name) &&
-        !has_lost_terms(*snapshot.root)) {
+        !has_damaged_terms(*snapshot.root)) {
       return {model::Treatment::handled};
     }
     return epoch_treatment(snapshot, entry);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 // The locks and expiries of a salvaged Store v2. Their files are normally copied as they are. They
-// are written again if they have lost entries, or if jobs return from a backup, since a compaction
-// may have dropped the entries of those.
+// are written again if the first has lost entries, or if jobs return from a backup, since a
+// compaction may have dropped the entries of those.
 #pragma once
 
 #include <map>
@@ -11,6 +11,12 @@
 #include "tay/queue/terms_file.hpp"
 
 namespace varve::tay {
+
+// Whether a plain copy of the files would be damaged too. False if that cannot be determined.
+inline bool has_damaged_terms(io::Directory& root) {
+  TermsFile terms(root);
+  return terms.load() && (!terms.check() || terms.relies_on_copy());
+}
 
 class SalvagedTerms {
  public:
@@ -37,7 +43,7 @@ class SalvagedTerms {
 
   // Does nothing if the files of `store` are to be copied.
   Result<void> write(io::Directory& store, io::Directory& salvaged) const {
-    if (!has_additions() && !has_lost_terms(store)) {
+    if (!has_additions() && !has_damaged_terms(store)) {
       return {};
     }
     TermsFile own(store);

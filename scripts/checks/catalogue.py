@@ -127,7 +127,7 @@ SANITIZED_FOLDERS = {
     "mirror": Folder(2, ("test_serve",)),
     "record": Folder(8, ("test_serve",)),
     "accounts": Folder(2, ("test_serve",), "src/record"),
-    "feed": Folder(20, ("test_serve", "test_life")),
+    "feed": Folder(4, ("test_serve", "test_life")),
     "explorer": Folder(1, ("test_serve",)),
     "cli": Folder(8, ("test_cli",), "tools/varve src/query"),
     "damage": Folder(4, ("test_damage",), f"src/engine {FORMATS}"),

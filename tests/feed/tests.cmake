@@ -4,7 +4,11 @@ if(VARVE_PYTHON AND TARGET varve_tool)
   varve_python_cases(feed.app feed/app_test.py)
   varve_python_cases(feed.evolution feed/evolution_test.py)
   varve_python_cases(feed.lexicon_history feed/lexicon_history_test.py)
-  set_tests_properties(feed.lexicon_history.tangled PROPERTIES TIMEOUT 3000)  # sixteen versions
+  # Sixteen versions take too long under the sanitizers, where Teal's history stands for them.
+  set_tests_properties(feed.lexicon_history.tangled PROPERTIES TIMEOUT 1800)
+  if(VARVE_SANITIZE)
+    set_tests_properties(feed.lexicon_history.tangled PROPERTIES DISABLED ON)
+  endif()
   varve_python_cases(feed.history feed/history_test.py)
   varve_python_cases(feed.messages feed/messages_test.py ONE_ENTRY)
   varve_python_cases(feed.frontpage feed/frontpage_test.py)

@@ -27,7 +27,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
      "output table follow columns since until number numbers containing lexicon metrics "
      "partition-by resume face to url create force"},
     {"feed",
-     "output app also-valid table lexicon columns containing prefix did-file archive keep "
+     "output app table lexicon columns containing prefix did-file archive keep compact-every "
      "collection narrow from history catch-up metrics api-key-file"},
     {"follow",
      "from cursor-file table columns numbers payload did collection kind active-only limit "
@@ -37,7 +37,7 @@ constexpr OrdinaryOptions k_ordinary_options[] = {
     {"info", "json full passphrase-file"},
     {"job",
      "worker args queue state error held dry-run long limit rate concurrency create socket drain "
-     "stop http metrics json"},
+     "backlog-bytes http metrics json"},
     {"job serve",
      "socket socket-mode http drain metrics fair-queues isolate-crashes create "
      "crash-counts-as-attempt cancel-replaced-schedules schedule-timeout no-salvage json"},

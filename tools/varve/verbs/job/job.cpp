@@ -370,7 +370,6 @@ const Registration k_job({
                  {"job retry jobs --error timeout --dry-run",
                   "count the jobs that would be retried"},
                  {"job cancel jobs --worker newsletter", "cancel all jobs of one task"},
-                 {"job cancel jobs ID --stop", "end a running job and its process"},
                  {"job release jobs --held", "let all jobs start that a salvage has held"},
                  {"job policy jobs hooks --rate 5/s", "start at most five jobs a second"},
                  {"job pause jobs bulk", "hold a queue back"},

@@ -19,8 +19,9 @@ from measure import VARVE, Report, scratch_directory
 POST, COMMENT = "org.example.post", "org.example.comment"
 COMMENTS_PER_POST = 4
 INDEXED = ("post_created_at", "comment_created_at", "comment_subject_uri")
+# The page is chosen first: without an index, SQLite would otherwise count for every post.
 PAGE = """select p.uri, (select count(*) from active_comment c where c.subject_uri = p.uri) n
-          from active_post p order by p.created_at desc limit 20"""
+          from (select uri from active_post order by created_at desc limit 20) p"""
 
 
 def write_lexicons(folder: pathlib.Path) -> None:

@@ -351,13 +351,14 @@ Result<void> Compactor::switch_epoch(JobEngine& engine) {
   VARVE_ASSIGN(io::StagedFile staged, stage_root_file(root_, k_current_stage_prefix, current,
                                                       *writer.options().environment,
                                                       {&root_, std::string(k_current_name)}));
+  VARVE_ASSIGN(LogWriter::OpenedEpoch opened, writer.open_epoch(made.facts));
   first_number_ = engine.values_.next_number();
   for (const Segment& segment : made.facts.segments) {
     engine.values_.add(made.facts.segments_prefix + segment.name);
   }
   builder_->keep();
   switching_ = true;
-  if (auto switched = writer.switch_epoch(staged, made.facts); !switched) {
+  if (auto switched = writer.switch_epoch(staged, made.facts, std::move(opened)); !switched) {
     switching_ = false;  // the writer is poisoned, and knows why
     return switched;
   }

@@ -14,18 +14,24 @@ std::unexpected<Error> needs_store_v2(const std::string& path) {
               "a Store v1 cannot be compacted; `varve convert` copies it into a Store v2", path);
 }
 
-Result<void> LogWriter::enter_epoch(io::StagedFile& current, const PhysicalFacts& facts) {
-  VARVE_ENSURE(facts.manifest && waiting_.empty());
-  const Segment& tail = facts.segments.back();
+Result<LogWriter::OpenedEpoch> LogWriter::open_epoch(const PhysicalFacts& facts) const {
+  VARVE_ENSURE(facts.manifest.has_value());
   VARVE_ASSIGN(auto segments,
                model::open_directory_below(owner_.root(),
                                            epoch_path(facts.manifest->epoch_id) + "/segments"));
-  VARVE_ASSIGN(auto file, segments->open_file(tail.name, io::OpenMode::read_write));
+  VARVE_ASSIGN(auto tail,
+               segments->open_file(facts.segments.back().name, io::OpenMode::read_write));
+  return OpenedEpoch{std::move(segments), std::move(tail)};
+}
+
+Result<void> LogWriter::enter_epoch(io::StagedFile& current, const PhysicalFacts& facts,
+                                    OpenedEpoch opened) {
+  VARVE_ENSURE(facts.manifest && waiting_.empty());
   VARVE_ASSIGN(const io::FileIdentity identity, current.file().identity());
   VARVE_TRY(owner_.check());
   VARVE_TRY(current.publish(k_current_name, io::Replace::yes));
-  owner_.hold_epoch(std::move(segments), facts.segments_prefix, identity);
-  VARVE_TRY(adopt(std::move(file), tail));
+  owner_.hold_epoch(std::move(opened.segments), facts.segments_prefix, identity);
+  VARVE_TRY(adopt(std::move(opened.tail), facts.segments.back()));
   manifest_ = facts.manifest;
   verified_ = facts.segments;
   unsynced_ = false;

@@ -81,9 +81,18 @@ class LogWriter {
   Result<void> seal();
   // R3 to R7 for a sealed segment that nothing follows yet.
   Result<void> complete_rotation();
-  // Store v2: publishes `current`, and continues in the epoch that it names. No record may wait.
-  Result<void> switch_epoch(io::StagedFile& current, const PhysicalFacts& facts) {
-    return guarded([&] { return enter_epoch(current, facts); });
+  // Store v2: the handles with which the writer continues in another epoch.
+  struct OpenedEpoch {
+    std::unique_ptr<io::Directory> segments;
+    std::unique_ptr<io::File> tail;
+  };
+  // Changes nothing, so a failure does not poison the writer.
+  Result<OpenedEpoch> open_epoch(const PhysicalFacts& facts) const;
+  // Publishes `current`, and continues in the epoch that it names. It opens no file. No record may
+  // wait.
+  Result<void> switch_epoch(io::StagedFile& current, const PhysicalFacts& facts,
+                            OpenedEpoch opened) {
+    return guarded([&] { return enter_epoch(current, facts, std::move(opened)); });
   }
 
   // Of the next record added; 0: there can be none.
@@ -127,7 +136,7 @@ class LogWriter {
   Result<void> seal_active();
   Result<void> begin_next();
   Result<void> adopt(std::unique_ptr<io::File> file, const Segment& segment);
-  Result<void> enter_epoch(io::StagedFile& current, const PhysicalFacts& facts);
+  Result<void> enter_epoch(io::StagedFile& current, const PhysicalFacts& facts, OpenedEpoch opened);
   void plan_from_here();
   std::unexpected<Error> poisoned() const;
 

@@ -359,6 +359,28 @@ TEST_F(LiveCompaction, SurvivesEveryCrashAndEveryFailingCall) {
   EXPECT_TRUE(varve::test::publish_row("tay: compaction while jobs run", "compact", failed));
 }
 
+// Another thread of the host may take the last descriptor before any one of these calls.
+TEST_F(LiveCompaction, AFileThatCannotBeOpenedLeavesTheStoreUsable) {
+  ASSERT_TRUE(store->insert(numbered(1), work(1)));
+  const std::string before = everything_in(*store);
+  std::uint64_t call = 0;
+  for (bool has_failed = true; has_failed; ++call) {
+    SCOPED_TRACE(call);
+    files.set_fault(io::Fault{.call = call, .calls = io::mask_of(io::CallKind::open)});
+    std::ignore = store->compact();
+    has_failed = files.faults_met() != 0;
+    files.set_fault(std::nullopt);
+    ASSERT_FALSE(store->poisoned());
+    ASSERT_EQ(everything_in(*store), before);
+    ASSERT_TRUE(store->compact());
+    ASSERT_EQ(epochs_in(files), 1U);
+  }
+  EXPECT_GT(call, 10U);
+  ASSERT_TRUE(store->insert(numbered(2), work(2)));
+  open();
+  EXPECT_EQ(store->jobs().value().size(), 2U);
+}
+
 TEST(LiveCompactionOnDisk, ThreadsRunEveryJobOnceDuringBackgroundCompactions) {
   const varve::test::ScratchDirectory scratch;
   const std::string path = scratch / "jobs";

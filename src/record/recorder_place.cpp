@@ -95,7 +95,10 @@ Flow<> Recorder::probe_place(SourceArchive* source) {
       return {};
     }
     VARVE_ASSIGN(const auto seq, source->seq_at(time_us));
-    return seq ? source->sample(*seq, watch) : Result<void>();
+    if (!seq) {
+      return {};  // no sealed row is that late
+    }
+    return source->sample(*seq, watch);
   };
   VARVE_ASSIGN(const bool precedes,
                precedes_download(place.time_us, options_.rewind.count(), sample));

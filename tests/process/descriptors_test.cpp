@@ -98,6 +98,23 @@ TEST(FewDescriptorsAtANewSegment, RefuseALogsWholeBatch) {
   EXPECT_TRUE(log.read(6) == record);
 }
 
+TEST(FewDescriptorsForARead, AreReportedAsSuchAndNotAsDamage) {
+  const ScratchDirectory scratch;
+  Log log = Log::open(scratch / "log").value();
+  ASSERT_TRUE(log.append("first"));
+  Log::Reader reader = Log::Reader::open(scratch / "log").value();
+  {
+    const DescriptorShortage shortage(0);
+    for (const auto& read : {log.read(0), reader.read(0)}) {
+      ASSERT_FALSE(read);
+      EXPECT_EQ(read.error().code, ErrorCode::io);
+      EXPECT_EQ(read.error().system_errno, EMFILE);
+    }
+  }
+  EXPECT_EQ(log.read(0), "first");
+  EXPECT_EQ(reader.read(0), "first");
+}
+
 TEST(FewDescriptorsAtANewSegment, LetTheRowsOfAnArchiveWait) {
   const ScratchDirectory scratch;
   const std::string path = scratch / "archive";

@@ -52,8 +52,15 @@ class Consumer::Impl {
       }
       auto result = read();
       // A reader's error may only mean that the place has to be judged again.
-      if ((result || (is_fresh && result.error().reason != reasons::k_changing)) && is_current()) {
-        return result;
+      if (result || (is_fresh && result.error().reason != reasons::k_changing)) {
+        auto current = is_current();
+        if (!current) {
+          release();  // the caller gets no batch, and so must not commit one
+          return std::unexpected(std::move(current).error());
+        }
+        if (*current) {
+          return result;
+        }
       }
       reader_.reset();
     }
@@ -115,7 +122,8 @@ class Consumer::Impl {
 
   Result<void> remove() {
     VARVE_TRY(require_not_removed());
-    if (!holds_name()) {
+    VARVE_ASSIGN(const bool has_name, holds_name());
+    if (!has_name) {
       release();
       VARVE_TRY(take_name(PlaceUse::remove));
     }
@@ -140,8 +148,11 @@ class Consumer::Impl {
     }
     return {};
   }
-  bool holds_name() const {
-    return file_ && !locking_process_.inherited() && file_->is_at_path().value_or(false);
+  Result<bool> holds_name() const {
+    if (!file_ || locking_process_.inherited()) {
+      return false;
+    }
+    return file_->is_at_path();
   }
 
   void release() {
@@ -176,7 +187,8 @@ class Consumer::Impl {
   }
 
   Result<void> load() {
-    if (!holds_name()) {
+    VARVE_ASSIGN(const bool has_name, holds_name());
+    if (!has_name) {
       VARVE_TRY(take_name(PlaceUse::resume));
     }
     const PlaceFile found = read_place(*file_, name_);
@@ -206,9 +218,12 @@ class Consumer::Impl {
            reader_->first().value_or(Position()).generation == generation_;
   }
 
-  bool is_current() {
+  Result<bool> is_current() {
     const PlaceFile now = read_place(*file_, name_);
-    return is_in_generation() && now.saved == saved_ && now.fence == fence_ && holds_name();
+    if (!is_in_generation() || now.saved != saved_ || now.fence != fence_) {
+      return false;
+    }
+    return holds_name();
   }
 
   Result<void> save(std::uint64_t number, std::uint64_t crc_before) {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT OR Apache-2.0
 #include "arena/log/open_segments.hpp"
 
+#include <utility>
+
 #include "arena/codec/manifest.hpp"
 #include "io/descriptor_limit.hpp"
 #include "io/system_file.hpp"
@@ -24,7 +26,11 @@ const std::shared_ptr<const io::File>& OpenSegments::get(const io::Directory& ge
   }
   last_opened_ = number;
   Slot& slot = open_[number % open_.size()];
-  slot = {number, generation.open_file(segment_name(number), io::OpenMode::read).value_or(nullptr)};
+  slot = {number, nullptr};
+  // After a failure, the caller's slower read opens the file again, and reports the reason.
+  if (auto file = generation.open_file(segment_name(number), io::OpenMode::read)) {
+    slot.file = *std::move(file);
+  }
   return slot.file;
 }
 

@@ -106,14 +106,19 @@ Result<void> read_keys(io::FileSystem& files, const std::string& key_file, Store
   if (encrypted && map.schema->key_scheme == "master-key") {
     auto outcome = read_master_key(files, key_file, map);
     // A user who may not read the key can still check and copy the frames.
-    const bool forbidden = !outcome && key_file.empty() && outcome.error().system_errno == EACCES;
-    return forbidden ? Result<void>() : outcome;
+    if (!outcome && key_file.empty() && outcome.error().system_errno == EACCES) {
+      return {};
+    }
+    return outcome;
   }
   if (!key_file.empty() && map.schema) {
     return fail(ErrorCode::invalid_argument, "key-file",
                 "the store is not encrypted with a master key; omit --key-file", map.path);
   }
-  return encrypted && map.schema->key_scheme.empty() ? check_salt(files, map) : Result<void>();
+  if (encrypted && map.schema->key_scheme.empty()) {
+    return check_salt(files, map);
+  }
+  return {};
 }
 
 }  // namespace varve::arena

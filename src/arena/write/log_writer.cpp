@@ -294,10 +294,12 @@ Result<void> LogWriter::hold_descriptor(std::uint64_t frame_bytes) {
     return {};
   }
   auto spare = directory_->open_file(segment_name(segment_), io::OpenMode::read);
-  if (!spare && io::lacks_descriptors(spare.error())) {
+  if (spare) {
+    spare_ = *std::move(spare);
+  } else if (io::lacks_descriptors(spare.error())) {
     return std::unexpected(std::move(spare).error());
   }
-  spare_ = std::move(spare).value_or(nullptr);  // the write reports any other fault
+  // The batch does not need this handle. If the fault concerns the log, its write reports it.
   return {};
 }
 

@@ -65,18 +65,31 @@ Flow<bool> Recorder::skips_only_filtered_events() {
   }
   bool is_at_end = is_by_time;
   std::uint64_t first_seq = seq;
+  std::int64_t unwanted_until_us = 0;
   const auto is_skipped = [&](const jss::Event& event) {
     first_seq = first_seq == 0 ? event.seq : first_seq;
     const bool is_recorded = !is_by_time && event.seq <= seq;
     is_at_end = is_recorded || event.seq >= live_seq ||
                 (event.seq != 0 && event.seq < first_seq + k_max_skipped_seqs &&
                  !filter_.rows().wants(event.kind, event.did, event.collection));
+    if (is_at_end && !is_recorded && event.seq < live_seq) {
+      unwanted_until_us = clamped_time(event.witnessed_at);
+    }
     return is_at_end && event.seq < live_seq;
   };
   const std::optional<std::uint64_t> cursor = is_by_time ? connection_.cursor : std::optional(seq);
   VARVE_ASSIGN(const bool has_stopped,
                host().subscriber.sample(cursor, k_anchor_wait_us, is_skipped));
-  return is_at_end && (has_stopped || !connection_.live_event);
+  if (!is_at_end || (!has_stopped && connection_.live_event)) {
+    return false;
+  }
+  // A visit to another server may end before vouch(). Unless the note says how far it has read, the
+  // next server would have to reach back to the last row, and a younger one would leave a gap.
+  if (options_.switch_source && !is_by_time && !position_.has_jumped() &&
+      unwanted_until_us > position_.note().quiet_until_us) {
+    VARVE_TRY(position_.set_quiet_until(unwanted_until_us, false));
+  }
+  return true;
 }
 
 // During a pause of a stream that is known to continue the archive.

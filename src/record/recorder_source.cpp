@@ -206,10 +206,16 @@ Flow<> Recorder::obey(SourceFacts facts, const std::string& contradiction) {
     case SourceRuling::refuse:
       return refuse(contradiction);
     case SourceRuling::warn_and_rewind:
-      options_.notify(
-          fmt::format("warning: {} no longer has the recorded event at its seq {}, as after a "
-                      "crash or a restore; rewinding by time and keeping all recorded rows",
-                      host().name, position_.anchor().value_or(RowMark()).seq));
+      if (facts.may_switch && facts.history == History::another_store) {
+        options_.notify(host().name +
+                        " has another log than the recorded one; switching to it, rewinding by "
+                        "time and keeping all recorded rows");
+      } else {
+        options_.notify(
+            fmt::format("warning: {} no longer has the recorded event at its seq {}, as after a "
+                        "crash or a restore; rewinding by time and keeping all recorded rows",
+                        host().name, position_.anchor().value_or(RowMark()).seq));
+      }
       history_.cancel();
       break;
     case SourceRuling::rewind:

@@ -87,6 +87,20 @@ class Feeds(Rebuilt):
         self.assertEqual(self.feed("--switch-source")["open_gaps"], 0)
         self.assertEqual(self.authors(), [did(n) for n in (0, 2, 4)])
 
+    def test_a_quiet_feed_returns_from_the_older_server_without_a_gap(self):
+        self.rebuild("second", download(range(10, 14), 3000), [noise(4000)])
+        younger = self.address.target
+        said = self.feed("--switch-source")["log"]
+        self.assertIn("has another log than the recorded one", said)
+        self.assertNotIn("a crash or a restore", said)
+        self.rebuild("old", [noise(900), *FIRST, row(1, 1010, 2000, "delete")], [noise(4000)])
+        self.assertEqual(self.feed("--switch-source")["open_gaps"], 0)
+        self.address.target = younger
+        write(self.directory / "second", [row(4, 5000)])
+        self.assertEqual((self.feed("--switch-source")["open_gaps"], self.gaps()),
+                         (0, ["refetched"]))
+        self.assertEqual(self.authors(), [did(n) for n in (0, 2, 4)])
+
     def test_the_bootstrap_is_skipped_and_the_gap_stays_open_until_it_is_accepted(self):
         self.rebuild("second", download(range(10, 14), 3000))
         self.feed(code=73)

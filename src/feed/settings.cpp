@@ -30,9 +30,13 @@ Result<void> combine_retention(ArchiveOrigin origin, const AskedSettings& asked,
   } else if (settings.keep_reason == KeepReason::by_default) {
     settings.keep =
         settings.has_history ? serve::Retention() : serve::Retention{k_default_keep, {}};
-    if (settings.has_history) {
+    if (settings.has_history && settings.has_listings) {
       out.messages.emplace_back(
           "the archive has a history, so it keeps everything unless you pass --keep");
+    } else if (settings.has_history) {
+      out.messages.emplace_back(
+          "--from has asked for earlier events, so the archive keeps everything unless you pass "
+          "--keep");
     }
   }
   return {};

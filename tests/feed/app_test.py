@@ -127,6 +127,16 @@ class Validation(AppTest):
         self.assertEqual(self.feed().count(absent), 1)
         self.assertEqual(self.sql("select count(*) from active_status"), [1])
 
+    def test_a_looser_lexicon_is_not_said_to_hide_rows(self):
+        self.lexicon(STATUS, {"text": TEXT | {"maxLength": 2}})
+        self.put(STATUS, {"text": "long"})
+        said = self.feed()
+        self.assertIn("--from has asked for earlier events, so the archive keeps everything", said)
+        self.assertNotIn("has a history", said)
+        for limit, change in (4, "shows 1 row(s) again"), (5, "shows the same rows"):
+            self.lexicon(STATUS, {"text": TEXT | {"maxLength": limit}})
+            self.assertIn(f"against the lexicon: active_status {change}", self.feed())
+
     def test_a_changed_lexicon_applies_to_the_rows_that_the_archive_has(self):
         self.lexicon(STATUS, {"text": TEXT | {"maxLength": 2}})
         self.put(STATUS, *({"text": text} for text in ("a", "b", "cc", "ddd", "deleted")))

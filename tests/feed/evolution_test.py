@@ -124,6 +124,8 @@ class AnyDatabase:
         self.ada.put(OLD, "c", {"title": "old too"})
         wait_until(lambda: len(self.values("select uri from org_example_alpha_play")) == 2)
         self.assertEqual(self.values("select title from active_play"), ["new"])
+        self.assertIn("continuing with the new names", feed.output())
+        self.assertNotIn("cursor has changed", feed.output())
 
     def test_the_command_may_still_name_a_retired_type(self):
         self.move_namespace("--table", f"plays={OLD}")

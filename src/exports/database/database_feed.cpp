@@ -177,8 +177,13 @@ class DatabaseFeed final : private store::FollowOutput, private FindingSink {
                                  run_.layout.own("varve_place"), database.dialect().row_version),
                      {reached_.text(), stored_.text(), session_.place_version}));
     if (moved.empty()) {
+      VARVE_ASSIGN(const auto layouts,
+                   database.run("select layout from " + run_.layout.own("varve_place")));
+      if (layouts == Database::Texts{"0"}) {
+        return fail(ErrorCode::locked, k_new_names, "the tables or their columns were renamed");
+      }
       return fail(ErrorCode::locked, "cursor",
-                  "the database's cursor has changed, as by a restore, or its names have");
+                  "the database's cursor has changed, as by a restore");
     }
     session_.place_version = moved.front();
     VARVE_TRY(session_.writer.begin());

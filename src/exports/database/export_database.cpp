@@ -233,6 +233,10 @@ Result<Verdict> keep_database(const Format& format, io::FileSystem& files,
     if (failure == Failure::lost_transaction) {
       continue;  // without the row that caused it
     }
+    if (error.reason == k_new_names) {
+      observer.say(error.message + "; continuing with the new names");
+      continue;
+    }
     counters.health = DatabaseCounters::Health::waiting;
     // Only a person repairs a trigger, so a caller who waits for the run learns of it at once.
     if (failure != Failure::unavailable ||

@@ -5,12 +5,14 @@
 //   accounts          handles and statuses
 //   varve_place       the cursor, and the filters that it belongs to
 //   varve_columns     the columns that Varve fills; all others are the application's
-//   varve_lexicons    only with --app: the definitions of the tables and columns; see
-//   app_tables.hpp varve_unconfirmed rows that a resync has not sent again yet varve_rejected
-//   changes that the database refused varve_waiting     the records among them that lack a parent;
-//   see waiting_records.hpp varve_gaps        what the archive could not supply varve_gap_bounds
-//   the ranges of those gaps, and whether the database had read them varve_status_times   see
-//   status_times.hpp varve_missed, varve_reached   only with a keeper; see missed_times.hpp
+//   varve_lexicons    only with --app: the definitions of the tables; see app_tables.hpp
+//   varve_unconfirmed rows that a resync has not sent again yet
+//   varve_rejected    changes that the database refused
+//   varve_waiting     the records among them that lack a parent; see waiting_records.hpp
+//   varve_gaps        what the archive could not supply
+//   varve_gap_bounds  the ranges of those gaps, and whether the database had read them
+//   varve_status_times   see status_times.hpp
+//   varve_missed, varve_reached   only with a keeper; see missed_times.hpp
 //   varve_delivered, varve_revisions   only after a history; see delivered_records.hpp
 //   authors, varve_author_checks   only with --app; see author_table.hpp
 //
@@ -63,6 +65,8 @@ Result<void> mark_table(Database& database, const std::string& table, std::strin
 std::vector<ColumnEntry> offered_entries(const model::ChangeDecoder& decoder);
 
 inline constexpr std::string_view k_lexicons_table = "varve_lexicons";
+// The reason of the error that ends a session after the statements of renaming.hpp have run.
+inline constexpr const char* k_new_names = "new-names";
 
 class DatabaseLayout {
  public:

@@ -12,6 +12,17 @@
 
 namespace varve::exports {
 
+namespace {
+
+std::string change_of_view(std::int64_t hidden, std::int64_t shown) {
+  if (hidden != 0) {
+    return fmt::format("hides {} more row(s), and shows {} again", hidden, shown);
+  }
+  return shown != 0 ? fmt::format("shows {} row(s) again", shown) : "shows the same rows";
+}
+
+}  // namespace
+
 Result<Database::Texts> count_validity_changes(const DatabaseLoad& loaded,
                                                std::span<const DatabaseLayout::Need> needs,
                                                const std::function<Result<void>()>& load) {
@@ -43,10 +54,9 @@ Result<Database::Texts> count_validity_changes(const DatabaseLoad& loaded,
       unchecked -= loaded.refreshed_rows.at(at);
     }
     VARVE_TRY(database.run(fmt::format("drop table varve_invalid_{}", at)));
-    messages.push_back(fmt::format(
-        "checked the rows of {} that the archive still has against the lexicon: {} hides {} more "
-        "row(s), and shows {} again",
-        tables[at].name, tables[at].view, hidden, shown));
+    messages.push_back(
+        fmt::format("checked the rows of {} that the archive still has against the lexicon: {} {}",
+                    tables[at].name, tables[at].view, change_of_view(hidden, shown)));
     if (unchecked > 0) {
       messages.back() +=
           fmt::format("; {} row(s) could not be checked, and stay as they were", unchecked);

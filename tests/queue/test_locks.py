@@ -215,7 +215,8 @@ class Locks(Application):
         self.worker()
         self.assertEqual(long.result(PATIENCE_S), 99_000)
         self.assertRaisesRegex(ValueError, "pass a reference", size.enqueue, "x" * 530_000)
-        self.assertRaisesRegex(QueueError, "pass a reference", size.enqueue, [0] * 100_000)
+        self.assertRaisesRegex(QueueError, "is 99000 values.*pass a reference", size.enqueue,
+                               [0] * 100_000)
         self.assertIn("pass a reference", client.ask(
             "enqueue", task="w", args={"text": "x" * 530_000})["error"]["message"])
 

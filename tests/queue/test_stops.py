@@ -97,6 +97,8 @@ class Stops(Application):
             until(lambda child=child: not is_running(child))
             self.assertEqual((handle.state(), handle.info().error), ("cancelled", ""))
         self.assertEqual(worker.wait(PATIENCE_S), 0)
+        self.assertRegex(self.log.read_text(), "INFO.*was killed, because its job was stopped")
+        self.assertNotIn("ERROR", self.log.read_text())
 
     def test_a_thread_is_said_to_continue_and_can_stop_itself(self):
         self.worker("--threads", "1")

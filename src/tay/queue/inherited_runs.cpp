@@ -7,9 +7,8 @@
 // 3. The next engine ends a run at once only if its note names a worker without a lease. Any other
 //    run stays `executing` for the longest lease, so a lost note costs only time.
 // 4. A function may outlive its run in the log, as after a cancellation. A run with a lock
-// therefore
-//    also notes its lease, and the next engine keeps that lock until the worker has claimed its
-//    runs.
+//    therefore also notes its lease, and the next engine keeps that lock until the worker has
+//    claimed its runs.
 #include <tuple>
 
 #include "tay/queue/job_engine.hpp"

@@ -33,9 +33,10 @@ inline constexpr std::uint64_t k_max_reserve_bytes = std::uint64_t{64} << 20;
 
 // Of `varve job`. Tay is as tight as the library's defaults only with the jobs that it inserts
 // itself, and replays 100,000 nodes. These leave room for the records around the arguments.
+inline constexpr std::uint64_t k_served_argument_nodes = 99'000;
 inline constexpr InsertionLimits k_served_limits{.payload_bytes = 2U << 20,
                                                  .args_bytes = 2U << 20,
-                                                 .nodes = 99'100,
+                                                 .nodes = k_served_argument_nodes + 100,
                                                  .args_json_bytes = 512U << 10};
 
 inline std::unexpected<Error> bad_call(std::string reason, std::string message) {

@@ -32,8 +32,10 @@ std::string exceeded_by_args(std::string_view limit, const EventBudget& budget) 
     return "the arguments are too deep: the limit is " +
            std::to_string(std::max<std::uint64_t>(budget.depth, 2) - 2) + " levels";
   }
+  const std::uint64_t nodes =
+      budget.nodes == k_served_limits.nodes ? k_served_argument_nodes : budget.nodes;
   return "the arguments are too large: the limit for a job is " +
-         (limit == "output_nodes" ? std::to_string(budget.nodes) + " values and keys"
+         (limit == "output_nodes" ? std::to_string(nodes) + " values and keys"
                                   : std::to_string(budget.bytes) + " bytes of text") +
          "; store the data elsewhere, and pass a reference to it";
 }

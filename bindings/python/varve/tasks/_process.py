@@ -195,6 +195,7 @@ class Child:
         self._slot, self._parent = slot, os.getpid()
         self._began, self._ended = shared_numbers(1), shared_numbers(1)  # 1 once it has
         self._killed_because, self._was_reported = "", False
+        self._kill_level = logging.ERROR
         self._lifeline = _Lifeline() if slot.is_leased else None
         reader, writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         self._dumps, self._childs_dumps = open(reader, "rb", 0), open(writer, "wb", 0)
@@ -217,11 +218,11 @@ class Child:
     def has_begun(self) -> bool:
         return bool(self._began[0])
 
-    def kill(self, because: str) -> None:
-        """From any thread."""
+    def kill(self, because: str, level: int = logging.ERROR) -> None:
+        """From any thread. `level` is that of the line that logs it."""
         assert self._process.pid is not None
         if not self._was_reported:  # after which its id may be another's
-            self._killed_because = because
+            self._killed_because, self._kill_level = because, level
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(self._process.pid, signal.SIGKILL)
 
@@ -262,8 +263,8 @@ class Child:
             self._was_reported, pid, jobs = True, self._process.pid, self._slot.describe_jobs()
             is_stopping = self._slot.crew.stops_within(0)
             if self._killed_because:
-                log.error("process %d was killed, because %s; it ran %s", pid,
-                          self._killed_because, jobs)
+                log.log(self._kill_level, "process %d was killed, because %s; it ran %s", pid,
+                        self._killed_because, jobs)
             elif code == -signal.SIGKILL and not self.has_begun() and is_stopping:
                 pass  # it gave up on its lifespan, and has logged that
             elif not self._ended[0] or (code and not self._slot.leftovers):

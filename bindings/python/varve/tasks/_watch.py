@@ -3,6 +3,7 @@
 processes died, and ends those that are to be stopped."""
 from __future__ import annotations
 
+import logging
 import selectors
 import sys
 import time
@@ -69,7 +70,7 @@ class Watch:
             if not slot.is_blocked() and any(
                     other and other.job_id not in self._control.stops for other in others):
                 return
-        child.kill("its job was stopped")
+        child.kill("its job was stopped", logging.INFO)
 
     def check(self, slot: Slot, runner: Any) -> None:
         """`runner` is the slot's thread or process, and is alive."""

@@ -102,7 +102,7 @@ constexpr OptionSpec k_options[] = {
     {"lines",
      "",
      "store each line of the input as one record of a log, without its line feed; an empty line "
-     "ends the run with an error",
+     "ends the run with an error, except at the end of the input",
      "append",
      {}},
     {"skip-engine-checks",

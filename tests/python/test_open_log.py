@@ -158,7 +158,7 @@ class Shell(WithLog):
         self.assertIn(b"line 2", done.stderr)
 
     def test_lines_stop_at_an_empty_one(self):
-        for given, line in ((b"\na\n", 1), (b"a\nb\n\nc\n", 3), (b"c\n\n", 2)):
+        for given, line in ((b"\na\n", 1), (b"a\nb\n\nc\n", 3), (b"c\n\n\nd", 2)):
             done = program("append", "--lines", "--json", self.path, given=given, code=64)
             self.assertIn(b"line %d: the line is empty" % line, done.stderr)
             self.assertIn(b"correct the input, and resume from there", done.stderr)
@@ -166,6 +166,12 @@ class Shell(WithLog):
             self.assertEqual((detail["durable"], detail["first_not_kept"]["line"]),
                              (line - 1, line))
         self.assertEqual(self.stored(), [b"a", b"b", b"c"])
+
+    def test_empty_lines_at_the_end_are_ignored(self):
+        for given in b"a\n\n", b"\n", b"b\nc\n\n\n\n":
+            program("append", "--lines", self.path, given=given)
+        self.assertEqual(self.stored(), [b"a", b"b", b"c"])
+        program("append", "--lines", self.path, given=b"\n" * 200_000, code=64)
 
     def test_a_csv_has_the_payloads_as_text_on_request(self):
         texts = ["debit 5", 'a, "b"\nc', "für Zoë" * 20, "=1+1"]

@@ -19,6 +19,8 @@ constexpr std::string_view k_json_space = " \t\r\n";
 constexpr std::string_view k_byte_order_mark = "\xef\xbb\xbf";
 // Deeper than any parser accepts; it bounds the stack of brackets.
 constexpr std::size_t k_max_open_brackets = std::size_t{1} << 16;
+// It bounds the buffer while an input sends nothing but line feeds.
+constexpr std::size_t k_max_final_empty_lines = std::size_t{1} << 16;
 
 // Parsing takes about eight times a document's length, so a longer one cannot succeed.
 std::uint64_t longest_parsable_bytes() {
@@ -50,7 +52,9 @@ bool JsonInput::find_line_start() {
   }
   scan_ = {};
   place_ = {line_, 0};
-  return !unread().empty();
+  // Empty lines are documents only if something follows them.
+  return unread().find_first_not_of('\n') != std::string_view::npos ||
+         unread().size() > k_max_final_empty_lines;
 }
 
 // Skips what separates documents. Concatenated files have byte order marks there too.

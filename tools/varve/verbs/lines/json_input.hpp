@@ -40,8 +40,8 @@ class JsonInput {
   // that, a cut line is not taken for the start of an array, nor joined with the objects after it.
   // An array that is not closed is then an error with the reason "encoding", like a cut gzip file.
   void expect_cut_lines() { expects_cut_lines_ = true; }
-  // Every line is one document, whatever it contains, with all its bytes but the line feed. Call it
-  // before the first next().
+  // Every line is one document, whatever it contains, with all its bytes but the line feed. Empty
+  // lines at the end of the input are skipped. Call it before the first next().
   void take_plain_lines();
   // Of the document returned last; after an error, of the one that was being read.
   const InputPlace& place() const { return place_; }
